@@ -8,6 +8,7 @@ mod manifests;
 mod modules;
 mod names;
 mod purity;
+mod replay;
 mod size;
 mod source;
 mod text;
@@ -58,6 +59,7 @@ const RULES: &[(&str, Rule)] = &[
     ("function size", size::functions),
     ("used limits", limits::check),
     ("pure core", purity::check),
+    ("replayed simulation", replay::check),
     ("modules point one way", modules::circles),
     ("picture of the modules", modules::picture),
     ("inherited lints", manifests::lints),

@@ -320,6 +320,7 @@ async fn next_request(
     let mut received = pin!(wire::receive(incoming));
     loop {
         tokio::select! {
+            biased;
             frame = &mut received => return frame,
             Some(()) = heartbeats.next() => {}
         }
