@@ -18,6 +18,7 @@ use ringrift_core::limits;
 use ringrift_core::queue::drain::{Drain, DrainRequest, DrainStep, OwnState, own_step};
 use ringrift_core::queue::resources::{Capacity, CapacityChange, Gpu};
 use ringrift_system::clock::Clock;
+use ringrift_system::disk;
 use ringrift_wire::problem::Code;
 use ringrift_wire::tenancy::{self as wire, Nodes, Set};
 use tokio_util::sync::CancellationToken;
@@ -159,7 +160,7 @@ impl Offer {
         drained: Option<Drain>,
     ) -> Result<(), ClientError> {
         let data_dir = self.data_dir.clone();
-        let used = tokio::task::spawn_blocking(move || measure::disk_used(&data_dir));
+        let used = tokio::task::spawn_blocking(move || disk::used(&data_dir));
         let state = OwnState {
             works,
             time_left: self.given.until.map(|until| until.since(self.clock.wall())),

@@ -161,29 +161,34 @@ impl Watcher {
 
     /// Compares a task with others of its run.
     async fn note(&mut self, task: GpuTask) {
-        let GpuTask { gpus, run_id, has_failed } = task;
+        let GpuTask { gpus, run_id, may_retry, running_here, has_failed } = task;
         if has_failed {
             let soon = self.clock.monotonic().saturating_add(FAILURE_PAUSE);
             self.look_at = self.look_at.min(soon);
         }
         // Of several devices none can be told to be at fault.
         let ([gpu], Some(run_id)) = (gpus.as_slice(), run_id) else { return };
+        let here = may_retry.then(|| self.devices.count_here(&run_id, has_failed, running_here));
         if !self.devices.is_of_interest(gpu, &run_id, has_failed) {
             return;
         }
-        match self.client.run(&run_id).await {
-            Ok(RunStatus { done, failed, running, .. }) => {
-                let ended = done.saturating_add(failed);
-                // One of them may have this device already.
-                let all = Outcomes { failed, ended, running: running.saturating_sub(1) };
-                let now = self.now();
-                if self.devices.note(gpu, &run_id, has_failed, all, now) {
-                    let reason = self.devices.rests(gpu, now);
-                    tracing::warn!(gpu, reason, "this GPU fails tasks that succeed on other GPUs");
-                }
-            }
-            Err(error) => tracing::debug!(%error, run_id, "cannot compare a task with others"),
+        let all = if here.is_some() { here } else { self.in_cluster(&run_id).await };
+        let now = self.now();
+        if all.is_some_and(|all| self.devices.note(gpu, &run_id, has_failed, all, now)) {
+            let reason = self.devices.rests(gpu, now);
+            tracing::warn!(gpu, reason, "this GPU fails tasks that succeed on other GPUs");
         }
+    }
+
+    /// The tasks of a run on all nodes.
+    async fn in_cluster(&self, run_id: &str) -> Option<Outcomes> {
+        let status = self.client.run(run_id).await.inspect_err(|error| {
+            tracing::debug!(%error, run_id, "cannot compare a task with others");
+        });
+        let RunStatus { done, failed, running, .. } = status.ok()?;
+        // This leaves out the next task, which may run on the same device already.
+        let running = running.saturating_sub(1);
+        Some(Outcomes { failed, ended: done.saturating_add(failed), running })
     }
 }
 

@@ -253,8 +253,15 @@ impl Agent {
             Some(consensus) => format!("raft {}/tcp", consensus.raft_listen_address().port()),
             None => "no raft".to_owned(),
         };
+        let reserve = match self.doors.requests.consensus {
+            Some(_) => format!(
+                "reserves up to {} MiB of disk, ",
+                ringrift_consensus::RESERVE_BYTES_MAX >> 20
+            ),
+            None => String::new(),
+        };
         format!(
-            "ringrift-agent {} listens on http://{} (swim {}/udp, {raft}), stores in {}",
+            "ringrift-agent {} listens on http://{} (swim {}/udp, {raft}), {reserve}stores in {}",
             self.doors.requests.node_id,
             self.http_listen,
             self.doors.requests.gossip.listen_address().port(),

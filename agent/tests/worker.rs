@@ -56,6 +56,8 @@ impl Bench {
             labels: Default::default(),
             match_program: runner(&root),
             spool_dir: root.path().join("spool"),
+            disk_limit: 100,
+            secrets_dir: root.path().join("secrets"),
             restarts_within,
             lease,
             task_user: None,

@@ -20,6 +20,7 @@ use clap_complete::Shell;
 pub(crate) use drain::Drain;
 pub(crate) use games::GamesRun;
 use ringrift_core::limits;
+use ringrift_core::queue::process;
 use ringrift_wire::pair::Contestant;
 use ringrift_wire::run::{Hypotheses, Verdict};
 pub(crate) use rules::Rules;
@@ -128,6 +129,9 @@ pub(crate) enum Command {
     },
     /// List the nodes with their resources, reserved and in total.
     Nodes,
+    /// Look at this machine.
+    #[command(subcommand)]
+    Node(OwnNode),
     /// Give a node no new tasks, such as before maintenance.
     #[command(alias = "cordon")]
     Drain(Drain),
@@ -155,6 +159,13 @@ pub(crate) enum Command {
     /// Show and change the members of the log; take backups.
     #[command(subcommand)]
     Cluster(Cluster),
+}
+
+/// Look at this machine.
+#[derive(Debug, Subcommand)]
+pub(crate) enum OwnNode {
+    /// Print the GPUs that an agent finds here, and those that do not work, as JSON.
+    Probe,
 }
 
 /// Set and remove queues.
@@ -239,6 +250,11 @@ pub(crate) enum Cluster {
 }
 
 impl Command {
+    /// Whether the command asks an agent.
+    pub(crate) const fn needs_agent(&self) -> bool {
+        !matches!(self, Self::Completions { .. } | Self::Man { .. } | Self::Node(_))
+    }
+
     /// The run, task or item that the command is about; `None` if it ends or forgets it. The newest run may be that of
     /// somebody else.
     pub(crate) fn id_mut(&mut self) -> Option<&mut String> {
@@ -341,13 +357,17 @@ pub(crate) struct Submit {
     /// for more. `PATH` is that of the agent, or yours if you have activated a virtual environment.
     #[arg(long = "env", value_parser = variable, conflicts_with = "file")]
     pub(crate) env: Vec<(String, String)>,
+    /// Environment variable whose value is a secret. Each node reads it from the file `secrets/NAME` in the data directory of
+    /// its agent, so the cluster does not store it. Repeat the flag for more.
+    #[arg(long = "secret", value_name = "NAME", value_parser = secret, conflicts_with = "file")]
+    pub(crate) secrets: Vec<(String, String)>,
     #[command(flatten)]
     pub(crate) activated: Activated,
-    /// Wait until the run ends. The exit status tells how it ended.
+    /// Wait until the run ends. The exit status is 0 if all went well, and 4 if not.
     #[arg(long)]
     pub(crate) wait: bool,
     /// The command, after all other flags. It runs without a shell, and its standard input is empty.
-    #[arg(trailing_var_arg = true, required_unless_present = "file", value_name = "COMMAND")]
+    #[arg(trailing_var_arg = true, value_name = "COMMAND")]
     pub(crate) argv: Vec<String>,
 }
 
@@ -428,6 +448,9 @@ pub(crate) struct Results {
     /// How to print them. `--json` is `--format jsonl`.
     #[arg(long, value_enum, default_value_t = ResultFormat::Table)]
     pub(crate) format: ResultFormat,
+    /// The same as `--format csv`.
+    #[arg(long, conflicts_with_all = ["format", "json"])]
+    pub(crate) csv: bool,
 }
 
 /// How results are printed.
@@ -447,7 +470,7 @@ pub(crate) struct Retry {
     /// Id of a run, of a task (`RUN/INDEX`) or of a work item (`w42`).
     #[arg(required_unless_present_any = ["queue", "work_type"])]
     pub(crate) id: Option<String>,
-    /// Wait until the run ends. The exit status tells how it ended.
+    /// Wait until the run ends. The exit status is 0 if all went well, and 4 if not.
     #[arg(long, requires = "id")]
     pub(crate) wait: bool,
     /// Retry all failed items of this queue that belong to no run, at most a thousand at once.
@@ -558,6 +581,15 @@ fn variable(text: &str) -> Result<(String, String), String> {
     }
 }
 
+/// Reads the name of a secret, and returns the variable that asks for it.
+fn secret(name: &str) -> Result<(String, String), String> {
+    if !process::is_name_of_secret(name) {
+        return Err("write a name alone, such as WANDB_API_KEY; its value is a file on each node"
+            .to_owned());
+    }
+    Ok((name.to_owned(), format!("{}{name}", process::SECRET)))
+}
+
 fn key_value(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
@@ -593,7 +625,6 @@ mod tests {
                 (&command.map(str::to_owned)[..], 3)
             );
         }
-        assert!(Args::try_parse_from(["ringrift", "submit"]).is_err());
         assert!(Args::try_parse_from(["ringrift", "submit", "--cout", "3", "true"]).is_err());
     }
 
@@ -602,5 +633,14 @@ mod tests {
         assert_eq!(time_limit("10m"), Ok(Duration::from_secs(600)));
         assert!(time_limit("none").is_ok_and(|limit| limit > Duration::from_secs(86_400)));
         assert!(time_limit("5").is_err());
+    }
+
+    #[test]
+    fn the_reference_names_each_command() {
+        let reference = include_str!("../../docs/reference.md");
+        for command in Args::command().get_subcommands() {
+            let row = format!("| `{}` | {} |", command.get_name(), command.get_about().unwrap());
+            assert!(reference.contains(&row), "docs/reference.md lacks this row: {row}");
+        }
     }
 }

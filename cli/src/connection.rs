@@ -24,11 +24,8 @@ const LOOKS_MAX: u32 = 50;
 const LOOK_PAUSE: Duration = Duration::from_millis(20);
 
 /// A client of the agents that the flags name.
-pub(crate) async fn open(connection: &Connection) -> Result<Client, Failure> {
+pub(crate) fn open(connection: &Connection) -> Result<Client, Failure> {
     let known = peers(connection);
-    if connection.agents == [DEFAULT_AGENT] && known.is_empty() {
-        await_start().await;
-    }
     let token = secret(connection)?;
     if let Some(Err(error)) = token.as_deref().map(Secrets::parse) {
         return Err(Failure::usage(format!("the cluster's secret cannot be used: it {error}")));
@@ -42,8 +39,11 @@ pub(crate) async fn open(connection: &Connection) -> Result<Client, Failure> {
     Ok(Client::new(&agents, token, CALL_TIMEOUT)?)
 }
 
-/// Waits until an agent listens at the default address. It has written its secret before that.
-async fn await_start() {
+/// Waits until an agent listens at the default address, if no other one is known. It has written its secret before that.
+pub(crate) async fn await_start(connection: &Connection) {
+    if connection.agents != [DEFAULT_AGENT] || !peers(connection).is_empty() {
+        return;
+    }
     for _ in 0..LOOKS_MAX {
         if TcpStream::connect(DEFAULT_AGENT).await.is_ok() {
             return;

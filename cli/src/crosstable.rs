@@ -1,6 +1,6 @@
 //! The final figures of a run as a table.
 
-use ringrift_wire::run::{Decision, MatchupStatus, RunStatus};
+use ringrift_wire::run::{Decision, MatchupStatus, RunStatus, Verdict};
 
 use crate::output;
 
@@ -37,6 +37,10 @@ pub(crate) fn show(status: &RunStatus) {
     for text in status.matchups.iter().filter_map(precision) {
         output::line(&text);
     }
+    if let (Some(Verdict::Inconclusive), Some(matchup)) = (&status.verdict, status.matchups.first())
+    {
+        output::line(&format!("stopped at --pairs-max {}", matchup.pairs_max));
+    }
     if !status.matchups.is_empty() {
         output::line(LEGEND);
     }
@@ -45,8 +49,16 @@ pub(crate) fn show(status: &RunStatus) {
     }
     if !status.standings.is_empty() {
         output::line("");
-        let mut table =
-            output::table(&["", "contestant", "points", "games", "won", "drawn", "lost"]);
+        let mut table = output::table(&[
+            "",
+            "contestant",
+            "points",
+            "games",
+            "won",
+            "drawn",
+            "lost",
+            "elo against the others (95 %)",
+        ]);
         for (place, line) in status.standings.iter().enumerate() {
             table.add_row([
                 (place + 1).to_string(),
@@ -56,6 +68,7 @@ pub(crate) fn show(status: &RunStatus) {
                 line.wins.to_string(),
                 line.draws.to_string(),
                 line.losses.to_string(),
+                line.difference().unwrap_or_else(|| "-".to_owned()),
             ]);
         }
         output::print_table(&table);
@@ -104,22 +117,27 @@ fn precision(matchup: &MatchupStatus) -> Option<String> {
     ))
 }
 
+/// The state of the test with its bounds, such as `1.87 (-2.94, 2.94)`; `None` without a test.
+pub(crate) fn llr(matchup: &MatchupStatus) -> Option<String> {
+    let (llr, [low, high]) = (matchup.llr?, matchup.llr_bounds?);
+    Some(format!("{llr:.2} ({low:.2}, {high:.2})"))
+}
+
 fn row(matchup: &MatchupStatus) -> [String; 11] {
-    let llr = match (matchup.llr, matchup.llr_bounds) {
-        (Some(llr), Some([low, high])) => format!("{llr:.2} ({low:.2}, {high:.2})"),
-        (Some(_), None) | (None, _) => "-".to_owned(),
-    };
     [
         format!("{} v {}", matchup.contestants[0], matchup.contestants[1]),
         matchup.pairs_used.to_string(),
         matchup.wins.to_string(),
         matchup.draws.to_string(),
         matchup.losses.to_string(),
-        format!("{:.1} %", matchup.score * 100.0),
+        match matchup.pairs_used {
+            0 => "-".to_owned(),
+            _ => format!("{:.1} %", matchup.score * 100.0),
+        },
         elo(matchup),
         matchup.los.map_or_else(|| "-".to_owned(), |los| format!("{:.1} %", los * 100.0)),
         matchup.pentanomial.map(|count| count.to_string()).join(" "),
-        llr,
+        llr(matchup).unwrap_or_else(|| "-".to_owned()),
         decision(matchup).to_owned(),
     ]
 }

@@ -69,7 +69,7 @@ fn path(args: &args::Events, after: u64) -> String {
 }
 
 /// `17 2026-12-20 11:04:07 UTC run_ended run_id=g1 phase=succeeded verdict=promote`.
-fn sentence(event: &Event) -> String {
+pub(crate) fn sentence(event: &Event) -> String {
     let mut text = format!("{} {} {}", event.seq, output::moment(event.time), event.kind);
     let fields = event.data.as_object().into_iter().flatten();
     for (name, value) in fields.filter(|(_, value)| !value.is_null()) {

@@ -4,15 +4,18 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use ringrift_client::Client;
 use ringrift_wire::pair::PairReport;
-use ringrift_wire::run::LedgerPage;
+use ringrift_wire::run::{LedgerPage, LedgerPair, RunStatus};
 
 use crate::output::{self, Failure};
 
 /// Pairs of one request.
 const PAGE: u32 = 1_000;
+/// Time for reading pairs until one has a fault.
+const FAULT_SEARCH_MAX: Duration = Duration::from_secs(3);
 
 /// Prints the games in the order of the ledger.
 pub(crate) async fn run(client: &Client, run_id: &str, json: bool) -> Result<ExitCode, Failure> {
@@ -32,6 +35,33 @@ pub(crate) async fn run(client: &Client, run_id: &str, json: bool) -> Result<Exi
         output::note(&format!("{run_id} has no games yet"));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Prints the node and the last words of one game that a contestant lost by its fault.
+pub(crate) async fn tell_a_fault(client: &Client, status: &RunStatus) {
+    let Some(matchup) = status.matchups.iter().position(|it| it.faults_in_words().is_some()) else {
+        return;
+    };
+    let (run_id, before) = (&status.run_id, status.matchups.iter().take(matchup));
+    let offset: u64 = before.map(|it| u64::from(it.pairs_done)).sum();
+    let first = async {
+        let page: LedgerPage = client
+            .get(&format!("/runs/{run_id}/ledger?offset={offset}&limit={PAGE}"))
+            .await
+            .ok()?;
+        for pair in page.pairs {
+            let games = report(client, &pair).await.into_iter().flat_map(|it| it.games);
+            if let Some(detail) = games.filter(|it| it.at_fault.is_some()).find_map(|it| it.detail)
+            {
+                return Some(format!("a fault in pair {} on {}: {detail}", pair.index, pair.node));
+            }
+        }
+        None
+    };
+    if let Ok(Some(first)) = tokio::time::timeout(FAULT_SEARCH_MAX, first).await {
+        output::note(&first);
+    }
+    output::note(&format!("`ringrift games {run_id} --json` has the detail of each fault"));
 }
 
 /// The file of `--pgn`, opened before the run, so that a wrong path costs no games. It keeps its content until
@@ -74,8 +104,7 @@ async fn each(
         let page: LedgerPage = client.get(&path).await?;
         offset = page.next_offset;
         for pair in page.pairs {
-            let text = client.get_text(&format!("/work/{}/logs", pair.work_id)).await;
-            match text.ok().as_deref().and_then(report) {
+            match report(client, &pair).await {
                 None => missing += 1,
                 Some(report) => {
                     found += 1;
@@ -94,6 +123,7 @@ async fn each(
 }
 
 /// The report is the last line that the game runner printed.
-fn report(text: &str) -> Option<PairReport> {
+async fn report(client: &Client, pair: &LedgerPair) -> Option<PairReport> {
+    let text = client.get_text(&format!("/work/{}/logs", pair.work_id)).await.ok()?;
     serde_json::from_str(text.lines().rfind(|line| !line.trim().is_empty())?).ok()
 }

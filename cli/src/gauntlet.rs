@@ -50,6 +50,7 @@ pub(crate) async fn run(
         output::json(&status)?;
     } else {
         crosstable::show(&status);
+        games::tell_a_fault(client, &status).await;
     }
     if let Some(file) = pgn {
         games::save(client, &run_id, file).await?;

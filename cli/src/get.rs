@@ -1,16 +1,21 @@
 //! `ringrift get`.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
+use indicatif::HumanBytes;
 use ringrift_client::Client;
 use ringrift_wire::run::{FailureStatus, RunStatus};
 use ringrift_wire::task::{ResultPage, Task, TaskPage, TaskStatus};
-use ringrift_wire::work::{ArrayProgress, Resources, WorkItem};
+use ringrift_wire::work::{ArrayProgress, AttemptUsage, Resources, WorkItem};
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::crosstable;
 use crate::output::{self, Failure};
+
+/// Time for the node of a task to tell its usage. The other lines do not need that node.
+const USAGE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Whether an id belongs to a work item and not to a run.
 pub(crate) fn is_work_id(id: &str) -> bool {
@@ -57,6 +62,8 @@ struct WithResult<'a> {
     task: &'a Task,
     #[serde(skip_serializing_if = "Option::is_none")]
     result: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    usage: Option<AttemptUsage>,
 }
 
 async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<ExitCode, Failure> {
@@ -71,8 +78,12 @@ async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<Exi
     } else {
         None
     };
+    // Short tasks have none, and the node may be gone.
+    let path = format!("/work/{}/usage", in_path(&task.task));
+    let usage = tokio::time::timeout(USAGE_WAIT_MAX, client.get(&path)).await;
+    let usage = usage.ok().and_then(Result::ok);
     if json {
-        output::json(&WithResult { task, result })?;
+        output::json(&WithResult { task, result, usage })?;
         return Ok(ExitCode::SUCCESS);
     }
     let lines = [
@@ -81,6 +92,7 @@ async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<Exi
         ("node", task.node_id.clone()),
         ("attempts", Some(task.attempts.to_string())),
         ("took", task.seconds.map(output::took)),
+        ("used", usage.map(used)),
         ("work item", task.work_id.clone()),
         ("error", task.error.clone()),
         ("result", result.map(|result| result.to_string())),
@@ -91,6 +103,14 @@ async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<Exi
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn used(AttemptUsage { cpu_seconds, peak_memory_bytes, output_bytes }: AttemptUsage) -> String {
+    let (cpu, memory) = (output::took(cpu_seconds), HumanBytes(peak_memory_bytes));
+    format!(
+        "{cpu} of processor time, {memory} of memory at its peak, {} of output",
+        HumanBytes(output_bytes)
+    )
 }
 
 fn show_item(item: &WorkItem) {
@@ -171,6 +191,9 @@ fn show_run(status: &RunStatus) {
     let at_most = if is_job { "" } else { "at most " };
     output::line(&format!("done     {} of {at_most}{}", status.done, status.total));
     output::line(&format!("message  {}", status.message));
+    for reason in status.waits.iter().filter(|it| !status.message.contains(&it.message)) {
+        output::line(&format!("waits    {}", reason.message));
+    }
     for failure in &status.failures {
         let FailureStatus { matchup, index, error } = failure;
         let part = if is_job {

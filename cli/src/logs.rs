@@ -4,6 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use ringrift_client::{Client, ClientError};
+use ringrift_core::run::tasks::in_one_line;
 use ringrift_wire::problem::Code;
 use ringrift_wire::task::TaskPage;
 use ringrift_wire::work::{CUT, ItemStatus, WorkItem};
@@ -46,12 +47,11 @@ pub(crate) async fn run(
     let path = format!("/work/{}/logs{attempt}", in_path(work_id));
     let text = match client.get_text(&path).await {
         Err(ClientError::Refused(problem)) if problem.code == Code::NotFound => {
-            output::note(&problem.error);
+            output::note(&format!("{work_id}: {}", problem.error));
             String::new()
         }
         Err(ClientError::Refused(problem)) if problem.code == Code::NodeUnreachable => {
-            let item = client.get::<WorkItem>(&format!("/work/{}", in_path(work_id))).await.ok();
-            let error = item.and_then(|item| item.error);
+            let error = item(client, work_id).await.ok().and_then(|item| item.error);
             let last = error.map(|error| format!("\nThe task's last error was: {error}"));
             return Err(Failure::failed(format!("{problem}.{}", last.unwrap_or_default())));
         }
@@ -64,7 +64,18 @@ pub(crate) async fn run(
         output::log(text.trim_end_matches('\n'));
         note_cut(&text);
     }
+    // A program that was killed could not say so itself.
+    if args.attempt.is_none()
+        && let Ok(WorkItem { status: ItemStatus::Failed, error: Some(error), .. }) =
+            item(client, work_id).await
+    {
+        output::note(&format!("{work_id} has failed: {}", in_one_line(&error)));
+    }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn item(client: &Client, id: &str) -> Result<WorkItem, ClientError> {
+    client.get(&format!("/work/{}", in_path(id))).await
 }
 
 /// Prints the output of all tasks that have begun, one after another.
@@ -121,7 +132,7 @@ async fn follow(
     mut tail: Option<usize>,
 ) -> Result<ExitCode, Failure> {
     // A task that is not there is an error; later ones may pass.
-    let _task: WorkItem = client.get(&format!("/work/{}", in_path(work_id))).await?;
+    item(client, work_id).await?;
     let mut output = Followed::new(work_id);
     loop {
         let (fresh, has_ended) = output.look(client).await;
@@ -209,7 +220,7 @@ pub(crate) fn note_cut(text: &str) {
 }
 
 /// The end of a text with this number of lines, or all of it.
-fn last_lines(text: &str, lines: Option<usize>) -> &str {
+pub(crate) fn last_lines(text: &str, lines: Option<usize>) -> &str {
     let Some(lines) = lines else { return text };
     let ends = text.trim_end_matches('\n').rmatch_indices('\n');
     let begin = ends.map(|(at, _)| at + 1).nth(lines.saturating_sub(1)).unwrap_or(0);

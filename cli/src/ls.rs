@@ -27,7 +27,7 @@ pub(crate) async fn run(client: &Client, all: bool, json: bool) -> Result<ExitCo
         return Ok(ExitCode::SUCCESS);
     }
     let mut table = output::table(&[
-        "run", "began", "phase", "done", "running", "failed", "command", "message",
+        "run", "began", "took", "phase", "done", "running", "failed", "command", "message",
     ]);
     for run in &list.runs {
         table.add_row(row(run));
@@ -39,10 +39,11 @@ pub(crate) async fn run(client: &Client, all: bool, json: bool) -> Result<ExitCo
     Ok(ExitCode::SUCCESS)
 }
 
-fn row(run: &RunStatus) -> [String; 8] {
+fn row(run: &RunStatus) -> [String; 9] {
     [
         run.run_id.clone(),
         output::moment(run.submitted_at),
+        run.ended_at.map_or_else(|| "-".to_owned(), |end| output::took(end - run.submitted_at)),
         run.verdict.as_ref().map_or_else(|| run.phase.to_string(), ToString::to_string),
         format!("{}/{}", run.done, run.total),
         run.running.to_string(),

@@ -56,7 +56,10 @@ fn main() -> ExitCode {
 }
 
 async fn run(args: args::Args) -> Result<ExitCode, output::Failure> {
-    let connection = connection::open(&args.connection).await?;
+    if args.command.needs_agent() {
+        connection::await_start(&args.connection).await;
+    }
+    let connection = connection::open(&args.connection)?;
     let mut command = args.command;
     if let Some(id) = command.id_mut() {
         last::resolve(&connection, id).await?;
@@ -92,6 +95,7 @@ async fn carry_out(
         args::Command::Events(events) => events::run(connection, &events, json).await,
         args::Command::Queues { command } => queues::run(connection, command, json).await,
         args::Command::Nodes => nodes::run(connection, json).await,
+        args::Command::Node(args::OwnNode::Probe) => nodes::probe().await,
         args::Command::Drain(drain) => drain::run(connection, &drain, json).await,
         args::Command::Undrain(node) => drain::undo(connection, &node.node_id, json).await,
         args::Command::Games(run) => games::run(connection, &run.run_id, json).await,

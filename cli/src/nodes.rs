@@ -1,4 +1,4 @@
-//! `ringrift nodes`.
+//! `ringrift nodes` and `ringrift node probe`.
 
 use std::process::ExitCode;
 
@@ -7,16 +7,35 @@ use ringrift_wire::tenancy::{Capacity, DrainedNode, NodeCapacity, Nodes};
 
 use crate::output::{self, Failure};
 
+const AGENT: &str = "ringrift-agent";
+
 pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure> {
     let nodes: Nodes = client.get("/nodes").await?;
     if json {
         output::json(&nodes)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let Nodes { nodes, mut drained } = nodes;
+    output::line(&text(nodes));
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Lets the agent's program ask the drivers of this machine.
+pub(crate) async fn probe() -> Result<ExitCode, Failure> {
+    let beside = std::env::current_exe().ok().map(|own| own.with_file_name(AGENT));
+    let program = beside.filter(|it| it.exists()).unwrap_or_else(|| AGENT.into());
+    match tokio::process::Command::new(program).arg("probe").status().await {
+        Ok(status) if status.success() => Ok(ExitCode::SUCCESS),
+        Ok(status) => Err(Failure::failed(format!("the probe ended with {status}"))),
+        Err(error) => Err(Failure::failed(format!(
+            "cannot start {AGENT}: {error}; install it on this machine"
+        ))),
+    }
+}
+
+/// The table of the nodes, and below it their GPUs that do not work.
+pub(crate) fn text(Nodes { nodes, mut drained }: Nodes) -> String {
     if nodes.is_empty() && drained.is_empty() {
-        output::line("no node has reported its capacity yet");
-        return Ok(ExitCode::SUCCESS);
+        return "no node has reported its capacity yet".to_owned();
     }
     let header = ["node", "processors", "memory MiB", "gpus", "free disk MiB", "new tasks"];
     let mut table = output::table(&header);
@@ -34,9 +53,7 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
     for drain in &drained {
         table.add_row([drain.node_id.as_str(), "-", "-", "-", "-", &state(Some(drain))]);
     }
-    output::print_table(&table);
-    faults.iter().for_each(|fault| output::line(fault));
-    Ok(ExitCode::SUCCESS)
+    [vec![table.trim_fmt()], faults].concat().join("\n")
 }
 
 /// Reserved and total amounts, such as `3.5/16`.

@@ -155,6 +155,21 @@ pub(crate) fn note(message: &str) {
     let _ = writeln!(io::stderr().lock(), "ringrift: {}", harmless(message));
 }
 
+/// Asks the person at the terminal. A script is not asked, and agrees.
+pub(crate) fn agrees(question: &str) -> bool {
+    if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
+        return true;
+    }
+    note(&format!("{question} [y/N]"));
+    let mut reply = String::new();
+    io::stdin().read_line(&mut reply).is_ok() && matches!(reply.trim(), "y" | "Y" | "yes")
+}
+
+/// A number with its noun: `1 run`, `2 runs`.
+pub(crate) fn amount(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
 /// Prints an error on standard error.
 pub(crate) fn fail(message: &str, exit: u8) -> ExitCode {
     note(message);

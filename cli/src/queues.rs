@@ -17,7 +17,7 @@ pub(crate) async fn run(
     let set: Set = match command {
         None if json => return output::json(&queues).map(|()| ExitCode::SUCCESS),
         None => {
-            show(&queues);
+            output::line(&text(&queues));
             return Ok(ExitCode::SUCCESS);
         }
         Some(args::Queues::Set(wanted)) => {
@@ -37,7 +37,8 @@ pub(crate) async fn run(
     Ok(ExitCode::SUCCESS)
 }
 
-fn show(queues: &Queues) {
+/// The table of the queues.
+pub(crate) fn text(queues: &Queues) -> String {
     let header = ["queue", "weight", "waiting", "max waiting", "running", "max running", "gpus"];
     let mut table = output::table(&header);
     let bound = |bound: Option<u32>| bound.map_or_else(|| "-".to_owned(), |it| it.to_string());
@@ -52,7 +53,7 @@ fn show(queues: &Queues) {
             format!("{:.1}", *gpu_milli as f64 / 1_000.0),
         ]);
     }
-    output::print_table(&table);
+    table.trim_fmt()
 }
 
 impl args::SetQueue {

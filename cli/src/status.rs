@@ -22,12 +22,16 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
         output::json(&Report { status, work: work.stats })?;
         return Ok(ExitCode::SUCCESS);
     }
+    if let Some(reason) = &status.joining {
+        output::line(&format!("not yet part of a cluster: {reason}"));
+    }
     let leader = status.leader_id.as_deref().unwrap_or("none");
     output::line(&format!(
-        "leader {leader}, {} of {} voters alive, {} agents alive, up {}",
+        "leader {leader}, {} of {} voters alive, {} alive; {} has been up for {}",
         status.voters_alive,
         status.voter_node_ids.len(),
-        status.alive_peers,
+        output::amount(status.alive_peers.into(), "agent"),
+        status.node_id,
         output::age(status.uptime_seconds),
     ));
     let voters = status.voter_node_ids.len();
@@ -38,14 +42,14 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
     }
     let stats = &work.stats;
     output::line(&format!(
-        "work: {} pending, {} claimed, {} running, {} completed, {} failed, {} cancelled; {} runs active",
+        "work: {} pending, {} claimed, {} running, {} completed, {} failed, {} cancelled; {} active",
         stats.pending,
         stats.claimed,
         stats.running,
         stats.completed,
         stats.failed,
         stats.cancelled,
-        status.swim_raft.raft.pending_jobs,
+        output::amount(status.swim_raft.raft.pending_jobs, "run"),
     ));
     let mut table = output::table(&["agent", "state", "part", "http", "swim", "raft"]);
     for (id, peer) in &status.peers {
@@ -72,9 +76,6 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
     let health = client.get::<Health>("/health").await.ok();
     if let Some(notice) = health.and_then(|health| health.notice) {
         output::line(&notice);
-    }
-    if let Some(reason) = &status.joining {
-        output::line(&format!("not yet part of a cluster: {reason}"));
     }
     Ok(ExitCode::SUCCESS)
 }

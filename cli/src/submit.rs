@@ -21,6 +21,8 @@ use crate::{drain, forget, wait};
 /// How often to look whether a new run has its first task, and the pause between two looks.
 const LOOKS_MAX: u32 = 50;
 const LOOK_PAUSE: Duration = Duration::from_millis(20);
+/// So many tasks may be a slip of the finger, so a person at a terminal is asked.
+const ASKED_FROM: u32 = 1_000_000;
 
 pub(crate) async fn run(
     client: &Client,
@@ -165,6 +167,9 @@ fn refuse_openings(openings: &Openings) -> Result<(), Failure> {
 /// Refuses a whole line in quotes, such as `'echo hi'`: no program has that name.
 fn check_program(argv: &[String]) -> Result<(), Failure> {
     match argv {
+        [] => Err(Failure::usage(
+            "give a command after --, or a file with -f: ringrift submit -- echo hi".to_owned(),
+        )),
         [line] if line.contains(char::is_whitespace) && !Path::new(line).exists() => {
             Err(Failure::usage(format!(
                 "no program is called {line:?}. Leave out the quotes, or let a shell read the line: sh -c {line:?}"
@@ -176,8 +181,11 @@ fn check_program(argv: &[String]) -> Result<(), Failure> {
 
 fn job(args: args::Submit) -> Result<JobSpec, Failure> {
     check_program(&args.argv)?;
+    if args.count >= ASKED_FROM && !output::agrees(&format!("submit {} tasks?", args.count)) {
+        return Err(Failure::failed("no run was submitted".to_owned()));
+    }
     let each = args.parameters.of(&args.argv)?;
-    let mut env = args::map(args.env);
+    let mut env = args::map([args.env, args.secrets].concat());
     args.activated.pass_on(&mut env);
     Ok(JobSpec {
         cwd: args.folder.of_typed()?,
@@ -218,6 +226,7 @@ mod tests {
             check_program(&argv.iter().map(ToString::to_string).collect::<Vec<_>>())
         };
         assert!(check(&["echo hi"]).unwrap_err().message.contains("sh -c \"echo hi\""));
+        assert!(check(&[]).unwrap_err().message.starts_with("give a command"));
         assert!(check(&["echo", "hi there"]).is_ok() && check(&["true"]).is_ok());
     }
 

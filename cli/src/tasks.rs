@@ -91,7 +91,11 @@ pub(crate) async fn results(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let run_id = args.run_id.as_str();
-    let format = if json { args::ResultFormat::Jsonl } else { args.format };
+    let format = match (json, args.csv) {
+        (true, _) => args::ResultFormat::Jsonl,
+        (false, true) => args::ResultFormat::Csv,
+        (false, false) => args.format,
+    };
     if format == args::ResultFormat::Jsonl {
         each(client, run_id, |result| {
             let mut line = fields(&result.result);
@@ -161,16 +165,24 @@ async fn note_missing(client: &Client, run_id: &str) -> Result<ExitCode, Failure
 
 async fn csv(client: &Client, run_id: &str, header: &[&str]) -> Result<(), Failure> {
     let mut table = csv::Writer::from_writer(io::stdout().lock());
-    output::written(table.write_record(header).map_err(io::Error::from));
+    output::written(table.write_record(header).map_err(of_writer));
     let written = each(client, run_id, |result| {
         let cells = cells(header, &result);
         let row = cells.iter().map(|cell| output::for_stdout(cell).into_owned());
-        output::written(table.write_record(row.collect::<Vec<_>>()).map_err(io::Error::from));
+        output::written(table.write_record(row.collect::<Vec<_>>()).map_err(of_writer));
         Ok(true)
     });
     written.await?;
     output::written(table.flush());
     Ok(())
+}
+
+/// The error of the output itself, so that a closed pipe stays one.
+fn of_writer(error: csv::Error) -> io::Error {
+    match error.kind() {
+        csv::ErrorKind::Io(cause) => io::Error::new(cause.kind(), error),
+        _ => error.into(),
+    }
 }
 
 /// Hands each result to `take` until there are no more, or `take` returns false. Returns the names of the tasks'

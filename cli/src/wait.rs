@@ -6,31 +6,21 @@ use ringrift_client::Client;
 use ringrift_wire::run::{Phase, RunStatus};
 
 use crate::output::{self, Failure};
-use crate::{crosstable, watch};
+use crate::{crosstable, games, watch};
 
 /// The run failed, or was cancelled.
 pub(crate) const EXIT_RUN_FAILED: u8 = 4;
 
-/// Ctrl-C ended the command, as shells say it.
-const EXIT_INTERRUPTED: u8 = 130;
-
 /// Waits until the run has ended, and says how. The output of a single task goes to standard output.
 pub(crate) async fn run(client: &Client, run_id: &str, json: bool) -> Result<ExitCode, Failure> {
-    let status = tokio::select! {
-        status = watch::to_the_end(client, run_id, json) => status?,
-        _interrupted = tokio::signal::ctrl_c() => {
-            output::note(&format!(
-                "{run_id} goes on. Watch: ringrift wait {run_id}. End it: ringrift cancel {run_id}"
-            ));
-            return Ok(ExitCode::from(EXIT_INTERRUPTED));
-        }
-    };
+    let status = watch::to_the_end(client, run_id, json).await?;
     if json {
         output::json(&status)?;
         return Ok(exit_code(&status));
     }
     if status.kind.has_games() {
         crosstable::show(&status);
+        games::tell_a_fault(client, &status).await;
     }
     let sentence = format!("run {} {}: {}", status.run_id, status.phase, status.message);
     if !status.kind.has_games() && status.total == 1 {

@@ -1,10 +1,11 @@
 //! Watches a run: a progress bar, the current figures, and changes of the cluster.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::io::IsTerminal;
 use std::time::Duration;
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle};
 use ringrift_client::Client;
 use ringrift_core::run::tasks::in_one_line;
 use ringrift_wire::run::Decision;
@@ -31,6 +32,9 @@ const SILENT_LOOKS_MAX: u32 = 240;
 /// Failures that are printed as they come. `ringrift tasks RUN --failed` lists all.
 const FAILURES_TOLD_MAX: usize = 5;
 
+/// Ctrl-C ended the command, as shells say it.
+const EXIT_INTERRUPTED: u8 = 130;
+
 /// The view, and what it has seen of the cluster.
 struct View {
     bar: Option<ProgressBar>,
@@ -50,12 +54,22 @@ struct View {
     failures: usize,
 }
 
-/// Watches until the run has ended. Agents may come and go meanwhile.
+/// Watches until the run has ended, or until Ctrl-C. Agents may come and go meanwhile.
 pub(crate) async fn to_the_end(
     client: &Client,
     run_id: &str,
     quiet: bool,
 ) -> Result<RunStatus, Failure> {
+    tokio::select! {
+        status = follow(client, run_id, quiet) => status,
+        _interrupted = tokio::signal::ctrl_c() => Err(Failure {
+            message: format!("{run_id} goes on. Watch: ringrift wait {run_id}. End it: ringrift cancel {run_id}"),
+            exit: EXIT_INTERRUPTED,
+        }),
+    }
+}
+
+async fn follow(client: &Client, run_id: &str, quiet: bool) -> Result<RunStatus, Failure> {
     let mut client = client.clone();
     let mut view = View::open(quiet);
     let mut output = Followed::new(run_id);
@@ -91,7 +105,7 @@ pub(crate) async fn to_the_end(
 
 /// The state of one match-up: `v net-0411 +13.3 (-15.1 to +40.2), about 440 pairs to go`. A tournament has many, so the
 /// first player is named too.
-fn figure(kind: &RunKind, matchup: &MatchupStatus) -> String {
+pub(crate) fn figure(kind: &RunKind, matchup: &MatchupStatus) -> String {
     let [first, second] = &matchup.contestants;
     let first = if *kind == RunKind::Tournament { format!("{first} ") } else { String::new() };
     let rest = match (&matchup.decision, matchup.pairs_expected) {
@@ -123,6 +137,15 @@ const fn units(status: &RunStatus) -> &'static str {
     }
 }
 
+/// Writes how fast tasks end: `35/s`, `12/min` or `0.5/h`.
+fn rate(state: &ProgressState, out: &mut dyn fmt::Write) {
+    let _in_memory = match state.per_sec() {
+        rate @ 2.0.. => write!(out, "{rate:.0}/s"),
+        rate @ 0.03.. => write!(out, "{:.0}/min", rate * 60.0),
+        rate => write!(out, "{:.1}/h", rate * 3_600.0),
+    };
+}
+
 impl View {
     fn open(quiet: bool) -> Self {
         let bar = (!quiet && std::io::stderr().is_terminal())
@@ -147,7 +170,10 @@ impl View {
         self.tell_failures(status);
         let figures = status.matchups.iter().map(|matchup| figure(&status.kind, matchup));
         let figures: Vec<String> = figures.collect();
-        let text = if is_job { work(status) } else { figures.join("   ") };
+        // Between two short tasks or pairs, none runs for a moment.
+        self.still = if status.standstill().is_some() { self.still + 1 } else { 0 };
+        let text =
+            if is_job || self.still >= LOOKS_PER_LINE { work(status) } else { figures.join("   ") };
         if let Some(bar) = &self.bar {
             let ended = status.done + status.failed;
             // The time that is left is known when some tasks have ended.
@@ -155,17 +181,21 @@ impl View {
             if self.looks == 0 || knows_time != self.knows_time {
                 self.knows_time = knows_time;
                 let unit = units(status);
-                let left = if knows_time { "  about {eta} left" } else { "" };
+                let left = if knows_time { "  {per_sec}  about {eta} left" } else { "" };
                 let style = format!(
                     "{{bar:28.green/black}} {{pos}} {unit}  {{elapsed_precise}}{left}  {{msg}}"
                 );
                 if let Ok(style) = ProgressStyle::with_template(&style) {
-                    bar.set_style(style.progress_chars("━━ "));
+                    bar.set_style(style.progress_chars("━━ ").with_key("per_sec", rate));
                 }
             }
             bar.set_length(status.total);
             // Failed tasks are over too.
             bar.set_position(if is_job { ended } else { status.done });
+            if self.looks == 0 {
+                // Tasks that ended before the first look say nothing about the rate.
+                bar.reset_eta();
+            }
             bar.set_message(output::harmless(&text).into_owned());
         } else if is_job {
             self.explain(status);
@@ -223,8 +253,6 @@ impl View {
     fn explain(&mut self, status: &RunStatus) {
         let reason =
             status.standstill().map(|reason| reason.reason.to_string()).unwrap_or_default();
-        // Between two short tasks, nothing runs for a moment.
-        self.still = if reason.is_empty() { 0 } else { self.still + 1 };
         let is_short = (1..LOOKS_PER_LINE).contains(&self.still);
         if self.quiet || is_short || reason == self.reason {
             return;

@@ -5,12 +5,14 @@
     python3 clients/python/make_types.py --check    # fails if the types and the document differ
 
 The types are in src/ringrift/wire.py: those that the client uses, and the types that these contain.
+Some of them are also in src/ringrift/views.py, as dicts whose fields are attributes too.
 """
 
 from __future__ import annotations
 
 import argparse
 import json
+import re
 import sys
 from pathlib import Path
 from typing import Any, Dict, Iterator, List
@@ -18,8 +20,10 @@ from typing import Any, Dict, Iterator, List
 HERE = Path(__file__).resolve().parent
 DOCUMENT = HERE.parent.parent / "agent/tests/http/recorded/openapi.txt"
 TYPES = HERE / "src/ringrift/wire.py"
+VIEWS = HERE / "src/ringrift/views.py"
 
 USED = (
+    "LedgerPage",
     "ResultPage",
     "Retried",
     "RetryTasks",
@@ -36,6 +40,22 @@ HEAD = '''"""Types of requests and replies. make_types.py writes this file; do n
 from __future__ import annotations
 
 from typing import Any, Dict, List, Literal, Optional, TypedDict, Union
+'''
+
+VIEWED = ("MatchupStatus", "Standing", "RunStatus")
+
+VIEWS_HEAD = '''"""Replies as dicts whose fields are attributes too. make_types.py writes this file; do not edit it.
+
+A TypedDict cannot have attributes, so overloads give each key its type.
+"""
+
+# mypy: disable-error-code="override, no-overload-impl"
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Dict, List, Literal, Optional, overload
+
+from . import wire
 '''
 
 WORDS = {"string": "str", "integer": "int", "number": "float", "boolean": "bool"}
@@ -138,23 +158,53 @@ def definition(name: str, schema: Schema) -> str:
     return record(name, schema)
 
 
-def generate(recording: str) -> str:
-    """The content of wire.py."""
+def attribute(field: str, schema: Schema, is_required: bool) -> str:
+    """The value of a view's attribute. An absent list is empty, and any other absent field is `None`."""
+    is_list = schema.get("type") == "array"
+    default = ", []" if is_list else ""
+    value = f'fields["{field}"]' if is_required else f'fields.get("{field}"{default})'
+    if is_list and annotation(schema["items"]) in VIEWED:
+        return f"[{annotation(schema['items'])}View(entry) for entry in {value}]"
+    return value
+
+
+def view(name: str, schema: Schema) -> str:
+    """An object as a dict with attributes."""
+    body = [f"def __init__(self, fields: wire.{name}) -> None:", "    super().__init__(fields)"]
+    keys: Dict[str, List[str]] = {}
+    for field, kind in schema["properties"].items():
+        body.append(f"    self.{field} = {attribute(field, kind, field in schema['required'])}")
+        text = annotation(kind)
+        for other in set(references(kind)):
+            text = re.sub(rf"\b{other}\b", f"wire.{other}", text)
+        keys.setdefault(text, []).append(field)
+    body += ["", "if TYPE_CHECKING:"]
+    for text, fields in keys.items():
+        body += ["    @overload", f"    def __getitem__(self, key: Literal{json.dumps(fields)}) -> {text}: ..."]
+    body += ["    @overload", "    def __getitem__(self, key: str) -> object: ..."]
+    return "\n".join([f"class {name}View(Dict[str, Any]):", *(f"    {line}".rstrip() for line in body)])
+
+
+def generate(recording: str) -> Dict[Path, str]:
+    """The content of each file."""
     known = schemas(recording)
-    return "\n\n".join([HEAD, *(definition(name, known[name]) + "\n" for name in in_order(known))])
+    return {
+        TYPES: "\n\n".join([HEAD, *(definition(name, known[name]) + "\n" for name in in_order(known))]),
+        VIEWS: "\n\n".join([VIEWS_HEAD, *(view(name, known[name]) + "\n" for name in VIEWED)]),
+    }
 
 
 def main() -> int:
-    """Writes or checks the file."""
+    """Writes or checks the files."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
     parser.add_argument("--check", action="store_true", help="change nothing; fail if they differ")
     check = parser.parse_args().check
-    text = generate(DOCUMENT.read_text(encoding="utf-8"))
-    if not check:
-        TYPES.write_text(text, encoding="utf-8")
-    elif TYPES.read_text(encoding="utf-8") != text:
-        print(f"{TYPES} and {DOCUMENT} differ: run python3 {__file__}", file=sys.stderr)
-        return 1
+    for path, text in generate(DOCUMENT.read_text(encoding="utf-8")).items():
+        if not check:
+            path.write_text(text, encoding="utf-8")
+        elif path.read_text(encoding="utf-8") != text:
+            print(f"{path} and {DOCUMENT} differ: run python3 {__file__}", file=sys.stderr)
+            return 1
     return 0
 
 

@@ -108,7 +108,7 @@ pub enum Reason {
     PairsPlayed,
     /// A task failed for good, after all its attempts.
     TasksFailed,
-    /// Pairs kept failing for reasons outside of the engines, so they gave no score.
+    /// Too many pairs gave no score, or a baseline broke down in too many games.
     PairUnplayable,
     /// A run that it waited for failed or was cancelled.
     DependencyFailed,

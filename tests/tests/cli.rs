@@ -1,12 +1,18 @@
 //! The CLI against one real agent: what it prints, and its exit statuses.
 #![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
+#[path = "cli/programs.rs"]
+mod programs;
+#[path = "cli/terminal.rs"]
+mod terminal;
+
 use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use ringrift_tests::agents::{Binaries, Cluster, SECRET, wait_for};
 use serde_json::Value;
+use terminal::Terminal;
 use tokio::process::Command;
 
 const AGREE_LIMIT: Duration = Duration::from_secs(30);
@@ -179,28 +185,15 @@ async fn two_hundred_commands_are_followed_to_their_end_while_an_agent_dies() {
         wait_for("40 tasks", AGREE_LIMIT, begun).await.unwrap();
         cluster.agents[0].kill().await;
     };
-    let (waited, ()) = tokio::join!(ringrift(&asked, &submit), death);
-    assert_eq!(waited.status.code(), Some(4), "{waited:?}");
+    let ((code, seen), ()) = tokio::join!(Terminal::open(&asked, &submit).end(), death);
+    assert_eq!(code, Some(4), "{seen}");
     let expected = "run sweep1 failed: 7 of 200 tasks failed, 193 are done; ";
-    assert!(text(&waited).starts_with(expected), "{waited:?}");
-    assert!(String::from_utf8(waited.stderr).unwrap().contains("ringrift retry sweep1"));
-
-    let failed = text(&ringrift(&other, &["tasks", "sweep1", "--failed"]).await);
-    let names: Vec<&str> =
-        failed.lines().filter_map(|line| line.split_whitespace().next()).collect();
-    let expected = [11, 47, 60, 90, 120, 133, 170].map(|index| format!("sweep1/{index}"));
-    assert_eq!(names[1..], expected, "{failed}");
-    assert!(failed.contains("the program exited with code 7"), "{failed}");
-    let list = ringrift(&other, &["tasks", "sweep1", "--failed", "--json"]).await;
-    let tasks =
-        text(&list).lines().map(|line| serde_json::from_str(line).unwrap()).collect::<Vec<Value>>();
-    let alive = tasks
-        .iter()
-        .find(|task| task["node_id"] != "agent-1" && task["error"].to_string().contains("boom"));
-    if let Some(task) = alive {
-        let log = ringrift(&other, &["logs", task["task"].as_str().unwrap()]).await;
-        assert_eq!(text(&log).trim(), format!("boom in {}", task["index"]));
+    for words in
+        [expected, "of 200 tasks  00:", "/s  about ", "boom in 11", "ringrift retry sweep1"]
+    {
+        assert!(seen.contains(words), "{words}: {seen}");
     }
+    shows_failures_and_the_other_results(&other).await;
 
     let logs = ringrift(&other, &["logs", "sweep1"]).await;
     assert!(logs.status.success(), "the output that lies on the dead agent is left out: {logs:?}");
@@ -221,6 +214,28 @@ async fn two_hundred_commands_are_followed_to_their_end_while_an_agent_dies() {
     assert!(forgotten.status.success(), "{forgotten:?}");
     assert_eq!(ringrift(&other, &["get", "sweep1"]).await.status.code(), Some(1));
     cluster.stop().await;
+}
+
+async fn shows_failures_and_the_other_results(agent: &str) {
+    let failed = text(&ringrift(agent, &["tasks", "sweep1", "--failed"]).await);
+    let names: Vec<&str> =
+        failed.lines().filter_map(|line| line.split_whitespace().next()).collect();
+    let expected = [11, 47, 60, 90, 120, 133, 170].map(|index| format!("sweep1/{index}"));
+    assert_eq!(names[1..], expected, "{failed}");
+    assert!(failed.contains("the program exited with code 7"), "{failed}");
+    let list = ringrift(agent, &["tasks", "sweep1", "--failed", "--json"]).await;
+    let tasks =
+        text(&list).lines().map(|line| serde_json::from_str(line).unwrap()).collect::<Vec<Value>>();
+    let alive = tasks
+        .iter()
+        .find(|task| task["node_id"] != "agent-1" && task["error"].to_string().contains("boom"));
+    if let Some(task) = alive {
+        let log = ringrift(agent, &["logs", task["task"].as_str().unwrap()]).await;
+        assert_eq!(text(&log).trim(), format!("boom in {}", task["index"]));
+    }
+    assert_eq!(failed.matches("did not end within 2.0 s").count(), 2, "{failed}");
+    let table = text(&ringrift(agent, &["results", "sweep1", "--csv"]).await);
+    assert_eq!(table.lines().count(), 1 + 193, "{table}");
 }
 
 /// No agent of this cluster has the default address, but one has written down where the others are.
@@ -288,6 +303,24 @@ async fn a_gauntlet_is_watched_to_its_verdict() {
     // The same run again is only looked at; another expectation is exit status 5.
     assert_eq!(run("reject").await.status.code(), Some(5));
     assert_eq!(cluster.stop().await, Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn a_baseline_that_crashes_promotes_nobody_and_its_last_words_are_shown() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent(dir.path()).await;
+    let script = r#"while read -r line; do
+        case $line in go*) [ $((moves += 1)) -lt 3 ] || { echo out of memory >&2; break; } ;; esac
+        echo "$line"
+    done | ringrift-match engine"#;
+    std::fs::write(dir.path().join("late.sh"), script).unwrap();
+    let flags = "gauntlet run --pairs-min 4 --elo1 200 --candidate new=own@nodes=9 --baseline";
+    let rest = ["old=bash late.sh@nodes=9", "--cwd", dir.path().to_str().unwrap()];
+    let output = ringrift(&agent, &flags.split(' ').chain(rest).collect::<Vec<_>>()).await;
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
+    assert!(said.contains("the baseline old crashed") && said.contains("out of memory"), "{said}");
+    cluster.stop().await;
 }
 
 /// Runs `ringrift-agent restore`.

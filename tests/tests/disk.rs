@@ -3,6 +3,9 @@
 //! The disk is a small file system in memory, which only root may mount.
 #![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
+#[path = "disk/wild.rs"]
+mod wild;
+
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,6 +16,7 @@ use ringrift_tests::agents::{Binaries, Cluster, client};
 use ringrift_wire::problem::Code;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use serde_json::{Value, json};
+use tokio::sync::RwLock;
 
 const AGREE_LIMIT: Duration = Duration::from_secs(30);
 /// The agent looks at its disk twenty times a second.
@@ -21,6 +25,9 @@ const NOTICE_LIMIT: Duration = Duration::from_secs(10);
 const LARGE_ITEMS: usize = 400;
 const LARGE_ITEM_BYTES: usize = 50 * 1024;
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
+
+/// The test with a fork bomb runs alone, since it would hold the others up.
+static MACHINE: RwLock<()> = RwLock::const_new(());
 
 /// A small disk, gone when dropped.
 struct SmallDisk {
@@ -136,6 +143,7 @@ impl Agent {
 
 #[tokio::test]
 async fn a_full_disk_refuses_new_work_and_lets_work_end() {
+    let _shared = MACHINE.read().await;
     let dir = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(dir.path().join("small"));
     let mut agent = Agent::start(&disk.path).await;
@@ -173,6 +181,7 @@ async fn a_full_disk_refuses_new_work_and_lets_work_end() {
 
 #[tokio::test]
 async fn a_snapshot_that_does_not_fit_stops_nothing() {
+    let _shared = MACHINE.read().await;
     let dir = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(dir.path().join("small"));
     let agent = Agent::start(&disk.path).await;
@@ -208,6 +217,7 @@ async fn followers_first(agent: &Agent, disks: Vec<SmallDisk>) -> Vec<SmallDisk>
 
 #[tokio::test]
 async fn full_disks_of_a_majority_refuse_new_work_before_nothing_goes_any_more() {
+    let _shared = MACHINE.read().await;
     let dir = tempfile::tempdir().unwrap();
     let mount = |number: usize| SmallDisk::mount(dir.path().join(format!("agent-{number}")));
     let disks: Vec<SmallDisk> = (1..=3).map(mount).collect();

@@ -33,6 +33,7 @@ struct Player<'a> {
     place: usize,
     name: &'a str,
     points: String,
+    elo: String,
     games: String,
     wins: u32,
     draws: u32,
@@ -99,12 +100,13 @@ fn players(run: &RunStatus) -> Vec<Player<'_>> {
 }
 
 fn player<'a>(run: &RunStatus, standing: &'a Standing, scores: Vec<String>) -> Player<'a> {
-    let Standing { name, points, games, wins, draws, losses } = standing;
+    let Standing { name, points, games, wins, draws, losses, .. } = standing;
     let better = run.standings.iter().take_while(|other| other.points > *points).count();
     Player {
         place: better + 1,
         name,
         points: format!("{points:.1}"),
+        elo: standing.difference().unwrap_or_else(|| "–".to_owned()),
         games: count((*games).into()),
         wins: *wins,
         draws: *draws,

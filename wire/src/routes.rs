@@ -68,6 +68,7 @@ const fn settling(method: &'static str, path: &'static str, repeat: Repeat) -> R
 pub const ROUTES: &[Route] = &[
     waiting("GET", "/events", Repeat::Harmless),
     waiting("GET", "/nodes/{node_id}/stops", Repeat::Harmless),
+    waiting("GET", "/runs/{run_id}", Repeat::Harmless),
     // The same owner gets the same token again.
     waiting("POST", "/raft/lock/{name}", Repeat::Harmless),
     settling("DELETE", "/raft/lock/{name}", Repeat::Never),

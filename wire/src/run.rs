@@ -246,7 +246,7 @@ words! {
     pub enum RunFailure {
         /// At least one task failed for good, after all its attempts.
         TasksFailed = "TasksFailed",
-        /// Pairs kept failing for reasons outside of the engines, so they gave no score.
+        /// Too many pairs gave no score, or a baseline broke down in too many games.
         PairUnplayable = "PairUnplayable",
         /// A run that it waited for failed or was cancelled.
         DependencyFailed = "DependencyFailed",
@@ -412,6 +412,23 @@ pub struct Standing {
     pub draws: u32,
     /// Games lost.
     pub losses: u32,
+    /// Elo against all others together; absent before the end, or if it won or lost all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub elo: Option<f64>,
+    /// Lower end of its 95 % interval, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub elo_lower: Option<f64>,
+    /// Upper end of that interval, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub elo_upper: Option<f64>,
+}
+
+impl Standing {
+    /// Its Elo with the interval, such as `+13.3 (-0.9 to +26.7)`; `None` before the end.
+    #[must_use]
+    pub fn difference(&self) -> Option<String> {
+        ringrift_core::run::report::difference(self.elo, self.elo_lower, self.elo_upper)
+    }
 }
 
 /// A task or pair that failed.
@@ -432,6 +449,16 @@ pub struct RunList {
     pub runs: Vec<RunStatus>,
     /// Number of runs in this reply.
     pub count: usize,
+}
+
+/// Query of `GET /runs/{run_id}`.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct RunQuery {
+    /// Seconds to wait for the end of the run. After them the reply shows it as it is.
+    #[serde(default)]
+    pub wait_seconds: f64,
 }
 
 /// Query of `GET /runs`.

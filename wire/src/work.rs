@@ -35,6 +35,26 @@ pub struct LogsQuery {
     pub from: u64,
 }
 
+/// Query of `GET /work/{work_id}/usage`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct UsageQuery {
+    /// The attempt, from 1; the last one if absent.
+    pub attempt: Option<u32>,
+}
+
+/// Reply of `GET /work/{work_id}/usage`: the use of the machine by all processes of an attempt.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct AttemptUsage {
+    /// Processor time.
+    pub cpu_seconds: f64,
+    /// The most memory that was seen, at four looks a second. Memory that processes share counts for each of them.
+    pub peak_memory_bytes: u64,
+    /// Output that it printed, also what was not kept.
+    pub output_bytes: u64,
+}
+
 /// Body of `POST /work/claim`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

@@ -79,6 +79,7 @@ use self::network::link::Caller;
 use self::own_word::OwnWord;
 pub use self::promise::Forgotten;
 use self::propose::Proposer;
+pub use self::room::RESERVE_BYTES_MAX;
 use self::room::Room;
 use self::room::voters::Words;
 pub use self::runtime::aside;

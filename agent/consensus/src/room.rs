@@ -24,7 +24,7 @@ use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use crate::{DiskFull, Inner};
 
 /// Largest reserve. It lasts for hours of completions and votes.
-const RESERVE_BYTES_MAX: u64 = 256 * 1024 * 1024;
+pub const RESERVE_BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// On a small disk, the reserve is one part of this many.
 const RESERVE_PART: u64 = 20;
 /// Pause between two looks at a disk that is nearly full.

@@ -65,7 +65,7 @@ impl HeartbeatTimer {
                 slow,
                 of = WINDOW,
                 bound_ms = self.bound.as_millis(),
-                "heartbeats are too slow for this consensus profile; if it is fast, use safe"
+                "voters reply slowly: machines or network are busy; only --consensus-profile safe is made for that"
             );
         }
     }

@@ -59,7 +59,8 @@ impl Agent {
         while self.is_there {
             match self.socket.read(&mut chunk) {
                 Ok(0) => self.leave(),
-                Ok(length) => self.inbox.bytes().extend_from_slice(&chunk[..length]),
+                Ok(CHUNK_BYTES) => self.inbox.bytes().extend_from_slice(&chunk),
+                Ok(last) => return self.inbox.bytes().extend_from_slice(&chunk[..last]),
                 Err(error) if is_for_later(&error) => return,
                 Err(_reset) => self.leave(),
             }

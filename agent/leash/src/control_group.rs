@@ -1,4 +1,4 @@
-//! A control group for a program that reserves processors or memory, where the system lets the leash make one.
+//! A control group for a program, where the system lets the leash make one.
 //!
 //! The kernel then kills all processes of the program at once, also while they start new ones. Where it has the
 //! controllers for it, programs share busy processors by what they reserve, and a sudden need of memory ends the program
@@ -31,8 +31,11 @@ const AGENT_WEIGHT: &str = "1000";
 const PROGRAM_WEIGHT: u64 = 100;
 /// The largest weight that the kernel accepts.
 const WEIGHT_MAX: u64 = 10_000;
-/// Processes allowed beyond [`PROCESSES_MAX`], so that [`crate::watch`] can see that there are too many.
-const PROCESSES_SPARE: usize = 64;
+/// The kernel's limit counts threads. This is half of the numbers that a machine has by default, and far enough beyond
+/// [`PROCESSES_MAX`] that [`crate::watch`] sees a fork bomb, and tells it.
+const THREADS_MAX: usize = 4 * PROCESSES_MAX;
+/// The name of a group, before the number of its leash.
+const OF_TASK: &str = "ringrift-task-";
 
 /// The group of one program. It is removed when this is dropped.
 #[derive(Debug)]
@@ -43,11 +46,8 @@ pub(crate) struct ControlGroup {
 }
 
 impl ControlGroup {
-    /// `None` if the program reserves nothing, or where the system does not allow it.
+    /// `None` where the system does not allow it.
     pub(crate) fn new(reserved: &Reservation) -> Option<Self> {
-        if *reserved == Reservation::default() {
-            return None;
-        }
         let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
         let name = groups.lines().find_map(|line| line.strip_prefix("0::/"))?;
         let places = MOUNTS.iter().map(|mount| Path::new(mount).join(name));
@@ -65,14 +65,15 @@ impl ControlGroup {
         if base != own {
             let _equal_weight = fs::write(own.join("cpu.weight"), AGENT_WEIGHT);
         }
-        let path = base.join(format!("ringrift-task-{leash}"));
+        remove_abandoned(base);
+        let path = base.join(format!("{OF_TASK}{leash}"));
         fs::create_dir(&path).ok()?;
         let mut group = Self { path, memory: None };
         if reserved.cpu_milli > 0 {
             let weight = u64::from(reserved.cpu_milli) * PROGRAM_WEIGHT / 1_000;
             group.set("cpu.weight", &weight.clamp(1, WEIGHT_MAX).to_string());
         }
-        group.set("pids.max", &(PROCESSES_MAX + PROCESSES_SPARE).to_string());
+        group.set("pids.max", &THREADS_MAX.to_string());
         // All processes of a program end together, so that its end has one cause.
         group.set("memory.oom.group", "1");
         group.memory = reserved.memory.filter(|bytes| group.set("memory.max", &bytes.to_string()));
@@ -106,6 +107,17 @@ impl ControlGroup {
     }
 }
 
+/// Removes the empty groups of leashes that were killed.
+fn remove_abandoned(base: &Path) {
+    for group in fs::read_dir(base).into_iter().flatten().flatten() {
+        if let Some(leash) = group.file_name().to_string_lossy().strip_prefix(OF_TASK)
+            && !Path::new("/proc").join(leash).exists()
+        {
+            let _not_empty = fs::remove_dir(group.path());
+        }
+    }
+}
+
 impl Drop for ControlGroup {
     fn drop(&mut self) {
         let _not_empty = fs::remove_dir(&self.path);
@@ -124,13 +136,16 @@ mod tests {
         fs::create_dir_all(&own).unwrap();
         let read = |file: &Path| fs::read_to_string(file).unwrap();
         let reserved = Reservation { cpu_milli: 2_500, memory: Some(1 << 30) };
+        let abandoned = unit.join("ringrift-task-99999999");
+        fs::create_dir(&abandoned).unwrap();
         let group = ControlGroup::beside(&own, 7, &reserved).unwrap();
+        assert!(!abandoned.exists());
         assert_eq!(group.path, unit.join("ringrift-task-7"));
         assert_eq!(read(&unit.join("cgroup.subtree_control")), "+cpu +memory +pids");
         assert_eq!(read(&own.join("cpu.weight")), "1000");
         let limits = ["cpu.weight", "pids.max", "memory.max", "memory.oom.group"];
         let limits = limits.map(|file| read(&group.path.join(file)));
-        assert_eq!(limits, ["250", "4160", "1073741824", "1"]);
+        assert_eq!(limits, ["250", "16384", "1073741824", "1"]);
         group.add(rustix::process::getpid());
         assert_eq!(read(&group.path.join("cgroup.procs")), std::process::id().to_string());
         let events = |oom, kills| {

@@ -33,7 +33,8 @@
 //! [`Report::Replied`], [`Order::KeepUntil`], [`Order::AskToEnd`] and [`Order::Kill`].
 //!
 //! They travel through a stream socket: the length in four bytes (little-endian), then as many bytes of
-//! postcard. Postcard numbers the variants of an enum, so a new one comes last.
+//! postcard. Postcard numbers the variants of an enum, so a new one comes last. A message may get one further field at its end, if
+//! that is an `Option`: an earlier reader leaves it out, and a later one takes it as `None` where it is missing.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -52,13 +53,15 @@ pub const MESSAGE_BYTES_MAX: usize = 2 * INPUT_BYTES_MAX;
 /// Memory that an inbox keeps when it is empty: enough for the messages of most programs.
 const INBOX_BYTES_KEPT: usize = 64 * 1024;
 /// The beginning of a program's output that is kept in its log, both streams together. After it comes the end of each
-/// stream. Between two looks at the size of all logs, a hundred programs end.
+/// stream.
 pub const LOG_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// The end of each output that comes with [`Report::Ended`]: the longest result of a task with its line end, and one
 /// byte more, by which a longer last line shows itself.
 pub const TAIL_BYTES: usize = 64 * 1024 + 2;
 /// The file name of the socket on which an agent waits for the leashes of the one before.
 pub const SUCCESSOR_SOCKET: &str = "leashes.sock";
+/// Shorter tasks report no [`Usage`]: the leash looks too seldom for them, and measuring would slow them down.
+pub const MEASURED_FROM: Duration = Duration::from_secs(1);
 /// Bytes of a message's length.
 const LENGTH_BYTES: usize = size_of::<u32>();
 
@@ -132,6 +135,8 @@ pub struct Task {
     pub log: PathBuf,
     /// Stands in the log behind the number of bytes that are left out there.
     pub cut: String,
+    /// Secrets. The log has stars in their place.
+    pub hidden: Vec<String>,
     /// The way to the next agent, in case this one dies; `None` to kill the program then.
     pub successor: Option<Successor>,
 }
@@ -170,6 +175,8 @@ pub enum Report {
         stdout: Tail,
         /// The end of its standard error.
         stderr: Tail,
+        /// `None` if the task took less than [`MEASURED_FROM`].
+        usage: Option<Usage>,
     },
     /// To the next agent: a program of the one before is here. If it has ended, [`Report::Ended`] follows.
     Returned {
@@ -188,7 +195,20 @@ pub enum Report {
         stdout: Tail,
         /// The end of its standard error.
         stderr: Tail,
+        /// `None` if the task took less than [`MEASURED_FROM`].
+        usage: Option<Usage>,
     },
+}
+
+/// The use of the machine by all processes of one task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Usage {
+    /// Processor time.
+    pub cpu: Duration,
+    /// The most bytes of memory that the leash has seen.
+    pub memory: u64,
+    /// Bytes of output, also those that its log lacks.
+    pub output: u64,
 }
 
 /// The last bytes of an output, at most [`TAIL_BYTES`].
@@ -292,7 +312,10 @@ impl Inbox {
             return Err(too_long(length));
         }
         let Some(message) = rest.get(..length) else { return Ok(None) };
-        let message = postcard::from_bytes(message).map_err(io::Error::other)?;
+        let message = postcard::from_bytes(message).or_else(|_short| {
+            // A zero is `None`.
+            postcard::from_bytes(&[message, &[0]].concat()).map_err(io::Error::other)
+        })?;
         self.bytes.drain(..LENGTH_BYTES + length);
         // A long input is rare, and a leash stays for long.
         self.bytes.shrink_to(INBOX_BYTES_KEPT);
@@ -333,15 +356,23 @@ mod tests {
             |message: Vec<u8>| message.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let tail = |text: &str| Tail { bytes: text.into(), was_cut: false };
         let end = End::Exited { code: 3 };
-        let ended = Report::Ended { end, stdout: tail("a"), stderr: tail("") };
+        let ended = Report::Ended { end, stdout: tail("a"), stderr: tail(""), usage: None };
         let returned = Report::Returned { note: vec![7], group: 300, has_ended: true };
-        let replied = Report::Replied { line: vec![7], stdout: tail("a"), stderr: tail("") };
+        let replied =
+            Report::Replied { line: vec![7], stdout: tail("a"), stderr: tail(""), usage: None };
         assert_eq!(packed(pack(&Order::KeepUntil(until)).unwrap()), "07000000010180cab5ee01");
         assert_eq!(packed(pack(&Order::AskToEnd).unwrap()), "0100000002");
         assert_eq!(packed(pack(&Order::Kill).unwrap()), "0100000003");
-        assert_eq!(packed(pack(&ended).unwrap()), "080000000200060161000000");
+        assert_eq!(packed(pack(&ended).unwrap()), "09000000020006016100000000");
         assert_eq!(packed(pack(&returned).unwrap()), "06000000030107d80401");
-        assert_eq!(packed(pack(&replied).unwrap()), "080000000401070161000000");
+        assert_eq!(packed(pack(&replied).unwrap()), "09000000040107016100000000");
+        // Before `usage` came:
+        let mut inbox = Inbox::default();
+        inbox.bytes().extend([8, 0, 0, 0, 2, 0, 6, 1, 0x61, 0, 0, 0]);
+        inbox.bytes().extend([8, 0, 0, 0, 4, 1, 7, 1, 0x61, 0, 0, 0]);
+        assert_eq!([inbox.take().unwrap(), inbox.take().unwrap()], [Some(ended), Some(replied)]);
+        inbox.bytes().extend(pack(&(Order::Kill, Some(7))).unwrap());
+        assert_eq!(inbox.take().unwrap(), Some(Order::Kill), "a further field is left out");
     }
 
     #[test]

@@ -19,6 +19,7 @@ mod agent;
 mod alarm;
 mod control_group;
 mod identity;
+mod meter;
 mod output;
 mod processes;
 mod replies;
@@ -37,9 +38,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent::Agent;
-use alarm::Alarm;
+use alarm::{Alarm, since_boot};
+use meter::Meter;
 use output::Output;
-use ringrift_leash::{Order, Program, Report, Task};
+use ringrift_leash::{Order, Program, Report, Task, Usage};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 use rustix::process::Signal;
@@ -47,7 +49,7 @@ use signal_hook::consts::{
     SIGALRM, SIGCHLD, SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,
 };
 use start::Running;
-use successor::{LOOK_INTERVAL, Legacy, since_boot};
+use successor::{LOOK_INTERVAL, Legacy};
 
 /// A persistent program ends when it has had no task for so long. It may hold the memory of a GPU.
 const IDLE_MAX: Duration = Duration::from_secs(60);
@@ -89,11 +91,24 @@ fn unread() -> Report {
     }
 }
 
+fn usage(meter: &Meter, running: &Running, output: &Output) -> Option<Usage> {
+    Some(Usage { cpu: meter.read()?, memory: running.watch.peak, output: output.bytes() })
+}
+
+/// The sources that may have something to read. To ask the others would cost a system call each.
+#[derive(Clone, Copy)]
+struct News {
+    of_death: bool,
+    of_agent: bool,
+    of_streams: bool,
+}
+
 struct Leash {
     alarm: Alarm,
     /// Gets a byte whenever a process below has died.
     deaths: UnixStream,
     output: Output,
+    meter: Meter,
     running: Option<Running>,
     /// The last program, for the next agent; `None` if that one need not hear of it.
     legacy: Option<Legacy>,
@@ -121,14 +136,16 @@ impl Leash {
         // Otherwise lists of processes show the number of the open file that this program was started from.
         let _other_name = std::fs::write("/proc/self/comm", "ringrift-leash");
         let (alarm, output) = (Alarm::new()?, Output::new());
-        Ok(Self { alarm, deaths, output, running: None, legacy: None })
+        Ok(Self { alarm, deaths, output, meter: Meter::default(), running: None, legacy: None })
     }
 
     /// Runs what the agent orders. Ends when the agent has gone, and with it the last program.
     fn serve(mut self, mut agent: Agent) -> io::Result<()> {
         while agent.is_there() || self.running.is_some() || self.legacy.is_some() {
-            self.wait(&agent)?;
-            agent.receive();
+            let news = self.wait(&agent)?;
+            if news.of_agent {
+                agent.receive();
+            }
             while let Some(order) = agent.next_order() {
                 self.obey(order, &mut agent)?;
             }
@@ -136,16 +153,17 @@ impl Leash {
                 self.look_for_successor(&mut agent)?;
             }
             self.output.look();
-            self.look_after(&mut agent)?;
+            self.look_after(&mut agent, news)?;
             agent.send();
         }
         Ok(())
     }
 
     /// Waits until there is something to do.
-    fn wait(&self, agent: &Agent) -> io::Result<()> {
+    fn wait(&self, agent: &Agent) -> io::Result<News> {
         let mut sources = vec![PollFd::new(&self.deaths, PollFlags::IN)];
         agent.add_sources(&mut sources);
+        let others = sources.len();
         self.output.add_sources(&mut sources);
         if let Some(running) = &self.running {
             if !running.tree.is_late() {
@@ -158,7 +176,17 @@ impl Leash {
         let pauses = [watched.map(|it| it.watch.pause()), is_looking.then_some(LOOK_INTERVAL)];
         let pause = pauses.into_iter().flatten().min().and_then(|pause| pause.try_into().ok());
         match poll(&mut sources, pause.as_ref()) {
-            Ok(_) | Err(Errno::INTR) => Ok(()),
+            Ok(_) => {
+                let any =
+                    |sources: &[PollFd<'_>]| sources.iter().any(|it| !it.revents().is_empty());
+                Ok(News {
+                    of_death: any(&sources[..1]),
+                    of_agent: any(&sources[1..others]),
+                    of_streams: any(&sources[others..]),
+                })
+            }
+            // The signal of a death does this. Other news waits for the next turn.
+            Err(Errno::INTR) => Ok(News { of_death: true, of_agent: false, of_streams: true }),
             Err(error) => Err(error.into()),
         }
     }
@@ -191,10 +219,13 @@ impl Leash {
     }
 
     fn start(&mut self, mut program: Program, agent: &mut Agent) {
-        let name = program.argv.first().cloned().unwrap_or_default();
+        let mut name = program.argv.first().cloned().unwrap_or_default();
+        if name.contains('/') && !name.starts_with('/') {
+            name = format!("{name} in {}", program.cwd.display());
+        }
         let (until, successor) = (program.task.until, program.task.successor.take());
         let started = self.begin(&mut program.task).and_then(|()| {
-            if self.alarm.has_rung()? {
+            if self.alarm.has_rung() {
                 return Err(io::Error::other("its lease or its time was over before it began"));
             }
             start::start(program)
@@ -212,7 +243,8 @@ impl Leash {
 
     fn begin(&mut self, task: &mut Task) -> io::Result<()> {
         self.legacy = None;
-        self.output.begin(take(&mut task.log), take(&mut task.cut));
+        self.meter.begin();
+        self.output.begin(take(&mut task.log), take(&mut task.cut), take(&mut task.hidden));
         self.alarm.set(task.until)
     }
 
@@ -222,6 +254,7 @@ impl Leash {
             Some(running) if !running.tree.is_ending() && running.streams.is_open() => {
                 let group = running.tree.group();
                 (running.has_task, running.is_experienced) = (true, true);
+                running.watch.peak = 0;
                 running.streams.give(take(&mut task.input), task.reply.take().unwrap_or_default());
                 if !running.streams.is_open() {
                     // The program has closed its input. Its end is reported as that of one that has not read the task.
@@ -237,11 +270,14 @@ impl Leash {
     }
 
     /// Does what the running program needs, and reports its end.
-    fn look_after(&mut self, agent: &mut Agent) -> io::Result<()> {
-        let has_died = self.deaths.read(&mut [0; 64]).is_ok();
+    fn look_after(&mut self, agent: &mut Agent, news: News) -> io::Result<()> {
+        let has_died = news.of_death && self.deaths.read(&mut [0; 64]).is_ok();
+        if let Some(running) = self.running.as_mut().filter(|_| news.of_streams || has_died) {
+            running.streams.pass(&mut self.output);
+        }
         self.pass_on_reply(agent)?;
         let Some(running) = &mut self.running else { return Ok(()) };
-        let is_late = self.alarm.has_rung()?;
+        let is_late = self.alarm.has_rung();
         if is_late {
             running.tree.kill_late();
         } else if !agent.is_there() && self.legacy.is_none() {
@@ -269,7 +305,8 @@ impl Leash {
                 agent.tell(&unread());
                 self.legacy = None;
             } else if running.has_task {
-                let ended = Report::Ended { end, stdout, stderr };
+                let usage = usage(&self.meter, running, &self.output);
+                let ended = Report::Ended { end, stdout, stderr, usage };
                 agent.tell(&ended);
                 if let Some(legacy) = &mut self.legacy {
                     legacy.ended = Some(ended);
@@ -286,10 +323,9 @@ impl Leash {
         Ok(())
     }
 
-    /// Takes what the program has written, and reports the reply of a persistent one.
+    /// Reports the reply of a persistent program.
     fn pass_on_reply(&mut self, agent: &mut Agent) -> io::Result<()> {
         let Some(running) = &mut self.running else { return Ok(()) };
-        running.streams.pass(&mut self.output);
         if let Some(reply) = running.streams.take_reply() {
             running.streams.pass_rest(&mut self.output);
             self.output.finish();
@@ -299,7 +335,8 @@ impl Leash {
             && let Some(line) = running.reply.take()
         {
             let (stdout, stderr) = self.output.take_tails();
-            let replied = Report::Replied { line, stdout, stderr };
+            let usage = usage(&self.meter, running, &self.output);
+            let replied = Report::Replied { line, stdout, stderr, usage };
             agent.tell(&replied);
             if let Some(legacy) = &mut self.legacy {
                 legacy.ended = Some(replied);
@@ -314,7 +351,7 @@ impl Leash {
     fn look_for_successor(&mut self, agent: &mut Agent) -> io::Result<()> {
         let Some(legacy) = &mut self.legacy else { return Ok(()) };
         self.alarm.set(legacy.look())?;
-        if self.alarm.has_rung()? {
+        if self.alarm.has_rung() {
             self.legacy = None;
         } else if let Ok(socket) = legacy.find() {
             *agent = Agent::at(socket);

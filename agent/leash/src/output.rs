@@ -30,6 +30,7 @@ pub(crate) struct Output {
     pub(crate) stderr: Tail,
     log: PathBuf,
     cut_text: String,
+    hidden: Vec<String>,
     written: usize,
     cut: usize,
     writer: Option<Writer>,
@@ -52,13 +53,13 @@ impl Output {
     pub(crate) fn new() -> Self {
         let (stdout, stderr) = (Tail::default(), Tail::default());
         let (log, cut_text) = (PathBuf::new(), String::new());
-        Self { stdout, stderr, log, cut_text, written: 0, cut: 0, writer: None }
+        Self { stdout, stderr, log, cut_text, hidden: Vec::new(), written: 0, cut: 0, writer: None }
     }
 
     /// Begins anew for the next program.
-    pub(crate) fn begin(&mut self, log: PathBuf, cut_text: String) {
+    pub(crate) fn begin(&mut self, log: PathBuf, cut_text: String, hidden: Vec<String>) {
         let writer = self.writer.take();
-        *self = Self { log, cut_text, writer, ..Self::new() };
+        *self = Self { log, cut_text, hidden, writer, ..Self::new() };
     }
 
     /// Whether the disk keeps up.
@@ -80,6 +81,7 @@ impl Output {
     /// Looks which steps are done.
     pub(crate) fn look(&mut self) {
         if let Some(writer) = &mut self.writer
+            && writer.waiting > 0
             && let Ok(done) = writer.done.read(&mut [0; 64])
         {
             writer.waiting = writer.waiting.saturating_sub(done);
@@ -109,7 +111,7 @@ impl Output {
         self.written = self.written.saturating_add(kept.len());
         self.cut = self.cut.saturating_add(cut.len());
         if !kept.is_empty() {
-            self.step(Step::Write(kept.to_vec()));
+            self.write(kept.to_vec());
         }
     }
 
@@ -121,13 +123,30 @@ impl Output {
         if self.cut > 0 {
             let mark = format!("\n[ringrift: {}{}\n", self.cut, self.cut_text);
             let end = [mark.as_bytes(), &self.stdout.bytes, &self.stderr.bytes].concat();
-            self.step(Step::Write(end));
+            self.write(end);
         }
         self.step(Step::Close);
     }
 
+    /// Bytes that the program has printed.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.written.saturating_add(self.cut) as u64
+    }
+
     pub(crate) fn take_tails(&mut self) -> (Tail, Tail) {
         (take(&mut self.stdout), take(&mut self.stderr))
+    }
+
+    /// A secret that comes in two chunks is not found. To wait for the rest would hold back output that somebody follows.
+    fn write(&mut self, mut bytes: Vec<u8>) {
+        for secret in &self.hidden {
+            for at in 0..bytes.len() {
+                if bytes[at..].starts_with(secret.as_bytes()) {
+                    bytes[at..at + secret.len()].fill(b'*');
+                }
+            }
+        }
+        self.step(Step::Write(bytes));
     }
 
     fn step(&mut self, step: Step) {

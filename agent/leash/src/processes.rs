@@ -1,7 +1,9 @@
 //! Finds the processes below this one.
 
 use std::fs;
+use std::ops::Range;
 use std::path::Path;
+use std::time::Duration;
 
 use rustix::process::Pid;
 
@@ -10,6 +12,23 @@ pub(crate) const PROCESSES_MAX: usize = 4_096;
 /// The children of this process, which has one thread. Some kernels do not have this file; there, all processes of the
 /// machine are searched.
 const CHILDREN: &str = "/proc/thread-self/children";
+
+/// The unit of times in `/proc`.
+const TICK_MS: u64 = 10;
+/// Fields of `/proc/PID/stat`, counted from the state: the times of a process with those of its collected children, and the
+/// latter alone.
+const ALL_TIMES: Range<usize> = 11..15;
+const TIMES_OF_CHILDREN: Range<usize> = 13..15;
+
+/// The processor time of all processes that are or were below this one.
+pub(crate) fn processor_time() -> Duration {
+    let ticks = |process: Pid, fields: Range<usize>| -> u64 {
+        let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
+        fields.filter_map(|at| field_in(&stat, at)?.parse::<u64>().ok()).sum()
+    };
+    let alive: u64 = below(PROCESSES_MAX).into_iter().map(|it| ticks(it, ALL_TIMES)).sum();
+    Duration::from_millis((alive + ticks(rustix::process::getpid(), TIMES_OF_CHILDREN)) * TICK_MS)
+}
 
 /// The children of this process.
 pub(crate) fn children() -> Vec<Pid> {
@@ -70,11 +89,14 @@ fn parents() -> Vec<(Pid, Pid)> {
         .collect()
 }
 
-/// The parent's number in a line of `/proc/PID/stat`. The program's name in it may hold anything,
-/// also brackets and spaces, so what counts begins after the last bracket.
 fn parent_in(stat: &str) -> Option<i32> {
-    let (_, after_name) = stat.rsplit_once(')')?;
-    after_name.split_ascii_whitespace().nth(1)?.parse().ok()
+    field_in(stat, 1)?.parse().ok()
+}
+
+/// A field of `/proc/PID/stat`. The program's name there may hold anything, also brackets and spaces, so fields are counted
+/// from the last bracket.
+fn field_in(stat: &str, at: usize) -> Option<&str> {
+    stat.rsplit_once(')')?.1.split_ascii_whitespace().nth(at)
 }
 
 #[cfg(test)]

@@ -44,7 +44,7 @@ pub(crate) fn start(program: Program) -> io::Result<Running> {
         .process_group(0)
         .spawn()?;
     let tree = Tree::new(&child);
-    let Task { input, reply, until: _, log: _, cut: _, successor: _ } = program.task;
+    let Task { input, reply, until: _, log: _, cut: _, hidden: _, successor: _ } = program.task;
     let streams = Streams::new(&mut child, input, reply)?;
     Ok(Running {
         streams,

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use ringrift_leash::{Report, Successor, socket_in};
 use rustix::net::{AddressFamily, SocketAddrUnix, SocketFlags, SocketType, connect, socket_with};
-use rustix::time::{ClockId, clock_gettime};
+
+use crate::alarm::since_boot;
 
 /// Pause between two looks for the next agent.
 pub(crate) const LOOK_INTERVAL: Duration = Duration::from_millis(100);
@@ -57,9 +58,4 @@ fn to(path: &Path) -> io::Result<UnixStream> {
     let socket = socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None)?;
     connect(&socket, &SocketAddrUnix::new(path)?)?;
     Ok(UnixStream::from(socket))
-}
-
-pub(crate) fn since_boot() -> Duration {
-    let time = clock_gettime(ClockId::Boottime);
-    Duration::new(time.tv_sec.try_into().unwrap_or(0), time.tv_nsec.try_into().unwrap_or(0))
 }

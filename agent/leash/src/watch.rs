@@ -10,9 +10,9 @@ use std::time::Duration;
 use ringrift_leash::{End, Reservation};
 use rustix::process::Pid;
 
+use crate::alarm::since_boot;
 use crate::control_group::ControlGroup;
 use crate::processes::{self, PROCESSES_MAX};
-use crate::successor::since_boot;
 use crate::tree::Tree;
 
 /// Time between two looks. A look at many processes takes milliseconds, and then the next one comes later.
@@ -26,13 +26,20 @@ const OOM_SCORE_FILE: &str = "/proc/self/oom_score_adj";
 pub(crate) struct Watch {
     reserved: Reservation,
     has_looked: bool,
+    /// The most bytes of memory that were seen during the present task.
+    pub(crate) peak: u64,
     /// The next look, as time since boot.
     at: Duration,
 }
 
 impl Watch {
     pub(crate) fn new(reserved: Reservation) -> Self {
-        Self { reserved, has_looked: false, at: since_boot().saturating_add(LOOK_INTERVAL) }
+        Self {
+            reserved,
+            has_looked: false,
+            peak: 0,
+            at: since_boot().saturating_add(LOOK_INTERVAL),
+        }
     }
 
     /// The time until the next look.
@@ -59,17 +66,16 @@ impl Watch {
         excess
     }
 
-    fn excess(&self, processes: &[Pid]) -> Option<End> {
+    fn excess(&mut self, processes: &[Pid]) -> Option<End> {
         if processes.len() > PROCESSES_MAX {
             return Some(End::Processes {
                 count: u32::try_from(processes.len()).unwrap_or(u32::MAX),
             });
         }
-        let limit = self.reserved.memory?;
         // Processes share memory after a fork, so this sum can be too high. The exact one takes the kernel longer.
-        if sum(processes, resident) <= limit {
-            return None;
-        }
+        let at_most = sum(processes, resident);
+        self.peak = self.peak.max(at_most);
+        let limit = self.reserved.memory.filter(|limit| at_most > *limit)?;
         let used = sum(processes, proportional);
         (used > limit).then_some(End::Memory { used })
     }

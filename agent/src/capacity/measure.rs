@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use ringrift_core::queue::resources::Capacity;
-use rustix::fs::statvfs;
+use ringrift_system::disk;
 
 use crate::gpus::mebibytes;
 
@@ -19,7 +19,7 @@ pub(super) fn now(data_dir: &Path) -> Capacity {
     Capacity {
         cpu_milli: cpu_milli(),
         memory_mib: mebibytes(machine_memory().min(limit)),
-        disk_free_mib: mebibytes(disk_free(data_dir)),
+        disk_free_mib: mebibytes(disk::free(data_dir)),
         ..Capacity::default()
     }
 }
@@ -33,26 +33,6 @@ fn cpu_milli() -> u32 {
 fn machine_memory() -> u64 {
     let machine = rustix::system::sysinfo();
     machine.totalram.saturating_mul(u64::from(machine.mem_unit))
-}
-
-/// The used part of the disk under a directory in percent, of its space or its files, whatever is more. Zero if it cannot
-/// be measured.
-pub(super) fn disk_used(directory: &Path) -> u8 {
-    let Ok(disk) = statvfs(directory) else { return 0 };
-    let space = percent(disk.f_blocks, disk.f_bfree, disk.f_bavail);
-    space.max(percent(disk.f_files, disk.f_ffree, disk.f_favail))
-}
-
-/// The used part of what this process could use. A part of what is free is kept for the administrator.
-fn percent(all: u64, free: u64, available: u64) -> u8 {
-    let used = u128::from(all.saturating_sub(free));
-    let usable = used + u128::from(available);
-    u8::try_from((used * 100).div_ceil(usable.max(1))).unwrap_or(100)
-}
-
-/// Bytes that are free for this process.
-fn disk_free(directory: &Path) -> u64 {
-    statvfs(directory).map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 /// The tightest limit on this process's memory, of its own control group and all around it. `groups` is
@@ -98,9 +78,6 @@ mod tests {
         let here = now(directory.path());
         assert!(here.cpu_milli >= 1_000 && here.memory_mib > 0);
         assert_eq!(now(Path::new("/nowhere/at/all")).disk_free_mib, 0);
-        assert!((1..=100).contains(&disk_used(Path::new("/"))));
-        assert_eq!(percent(100, 40, 30), 67);
-        assert_eq!([percent(0, 0, 0), percent(5, 0, 0), percent(5, 5, 5)], [0, 100, 0]);
     }
 
     #[test]

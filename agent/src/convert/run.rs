@@ -8,6 +8,7 @@ use ringrift_core::machine::Machine;
 use ringrift_core::queue::capability;
 use ringrift_core::queue::failure::FailureKind;
 use ringrift_core::queue::item::Needs;
+use ringrift_core::queue::process;
 use ringrift_core::queue::resources::Demand;
 use ringrift_core::queue::why::Reason;
 use ringrift_core::run::report::{self, MatchupReport, RunReport, Standing};
@@ -70,7 +71,8 @@ fn job_spec(job: wire::JobSpec) -> Result<core::JobSpec, Failure> {
         text.parse::<FailureKind>().map_err(refuse)
     };
     let retry_on = retry_on.iter().enumerate().map(kind).collect::<Result<_, _>>()?;
-    let capabilities = cwd.iter().map(|cwd| capability::with_folder(cwd)).collect();
+    let needed = cwd.iter().chain(process::secrets(&env));
+    let capabilities = needed.map(|needed| capability::with_folder(needed)).collect();
     Ok(core::JobSpec {
         completions: match (completions, u32::try_from(each.len())) {
             (1, Ok(tasks)) if tasks > 0 => tasks,
@@ -315,8 +317,8 @@ fn matchup(report: MatchupReport, faults: [wire::Faults; 2]) -> wire::MatchupSta
 }
 
 pub(super) fn standing(standing: Standing) -> wire::Standing {
-    let Standing { name, points, games, wins, draws, losses } = standing;
-    wire::Standing { name, points, games, wins, draws, losses }
+    let Standing { name, points, games, wins, draws, losses, elo, elo_lower, elo_upper } = standing;
+    wire::Standing { name, points, games, wins, draws, losses, elo, elo_lower, elo_upper }
 }
 
 fn failure(fallen: &Fallen) -> wire::FailureStatus {

@@ -1,12 +1,9 @@
 //! Gauntlets in one call. Each is a run.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use ringrift_core::id::RunId;
-use ringrift_core::machine::Machine;
 use ringrift_core::run::RunSpec as CoreSpec;
 use ringrift_wire::job::{QuickEval, QuickEvalResult};
 use ringrift_wire::problem::Problem;
@@ -18,7 +15,6 @@ use super::reply::Answer;
 use super::{Doors, runs};
 use crate::convert;
 use crate::requests::Requests;
-use crate::requests::failure::Failure;
 
 /// Submits a gauntlet as a run; the same one under the same id again is harmless.
 #[utoipa::path(
@@ -57,27 +53,12 @@ pub(crate) async fn quick_eval(
     // Taken before the run begins: a caller that finds no place here has started nothing.
     let _place = if wait.is_zero() { None } else { Some(requests.place_to_wait()?) };
     let Json(_) = runs::submit_alone(&requests, id.clone(), &queue, spec, "").await?;
-    until_ended(&requests, &id, wait).await?;
+    runs::until_ended(&requests, &id, wait).await?;
     let node_id = requests.node_id.to_string();
     let result = runs::submitted(&requests, &id, |machine, run| {
         convert::job::quick_result(machine, run, node_id)
     });
     Ok(Json(result??))
-}
-
-/// Waits until a run has ended, but no longer than `wait`.
-async fn until_ended(requests: &Requests, id: &RunId, wait: Duration) -> Result<(), Failure> {
-    let replica = requests.replica()?;
-    let is_active = |machine: &Machine| machine.run(id).is_some_and(|run| run.ended.is_none());
-    // The end of a run is an event.
-    let mut last_event = replica.last_event();
-    let ended = async { while replica.read(is_active) && last_event.changed().await.is_ok() {} };
-    tokio::select! {
-        () = ended => {}
-        () = tokio::time::sleep(wait) => {}
-        () = requests.stopping.cancelled() => {}
-    }
-    Ok(())
 }
 
 /// Whether this agent can play, and which gauntlets are active in the cluster.

@@ -1,16 +1,18 @@
-//! The output of attempts, which lies on the node that ran them.
+//! The output and the usage of attempts, which lie on the node that ran them.
 
 use std::io::{self, SeekFrom};
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use futures::StreamExt as _;
 use ringrift_core::command::Refusal;
-use ringrift_core::id::WorkId;
+use ringrift_core::id::{NodeId, WorkId};
 use ringrift_wire::problem::{Code, Problem};
-use ringrift_wire::work::LogsQuery;
-use ringrift_worker::logs;
+use ringrift_wire::work::{AttemptUsage, LogsQuery, UsageQuery};
+use ringrift_worker::logs::{self, Record};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 use tokio_util::io::ReaderStream;
@@ -21,7 +23,11 @@ use super::{Doors, forward};
 use crate::convert;
 use crate::requests::failure::Failure;
 
-/// Output of an attempt of an item, from the node that ran it last.
+/// Nodes that are asked at the same time for an earlier attempt, and the time for the whole search.
+const ASKED_AT_ONCE_MAX: usize = 16;
+const SEARCH_MAX: Duration = Duration::from_secs(5);
+
+/// Output of an attempt of an item, from the node that ran it.
 #[utoipa::path(
     get, path = "/work/{work_id}/logs", operation_id = "work_logs", tag = "work",
     params(
@@ -36,9 +42,33 @@ use crate::requests::failure::Failure;
 pub(crate) async fn of_item(
     State(doors): State<Doors>,
     Path(work_id): Path<String>,
-    UrlQuery(LogsQuery { attempt, from }): UrlQuery<LogsQuery>,
+    UrlQuery(query): UrlQuery<LogsQuery>,
 ) -> Result<Response, Failure> {
-    let Named { id, node, attempts } = named(&doors.requests, &work_id).await?;
+    find(&doors, &work_id, query, Record::Output).await
+}
+
+/// Processor time, memory and output of an ended attempt that took at least a second.
+#[utoipa::path(
+    get, path = "/work/{work_id}/usage", operation_id = "work_usage", tag = "work",
+    params(("work_id" = String, Path, description = "The item or task."), UsageQuery),
+    responses((status = 200, body = AttemptUsage), (status = "default", body = Problem))
+)]
+pub(crate) async fn usage(
+    State(doors): State<Doors>,
+    Path(work_id): Path<String>,
+    UrlQuery(UsageQuery { attempt }): UrlQuery<UsageQuery>,
+) -> Result<Response, Failure> {
+    let query = LogsQuery { attempt, from: 0 };
+    find(&doors, &work_id, query, Record::Usage).await
+}
+
+async fn find(
+    doors: &Doors,
+    name: &str,
+    LogsQuery { attempt, from }: LogsQuery,
+    record: Record,
+) -> Result<Response, Failure> {
+    let Named { id, node, attempts } = named(&doors.requests, name).await?;
     let (node, attempts) = match node {
         // The run remembers the node for longer than the queue remembers the item.
         Some(node) => (Some(node), attempts),
@@ -52,14 +82,38 @@ pub(crate) async fn of_item(
     // An attempt that is not counted, since its node was lost, has output too.
     let attempt = attempt.or(attempts).filter(|attempt| *attempt > 0);
     let query = LogsQuery { attempt, from };
-    match node {
-        None => Err(no_output(id, "nobody has claimed it yet")),
-        Some(node) if node == doors.requests.node_id => kept(&doors, id, query).await,
-        Some(node) => {
-            let attempt = attempt.map(|attempt| format!("&attempt={attempt}")).unwrap_or_default();
-            forward::fetch_from(&doors, &node, &format!("/spool/{id}?from={from}{attempt}")).await
-        }
+    let node = node.ok_or_else(|| missing(id, record, "nobody has claimed it yet"))?;
+    let at_last_node = ask(doors, &node, id, query, record).await;
+    let is_there =
+        |reply: &Result<Response, Failure>| reply.as_ref().is_ok_and(|it| it.status().is_success());
+    if is_there(&at_last_node) || attempt.is_none() || attempt >= attempts {
+        return at_last_node;
     }
+    // The cluster remembers only the node of the last attempt.
+    let mut replies = futures::stream::iter(doors.requests.gossip.members())
+        .map(|member| async move { ask(doors, &member.node_id, id, query, record).await })
+        .buffer_unordered(ASKED_AT_ONCE_MAX)
+        .filter(|reply| std::future::ready(is_there(reply)));
+    tokio::time::timeout(SEARCH_MAX, replies.next()).await.ok().flatten().unwrap_or(at_last_node)
+}
+
+async fn ask(
+    doors: &Doors,
+    node: &NodeId,
+    id: WorkId,
+    query: LogsQuery,
+    record: Record,
+) -> Result<Response, Failure> {
+    if *node == doors.requests.node_id {
+        return kept(doors, id, query, record).await;
+    }
+    let LogsQuery { attempt, from } = query;
+    let attempt = attempt.map(|attempt| format!("attempt={attempt}")).unwrap_or_default();
+    let path = match record {
+        Record::Output => format!("/spool/{id}?from={from}&{attempt}"),
+        Record::Usage => format!("/spool/{id}/usage?{attempt}"),
+    };
+    forward::fetch_from(doors, node, &path).await
 }
 
 /// Output that lies on this agent.
@@ -77,31 +131,56 @@ pub(crate) async fn here(
     UrlQuery(query): UrlQuery<LogsQuery>,
 ) -> Result<Response, Failure> {
     // Read as a number, so that no path can come of it.
-    kept(&doors, convert::id("work_id", &work_id)?, query).await
+    kept(&doors, convert::id("work_id", &work_id)?, query, Record::Output).await
 }
 
-async fn kept(doors: &Doors, id: WorkId, query: LogsQuery) -> Result<Response, Failure> {
+/// Usage that lies on this agent.
+#[utoipa::path(
+    get, path = "/spool/{work_id}/usage", operation_id = "spool_usage", tag = "work",
+    params(("work_id" = String, Path, description = "The item."), UsageQuery),
+    responses((status = 200, body = AttemptUsage), (status = "default", body = Problem))
+)]
+pub(crate) async fn usage_here(
+    State(doors): State<Doors>,
+    Path(work_id): Path<String>,
+    UrlQuery(UsageQuery { attempt }): UrlQuery<UsageQuery>,
+) -> Result<Response, Failure> {
+    let query = LogsQuery { attempt, from: 0 };
+    kept(&doors, convert::id("work_id", &work_id)?, query, Record::Usage).await
+}
+
+async fn kept(
+    doors: &Doors,
+    id: WorkId,
+    query: LogsQuery,
+    record: Record,
+) -> Result<Response, Failure> {
     let LogsQuery { attempt, from } = query;
+    let (content_type, absent) = match record {
+        Record::Output => ("text/plain; charset=utf-8", "it printed none"),
+        Record::Usage => ("application/json", "it still runs, it took less than a second"),
+    };
     let spool = doors.port.spool.clone();
-    let opened = tokio::task::spawn_blocking(move || logs::open(&spool, id, attempt)).await;
+    let opened = tokio::task::spawn_blocking(move || logs::open(&spool, id, attempt, record)).await;
     let opened = match opened.map_err(io::Error::other) {
         Ok(Ok(file)) => read_from(File::from_std(file), from).await,
         Ok(Err(error)) | Err(error) => Err(error),
     };
     match opened {
-        Ok(body) => {
-            let content_type = [(header::CONTENT_TYPE, "text/plain; charset=utf-8")];
-            Ok((content_type, body).into_response())
-        }
+        Ok(body) => Ok(([(header::CONTENT_TYPE, content_type)], body).into_response()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            Err(no_output(id, "it printed none, or its node does not keep it any more"))
+            Err(missing(id, record, &format!("{absent}, or its node does not keep it any more")))
         }
         Err(error) => Err(Failure::internal(format!("the output of {id} cannot be read: {error}"))),
     }
 }
 
-fn no_output(id: WorkId, why: &str) -> Failure {
-    let text = format!("there is no output of {id}: {why}");
+fn missing(id: WorkId, record: Record, why: &str) -> Failure {
+    let what = match record {
+        Record::Output => "output",
+        Record::Usage => "usage",
+    };
+    let text = format!("there is no {what} of {id}: {why}");
     Failure::problem(Code::NotFound, text).at("work_id")
 }
 

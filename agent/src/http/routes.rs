@@ -102,8 +102,6 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(queue::of_node))))
         .routes(t.guarded(t.leader(routes!(queue::array))))
         .routes(t.guarded(t.leader(routes!(queue::item))))
-        .routes(t.guarded(t.leader(routes!(logs::of_item))))
-        .routes(t.guarded(routes!(logs::here)))
         .routes(t.guarded(t.leader(routes!(gauntlet::execute))))
         .routes(t.guarded(t.leader(routes!(runs::submit, runs::list))))
         .routes(t.guarded(t.leader(routes!(runs::get, runs::change))))
@@ -121,7 +119,17 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(cluster::remove))))
         .routes(t.guarded(routes!(cluster::snapshot)))
         .routes(t.guarded(routes!(backup::take)))
+        .merge(files_of_attempts(&t))
         .merge(views_of_runs(&t))
+}
+
+/// Output and usage: the leader knows the node, and the node has the file.
+fn files_of_attempts(t: &RouteTable) -> OpenApiRouter<Doors> {
+    OpenApiRouter::new()
+        .routes(t.guarded(t.leader(routes!(logs::of_item))))
+        .routes(t.guarded(t.leader(routes!(logs::usage))))
+        .routes(t.guarded(routes!(logs::here)))
+        .routes(t.guarded(routes!(logs::usage_here)))
 }
 
 /// Runs as jobs, tournaments and quick evaluations.

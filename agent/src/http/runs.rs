@@ -1,6 +1,7 @@
 //! Runs: submitting, watching and cancelling them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::{Path, State};
@@ -11,8 +12,8 @@ use ringrift_core::run::change::RunChange;
 use ringrift_core::run::{Run, RunSpec};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::run::{
-    ChangeRun, Disowned, LedgerPage, LedgerQuery, OwnedRun, OwnedRuns, RunList, RunStatus,
-    RunsQuery, Submit, SubmitOutcome, Submitted,
+    ChangeRun, Disowned, LedgerPage, LedgerQuery, OwnedRun, OwnedRuns, RunList, RunQuery,
+    RunStatus, RunsQuery, Submit, SubmitOutcome, Submitted,
 };
 
 use super::body::{JsonBody, UrlQuery};
@@ -146,7 +147,7 @@ pub(super) fn statuses<'a>(
         let waits = match machine.why_no_items(run) {
             Some(reason) => vec![reason],
             None => {
-                let first = machine.first_waiting(&run.id).filter(|_| explained < EXPLAINED_MAX);
+                let first = machine.first_held_up(&run.id).filter(|_| explained < EXPLAINED_MAX);
                 explained += usize::from(first.is_some());
                 first.map(|item| explainer.why(item)).unwrap_or_default()
             }
@@ -159,14 +160,40 @@ pub(super) fn statuses<'a>(
 /// One run: progress, figures, outcome.
 #[utoipa::path(
     get, path = "/runs/{run_id}", operation_id = "run_get", tag = "runs",
-    params(("run_id" = String, Path, description = "The run.")),
+    params(("run_id" = String, Path, description = "The run."), RunQuery),
     responses((status = 200, body = RunStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn get(
     State(requests): State<Arc<Requests>>,
     Path(run_id): Path<String>,
+    UrlQuery(RunQuery { wait_seconds }): UrlQuery<RunQuery>,
 ) -> Answer<RunStatus> {
-    status_of(&requests, convert::id("run_id", &run_id)?).await
+    let id = convert::id("run_id", &run_id)?;
+    let wait = convert::wait("wait_seconds", wait_seconds)?;
+    if !wait.is_zero() {
+        let _place = requests.place_to_wait()?;
+        until_ended(&requests, &id, wait).await?;
+    }
+    status_of(&requests, id).await
+}
+
+/// Waits until a run has ended, but no longer than `wait`.
+pub(super) async fn until_ended(
+    requests: &Requests,
+    id: &RunId,
+    wait: Duration,
+) -> Result<(), Failure> {
+    let replica = requests.replica()?;
+    let is_active = |machine: &Machine| machine.run(id).is_some_and(|run| run.ended.is_none());
+    // The end of a run is an event.
+    let mut last_event = replica.last_event();
+    let ended = async { while replica.read(is_active) && last_event.changed().await.is_ok() {} };
+    tokio::select! {
+        () = ended => {}
+        () = tokio::time::sleep(wait) => {}
+        () = requests.stopping.cancelled() => {}
+    }
+    Ok(())
 }
 
 async fn status_of(requests: &Requests, id: RunId) -> Answer<RunStatus> {

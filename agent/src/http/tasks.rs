@@ -172,7 +172,11 @@ pub(super) async fn named(requests: &Requests, text: &str) -> Result<Named, Fail
             return Err(no_such_task(machine, &id, text));
         };
         let id = work_id.ok_or_else(|| {
-            Failure::invalid("work_id", format!("names {id}/{index}, which has not begun yet"))
+            let text = format!(
+                "{id}/{index} has not begun yet: it comes after other tasks of {id}, and can be read or cancelled \
+                 once it is in the queue"
+            );
+            Failure::problem(Code::InvalidValue, text).at("work_id")
         })?;
         Ok(Named { id, node: node.cloned(), attempts: Some(attempts) })
     });

@@ -55,6 +55,8 @@ impl Work {
             labels: config.labels.clone(),
             match_program: match_program.unwrap_or_else(|| PathBuf::from("ringrift-match")),
             spool_dir: data_dir.spool(),
+            disk_limit: config.disk_limit,
+            secrets_dir: data_dir.secrets(),
             restarts_within: config.restarts_within,
             lease: limits::LEASE_DEFAULT,
             task_user: config.task_user.clone(),

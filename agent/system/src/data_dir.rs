@@ -120,6 +120,12 @@ impl DataDir {
         self.path.join("spool")
     }
 
+    /// The folder into which people put the secrets of tasks.
+    #[must_use]
+    pub fn secrets(&self) -> PathBuf {
+        self.path.join("secrets")
+    }
+
     /// The agent's name: kept here, or `wanted`, or else drawn from the host's name and `chance`.
     ///
     /// # Errors

@@ -6,5 +6,6 @@
 
 pub mod clock;
 pub mod data_dir;
+pub mod disk;
 pub mod exhaustion;
 pub mod own_process;

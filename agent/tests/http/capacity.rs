@@ -51,6 +51,18 @@ async fn an_agent_that_runs_work_says_what_it_has() {
 /// `GPU-d` fails each task at once, as a card does whose memory is broken.
 #[tokio::test]
 async fn a_gpu_that_fails_what_others_do_gets_no_tasks_for_a_while() {
+    let failed = failed_with_a_broken_gpu(1).await;
+    assert!((1..40).contains(&failed), "{failed}");
+}
+
+#[tokio::test]
+async fn a_broken_gpu_is_found_although_its_tasks_succeed_at_another_attempt() {
+    let failed = failed_with_a_broken_gpu(3).await;
+    assert!(failed < 10, "{failed}");
+}
+
+/// Runs 400 tasks on four GPUs, sees that the broken one is taken out, and returns how many tasks failed.
+async fn failed_with_a_broken_gpu(attempts: u32) -> u64 {
     let directory = tempfile::tempdir().unwrap();
     let probe = directory.path().join("probe");
     let gpu = |id| json!({ "id": id, "model": "H100", "memory_mib": 81_920, "group": 0 });
@@ -65,20 +77,19 @@ async fn a_gpu_that_fails_what_others_do_gets_no_tasks_for_a_while() {
     let agent = launch_set("--node-id n --slots 4 --disk-limit 100", directory, set).await;
     agent.until_healthy().await;
     let script = "[ $CUDA_VISIBLE_DEVICES != GPU-d ] && sleep 0.05";
-    let job =
-        json!({ "argv": ["sh", "-c", script], "completions": 400, "resources": { "gpus": 1 } });
+    let job = json!({ "argv": ["sh", "-c", script], "completions": 400, "max_attempts": attempts, "resources": { "gpus": 1 } });
     agent.post("/runs", &json!({ "run_id": "r", "spec": { "job": job } })).await.ok();
     let run = until("the run has ended", || async {
         let run = agent.get("/runs/r").await.ok();
         (run["phase"] != "active").then_some(run)
     });
     let run = run.await;
-    assert!(run["failed"].as_u64().is_some_and(|failed| (1..40).contains(&failed)), "{run}");
     let capacity = &told(&agent, "n").await["capacity"];
     let fault = capacity["gpu_faults"][0].as_str().unwrap();
     assert!(fault.starts_with("GPU-d (H100): ") && fault.contains("tasks failed"), "{fault}");
     assert_eq!(capacity["gpu_devices"], 3, "{capacity}");
     agent.stop().await;
+    run["failed"].as_u64().unwrap()
 }
 
 #[tokio::test]

@@ -25,14 +25,14 @@ async fn a_program_that_uses_more_memory_than_it_may_is_ended() {
 }
 
 #[tokio::test]
-async fn a_program_that_reserves_something_gets_a_control_group_where_that_is_allowed() {
+async fn a_program_gets_a_control_group_where_that_is_allowed() {
     let bench = Bench::new();
     let shows = bench.shell("sleep 1; grep ^0:: /proc/self/cgroup; setsid sleep 600 & exit 0");
     let group = |finished: Finished| finished.result()["output_tail"].as_str().unwrap().to_owned();
     let plain = group(to_the_end(&shows).await);
-    assert!(!plain.contains("ringrift-task"), "{plain}");
     let reserved = group(to_the_end(&Attempt { cpu_milli: 500, ..shows }).await);
-    let own = plain.trim_end().trim_start_matches("0::/");
+    let own = std::fs::read_to_string("/proc/self/cgroup").unwrap();
+    let own = own.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
     let places = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"].map(|at| Path::new(at).join(own));
     let here = places.into_iter().find(|place| place.join("cgroup.procs").exists());
     let probe = here.map(|here| here.join(format!("ringrift-test-{}", std::process::id())));
@@ -43,6 +43,7 @@ async fn a_program_that_reserves_something_gets_a_control_group_where_that_is_al
             can_kill
         })
     });
+    assert_eq!(plain.contains("ringrift-task"), is_allowed, "{plain:?}");
     assert_eq!(reserved.contains("ringrift-task"), is_allowed, "{reserved:?}");
 }
 
@@ -78,4 +79,15 @@ async fn a_program_can_run_as_another_user() {
     let attempt = Attempt { user, cwd, ..bench.shell("true") };
     let error = to_the_end(&attempt).await.error();
     assert!(error.contains("cannot run sh as user 65534: Permission denied"), "{error}");
+}
+
+#[tokio::test]
+async fn a_task_reports_its_own_use_of_the_machine() {
+    let bench = Bench::new();
+    let script = "python3 -c 'import time\nb = b\"x\" * (80 << 20)\nwhile time.process_time() < 0.6: pass\n\
+                  time.sleep(3)'; echo four";
+    let busy = to_the_end(&bench.shell(script)).await.usage().unwrap();
+    assert!(busy.cpu.as_millis() >= 550 && busy.memory >= 80 << 20 && busy.output == 5, "{busy:?}");
+    let next = to_the_end(&bench.shell("sleep 1.1")).await.usage().unwrap();
+    assert!(next.cpu.as_millis() < 300 && next.memory < 10 << 20 && next.output == 0, "{next:?}");
 }

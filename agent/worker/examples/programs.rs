@@ -49,6 +49,7 @@ async fn measure(count: u32, at_once: u32) -> io::Result<()> {
         cpu_milli: 0,
         user: None,
         is_awaited: false,
+        hidden: Vec::new(),
         retry_on: [].into(),
         timeout: PATIENCE,
         begun: since_boot(),
@@ -71,9 +72,9 @@ async fn measure(count: u32, at_once: u32) -> io::Result<()> {
     let slowest_of = |percent| times.get(good * percent / 100).copied().unwrap_or_default();
     writeln!(
         io::stdout(),
-        "{good} of {count} succeeded; {rate:.0} a second; from the item to the end of its program: median {:?}, 99 % \
-         within {:?}",
-        slowest_of(50),
-        slowest_of(99)
+        "{good} of {count} succeeded; {rate:.0} a second; from the item to the end of its program: median {} µs, 99 % \
+         within {} µs",
+        slowest_of(50).as_micros(),
+        slowest_of(99).as_micros()
     )
 }

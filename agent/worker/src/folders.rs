@@ -1,16 +1,17 @@
-//! The folders that tasks want to run in.
+//! The folders that tasks want to run in. Their secrets are looked for in the same way.
 //!
 //! This node gives a task back when it lacks the task's folder. From then on it names the folder in its claims, as
 //! [`capability`] describes, so that it gets no such task before the folder is there.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::future::join_all;
 use ringrift_core::limits::FOLDERS_LACKING_MAX;
 use ringrift_core::queue::capability;
+use ringrift_core::queue::process::SECRET;
 use tokio::sync::watch;
 
 /// Longest wait for a look at a folder. After that a network drive hangs, and the folder counts as lacking.
@@ -26,6 +27,7 @@ pub(super) struct Folders(Arc<Mutex<KnownFolders>>);
 
 #[derive(Debug, Default)]
 struct KnownFolders {
+    secrets_dir: PathBuf,
     /// The oldest first.
     lacking: VecDeque<String>,
     /// The last folder that a task found, and when.
@@ -37,6 +39,10 @@ struct KnownFolders {
 }
 
 impl Folders {
+    pub(super) fn new(secrets_dir: PathBuf) -> Self {
+        Self(Arc::new(Mutex::new(KnownFolders { secrets_dir, ..KnownFolders::default() })))
+    }
+
     fn lock(&self) -> MutexGuard<'_, KnownFolders> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -72,10 +78,14 @@ impl Folders {
         }
         let (seen, look) = watch::channel(None);
         known.looks.insert(folder.to_owned(), look.clone());
+        let path = match folder.strip_prefix(SECRET) {
+            Some(name) => known.secrets_dir.join(name),
+            // The dot needs the right to enter the folder.
+            None => Path::new(folder).join("."),
+        };
         let (folders, folder) = (self.clone(), folder.to_owned());
         tokio::spawn(async move {
-            // The dot needs the right to enter the folder.
-            let is_there = tokio::fs::metadata(Path::new(&folder).join(".")).await.is_ok();
+            let is_there = tokio::fs::metadata(path).await.is_ok();
             folders.lock().looks.remove(&folder);
             seen.send_replace(Some(is_there));
         });
@@ -88,7 +98,10 @@ impl Folders {
         if lacking.iter().any(|one| one == folder) {
             return true;
         }
-        tracing::warn!(folder, "this node lacks the folder of a task; the task was given back");
+        tracing::warn!(
+            folder,
+            "this node lacks the folder or a secret of a task; the task was given back"
+        );
         lacking.push_back(folder.to_owned());
         let has_room = lacking.len() <= FOLDERS_LACKING_MAX;
         if !has_room {

@@ -1,26 +1,62 @@
 //! The GPUs of this node, as programs see them.
 
 use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use ringrift_wire::work::{Device, WorkItem};
+use tokio::sync::mpsc;
 
 /// A task that has ended and had GPUs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GpuTask {
     /// Their names.
     pub gpus: Vec<String>,
-    /// Its run, if that shows how often others fail: each of its tasks gets one attempt.
+    /// Its run, if this was its first attempt. A task that has failed before says little about a device.
     pub run_id: Option<String>,
+    /// Whether the tasks of its run get several attempts.
+    pub may_retry: bool,
+    /// Other tasks of its run that have a GPU of this node now.
+    pub running_here: u64,
     /// Whether its program failed. The devices may be at fault.
     pub has_failed: bool,
 }
 
-impl GpuTask {
-    /// `None` if the item had no GPU.
-    pub(super) fn of(item: &WorkItem, has_failed: bool) -> Option<Self> {
-        let gpus = item.devices.iter().filter_map(|device| device.id.clone()).collect();
-        let run_id = item.run_id.clone().filter(|_| item.max_attempts == 1);
-        (!item.devices.is_empty()).then_some(Self { gpus, run_id, has_failed })
+/// Knows the tasks that have GPUs, and tells of their ends.
+#[derive(Debug)]
+pub(super) struct GpuTasks {
+    ended: mpsc::Sender<GpuTask>,
+    /// The run of each, so at most one for each slot.
+    running: Mutex<Vec<Weak<Option<String>>>>,
+}
+
+/// A task counts as running until this is dropped.
+pub(super) struct OnGpu(Arc<Option<String>>);
+
+impl GpuTasks {
+    pub(super) fn new(ended: mpsc::Sender<GpuTask>) -> Self {
+        Self { ended, running: Mutex::default() }
+    }
+
+    /// `None` if the item has no GPU.
+    pub(super) fn begin(&self, item: &WorkItem) -> Option<OnGpu> {
+        let run = (!item.devices.is_empty()).then(|| Arc::new(item.run_id.clone()))?;
+        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        running.retain(|task| task.strong_count() > 0);
+        running.push(Arc::downgrade(&run));
+        Some(OnGpu(run))
+    }
+
+    pub(super) fn end(&self, OnGpu(run): OnGpu, item: &WorkItem, has_failed: bool) {
+        let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let of_run = running.iter().filter_map(Weak::upgrade).filter(|other| *other == run);
+        // It only helps to find broken devices, so a full channel does no harm.
+        let _left_out = self.ended.try_send(GpuTask {
+            gpus: item.devices.iter().filter_map(|device| device.id.clone()).collect(),
+            run_id: item.run_id.clone().filter(|_| item.attempts == 0),
+            may_retry: item.max_attempts > 1,
+            running_here: of_run.count().saturating_sub(1) as u64,
+            has_failed,
+        });
     }
 }
 

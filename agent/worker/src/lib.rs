@@ -21,12 +21,14 @@ mod note;
 pub mod process;
 mod reply;
 mod report;
+mod secrets;
 mod slots;
 #[cfg(test)]
 #[path = "../../../tests/specs.rs"]
 mod specs;
 mod spool;
 mod stops;
+mod sweep;
 mod task;
 mod user;
 
@@ -51,9 +53,10 @@ use ringrift_system::clock::Clock;
 use ringrift_wire::work;
 use slots::Slots;
 use spool::Spool;
+use sweep::Sweeper;
 use task::Runners;
 use tokio::sync::mpsc;
-use tokio::task::{AbortHandle, Id, JoinError, JoinHandle, JoinSet};
+use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 pub use user::OtherUser;
 
@@ -73,8 +76,6 @@ const EXHAUSTED_PAUSE: Duration = Duration::from_secs(5);
 const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// Longest time for ending: SIGTERM, SIGKILL, and reporting both.
 const SHUTDOWN_MAX: Duration = Duration::from_secs(15);
-/// Attempts between two looks at the spool directory's size.
-const ATTEMPTS_PER_SWEEP: u32 = 100;
 
 /// Settings of a worker.
 #[derive(Debug, Clone)]
@@ -91,6 +92,10 @@ pub struct WorkerConfig {
     pub match_program: PathBuf,
     /// Directory for outputs and results; it is created if necessary. No other agent may use it.
     pub spool_dir: PathBuf,
+    /// Percent of its disk that may be in use. Near that, the worker keeps less output.
+    pub disk_limit: u8,
+    /// Directory with a file for each secret of tasks; it need not exist.
+    pub secrets_dir: PathBuf,
     /// How soon an agent that ends is started again. Its programs go on for that time and wait for the next agent; zero to
     /// end them with this one.
     pub restarts_within: Duration,
@@ -128,7 +133,7 @@ pub async fn run(
 ) -> Result<(), WorkerError> {
     let path = config.spool_dir.clone();
     let spool = |cause| WorkerError::Spool { path: path.clone(), cause };
-    let (opened, leftover) = Spool::open(path.clone(), clock).await.map_err(spool)?;
+    let (opened, leftover) = Spool::open(path.clone()).await.map_err(spool)?;
     if config.task_user.is_some() {
         opened.let_users_through().map_err(spool)?;
     }
@@ -190,8 +195,7 @@ struct Worker {
     renew_at: Duration,
     asking_for_stops: Option<AbortHandle>,
     stops_at: Duration,
-    ended: u32,
-    sweeping: Option<JoinHandle<()>>,
+    sweeper: Sweeper,
 }
 
 impl Worker {
@@ -207,7 +211,7 @@ impl Worker {
         config.slots = config.slots.min(most);
         let timing = Timing::of(config.lease);
         let environment = process::inherited_environment();
-        let folders = Folders::default();
+        let folders = Folders::new(config.secrets_dir.clone());
         let runners = Runners::new(&config, environment, &spool, folders.clone(), leashes);
         let reporter = Reporter::new(client.clone(), clock, timing, spool.clone());
         Self {
@@ -219,6 +223,7 @@ impl Worker {
             slots: Slots::new(config.slots),
             client,
             clock,
+            sweeper: Sweeper::new(spool.root(), config.disk_limit),
             spool,
             held: BTreeMap::new(),
             expires_at: Duration::ZERO,
@@ -235,8 +240,6 @@ impl Worker {
             renew_at: Duration::ZERO,
             asking_for_stops: None,
             stops_at: Duration::ZERO,
-            ended: 0,
-            sweeping: None,
             config,
         }
     }
@@ -279,6 +282,10 @@ impl Worker {
         self.renew_if_due();
         self.ask_for_stops();
         self.clear_leftover();
+        // While a new agent rests, programs of the one before may still return.
+        if self.clock.since_boot() >= self.rests_until {
+            self.sweeper.sweep_if_due(self.clock, self.held.keys().copied());
+        }
         let pause = self.pause();
         tokio::select! {
             () = stop => {}
@@ -423,13 +430,7 @@ impl Worker {
             return;
         };
         self.held.remove(&work_id);
-        self.ended = self.ended.wrapping_add(1);
-        // Beside this loop, and one at a time: a disk that hangs must hold up no heartbeat.
-        let is_free = self.sweeping.as_ref().is_none_or(JoinHandle::is_finished);
-        if is_free && self.ended.is_multiple_of(ATTEMPTS_PER_SWEEP) {
-            let spool = self.spool.clone();
-            self.sweeping = Some(tokio::spawn(async move { spool.sweep().await }));
-        }
+        self.sweeper.note_end_of_attempt();
     }
 
     fn settle_claim(&mut self, sent: Duration, reply: Result<Vec<work::WorkItem>, ClientError>) {

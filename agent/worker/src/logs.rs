@@ -3,16 +3,24 @@
 //! ```text
 //! w42.1.log           output of the first attempt of w42
 //! w42.1.failed.log    the same, if the attempt failed; such files are kept longer than others
+//! w42.1.usage         its use of the machine, as JSON
 //! ```
 
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use ringrift_core::id::WorkId;
+use ringrift_leash::Usage;
+use ringrift_wire::work::AttemptUsage;
 
 /// The end of the name of a failed attempt's file.
 const FAILED: &str = "failed.log";
+/// The end of the name of the file with the use of the machine.
+pub(super) const USAGE: &str = "usage";
+/// A disk that hangs holds a result back for no longer than this.
+const USAGE_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Files looked at to find the last attempt of an item.
 const FILES_MAX: usize = 100_000;
 
@@ -31,16 +39,52 @@ pub(super) fn is_of_failure(path: &Path) -> bool {
     path.to_string_lossy().ends_with(FAILED)
 }
 
-/// Opens the output of an attempt; without a number, that of the last attempt on this node.
+/// The item that a file belongs to.
+pub(super) fn item_of(path: &Path) -> Option<WorkId> {
+    path.file_name()?.to_str()?.split('.').next()?.parse().ok()
+}
+
+/// Writes the use of the machine beside the output of an attempt.
+pub(super) async fn write_usage(log: &Path, Usage { cpu, memory, output }: Usage) {
+    let usage = AttemptUsage {
+        cpu_seconds: cpu.as_secs_f64(),
+        peak_memory_bytes: memory,
+        output_bytes: output,
+    };
+    let json = serde_json::to_vec(&usage).unwrap_or_default();
+    let written = tokio::fs::write(log.with_extension(USAGE), json);
+    if let Ok(Err(error)) = tokio::time::timeout(USAGE_WAIT_MAX, written).await {
+        tracing::warn!(log = %log.display(), %error, "cannot keep the usage of an attempt");
+    }
+}
+
+/// The files of an attempt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Record {
+    /// Its output.
+    Output,
+    /// Its [`AttemptUsage`] as JSON.
+    Usage,
+}
+
+/// Opens a file of an attempt; without a number, that of the last attempt on this node.
 ///
 /// # Errors
 /// [`io::ErrorKind::NotFound`] if there is none.
-pub fn open(spool: &Path, work_id: WorkId, attempt: Option<u32>) -> io::Result<File> {
+pub fn open(
+    spool: &Path,
+    work_id: WorkId,
+    attempt: Option<u32>,
+    record: Record,
+) -> io::Result<File> {
     let attempt = match attempt {
         Some(attempt) => attempt,
         None => last_attempt(spool, work_id)?.ok_or(io::ErrorKind::NotFound)?,
     };
     let path = path(spool, work_id, attempt);
+    if record == Record::Usage {
+        return File::open(path.with_extension(USAGE));
+    }
     match File::open(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => File::open(failed(&path)),
         opened => opened,
@@ -74,12 +118,12 @@ mod tests {
         write(path(spool.path(), WorkId(41), 11), "of another item");
         let read = |attempt| {
             let mut text = String::new();
-            open(spool.path(), item, attempt)?.read_to_string(&mut text)?;
+            open(spool.path(), item, attempt, Record::Output)?.read_to_string(&mut text)?;
             io::Result::Ok(text)
         };
         assert_eq!(read(None).unwrap(), "tenth");
         assert_eq!(read(Some(9)).unwrap(), "ninth");
         assert_eq!(read(Some(8)).unwrap_err().kind(), io::ErrorKind::NotFound);
-        assert!(open(spool.path(), WorkId(5), None).is_err());
+        assert!(open(spool.path(), WorkId(5), None, Record::Output).is_err());
     }
 }

@@ -29,6 +29,9 @@ pub(super) struct Note {
     /// The failures after which the task is tried again.
     #[serde(default)]
     pub(super) retry_on: BTreeSet<FailureKind>,
+    /// The names of its secrets.
+    #[serde(default)]
+    pub(super) secrets: BTreeSet<String>,
 }
 
 #[cfg(test)]
@@ -49,6 +52,7 @@ mod tests {
             begun: Duration::new(9, 5),
             scratch: Some("/spool/attempts/w42".into()),
             is_persistent: false,
+            secrets: BTreeSet::new(),
             retry_on: BTreeSet::new(),
         };
         assert_eq!(serde_json::from_str::<Note>(text).unwrap(), note);

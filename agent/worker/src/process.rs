@@ -43,7 +43,7 @@ use ringrift_core::limits;
 use ringrift_core::queue::failure::FailureKind;
 use ringrift_core::queue::process::time_to_end;
 use ringrift_core::time::Span;
-pub use ringrift_leash::{LOG_BYTES_MAX, TAIL_BYTES, TaskUser};
+pub use ringrift_leash::{LOG_BYTES_MAX, TAIL_BYTES, TaskUser, Usage};
 use ringrift_leash::{Order, Program, Reservation, Task};
 use ringrift_system::clock::since_boot;
 use ringrift_system::own_process::Inherited;
@@ -79,6 +79,8 @@ pub struct Attempt {
     /// The file for the output, at most about [`LOG_BYTES_MAX`] bytes. It replaces an older file. Without output there is
     /// none.
     pub log: PathBuf,
+    /// Texts that this file must not have.
+    pub hidden: Vec<String>,
     /// The standard input of the program. A persistent program gets it for this task, and stays.
     pub stdin: Vec<u8>,
     /// How the line begins by which a persistent program replies, without blanks; `None` if it ends with the attempt. It
@@ -152,6 +154,7 @@ impl Attempt {
             until: deadline.min(self.over_at()),
             log: self.log.clone(),
             cut: CUT.to_owned(),
+            hidden: self.hidden.clone(),
             successor: self.leashes.successor(&self.note),
         }
     }
@@ -340,6 +343,28 @@ async fn until_asked(
 }
 
 impl Finished {
+    /// Its resource usage; `None` if it took less than a second.
+    #[must_use]
+    pub const fn usage(&self) -> Option<Usage> {
+        self.captured.usage
+    }
+
+    /// Rewrites all texts that its result or its error can have. Numbers and the names of fields stay.
+    pub(crate) fn rewrite(&mut self, new: &impl Fn(&str) -> String) {
+        // JSON can spell a text in many ways, so it is read first.
+        if let (Ending::Exited { code: 0 }, Some(result)) = (&self.ending, self.object()) {
+            self.ending = Ending::Done { result };
+        }
+        for tail in [&mut self.captured.stdout, &mut self.captured.stderr] {
+            tail.bytes = new(&String::from_utf8_lossy(&tail.bytes)).into_bytes();
+        }
+        if let Ending::Failed { error, retry: _ } = &mut self.ending {
+            *error = new(error);
+        } else if let Ending::Done { result } = &mut self.ending {
+            object::rewrite(result, new);
+        }
+    }
+
     /// The last line of the standard output, when it is a JSON object that fits a result.
     #[must_use]
     pub fn object(&self) -> Option<Value> {

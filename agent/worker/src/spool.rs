@@ -13,31 +13,22 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
 
 use ringrift_core::id::{Token, WorkId};
-use ringrift_system::clock::Clock;
 use ringrift_wire::work;
 
 use crate::logs;
 use crate::process::Trash;
 
-/// Logs kept. Those of attempts that did not fail go first, then the oldest.
-const LOGS_MAX: usize = 2_000;
-/// Bytes of logs kept, in the same order. A rented machine's disk is small.
-const LOGS_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// A log is of no use to anybody after a week.
-const LOG_AGE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// Results read back after a restart. There is one for each slot at the most, in each life.
 const RESULTS_MAX: usize = 10_000;
-/// Entries looked at in one sweep.
-const ENTRIES_MAX: usize = 100_000;
+/// Entries of a folder that are looked at.
+pub(super) const ENTRIES_MAX: usize = 100_000;
 
 /// The directory; cheap to clone.
 #[derive(Debug, Clone)]
 pub(super) struct Spool {
     root: Arc<Path>,
-    clock: Clock,
     trash: Trash,
 }
 
@@ -53,7 +44,7 @@ pub(super) struct Kept {
 
 impl Spool {
     /// Makes the directory. Also returns the folders of earlier attempts, which may run still.
-    pub(super) async fn open(root: PathBuf, clock: Clock) -> io::Result<(Self, Leftover)> {
+    pub(super) async fn open(root: PathBuf) -> io::Result<(Self, Leftover)> {
         // Attempts run in directories of their own, so a relative path would lead elsewhere.
         let root = std::path::absolute(root)?;
         let attempts = root.join("attempts");
@@ -61,8 +52,7 @@ impl Spool {
         tokio::fs::create_dir_all(&attempts).await?;
         let found = std::fs::read_dir(&attempts)?.take(ENTRIES_MAX);
         let leftover = found.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
-        let spool = Self { root: root.into(), clock, trash };
-        spool.sweep().await;
+        let spool = Self { root: root.into(), trash };
         Ok((spool, leftover))
     }
 
@@ -117,7 +107,7 @@ impl Spool {
 
     /// Removes the output of an attempt that does not count.
     pub(super) async fn forget_log(&self, log: &Path) {
-        for path in [log.to_owned(), logs::failed(log)] {
+        for path in [log.to_owned(), logs::failed(log), log.with_extension(logs::USAGE)] {
             // Most attempts have none.
             let _missing = tokio::fs::remove_file(path).await;
         }
@@ -131,19 +121,6 @@ impl Spool {
     /// The trash for the directories of ended attempts.
     pub(super) fn trash(&self) -> Trash {
         self.trash.clone()
-    }
-
-    /// Removes logs beyond the bounds.
-    pub(super) async fn sweep(&self) {
-        let root = Arc::clone(&self.root);
-        let now = SystemTime::UNIX_EPOCH + Duration::from_millis(self.clock.wall().0);
-        let swept = tokio::task::spawn_blocking(move || sweep(&root, now)).await;
-        match swept {
-            Ok(Ok(0)) => {}
-            Ok(Ok(removed)) => tracing::info!(removed, "removed old logs of attempts"),
-            Ok(Err(error)) => tracing::warn!(%error, "cannot sweep the spool directory"),
-            Err(error) => tracing::error!(%error, "sweeping the spool directory failed"),
-        }
     }
 
     /// Writes a result down, whole or not at all.
@@ -192,35 +169,6 @@ impl Spool {
     }
 }
 
-fn sweep(root: &Path, now: SystemTime) -> io::Result<usize> {
-    let mut found = Vec::new();
-    for entry in std::fs::read_dir(root)?.take(ENTRIES_MAX) {
-        let path = entry?.path();
-        if path.extension().is_some_and(|extension| extension == "log") {
-            let facts = match path.metadata() {
-                // An attempt that fails gives its log another name.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                facts => facts?,
-            };
-            found.push((logs::is_of_failure(&path), facts.modified()?, facts.len(), path));
-        }
-    }
-    found.sort_unstable_by(|a, b| b.cmp(a));
-    let (mut bytes, mut removed) = (0_u64, 0);
-    for (index, (_, modified, length, path)) in found.into_iter().enumerate() {
-        bytes = bytes.saturating_add(length);
-        let age = now.duration_since(modified).unwrap_or_default();
-        if index >= LOGS_MAX || bytes > LOGS_BYTES_MAX || age > LOG_AGE_MAX {
-            match std::fs::remove_file(path) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                gone => gone?,
-            }
-            removed += 1;
-        }
-    }
-    Ok(removed)
-}
-
 fn kept(root: &Path) -> io::Result<Vec<Kept>> {
     let mut results = Vec::new();
     for entry in std::fs::read_dir(root)?.take(ENTRIES_MAX) {
@@ -257,7 +205,7 @@ mod tests {
     #[tokio::test]
     async fn a_result_survives_a_restart_and_is_forgotten_when_taken() {
         let directory = tempfile::tempdir().unwrap();
-        let open = || Spool::open(directory.path().to_owned(), Clock::start());
+        let open = || Spool::open(directory.path().to_owned());
         let (spool, none) = open().await.unwrap();
         let folder = spool.attempt_directory(WorkId(7), "0.1.2.3");
         assert!(none.is_empty());
@@ -292,28 +240,5 @@ mod tests {
             kept.iter().map(|kept| serde_json::to_string(&kept.body).unwrap() + "\n").collect()
         };
         golden::check("spool", write, read, &[]);
-    }
-
-    #[test]
-    fn old_and_surplus_logs_go_and_results_stay() {
-        let directory = tempfile::tempdir().unwrap();
-        let at = |name: &str| directory.path().join(name);
-        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(2_000_000_000);
-        let write = |name: &str, age: Duration| {
-            std::fs::write(at(name), "x").unwrap();
-            let file = std::fs::File::options().write(true).open(at(name)).unwrap();
-            file.set_modified(now - age).unwrap();
-        };
-        write("w1.log", LOG_AGE_MAX + Duration::from_secs(1));
-        write("w2.result", LOG_AGE_MAX * 2);
-        (0..LOGS_MAX as u64)
-            .for_each(|n| write(&format!("w{}.log", 10 + n), Duration::from_secs(n)));
-        write("w3.log", Duration::from_secs(LOGS_MAX as u64));
-        assert_eq!(sweep(directory.path(), now).unwrap(), 2);
-        assert!(!at("w1.log").exists() && !at("w3.log").exists() && at("w2.result").exists());
-        assert_eq!(sweep(directory.path(), now).unwrap(), 0);
-        write("w4.failed.log", LOG_AGE_MAX - Duration::from_secs(1));
-        assert_eq!(sweep(directory.path(), now).unwrap(), 1);
-        assert!(at("w4.failed.log").exists(), "the log of a failure stays longer");
     }
 }

@@ -14,17 +14,18 @@ use ringrift_wire::pair::PairReport;
 use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 use serde::Deserialize as _;
-use tokio::sync::mpsc;
 
 use super::WorkerConfig;
 use super::folders::Folders;
-use super::gpus::{self, GpuTask};
+use super::gpus::{self, GpuTasks};
 use super::lease::{Cause, Holding};
 use super::note::Note;
 use super::report::Reporter;
+use super::secrets::{self, TaskSecrets};
 use super::slots::{Place, Slot};
 use super::spool::Spool;
 use super::user::OtherUser;
+use crate::logs;
 use crate::process::{self, Attempt, Ending, Finished, Leashes, Returned};
 
 /// Attempts of runs that take longer than this are reported as started. Shorter ones cost one request less.
@@ -41,9 +42,10 @@ pub(super) struct Runners {
     match_program: Option<PathBuf>,
     environment: BTreeMap<String, String>,
     spool: Spool,
+    secrets_dir: PathBuf,
     folders: Folders,
     user: Option<OtherUser>,
-    gpu_tasks: mpsc::Sender<GpuTask>,
+    gpu_tasks: GpuTasks,
 }
 
 impl Runners {
@@ -64,8 +66,9 @@ impl Runners {
         if let Some(user) = &user {
             environment.extend(user.environment());
         }
-        let gpu_tasks = config.gpu_tasks.clone();
-        Self { leashes, match_program, environment, spool, folders, user, gpu_tasks }
+        let gpu_tasks = GpuTasks::new(config.gpu_tasks.clone());
+        let secrets_dir = config.secrets_dir.clone();
+        Self { leashes, match_program, environment, spool, secrets_dir, folders, user, gpu_tasks }
     }
 
     /// The capabilities of this node now.
@@ -112,14 +115,9 @@ impl Runners {
                 (argv, cwd, stdin)
             }
             (PAIR, Some(program)) => {
-                let stdin =
-                    serde_json::to_vec(&item.config).map_err(|error| format!("config: {error}"))?;
-                if stdin.len() > INPUT_BYTES_MAX {
-                    return Err(format!("config: longer than {INPUT_BYTES_MAX} bytes"));
-                }
                 let argv = vec![program.to_string_lossy().into_owned(), "pair".to_owned()];
                 let cwd = item.config.get("cwd").and_then(|cwd| cwd.as_str()).map(str::to_owned);
-                (argv, cwd, stdin)
+                (argv, cwd, pair_input(&item.config)?)
             }
             (other, _) => {
                 return Err(format!("work_type: this node cannot run {other:?}"));
@@ -143,6 +141,7 @@ impl Runners {
             scratch: cwd.is_none().then_some(scratch),
             is_persistent: reply.is_some(),
             retry_on,
+            secrets: secrets::names(&env),
         };
         let (memory_mib, cpu_milli) = (item.memory_mib, milli(item.cpu));
         let is_awaited = cpu_milli > 0 || memory_mib > 0 || !item.devices.is_empty();
@@ -179,6 +178,7 @@ impl Runners {
             cpu_milli: 0,
             user: None,
             is_awaited: false,
+            hidden: Vec::new(),
             retry_on,
             timeout,
             begun,
@@ -189,6 +189,15 @@ impl Runners {
             },
         }
     }
+}
+
+/// The standard input of the game runner.
+fn pair_input(config: &serde_json::Value) -> Result<Vec<u8>, String> {
+    let stdin = serde_json::to_vec(config).map_err(|error| format!("config: {error}"))?;
+    if stdin.len() > INPUT_BYTES_MAX {
+        return Err(format!("config: longer than {INPUT_BYTES_MAX} bytes"));
+    }
+    Ok(stdin)
 }
 
 /// Thousandths of a processor.
@@ -203,9 +212,7 @@ fn milli(processors: f64) -> u32 {
 
 /// The line by which a persistent program gets a task.
 fn line(work_id: WorkId, attempt: u32, payload: &serde_json::Value) -> Vec<u8> {
-    let task =
-        serde_json::json!({ "id": work_id.to_string(), "attempt": attempt, "payload": payload });
-    format!("{task}\n").into_bytes()
+    format!("{{\"id\":\"{work_id}\",\"attempt\":{attempt},\"payload\":{payload}}}\n").into_bytes()
 }
 
 /// An agent of an older version may have accepted an invalid process.
@@ -252,19 +259,24 @@ pub(super) async fn carry_out(
         reporter.release(work_id, holding.token(), holding.until()).await;
         return ItemEnd::Settled;
     };
+    // Hundreds of items may wait for a slot. Only those that have one need the memory of this large future.
+    Box::pin(run_in_slot(work_id, item, slot, holding, runners, reporter)).await
+}
+
+async fn run_in_slot(
+    work_id: WorkId,
+    item: work::WorkItem,
+    slot: Slot,
+    holding: Holding,
+    runners: &Runners,
+    reporter: &Reporter,
+) -> ItemEnd {
     let begun = reporter.now();
-    let mut attempt = match runners.attempt(work_id, holding.token(), &item, begun) {
-        Ok(attempt) => attempt,
-        Err(fault) => {
-            reporter.fail(work_id, &holding, &fault, false).await;
-            return ItemEnd::Settled;
-        }
-    };
-    if let Some(folder) = &attempt.cwd
-        && !runners.folders.had(folder, begun).await
-    {
-        return leave_to_others(work_id, folder, &holding, (runners, reporter)).await;
-    }
+    let (mut attempt, secrets) =
+        match prepare(work_id, &item, begun, &holding, (runners, reporter)).await {
+            Ok(prepared) => prepared,
+            Err(end) => return end,
+        };
     // An attempt of a single item counts even if it ends its node at once, so the cluster must know of it before. Those
     // of runs do not count then.
     let is_single = item.run_id.is_none();
@@ -282,16 +294,17 @@ pub(super) async fn carry_out(
     }
     tracing::debug!(%work_id, work_type = item.work_type, "attempt started");
     let deadline = holding.deadline(reporter.timing());
+    let on_gpu = runners.gpu_tasks.begin(&item);
     let running = process::run(&attempt, deadline, stop(work_id, !is_single, &holding, reporter));
-    let finished = tokio::select! {
+    let mut finished = tokio::select! {
         finished = running => finished,
         () = holding.left() => return ItemEnd::Settled,
     };
+    secrets.hide_in(&mut finished);
     // The run may have no more tasks at once than it has now, and this node would be idle until it hears of the result.
     attempt.is_awaited |= slot.leave(reporter.now().saturating_sub(begun));
-    if let Some(task) = finished.ending.has_failed().and_then(|failed| GpuTask::of(&item, failed)) {
-        // It only helps to find broken devices, so a full channel does no harm.
-        let _left_out = runners.gpu_tasks.try_send(task);
+    if let (Some(on_gpu), Some(has_failed)) = (on_gpu, finished.ending.has_failed()) {
+        runners.gpu_tasks.end(on_gpu, &item, has_failed);
     }
     if let (Ending::NotStarted { .. }, Some(folder)) = (&finished.ending, &attempt.cwd)
         && !runners.folders.has(folder).await
@@ -303,7 +316,44 @@ pub(super) async fn carry_out(
         .await
 }
 
-/// Gives an item back whose folder this node lacks.
+/// Creates the attempt with its secrets. If this node cannot run it, the cluster has been told.
+async fn prepare(
+    work_id: WorkId,
+    item: &work::WorkItem,
+    now: Duration,
+    holding: &Holding,
+    (runners, reporter): (&Runners, &Reporter),
+) -> Result<(Attempt, TaskSecrets), ItemEnd> {
+    let mut attempt = match runners.attempt(work_id, holding.token(), item, now) {
+        Ok(attempt) => attempt,
+        Err(fault) => {
+            reporter.fail(work_id, holding, &fault, false).await;
+            return Err(ItemEnd::Settled);
+        }
+    };
+    if let Some(folder) = &attempt.cwd
+        && !runners.folders.had(folder, now).await
+    {
+        return Err(leave_to_others(work_id, folder, holding, (runners, reporter)).await);
+    }
+    let fault = match TaskSecrets::read(&runners.secrets_dir, &secrets::names(&attempt.env)).await {
+        Ok(secrets) => {
+            secrets.put_into(&mut attempt);
+            return Ok((attempt, secrets));
+        }
+        Err(fault) => fault,
+    };
+    // Only the tasks of Jobs stay away from nodes that lack their secrets.
+    for secret in ringrift_core::queue::process::secrets(&attempt.env) {
+        if item.run_id.is_some() && !runners.folders.has(secret).await {
+            return Err(leave_to_others(work_id, secret, holding, (runners, reporter)).await);
+        }
+    }
+    reporter.fail(work_id, holding, &fault, true).await;
+    Err(ItemEnd::Settled)
+}
+
+/// Gives an item back whose folder or secret this node lacks.
 async fn leave_to_others(
     work_id: WorkId,
     folder: &str,
@@ -325,12 +375,20 @@ pub(super) async fn go_on(
     reporter: &Reporter,
 ) -> ItemEnd {
     let (work_id, attempt) = (note.work_id, runners.noted(&note));
+    let secrets = TaskSecrets::read(&runners.secrets_dir, &note.secrets).await;
     let deadline = holding.deadline(reporter.timing());
     let stop = stop(work_id, note.is_of_run, &holding, reporter);
-    let finished = tokio::select! {
+    let mut finished = tokio::select! {
         finished = process::resume(&attempt, returned, deadline, stop) => finished,
         () = holding.left() => return ItemEnd::Settled,
     };
+    match secrets {
+        Ok(secrets) => secrets.hide_in(&mut finished),
+        Err(fault) => {
+            tracing::warn!(%work_id, fault, "hiding all texts of a result, since one may be a secret");
+            secrets::hide_all_in(&mut finished);
+        }
+    }
     let is_pair = note.work_type == PAIR;
     conclude(work_id, is_pair, &holding, &attempt, finished, (runners, reporter)).await
 }
@@ -355,6 +413,9 @@ async fn conclude(
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
     tracing::debug!(%work_id, ending = ?finished.ending, "attempt ended");
+    if let Some(usage) = finished.usage() {
+        logs::write_usage(&attempt.log, usage).await;
+    }
     match finished.ending {
         Ending::Exited { code: 0 } | Ending::Done { .. } => {}
         // The next attempt has the same number.

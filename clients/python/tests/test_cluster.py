@@ -5,9 +5,13 @@ from __future__ import annotations
 import asyncio
 import math
 import os
+import pickle
+import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import ringrift
 
@@ -69,6 +73,33 @@ class Cluster(unittest.TestCase):
         with self.assertRaisesRegex(ringrift.RingRiftError, r"/1 failed on .*ValueError: (?s:.*) in root"):
             next(some)
 
+    def test_a_slow_call_holds_back_neither_values_nor_failures(self) -> None:
+        def invert(number: int) -> float:
+            time.sleep(SECONDS_MAX if number == 1 else 0)
+            return 1 / number
+
+        calls = self.client.map(invert, [1, 2])
+        ended = calls.as_completed()
+        self.assertEqual(next(ended), (1, 0.5))
+        calls.run.cancel()
+        with self.assertRaisesRegex(ringrift.RingRiftError, "/0 cancelled"):
+            next(ended)
+        calls = self.client.map(invert, [1, 0])
+        self.addCleanup(calls.run.cancel)
+        with self.assertRaisesRegex(ringrift.RingRiftError, "/1 failed on .*ZeroDivisionError"):
+            next(calls.as_completed())
+
+    def test_only_the_named_failures_are_tried_again(self) -> None:
+        @ringrift.task(attempts=2, retry_on="timeout,exit:75")
+        def leave(code: int) -> None:
+            raise ValueError if code == 1 else SystemExit(code)
+
+        codes = [75, 2, 1]
+        programs = self.client.submit("sh -c 'exit {code}'", each={"code": codes}, attempts=2, retry_on=["exit:75"])
+        for run in (programs, self.client.map(leave, codes).run):
+            run.wait(timeout=2 * SECONDS_MAX)
+            self.assertEqual([task["attempts"] for task in run.tasks()], [2, 1, 1])
+
     def test_a_run_is_cancelled_and_waiting_has_an_end(self) -> None:
         run = self.client.submit("sleep 2", scratch=True)
         with self.assertRaisesRegex(ringrift.RingRiftError, "did not end within 0.1 s"):
@@ -84,9 +115,19 @@ class Cluster(unittest.TestCase):
     def test_a_gauntlet_has_a_verdict(self) -> None:
         strong = ringrift.engine("strong", "own", nodes=400)
         weak = ringrift.engine("weak", "own", nodes=1)
-        run = self.client.gauntlet(strong, [weak], pairs_min=2, pairs_max=4)
+        run = self.client.gauntlet(strong, [weak], elo=(0, 30), pairs_min=2, pairs_max=4)
         status = run.wait(timeout=SECONDS_MAX)
         self.assertIn(status.get("verdict"), ("promote", "inconclusive"), status["message"])
+        self.assertEqual((status.verdict, status.standings), (status["verdict"], []))
+        self.assertEqual(status.matchups[0].elo, status["matchups"][0].get("elo"))
+        with mock.patch.dict(sys.modules, pandas=mock.Mock(DataFrame=list)), mock.patch("ringrift.run.PAGE", 1):
+            pairs = status.pairs().to_pandas()
+        self.assertEqual(len(pairs), status.matchups[0].pairs_done)
+        self.assertGreater(sum(pair["score_1"] + pair["score_2"] for pair in pairs), len(pairs))
+        self.assertEqual(pickle.loads(pickle.dumps(status)), status)
+        # If keys or attributes lose their types, mypy reports these comments as unused.
+        _by_key: int = status["message"]  # type: ignore[assignment]
+        _by_attribute: str = status.matchups[0].elo  # type: ignore[assignment]
 
     def test_a_tournament_has_standings(self) -> None:
         players = [ringrift.engine(name, "own", nodes=1) for name in ("a", "b")]

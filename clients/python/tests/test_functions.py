@@ -6,13 +6,15 @@ import json
 import math
 import os
 import subprocess
+import sys
 import unittest
 from pathlib import Path
 from typing import Any, Dict, List
+from unittest import mock
 
 import ringrift
-from ringrift.functions import VARIABLE, command_of, rows_of_calls, sealed
-from ringrift.values import pack, unpack
+from ringrift.functions import command_of, rows_of_calls, sealed
+from ringrift.values import VARIABLE, pack, unpack
 
 SOURCE = Path(__file__).resolve().parent.parent / "src"
 
@@ -68,6 +70,22 @@ class Functions(unittest.TestCase):
         rows = rows_of_calls([{"lr": 0.1}, (1, 2)])
         replies = answers(sealed(lambda item: [item], None, {}), list(rows))
         self.assertEqual([unpack(reply["result"]) for reply in replies], [[{"lr": 0.1}], [(1, 2)]])
+
+    def test_a_runner_does_not_import_the_client(self) -> None:
+        [reply] = answers(sealed(lambda _: list(sys.modules), range(1), {}), [{"index": 0}])
+        self.assertEqual({"asyncio", "ssl", "ringrift.wire"} & set(unpack(reply["result"])), set())
+        self.assertEqual([getattr(ringrift, name).__name__ for name in ringrift.__all__], ringrift.__all__)
+
+    def test_a_plain_value_is_packed_without_encoding_it(self) -> None:
+        with mock.patch("json.dumps") as dumps:
+            pack({"moves": [1, 2]})
+        dumps.assert_not_called()
+
+    def test_a_value_may_contain_itself(self) -> None:
+        circle: List[Any] = []
+        circle.append(circle)
+        back = unpack(pack(circle))
+        self.assertIs(back[0], back)
 
     def test_another_python_says_so(self) -> None:
         [reply] = answers("2.7:x", [{"index": 0}])

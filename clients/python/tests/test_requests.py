@@ -5,8 +5,9 @@ from __future__ import annotations
 import unittest
 from typing import List
 from unittest import mock
+from urllib.parse import parse_qsl
 
-from ringrift import Client, RingRiftError
+from ringrift import Calls, Client, RingRiftError, engine
 from ringrift import agents as requests
 from ringrift import progress
 
@@ -90,6 +91,35 @@ class Requests(unittest.TestCase):
             results = client(agent.address).run("a").results()
             expected = [{"task": 0, "x": 1}, {"task": 5}, {"task": 6, "result": [2]}]
             self.assertEqual([list(results), list(results)], [expected] * 2)
+
+    def test_known_results_are_not_read_again_behind_a_slow_call(self) -> None:
+        done: List[int] = []
+        sent: List[int] = []
+        steps = [range(1, 300), range(0), range(300, 600), range(600, 2_000), range(1)]
+
+        def answer(seen: Seen) -> Answer:
+            if seen.route == "GET /runs/a":
+                done.extend(steps.pop(0))
+                return 200, {"phase": "active", "done": len(done), "failed": 0}
+            query = {name: int(value) for name, value in parse_qsl(seen.route.split("?")[1])}
+            page = sorted(index for index in done if index >= query["offset"])[: query["limit"]]
+            sent.extend(page)
+            results = [{"index": index, "result": {"value": -index}} for index in page]
+            return 200, {"results": results, "next_offset": page[-1] + 1 if len(page) == query["limit"] else None}
+
+        with FakeAgent(answer) as agent:
+            calls: Calls[int] = Calls(client(agent.address).run("a"), 2_000)
+            self.assertEqual(list(calls.as_completed()), [(index, -index) for index in [*range(1, 2_000), 0]])
+        self.assertLessEqual(len(sent), 2_002)
+
+    def test_elo_is_both_hypotheses(self) -> None:
+        new, old = (engine(name, "own", nodes=1) for name in ("new", "old"))
+        with FakeAgent(lambda _: (200, {"run_id": "a"})) as agent:
+            client(agent.address).gauntlet(new, [old], elo=(-5, 30))
+            with self.assertRaisesRegex(RingRiftError, "together with elo0"):
+                client(agent.address).gauntlet(new, [old], elo=(-5, 30), elo0=0)
+        stop = agent.seen[0].body["spec"]["gauntlet"]["stop"]
+        self.assertEqual((stop["elo0_milli"], stop["elo1_milli"]), (-5_000, 30_000))
 
     def test_a_run_that_waits_says_why_once(self) -> None:
         waits = [{"reason": "no_folder", "message": "no node has /data"}]

@@ -11,7 +11,7 @@
 //! fail on every device. Tasks that still run elsewhere count as well: they may take an hour, and a broken device fails its
 //! tasks in a second.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::string::{String, ToString};
 
@@ -32,6 +32,9 @@ const OTHERS_MAX: u32 = 8;
 /// How long a device rests for the first time. It doubles with each further one.
 const REST_FIRST: Span = Span::seconds(600);
 const REST_MAX: Span = Span::seconds(24 * 3_600);
+
+/// Runs whose tasks a node counts itself. It has fewer devices than this, so it works for fewer runs at a time.
+const RUNS_COUNTED_MAX: usize = 256;
 
 /// Tasks that have begun.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -59,6 +62,8 @@ impl Outcomes {
 #[derive(Debug, Default)]
 pub struct Devices {
     records: BTreeMap<String, DeviceRecord>,
+    /// See [`Self::count_here`]; the run that had a task last comes first.
+    counted: VecDeque<(String, Outcomes)>,
 }
 
 #[derive(Debug, Default)]
@@ -79,6 +84,20 @@ struct DeviceRecord {
 }
 
 impl Devices {
+    /// Counts a first attempt on any device of this node, and returns those of its run. The cluster does not count failed attempts
+    /// that are followed by another one, so for runs with several attempts the devices of one node are compared.
+    pub fn count_here(&mut self, run: &str, has_failed: bool, running: u64) -> Outcomes {
+        let at = self.counted.iter().position(|(known, _)| known == run);
+        let known = at.and_then(|at| self.counted.remove(at));
+        let (run, mut all) = known.unwrap_or_else(|| (run.to_string(), Outcomes::default()));
+        all.running = running;
+        all.ended += 1;
+        all.failed += u64::from(has_failed);
+        self.counted.push_front((run, all));
+        self.counted.truncate(RUNS_COUNTED_MAX);
+        all
+    }
+
     /// Whether the outcome of a task matters for its device. A success matters only after a failure in the same run.
     #[must_use]
     pub fn is_of_interest(&self, device: &str, run: &str, has_failed: bool) -> bool {
@@ -212,6 +231,11 @@ mod tests {
         let all = |failed| Outcomes { failed, ended: failed, running: 7 };
         let rests = |failed: &u64| devices.note("c", "train", true, all(*failed), Span(0));
         assert_eq!((1..1_000).find(rests), Some(14));
+        let rests = |_: &u64| {
+            let all = devices.count_here("retried", true, 7);
+            devices.note("d", "retried", true, all, Span(0))
+        };
+        assert_eq!((1..1_000).find(rests), Some(14), "by the counts of its own node");
     }
 
     #[test]

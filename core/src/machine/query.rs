@@ -200,6 +200,17 @@ impl Machine {
         }
     }
 
+    /// The item whose reasons to wait are those of its run. `None` also while nodes hold items of the run and have reported no
+    /// start: very short tasks end without that report, so the run goes on although none counts as running.
+    #[must_use]
+    pub fn first_held_up(&self, id: &RunId) -> Option<WorkId> {
+        let of_run = self.index.runs.get(id)?;
+        let is_held = |id: &WorkId| self.item(*id).is_some_and(|item| item.state.lease().is_some());
+        let mut items = of_run.outstanding.iter().take(WAITING_LOOKED_AT_MAX);
+        let is_starting = of_run.running == 0 && items.any(|(_, item)| is_held(item));
+        self.first_waiting(id).filter(|_| !is_starting)
+    }
+
     /// The first item of a run that waits. Looks at a bounded number of them.
     #[must_use]
     pub fn first_waiting(&self, id: &RunId) -> Option<WorkId> {

@@ -1,5 +1,7 @@
 //! Finds out why an item does not run yet.
 
+mod forecast;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -16,7 +18,7 @@ use crate::machine::state::line::Merge;
 use crate::queue::capability;
 use crate::queue::item::{Item, Needs, NewItem, Payload, State};
 use crate::queue::resources::{Capacity, Demand, Reserved};
-use crate::queue::why::{Reason, Shortage};
+use crate::queue::why::{Outlook, Reason, Shortage};
 use crate::time::Moment;
 
 /// Number of items that are examined to find the position of an item in line.
@@ -83,6 +85,7 @@ impl Explainer<'_> {
                 until: *until,
                 left: until.since(self.machine.facts.now),
                 after: item.last_error.as_deref().map(String::from),
+                attempt: [u32::from(item.attempts).saturating_add(1), item.request.attempts_max],
             }],
             State::Blocked { open } => {
                 let first = open.keys().next().copied();
@@ -179,21 +182,22 @@ impl Explainer<'_> {
         if reasons.is_empty() {
             let line =
                 self.line.get_or_init(|| Merge::for_all(self.machine).in_order(LINE_LOOKED_AT_MAX));
-            let nodes = self.machine.index.nodes.values();
+            // The end of any task frees a slot.
+            let outlook = self.outlook((&item.request.work_type, needs), &Demand::default());
             reasons.push(match line.iter().position(|other| *other == item.id) {
                 Some(0) => Reason::NoClaimer {
-                    busy_nodes: nodes.filter(|of| !of.held.is_empty()).count(),
+                    outlook,
                     capabilities: needs.capabilities.len(),
                     labels: needs.labels.len(),
                 },
-                Some(ahead) => self.in_line(item, &line[..ahead], false),
-                None => self.in_line(item, line, true),
+                Some(ahead) => self.in_line(item, &line[..ahead], false, outlook),
+                None => self.in_line(item, line, true, outlook),
             });
         }
         reasons
     }
 
-    fn in_line(&self, item: &Item, ahead: &[WorkId], or_more: bool) -> Reason {
+    fn in_line(&self, item: &Item, ahead: &[WorkId], or_more: bool, outlook: Outlook) -> Reason {
         let run_of = |id: &WorkId| match &self.machine.item(*id)?.request.payload {
             Payload::OfRun(origin) => Some(&origin.run),
             Payload::Opaque(_) | Payload::OfArray(_) => None,
@@ -205,7 +209,8 @@ impl Explainer<'_> {
             *count = count.saturating_add(1);
         }
         let most = others.into_iter().max_by_key(|(_, count)| *count);
-        Reason::InLine { ahead: ahead.len(), or_more, run: most.map(|(run, _)| run.clone()) }
+        let run = most.map(|(run, _)| run.clone());
+        Reason::InLine { ahead: ahead.len(), or_more, run, outlook }
     }
 
     fn busy_group(&self, item: &Item, place: PlaceInClass) -> Option<Reason> {
@@ -278,12 +283,7 @@ impl Explainer<'_> {
         if demand.is_nothing() {
             return None;
         }
-        // Of a node that never claimed it is not known what it lacks.
-        let able = |node: &NodeId| {
-            let of_node = self.claimers.get(node);
-            of_node.is_none_or(|of| of.iter().any(|claimer| !claimer.lacks(kind)))
-                && !self.machine.facts.drains.contains_key(node)
-        };
+        let able = |node: &NodeId| self.is_able(node, kind);
         let mut large_enough = 0_usize;
         for (node, has) in stated.iter().filter(|(node, _)| large(node) && able(node)) {
             large_enough = large_enough.saturating_add(1);
@@ -294,7 +294,25 @@ impl Explainer<'_> {
                 return None;
             }
         }
-        (large_enough > 0).then_some(Reason::NoRoom { large_enough, nodes: stated.len() })
+        let with_less = |node: &NodeId| Some((node.clone(), self.machine.with_less(node, demand)?));
+        (large_enough > 0).then(|| Reason::NoRoom {
+            large_enough,
+            nodes: stated.len(),
+            outlook: self.outlook(kind, demand),
+            with_less: stated.keys().filter(|node| able(node)).find_map(with_less),
+        })
+    }
+
+    /// Whether a node takes items of this kind, whatever their size. A node that never claimed may take any.
+    fn is_able(&self, node: &NodeId, kind: TypeAndNeeds<'_>) -> bool {
+        self.claimers.get(node).is_none_or(|of| of.iter().any(|claimer| !claimer.lacks(kind)))
+            && !self.machine.facts.drains.contains_key(node)
+    }
+
+    fn outlook(&self, kind: TypeAndNeeds<'_>, wanted: &Demand) -> Outlook {
+        self.machine.outlook(wanted, |node| {
+            self.is_able(node, kind) && self.is_large_enough(node, &kind.1.demand)
+        })
     }
 
     fn is_large_enough(&self, node: &NodeId, demand: &Demand) -> bool {
@@ -429,12 +447,11 @@ fn shortage<'a>(
         u64::from(most.unwrap_or(0)) * 1_000
     };
     let milli = |number: u32| u64::from(number) * 1_000;
-    short(["GPU", "GPUs"], gpu_milli.into(), |it| u64::from(it.gpu_devices) * 1_000)
+    short(Shortage::GPUS, gpu_milli.into(), |it| u64::from(it.gpu_devices) * 1_000)
         .or_else(|| short(["MiB on one GPU"; 2], milli(gpu_memory_mib), gpu_memory))
-        .or_else(|| short(["processor", "processors"], cpu_milli.into(), |it| it.cpu_milli.into()))
+        .or_else(|| short(Shortage::PROCESSORS, cpu_milli.into(), |it| it.cpu_milli.into()))
         .or_else(|| {
-            let unit = ["MiB of memory"; 2];
-            short(unit, milli(memory_mib), |it| u64::from(it.memory_mib) * 1_000)
+            short(Shortage::MEMORY, milli(memory_mib), |it| u64::from(it.memory_mib) * 1_000)
         })
         .or_else(|| {
             let unit = ["MiB of free disk"; 2];

@@ -21,15 +21,20 @@
 //! The probability of missing a better candidate would grow with each baseline, so they share it: see
 //! [`Test::new`].
 
+use alloc::format;
+
 use ringrift_stats::{Pentanomial, Status, Test};
 
 use super::pairs::Step;
 use crate::run::{
-    Advance, Decision, DecisionKind, GauntletSpec, Hypotheses, Run, RunOutcome, Stop, Verdict,
+    Advance, Decision, DecisionKind, Faults, GauntletSpec, Hypotheses, Run, RunOutcome, Stop,
+    Verdict,
 };
 
 /// Fewer pairs say nothing about how long a test takes.
 const FORECAST_PAIRS_MIN: u32 = 10;
+/// A baseline may break down once, or once in so many games. That gives an equal candidate about 7 Elo.
+const GAMES_PER_BREAKDOWN_MIN: u32 = 50;
 
 impl GauntletSpec {
     /// The test of a match-up; `None` when it could not decide anything, which validation refuses.
@@ -64,7 +69,9 @@ pub(super) fn step(run: &Run, spec: &GauntletSpec, items_max: usize) -> Advance 
     read_prefixes(&mut step, run, spec);
     end_at_first_rejection(&mut step);
     if let Some(verdict) = verdict(&step.advance.plan.decided) {
-        return step.end(RunOutcome::Verdict(verdict));
+        let unearned = broken_baseline(run, spec, &step.advance.plan.decided);
+        let unearned = unearned.filter(|_| verdict == Verdict::Promote);
+        return step.end(unearned.unwrap_or(RunOutcome::Verdict(verdict)));
     }
     if let Some(outcome) = step.lost_to_machines() {
         return step.end(outcome);
@@ -72,6 +79,27 @@ pub(super) fn step(run: &Run, spec: &GauntletSpec, items_max: usize) -> Advance 
     step.replay_fallen();
     step.fill_windows();
     step.advance
+}
+
+/// The failure of a gauntlet whose baseline has broken down so often that wins against it say little about the candidate.
+fn broken_baseline(
+    run: &Run,
+    spec: &GauntletSpec,
+    decided: &[Option<Decision>],
+) -> Option<RunOutcome> {
+    spec.baselines.iter().zip(decided).enumerate().find_map(|(matchup, (baseline, decision))| {
+        let pairs = decision.as_ref()?.pairs;
+        let [_, Faults { crashes, hangs, illegal_moves, time_losses: _ }] = run.ledger.faults(matchup, pairs);
+        let (broken, games) = (crashes + hangs + illegal_moves, pairs.saturating_mul(2));
+        (broken > (games / GAMES_PER_BREAKDOWN_MIN).max(1)).then(|| RunOutcome::Failed {
+            reason: "PairUnplayable".into(),
+            message: format!(
+                "the baseline {} crashed, hung or played an illegal move in {broken} of {games} games, so wins against \
+                 it promote no candidate. Repair it, and submit the run again",
+                baseline.name
+            ),
+        })
+    })
 }
 
 /// Tests each open match-up along its prefix, from where the last step stopped.

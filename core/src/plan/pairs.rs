@@ -23,6 +23,10 @@ use crate::time::Span;
 /// pairs use the machines. But the test may end with the next pairs, and then all later ones are wasted.
 const LEAD_WINDOWS_MAX: u32 = 4;
 
+/// A match-up counts as broken only if so many of its first pairs have failed. Failures come sooner than scores, so five
+/// of them prove little while an earlier pair is still played on a good node.
+const FIRST_PAIRS: u32 = 4;
+
 /// An unfinished step of the planner.
 pub(super) struct Step<'a> {
     run: &'a Run,
@@ -86,13 +90,10 @@ impl<'a> Step<'a> {
         };
         // The number of a replay has 16 bits.
         if scoreless <= allowed.min(u64::from(u16::MAX)) {
-            return None;
+            return self.broken_matchup(last.origin.matchup);
         }
         if is_broken {
-            let message = format!(
-                "{cause}; all {scoreless} pairs failed with this error. Correct the run, and submit it under another id"
-            );
-            return Some(RunOutcome::Failed { reason: "PairUnplayable".to_string(), message });
+            return Some(unplayable(cause, &format!("{scoreless} pairs")));
         }
         let [first, second] = match self.run.spec.contestants(last.origin.matchup) {
             Some(contestants) => contestants.map(|contestant| contestant.name.as_str()),
@@ -104,6 +105,19 @@ impl<'a> Step<'a> {
             last.origin.index, last.error
         );
         Some(RunOutcome::Failed { reason: "PairUnplayable".to_string(), message })
+    }
+
+    /// Ends a run of which one match-up has no score and always the same error, however well the others go.
+    fn broken_matchup(&self, matchup: u16) -> Option<RunOutcome> {
+        let failures = self.run.failures.iter().filter(|it| it.origin.matchup == matchup);
+        let has_failed = |index| failures.clone().any(|it| it.origin.index == index);
+        let causes: Vec<_> = failures.clone().map(|it| cause(&it.error)).collect();
+        let (cause, plays) = (causes.first()?, causes.len() as u64);
+        let is_broken = self.accepted(matchup.into()) == 0
+            && (0..FIRST_PAIRS).all(has_failed)
+            && plays > limits::SAME_ERROR_PLAYS_MAX
+            && causes.iter().all(|other| other == cause);
+        is_broken.then(|| unplayable(cause, &format!("{plays} pairs of its match-up")))
     }
 
     /// Whether the step has added as many pairs as it may.
@@ -215,4 +229,12 @@ fn attempt_timeout(play: &Play) -> Span {
     // with its own reply timeout.
     let questions = play.reply_timeout.0.max(limits::HANDSHAKE_TIMEOUT_MIN.0).saturating_mul(100);
     Span(games.saturating_add(questions))
+}
+
+/// The end of a run whose `pairs` all failed for one cause.
+fn unplayable(cause: &str, pairs: &str) -> RunOutcome {
+    let message = format!(
+        "{cause}; all {pairs} failed with this error. Correct the run, and submit it with --again or under another id"
+    );
+    RunOutcome::Failed { reason: "PairUnplayable".to_string(), message }
 }

@@ -14,8 +14,8 @@ use crate::limits;
 use crate::queue::item::{Needs, Payload};
 use crate::queue::resources::Demand;
 use crate::run::{
-    Contestant, Decision, DecisionKind, GauntletSpec, Hypotheses, JobSpec, Limit, Openings, Play,
-    RunOutcome, RunSpec, Sprt, SprtModel, Stop, Task, TournamentSpec, Verdict,
+    Contestant, Decision, DecisionKind, Ending, GauntletSpec, Hypotheses, JobSpec, Limit, Openings,
+    Play, RunOutcome, RunSpec, Score, Sprt, SprtModel, Stop, Task, TournamentSpec, Verdict,
 };
 use crate::time::Span;
 
@@ -212,6 +212,38 @@ fn a_program_that_no_node_can_start_ends_its_run_soon_and_by_name() {
         let plays = world.run.failures_count;
         assert!((5..8).contains(&plays), "{plays} plays were wasted");
     }
+}
+
+#[test]
+fn a_broken_baseline_ends_its_run_soon_although_another_one_plays() {
+    let deaths = |matchup, _| if matchup == 1 { u16::MAX } else { 0 };
+    for schedule in 0..10 {
+        let script = Script { deaths, ..Script::equals(1) };
+        let mut world = World::new(gauntlet(2, 4, 20, 2_000), script);
+        let outcome = world.finish(schedule);
+        let RunOutcome::Failed { message, .. } = outcome else { panic!("{outcome:?}") };
+        assert!(message.starts_with("crash; "), "{message}");
+        assert!(world.run.failures_count <= crate::limits::SCORELESS_PLAYS_FREE, "{message}");
+    }
+}
+
+#[test]
+fn wins_against_a_baseline_that_crashes_promote_no_candidate() {
+    let outcome = |score, crashes| {
+        let mut run = world::fresh(gauntlet(1, 8, 40, 400));
+        for index in 0..400 {
+            let mut pair = world::pair([score; 2]);
+            if index < crashes {
+                pair.games[0].ending = Ending::Crash;
+            }
+            run.ledger.pairs[0].insert(index, pair);
+        }
+        plan(&run, 8).unwrap().outcome.unwrap()
+    };
+    assert_eq!(outcome(Score::Win, 1), RunOutcome::Verdict(Verdict::Promote));
+    let RunOutcome::Failed { message, .. } = outcome(Score::Win, 5) else { panic!("promoted") };
+    assert!(message.contains("in 5 of 80 games"), "{message}");
+    assert_eq!(outcome(Score::Loss, 5), RunOutcome::Verdict(Verdict::Reject), "its own crashes");
 }
 
 #[test]

@@ -4,7 +4,8 @@
 //!
 //! Folders use the second form, because a node cannot list all folders that it has. A task that runs in
 //! `/home/eva/exp` needs `!no folder /home/eva/exp`. A node that gets the task and lacks the folder gives the
-//! task back, and has the word `no folder /home/eva/exp` from its next claim on, until the folder is there.
+//! task back, and has the word `no folder /home/eva/exp` from its next claim on, until the folder is there. A
+//! secret of a Job is needed in the same way, with `ringrift-secret:wandb` in the place of a path.
 
 use alloc::collections::BTreeSet;
 use alloc::format;

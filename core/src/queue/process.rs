@@ -13,6 +13,19 @@ use crate::time::Span;
 
 /// The agents set the variables whose names begin so, such as `RINGRIFT_INDEX`.
 pub const AGENTS_VARIABLES: &str = "RINGRIFT_";
+/// A variable with the value `ringrift-secret:wandb` gets the text of the secret `wandb` on its node.
+pub const SECRET: &str = "ringrift-secret:";
+
+/// Whether a secret can have this name. It is the name of a file, so it must not lead to another folder.
+#[must_use]
+pub fn is_name_of_secret(name: &str) -> bool {
+    !name.is_empty() && name.bytes().all(|it| it.is_ascii_alphanumeric() || b"_-".contains(&it))
+}
+
+/// The values that ask for a secret, each with [`SECRET`] before its name.
+pub fn secrets(env: &BTreeMap<String, String>) -> impl Iterator<Item = &String> {
+    env.values().filter(|value| value.strip_prefix(SECRET).is_some_and(is_name_of_secret))
+}
 
 /// Checks a program with its arguments. `field` is the field that has them, such as `config.argv`.
 ///

@@ -1,13 +1,18 @@
 //! The reasons for which an item waits, as plain data. The machine finds the reason that applies. The views
 //! of an item, of the queue and of a run show it, and a metric counts the items of each reason.
 
+mod outlook;
+
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 
+pub use outlook::{Forecast, Outlook};
+
 use crate::id::{GroupName, NodeId, QueueName, RunId, WorkId};
+use crate::queue::process::SECRET;
 use crate::queue::resources::ReportedBy;
 use crate::time::{Moment, Span};
 
@@ -22,6 +27,8 @@ pub enum Reason {
         left: Span,
         /// The error of the previous attempt, if this is a pause between attempts.
         after: Option<String>,
+        /// The number of the next attempt, and of the last one that is allowed.
+        attempt: [u32; 2],
     },
     /// A person has suspended its run.
     Suspended {
@@ -102,7 +109,7 @@ pub enum Reason {
         /// The first label that it needs and no node has, such as `gpu=h100`.
         label: Option<String>,
     },
-    /// The nodes that could run it lack the folder that it runs in.
+    /// The nodes that could run it lack the folder that it runs in, or one of its secrets.
     NoFolder {
         /// The folder.
         folder: String,
@@ -126,6 +133,10 @@ pub enum Reason {
         large_enough: usize,
         /// Nodes with known capacity.
         nodes: usize,
+        /// The busy ones among those that are large enough.
+        outlook: Outlook,
+        /// A node that could run it now if it needed less of one resource. `most` is the amount that is free there.
+        with_less: Option<(NodeId, Shortage)>,
     },
     /// Its array has as many items held or retried as it may have.
     ArrayFull {
@@ -160,11 +171,13 @@ pub enum Reason {
         or_more: bool,
         /// The other run that has most of them.
         run: Option<RunId>,
+        /// The busy nodes that could run it.
+        outlook: Outlook,
     },
     /// It is next, but no suitable claimer has asked since.
     NoClaimer {
-        /// Nodes that hold work now.
-        busy_nodes: usize,
+        /// The busy nodes that could run it.
+        outlook: Outlook,
         /// Number of capabilities that a claimer must have.
         capabilities: usize,
         /// Number of labels that a claimer must have.
@@ -181,6 +194,12 @@ pub struct Shortage {
     pub asked: u64,
     /// The amount on the node that has most of it.
     pub most: u64,
+}
+
+impl Shortage {
+    pub(crate) const GPUS: [&str; 2] = ["GPU", "GPUs"];
+    pub(crate) const PROCESSORS: [&str; 2] = ["processor", "processors"];
+    pub(crate) const MEMORY: [&str; 2] = ["MiB of memory"; 2];
 }
 
 impl fmt::Display for Shortage {
@@ -233,7 +252,7 @@ impl Reason {
     pub fn numbers(&self) -> Vec<(&'static str, u64)> {
         let count = |number: &usize| *number as u64;
         match self {
-            Self::Delayed { until, left, after: _ } => {
+            Self::Delayed { until, left, after: _, attempt: _ } => {
                 vec![("until_ms", until.0), ("left_ms", left.0)]
             }
             Self::Suspended { run: _ } => Vec::new(),
@@ -275,7 +294,7 @@ impl Reason {
             Self::NoFolder { nodes, .. } | Self::Drained { nodes, .. } => {
                 vec![("nodes", count(nodes))]
             }
-            Self::NoRoom { large_enough, nodes } => {
+            Self::NoRoom { large_enough, nodes, .. } => {
                 vec![("large_enough", count(large_enough)), ("nodes", count(nodes))]
             }
             Self::ArrayFull { array: _, outstanding, limit } => {
@@ -283,11 +302,11 @@ impl Reason {
             }
             Self::Full { held, limit } => vec![("held", *held), ("limit", *limit)],
             Self::TooHeavy { bytes, limit } => vec![("bytes", *bytes), ("limit", *limit)],
-            Self::InLine { ahead, or_more, run: _ } => {
+            Self::InLine { ahead, or_more, .. } => {
                 vec![("ahead", count(ahead)), ("or_more", u64::from(*or_more))]
             }
-            Self::NoClaimer { busy_nodes, capabilities, labels } => vec![
-                ("busy_nodes", count(busy_nodes)),
+            Self::NoClaimer { outlook, capabilities, labels } => vec![
+                ("busy_nodes", count(&outlook.busy)),
                 ("capabilities", count(capabilities)),
                 ("labels", count(labels)),
             ],
@@ -337,11 +356,12 @@ impl Reason {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Delayed { until: _, left, after: None } => {
+            Self::Delayed { until: _, left, after: None, attempt: _ } => {
                 write!(f, "it can be claimed in {left}")
             }
-            Self::Delayed { until: _, left, after: Some(error) } => {
-                write!(f, "it can be tried again in {left}; the last error was: {error}")
+            Self::Delayed { until: _, left, after: Some(error), attempt: [next, last] } => {
+                write!(f, "it can be tried again in {left} (attempt {next} of {last}); ")?;
+                write!(f, "the last error was: {error}")
             }
             Self::Suspended { run } => {
                 write!(f, "run {run} is suspended; it goes on after `ringrift resume {run}`")
@@ -382,8 +402,9 @@ impl fmt::Display for Reason {
             }
             Self::NoFolder { folder, nodes } => no_folder(f, folder, *nodes),
             Self::Drained { node, reason, by, nodes } => drained(f, node, reason, *by, *nodes),
-            Self::NoRoom { large_enough, nodes } => {
-                write!(f, "no node has room now; {large_enough} of {nodes} would be large enough")
+            Self::NoRoom { large_enough, nodes, outlook, with_less } => {
+                write!(f, "{}{outlook}", no_room(*large_enough, *nodes))?;
+                with_less.iter().try_for_each(|(node, short)| would_help(f, node, short))
             }
             Self::ArrayFull { array, outstanding, limit } => {
                 write!(
@@ -397,16 +418,22 @@ impl fmt::Display for Reason {
             Self::TooHeavy { bytes, limit } => {
                 write!(f, "the unfinished items take {bytes} bytes, and the limit is {limit}")
             }
-            Self::InLine { ahead, or_more, run } => in_line(f, *ahead, *or_more, run.as_ref()),
-            Self::NoClaimer { busy_nodes, capabilities: _, labels: _ } => {
-                f.write_str("it waits for a free slot")?;
-                if *busy_nodes > 0 {
-                    write!(f, "; busy nodes: {busy_nodes}")?;
-                }
-                Ok(())
+            Self::InLine { ahead, or_more, run, outlook } => {
+                in_line(f, *ahead, *or_more, run.as_ref(), outlook)
             }
+            Self::NoClaimer { outlook, .. } => write!(f, "it waits for a free slot{outlook}"),
         }
     }
+}
+
+/// The part of [`Reason::NoRoom`] that stays the same while tasks come and go.
+pub(crate) fn no_room(large_enough: usize, nodes: usize) -> String {
+    format!("no node has room now; {large_enough} of {nodes} would be large enough")
+}
+
+fn would_help(f: &mut fmt::Formatter<'_>, node: &NodeId, short: &Shortage) -> fmt::Result {
+    let (free, asked) = (Shortage { asked: short.most, ..*short }, Thousandths(short.asked));
+    write!(f, "; with {free} instead of {asked} it would fit on {node} now")
 }
 
 fn in_line(
@@ -414,19 +441,26 @@ fn in_line(
     ahead: usize,
     or_more: bool,
     run: Option<&RunId>,
+    outlook: &Outlook,
 ) -> fmt::Result {
     let more = if or_more { " or more" } else { "" };
     write!(f, "tasks before it in line: {ahead}{more}")?;
     if let Some(run) = run {
         write!(f, ", including tasks of run {run}")?;
     }
-    f.write_str("; a higher priority lets it go first (`ringrift update`)")
+    write!(f, "{outlook}; a higher priority lets it go first (`ringrift update`)")
 }
 
 fn no_folder(f: &mut fmt::Formatter<'_>, folder: &str, nodes: usize) -> fmt::Result {
     match nodes {
         1 => f.write_str("the only node that could run it lacks")?,
         nodes => write!(f, "all {nodes} nodes that could run it lack")?,
+    }
+    if let Some(name) = folder.strip_prefix(SECRET) {
+        return write!(
+            f,
+            " the secret {name}; write it to secrets/{name} in the data directory of each agent"
+        );
     }
     write!(f, " the folder {folder}; create it there, or run the task in another folder")
 }
@@ -469,8 +503,8 @@ fn too_small(f: &mut fmt::Formatter<'_>, nodes: usize, short: Option<&Shortage>)
         1 => write!(f, "it needs {short}, and the only node has {most}")?,
         nodes => write!(f, "it needs {short}, and the best of {nodes} nodes has {most}")?,
     }
-    if short.unit[0] == "GPU" && short.most == 0 {
-        f.write_str("; if a machine should have some, type `ringrift-agent probe` there")?;
+    if short.unit == Shortage::GPUS && short.most == 0 {
+        f.write_str("; if a machine should have some, type `ringrift node probe` there")?;
     }
     Ok(())
 }

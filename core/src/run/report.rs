@@ -185,6 +185,12 @@ pub struct Standing {
     pub draws: u32,
     /// Games lost.
     pub losses: u32,
+    /// Elo against all others together; `None` before the end, or if it won or lost all.
+    pub elo: Option<f64>,
+    /// Lower end of its 95 % interval, if there is one.
+    pub elo_lower: Option<f64>,
+    /// Upper end of that interval, if there is one.
+    pub elo_upper: Option<f64>,
 }
 
 /// Formats an Elo difference with its 95 % interval: `+13.3 (-0.9 to +26.7)`. If every game was won, it is `at least

@@ -60,6 +60,28 @@ impl Estimate {
         estimate.for_any_record(counts)
     }
 
+    /// The estimate of a player against several opponents together, from a record of fixed length against each.
+    ///
+    /// The records share their openings, so they may be as dependent as copies. The interval therefore is the mean of their
+    /// intervals, as scores, and does not shrink with the number of opponents. `None` if a record is empty.
+    #[must_use]
+    pub fn against_all<const K: usize>(records: &[Counts<K>]) -> Option<Self> {
+        let (mut score, mut lower, mut upper) = (0.0, 0.0, 0.0);
+        for record in records {
+            let estimate = Self::fixed(record)?;
+            score += record.score()?;
+            lower += estimate.lower.map_or(0.0, score_of_elo);
+            upper += estimate.upper.map_or(1.0, score_of_elo);
+        }
+        let mean = |sum: f64| elo_of_score(sum / records.len() as f64);
+        (!records.is_empty()).then(|| Self {
+            elo: mean(score),
+            lower: mean(lower),
+            upper: mean(upper),
+            los: None,
+        })
+    }
+
     /// Replaces an interval that rests on a normal distribution where the record is far from one: all
     /// units had the same score, or it is so lopsided that an end of the interval is missing. The live
     /// interval holds for every record; 12 pairs of 12 won twice are at least +96.5 Elo.
@@ -90,4 +112,21 @@ pub fn score_of_elo(elo: f64) -> f64 {
 #[must_use]
 pub fn elo_of_score(score: f64) -> Option<f64> {
     (score > 0.0 && score < 1.0).then(|| 400.0 * log10(score / (1.0 - score)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn copies_of_a_record_say_no_more_than_one() {
+        let record = Counts::from([5, 20, 40, 25, 10]);
+        let ends =
+            |it: Estimate| [it.lower, it.elo, it.upper].map(|end| libm::round(end.unwrap() * 10.0));
+        let all = |records: &[Counts<5>]| ends(Estimate::against_all(records).unwrap());
+        assert_eq!(all(&[record; 3]), ends(Estimate::fixed(&record).unwrap()));
+        let [lower, elo, upper] = all(&[record, record.mirrored()]);
+        assert_eq!((elo, lower + upper), (0.0, 0.0));
+        assert_eq!(Estimate::against_all(&[record, Counts::default()]), None);
+    }
 }

@@ -70,7 +70,7 @@ words! {
         NoNodeLargeEnough = "no_node_large_enough",
         /// No known node has the capabilities and labels that it needs.
         NoCapableNode = "no_capable_node",
-        /// The nodes that could run it lack the folder that it runs in.
+        /// The nodes that could run it lack the folder that it runs in, or one of its secrets.
         NoFolder = "no_folder",
         /// The nodes that could run it are drained.
         Drained = "drained",

@@ -1,18 +1,19 @@
 //! The end of an attempt's output.
 
 use ringrift_core::limits;
-use ringrift_leash::{TAIL_BYTES, Tail};
+use ringrift_leash::{TAIL_BYTES, Tail, Usage};
 
 const _: () = assert!(
     TAIL_BYTES == limits::RESULT_BYTES_MAX + 2,
     "the longest result fits, and one byte more shows"
 );
 
-/// The end of each stream.
+/// The end of each stream, and the use of the machine.
 #[derive(Debug, Default)]
 pub(super) struct Captured {
     pub(super) stdout: Tail,
     pub(super) stderr: Tail,
+    pub(super) usage: Option<Usage>,
 }
 
 impl Captured {

@@ -40,12 +40,12 @@ impl Child {
                     None
                 }
                 Some(Report::NotStarted { cause, errno }) => Some(Ending::not_begun(cause, errno)),
-                Some(Report::Ended { end, stdout, stderr }) => {
-                    self.captured = Captured { stdout, stderr };
+                Some(Report::Ended { end, stdout, stderr, usage }) => {
+                    self.captured = Captured { stdout, stderr, usage };
                     Some(end.into())
                 }
-                Some(Report::Replied { line, stdout, stderr }) => {
-                    self.captured = Captured { stdout, stderr };
+                Some(Report::Replied { line, stdout, stderr, usage }) => {
+                    self.captured = Captured { stdout, stderr, usage };
                     Some(reply::read(&line))
                 }
                 // It says so once, when it comes.

@@ -49,6 +49,16 @@ fn without_no_numbers(mut line: &[u8]) -> Vec<u8> {
     text
 }
 
+/// Rewrites each text in a result. [`fits`] bounds its depth.
+pub(super) fn rewrite(value: &mut Value, new: &impl Fn(&str) -> String) {
+    match value {
+        Value::String(text) => *text = new(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| rewrite(item, new)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| rewrite(field, new)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -49,3 +49,11 @@ fn a_full_disk_is_the_nodes_fault_and_a_missing_program_is_not() {
     }
     assert!(matches!(ending(Errno::NOENT), Ending::NotStarted { .. }));
 }
+
+#[test]
+fn a_text_is_rewritten_however_json_spells_it_and_numbers_stay() {
+    let line = r#"{"loss": 0.125, "keys": ["\u003125"]}"#;
+    let mut finished = finished(Ending::Exited { code: 0 }, line, "");
+    finished.rewrite(&|text| text.replace("125", "?"));
+    assert_eq!(finished.result(), json!({ "loss": 0.125, "keys": ["?"] }));
+}

@@ -14,12 +14,29 @@ Tasks can be Python functions too:
     print(list(client.map(twice, range(100))))
 """
 
-from .client import Client, JobOptions
-from .coroutines import AsyncClient, AsyncResults, AsyncRun, P2PClient
-from .functions import Calls, task
-from .problem import RingRiftError
-from .run import Results, Run
-from .spec import engine
+import importlib
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from .client import Client, JobOptions
+    from .coroutines import AsyncClient, AsyncResults, AsyncRun, P2PClient
+    from .functions import Calls, task
+    from .problem import RingRiftError
+    from .run import Outcome, Results, Run
+    from .spec import engine
+else:
+    # Names are imported at their first use. Each runner imports this file, and needs neither TLS nor asyncio.
+    def __getattr__(name):
+        if name in __all__:
+            for part in ("problem", "spec", "run", "functions", "client", "coroutines"):
+                names = vars(importlib.import_module(f"{__name__}.{part}"))
+                if name in names:
+                    return globals().setdefault(name, names[name])
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+    def __dir__():
+        return sorted({*globals(), *__all__})
+
 
 __all__ = [
     "AsyncClient",
@@ -28,6 +45,7 @@ __all__ = [
     "Calls",
     "Client",
     "JobOptions",
+    "Outcome",
     "P2PClient",
     "Results",
     "RingRiftError",

@@ -9,12 +9,13 @@ from typing import TypedDict, TypeVar, Union, cast, overload
 
 from . import secret
 from .agents import Agents
-from .functions import VARIABLE, Calls, Task, command_of, rows_of_calls, sealed
+from .functions import Calls, Task, command_of, rows_of_calls, sealed
 from .pauses import Pausing, finish
 from .problem import invalid
 from .run import Run
 from .spec import Command, Grid, argv_of, folder_of, fresh_id, present, resources_of, rows_of, scaled
-from .spec import with_activated
+from .spec import failures_of, with_activated
+from .values import RETRY_VARIABLE, VARIABLE
 from .wire import Contestant, Hypotheses, Peer, RunSpec, Status, Submit, Submitted
 
 if TYPE_CHECKING:
@@ -36,6 +37,7 @@ class JobOptions(TypedDict, total=False):
     env: Optional[Mapping[str, str]]
     timeout: Optional[float]
     attempts: int
+    retry_on: Union[str, Sequence[str], None]
     parallelism: Optional[int]
     max_failures: Optional[int]
     priority: int
@@ -103,6 +105,7 @@ class Client:
         env: Optional[Mapping[str, str]] = None,
         timeout: Optional[float] = None,
         attempts: int = 1,
+        retry_on: Union[str, Sequence[str], None] = None,
         parallelism: Optional[int] = None,
         max_failures: Optional[int] = None,
         priority: int = 50,
@@ -126,6 +129,8 @@ class Client:
           `scratch`, each task gets an empty folder of its own.
         - `env`: variables of the command. `PATH` is that of the node, or yours in a virtual environment.
         - `timeout`: seconds that one attempt may take, without limit by default; `attempts`: how many a task has.
+        - `retry_on`: the failures after which a task uses a further attempt: `exit`, `exit:75`, `signal`, `signal:9`,
+          `memory`, `timeout`, `start`. A list, or a text with commas. The default is all but `start`.
         - `parallelism`: how many tasks may run at the same time. The default is all free slots.
         - `max_failures`: the run ends early when more tasks than this have failed.
         - `priority`: 0 to 100; larger numbers run first.
@@ -146,6 +151,7 @@ class Client:
             env=with_activated(env, os.environ),
             timeout_seconds=None if timeout is None else max(1, math.ceil(timeout)),
             max_attempts=attempts,
+            retry_on=failures_of(retry_on) or None,
             parallelism=parallelism,
             max_failures=max_failures,
             priority=priority,
@@ -196,6 +202,8 @@ class Client:
         if count == 0:
             raise invalid("items", "must have an item for each call, but is empty")
         env = {VARIABLE: sealed(function, numbers, fixed), **(options.pop("env", None) or {})}
+        if options.get("retry_on"):
+            env[RETRY_VARIABLE] = ",".join(failures_of(options["retry_on"]))
         if os.environ.get("PYTHONPATH"):
             # The function needs the modules that it has here.
             env.setdefault("PYTHONPATH", os.environ["PYTHONPATH"])
@@ -224,6 +232,7 @@ class Client:
         queue: str = "default",
         pairs_min: Optional[int] = None,
         pairs_max: Optional[int] = None,
+        elo: Optional[Tuple[float, float]] = None,
         elo0: Optional[float] = None,
         elo1: Optional[float] = None,
         alpha: Optional[float] = None,
@@ -246,10 +255,15 @@ class Client:
         - `pairs_min`, `pairs_max`: the numbers of pairs of games against each baseline.
         - `elo0`, `elo1`: a candidate that is at most `elo0` better is rejected, and one that is at least `elo1`
           better is promoted. `against` has other values for single baselines, such as `{"old": (-30, 0)}`.
+        - `elo`: both in one, such as `(0, 30)`.
         - `alpha`, `beta`: the probability of a wrong promotion and of a wrong rejection.
         - `openings`: start positions as FEN or EPD; `seed`: shuffles the openings.
         - `cwd`, `scratch`: the folder that the engines run in, as for `submit`.
         """
+        if elo is not None:
+            if elo0 is not None or elo1 is not None:
+                raise invalid("elo", f"must not be given together with elo0 or elo1, but is {elo!r}")
+            elo0, elo1 = elo
         stop = present(
             pairs_min=pairs_min,
             pairs_max=pairs_max,

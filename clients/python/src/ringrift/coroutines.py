@@ -94,7 +94,7 @@ class AsyncRows(Generic[Result]):
 
 
 class AsyncResults(AsyncRows[Dict[str, Any]]):
-    """The results of a run's tasks, as `Results` describes them."""
+    """The results of a run, as `Results` describes them."""
 
     def __init__(self, results: Results) -> None:
         super().__init__(results)
@@ -128,6 +128,10 @@ class AsyncRun(Threaded[Run]):
     def results(self) -> AsyncResults:
         """The results of the tasks that are done."""
         return AsyncResults(self._inner.results())
+
+    def pairs(self) -> AsyncResults:
+        """The pairs of games of a gauntlet or a tournament."""
+        return AsyncResults(self._inner.pairs())
 
 
 class AsyncClient(Threaded[Client]):

@@ -9,32 +9,30 @@ import json
 import sys
 import time
 import zlib
-from typing import TYPE_CHECKING, Any, Callable, Dict, Generic, Iterable, Iterator, List, Mapping
-from typing import Optional, Tuple, TypeVar, cast, overload
+from typing import Any, Callable, Dict, Generic, Iterable, Iterator, List, Mapping
+from typing import Optional, Tuple, TypeVar, overload
 
+from . import wire
 from .pauses import finish
 from .problem import RingRiftError, invalid
 from .progress import Progress
-from .run import POLL_GROWTH, POLL_SECONDS_MAX, POLL_SECONDS_MIN, Run
-from .values import pack, unpack
+from .run import PAGE, POLL_GROWTH, POLL_SECONDS_MAX, POLL_SECONDS_MIN, Outcome, Run
+from .values import VERSION, pack, unpack
 from .wire import RunStatus
-
-if TYPE_CHECKING:
-    from typing_extensions import ParamSpec
-
-    Given = ParamSpec("Given")
 
 Result = TypeVar("Result")
 
-VARIABLE = "FUNCTION_OF_RINGRIFT"
-"""The variable by which a node gets the function."""
 FUNCTION_BYTES_MAX = 48 * 1024
 """A function with its fixed arguments: it travels with each task."""
-VERSION = f"{sys.version_info[0]}.{sys.version_info[1]}"
+SKIPPED_MIN = 32
+"""So many known results in a row are skipped. Reading fewer again costs less than a further request."""
+MISSING, KNOWN = 0, 1
 
 
 class Task(Generic[Result]):
     """A function with the options of its tasks. Called directly, it is the plain function."""
+
+    __name__: str
 
     def __init__(self, function: Callable[..., Result], options: Dict[str, Any]) -> None:
         functools.update_wrapper(self, function)
@@ -63,6 +61,8 @@ def task(function: Optional[Callable[..., Any]] = None, /, *, cpus: float = 0.0,
 
     `cpus` is the number of processors that each call reserves. The other options are those of `Client.submit`, such
     as `gpus`, `memory_mib`, `attempts`, `timeout` and `parallelism`. Without options, `@ringrift.task` is enough.
+
+    For `retry_on`, an exception counts as `exit:1`, and `sys.exit(75)` as `exit:75`.
     """
     if function is not None:
         return Task(function, options)
@@ -87,15 +87,6 @@ def sealed(function: Callable[..., Any], items: Optional[range], fixed: Mapping[
             "large data from a file",
         )
     return text
-
-
-def opened(text: str) -> Tuple[Callable[..., Any], Optional[range], Dict[str, Any]]:
-    """The function that `sealed` sealed."""
-    version, _, content = text.partition(":")
-    if version != VERSION:
-        raise RuntimeError(f"the function comes from Python {version}, and this node has {VERSION}")
-    opened = importlib.import_module("pickle").loads(zlib.decompress(base64.b64decode(content)))
-    return cast(Tuple[Callable[..., Any], Optional[range], Dict[str, Any]], opened)
 
 
 def rows_of_calls(items: Iterable[Any]) -> List[Dict[str, str]]:
@@ -125,45 +116,72 @@ class Calls(Generic[Result]):
         A call that failed raises an error with the code `TASKS_FAILED`, which has the traceback of the node. The
         others go on then.
         """
-        view, at, pause, heard = Progress(is_quiet=not progress), 0, POLL_SECONDS_MIN, time.monotonic()
+        return (value for _index, value in self._polled(progress, self._in_order))
+
+    def as_completed(self, progress: bool = False) -> Iterator[Tuple[int, Result]]:
+        """The index of each item with its return value, as the calls end. A slow call holds no other one back.
+
+        A call that failed raises an error as in `results`, after the values that are there by then.
+        """
+        return self._polled(progress, functools.partial(self._in_any_order, bytearray(self._count)))
+
+    def wait(self, progress: bool = False, timeout: Optional[float] = None) -> Outcome:
+        """Waits until all calls have ended, and returns the last status of their run."""
+        return finish(self.run.waiting(progress, timeout))
+
+    def _polled(
+        self, progress: bool, read: Callable[[RunStatus, int], Iterator[Tuple[int, Result]]]
+    ) -> Iterator[Tuple[int, Result]]:
+        """Looks at the run until `read` has yielded all values. It gets the status and the number of values so far."""
+        view, taken, pause, heard = Progress(is_quiet=not progress), 0, POLL_SECONDS_MIN, time.monotonic()
         try:
-            while at < self._count:
+            while True:
                 status = self.run.look(heard)
                 if status is not None:
                     heard = time.monotonic()
                     view.show(status)
-                    before = at
-                    for value in self._from(at):
-                        yield value
-                        at += 1
-                    if at == self._count:
-                        return
-                    self._check(status, at)
-                    if at > before:
-                        pause = POLL_SECONDS_MIN
+                    for entry in read(status, taken):
+                        yield entry
+                        taken, pause = taken + 1, POLL_SECONDS_MIN
+                        if taken == self._count:
+                            return
                 time.sleep(pause)
                 pause = min(pause * POLL_GROWTH, POLL_SECONDS_MAX)
         finally:
             view.close()
 
-    def wait(self, progress: bool = False, timeout: Optional[float] = None) -> RunStatus:
-        """Waits until all calls have ended, and returns the last status of their run."""
-        return finish(self.run.waiting(progress, timeout))
-
-    def _from(self, at: int) -> Iterator[Result]:
+    def _in_order(self, status: RunStatus, at: int) -> Iterator[Tuple[int, Result]]:
         """The values from this index on, up to the first one that is not there yet."""
-        for result in self.run.results_from(at):
+        for result in self.run.results_from(at)["results"]:
             if result["index"] != at:
-                return
-            yield unpack(result["result"] or {})
+                break
+            yield at, unpack(result["result"] or {})
             at += 1
+        if status["failed"] or status["phase"] != "active":
+            check(self.run.task(at))
 
-    def _check(self, status: RunStatus, at: int) -> None:
-        """Raises an error if the call of this index has failed or will not come."""
-        if not status["failed"] and status["phase"] == "active":
-            return
-        task = self.run.task(at)
-        if task["status"] in ("failed", "cancelled"):
-            name = task["task"]
-            text = f"{name} {task['status']} on {task.get('node_id', 'no node')}: {task.get('error', '')}"
-            raise RingRiftError("TASKS_FAILED", f"{text}\nIts output: ringrift logs {name}")
+    def _in_any_order(self, marks: bytearray, status: RunStatus, taken: int) -> Iterator[Tuple[int, Result]]:
+        """The new values. `marks` says for each index whether its value is known.
+
+        If 1 to 499 are known, it asks for one result from 0 on, and then for a page from 500 on.
+        """
+        at = marks.find(MISSING)
+        while at >= 0 and taken < status["done"]:
+            end = marks.find(bytes([KNOWN]) * SKIPPED_MIN, at, at + PAGE)
+            page = self.run.results_from(at, PAGE if end < 0 else end - at)
+            for result in page["results"]:
+                if marks[result["index"]] == MISSING:
+                    marks[result["index"]] = KNOWN
+                    taken += 1
+                    yield result["index"], unpack(result["result"] or {})
+            at = marks.find(MISSING, page.get("next_offset") or self._count)
+        if status["failed"] or status["phase"] != "active":
+            check(self.run.first_task("failed" if status["failed"] else "cancelled"))
+
+
+def check(call: Optional[wire.Task]) -> None:
+    """Raises an error if this call has failed or will not come."""
+    if call is not None and call["status"] in ("failed", "cancelled"):
+        name = call["task"]
+        text = f"{name} {call['status']} on {call.get('node_id', 'no node')}: {call.get('error', '')}"
+        raise RingRiftError("TASKS_FAILED", f"{text}\nIts output: ringrift logs {name}")

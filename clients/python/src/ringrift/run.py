@@ -6,7 +6,7 @@ import contextlib
 import importlib
 import itertools
 import time
-from typing import Any, Callable, Dict, Iterator, List, Optional
+from typing import Any, Callable, Dict, Iterator, List, Optional, Tuple, Union
 from urllib.parse import quote
 
 from .agents import PASSING_CODES, Agents
@@ -14,7 +14,8 @@ from .pauses import Pausing, finish
 from .problem import RingRiftError
 from .progress import Progress, notice
 from .spec import present
-from .wire import ResultPage, Retried, RetryTasks, RunStatus, Task, TaskPage, TaskResult, TaskStatus
+from .views import RunStatusView
+from .wire import LedgerPair, ResultPage, Retried, RetryTasks, RunStatus, Task, TaskPage, TaskResult, TaskStatus
 
 PAGE = 1_000
 """Tasks or results of one request."""
@@ -50,7 +51,7 @@ class Run:
         status: RunStatus = self._agents.get(self._path)
         return status
 
-    def wait(self, progress: bool = False, timeout: Optional[float] = None) -> RunStatus:
+    def wait(self, progress: bool = False, timeout: Optional[float] = None) -> Outcome:
         """Waits until the run has ended, and returns its last status. Its `phase` says how it ended.
 
         With `progress`, it shows a bar if tqdm is installed, else lines. After `timeout` seconds it raises an
@@ -58,11 +59,11 @@ class Run:
         """
         return finish(self.waiting(progress, timeout))
 
-    def waiting(self, progress: bool = False, timeout: Optional[float] = None) -> Pausing[RunStatus]:
+    def waiting(self, progress: bool = False, timeout: Optional[float] = None) -> Pausing[Outcome]:
         """`wait` as an operation with pauses."""
         view = Progress(is_quiet=not progress)
         try:
-            return (yield from self._looking(view, time.monotonic(), timeout))
+            return Outcome(self, (yield from self._looking(view, time.monotonic(), timeout)))
         finally:
             view.close()
 
@@ -114,14 +115,30 @@ class Run:
         page: TaskPage = self._agents.get(f"{self._path}/tasks?limit=1&offset={index}")
         return page["tasks"][0]
 
-    def results_from(self, index: int) -> Iterator[TaskResult]:
-        """The results of one page from this index on, as the agents have them."""
-        page: ResultPage = self._agents.get(f"{self._path}/results?limit={PAGE}&offset={index}")
-        return iter(page["results"])
+    def first_task(self, status: TaskStatus) -> Optional[Task]:
+        """The first task of a Job with this status; `None` if there is none."""
+        pages: Iterator[TaskPage] = self._pages("tasks", f"&status={quote(status)}")
+        return next((task for page in pages for task in page["tasks"]), None)
+
+    def results_from(self, index: int, limit: int = PAGE) -> ResultPage:
+        """One page of results from this index on, as the agents have them."""
+        page: ResultPage = self._agents.get(f"{self._path}/results?limit={limit}&offset={index}")
+        return page
 
     def results(self) -> Results:
-        """The results of the tasks that are done."""
-        return Results(lambda: self._pages("results"))
+        """The results of the tasks that are done, by index.
+
+        Each result is a dict: `task` is the index, and the other fields are those of the JSON object in the last
+        line that the task printed, and its parameters.
+        """
+        return Results(lambda: (row(result) for page in self._pages("results") for result in page["results"]))
+
+    def pairs(self) -> Results:
+        """The pairs of games of a gauntlet or a tournament, by `matchup` and `index`.
+
+        `score_1` and `score_2` are the points of the match-up's first contestant in the two games: 0, 0.5 or 1.
+        """
+        return Results(lambda: (pair_row(pair) for page in self._pages("ledger") for pair in page["pairs"]))
 
     def _pages(self, what: str, only: str = "") -> Iterator[Any]:
         offset: Optional[int] = 0
@@ -166,7 +183,7 @@ class Run:
                 return ""
             raise
 
-    def check(self, status: RunStatus) -> None:
+    def check(self, status: Union[RunStatus, Outcome]) -> None:
         """Raises an error unless all tasks ended well by this status. It names failed tasks and their errors."""
         run_id, phase = self.run_id, status["phase"]
         if phase == "succeeded":
@@ -186,19 +203,30 @@ class Run:
         raise RingRiftError("TASKS_FAILED", f"{text}{rest}\n{hint}")
 
 
+class Outcome(RunStatusView):
+    """The last status of a run. It is a dict, and its fields are attributes too: `["message"]` or `.message`."""
+
+    def __init__(self, run: Run, status: RunStatus) -> None:
+        super().__init__(status)
+        self._run = run
+
+    def __reduce__(self) -> Tuple[Any, ...]:
+        """A copy or a pickle is a plain dict, because the run has the cluster's secret."""
+        return dict, (dict(self),)
+
+    def pairs(self) -> Results:
+        """The pairs of games, as `Run.pairs` describes them."""
+        return self._run.pairs()
+
+
 class Results:
-    """The results of a run's tasks, by index. Each iteration asks the agents again.
+    """The results of a run: a dict for each task or pair. Each iteration asks the agents again."""
 
-    Each result is a dict: `task` is the index, and the other fields are those of the JSON object in the last
-    line that the task printed, and its parameters.
-    """
-
-    def __init__(self, pages: Callable[[], Iterator[ResultPage]]) -> None:
-        self._pages = pages
+    def __init__(self, rows: Callable[[], Iterator[Dict[str, Any]]]) -> None:
+        self._rows = rows
 
     def __iter__(self) -> Iterator[Dict[str, Any]]:
-        for page in self._pages():
-            yield from map(row, page["results"])
+        return self._rows()
 
     def __str__(self) -> str:
         """The first results, so that `print(run.results())` shows them."""
@@ -209,6 +237,14 @@ class Results:
     def to_pandas(self) -> Any:
         """A `pandas.DataFrame` with a row for each result."""
         return importlib.import_module("pandas").DataFrame(list(self))
+
+
+def pair_row(pair: LedgerPair) -> Dict[str, Any]:
+    """A pair as one dict without lists, so that it fits into a table."""
+    fields: Dict[str, Any] = dict(pair)
+    fields["score_1"], fields["score_2"] = fields.pop("scores")
+    fields["moves_hash_1"], fields["moves_hash_2"] = fields.pop("moves_hashes")
+    return fields
 
 
 def row(result: TaskResult) -> Dict[str, Any]:

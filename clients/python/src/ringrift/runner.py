@@ -6,14 +6,16 @@ the function prints goes to the standard error, so that it never looks like a re
 
 from __future__ import annotations
 
+import base64
 import json
 import os
+import pickle
 import sys
 import traceback
-from typing import Any, Callable, Dict
+import zlib
+from typing import Any, Callable, Dict, List, Optional, Tuple, cast
 
-from .functions import VARIABLE, opened
-from .values import pack, unpack
+from .values import RETRY_VARIABLE, VARIABLE, VERSION, pack, unpack
 
 SUMMARY_CHARACTERS_MAX = 500
 ERROR_CHARACTERS_MAX = 1_800
@@ -26,14 +28,24 @@ def main() -> None:
     with open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)
     os.dup2(2, 1)
+    retry_on = os.environ.pop(RETRY_VARIABLE, "exit").split(",")
     call = prepare()
     for line in tasks:
         task = json.loads(line)
-        reply = {"id": task["id"], **answer(call, task["payload"])}
+        reply = {"id": task["id"], **answer(call, task["payload"], retry_on)}
         sys.stdout.flush()
         sys.stderr.flush()
         replies.write(json.dumps(reply) + "\n")
         replies.flush()
+
+
+def opened(text: str) -> Tuple[Callable[..., Any], Optional[range], Dict[str, Any]]:
+    """The function that `functions.sealed` sealed."""
+    version, _, content = text.partition(":")
+    if version != VERSION:
+        raise RuntimeError(f"the function comes from Python {version}, and this node has {VERSION}")
+    parts = pickle.loads(zlib.decompress(base64.b64decode(content)))
+    return cast(Tuple[Callable[..., Any], Optional[range], Dict[str, Any]], parts)
 
 
 def prepare() -> Callable[[Dict[str, Any]], Any]:
@@ -55,7 +67,7 @@ def prepare() -> Callable[[Dict[str, Any]], Any]:
     return call
 
 
-def answer(call: Callable[[Dict[str, Any]], Any], payload: Dict[str, Any]) -> Dict[str, Any]:
+def answer(call: Callable[[Dict[str, Any]], Any], payload: Dict[str, Any], retry_on: List[str]) -> Dict[str, Any]:
     """The result of a call, or its error with the traceback."""
     try:
         return {"result": pack(call(payload))}
@@ -64,7 +76,10 @@ def answer(call: Callable[[Dict[str, Any]], Any], payload: Dict[str, Any]) -> Di
         steps = "".join(traceback.format_tb(error.__traceback__)[2:])
         lines = [line for line in steps.splitlines() if line.strip(" ^~")]
         summary = f"{type(error).__name__}: {error}"[:SUMMARY_CHARACTERS_MAX]
-        return {"error": "\n".join([summary, *lines])[:ERROR_CHARACTERS_MAX]}
+        # A Python program would exit with this code.
+        code = error.code if isinstance(error, SystemExit) and isinstance(error.code, int) else 1
+        retry = "exit" in retry_on or f"exit:{code}" in retry_on
+        return {"error": "\n".join([summary, *lines])[:ERROR_CHARACTERS_MAX], "retry": retry}
 
 
 if __name__ == "__main__":

@@ -53,6 +53,13 @@ def folder_of(cwd: Union[str, "os.PathLike[str]", None], scratch: bool) -> Optio
     return None if scratch else os.path.abspath(cwd or ".")
 
 
+def failures_of(retry_on: Union[str, Sequence[str], None]) -> List[str]:
+    """Kinds of failures, from a list or from a text with commas."""
+    if not retry_on:
+        return []
+    return [kind.strip() for kind in retry_on.split(",")] if isinstance(retry_on, str) else list(retry_on)
+
+
 def resources_of(**resources: float) -> Optional[Resources]:
     """The resources that an item reserves on its node, without zeros; `None` if there are none."""
     return cast(Resources, {name: value for name, value in resources.items() if value}) or None

@@ -5,8 +5,14 @@ from __future__ import annotations
 import base64
 import json
 import pickle
+import sys
 from typing import Any, Dict
 
+VARIABLE = "FUNCTION_OF_RINGRIFT"
+"""The variable by which a node gets the function."""
+RETRY_VARIABLE = "RETRY_ON_OF_RINGRIFT"
+"""The variable by which a runner gets `retry_on`. The agent does not apply that list to an error in a reply."""
+VERSION = f"{sys.version_info[0]}.{sys.version_info[1]}"
 PLAIN = "value"
 """The field of a value as JSON, which others can read."""
 PICKLED = "pickled"
@@ -21,11 +27,11 @@ INTEGER_MAX = 2**63 - 1
 def pack(value: Any) -> Dict[str, Any]:
     """A value as JSON."""
     try:
+        if is_exact(value):
+            return {PLAIN: value}
         text = json.dumps(value, allow_nan=False)
     except (TypeError, ValueError, RecursionError):
         text = None
-    if text is not None and is_exact(value):
-        return {PLAIN: value}
     pickled = base64.b64encode(pickle.dumps(value)).decode()
     if text is None or len(text) + len(pickled) > BYTES_MAX:
         return {PICKLED: pickled}

@@ -5,6 +5,24 @@ from __future__ import annotations
 from typing import Any, Dict, List, Literal, Optional, TypedDict, Union
 
 
+class LedgerPair(TypedDict):
+    index: int
+    matchup: int
+    moves_hashes: List[str]
+    node: str
+    scores: List[float]
+    work_id: str
+
+
+class _LedgerPage(TypedDict):
+    pairs: List[LedgerPair]
+    run_id: str
+
+
+class LedgerPage(_LedgerPage, total=False):
+    next_offset: Optional[int]
+
+
 class TaskResult(TypedDict):
     index: int
     result: Any
@@ -93,13 +111,19 @@ class Resources(TypedDict, total=False):
     stay_seconds: int
 
 
-class Standing(TypedDict):
+class _Standing(TypedDict):
     draws: int
     games: int
     losses: int
     name: str
     points: float
     wins: int
+
+
+class Standing(_Standing, total=False):
+    elo: Optional[float]
+    elo_lower: Optional[float]
+    elo_upper: Optional[float]
 
 
 Verdict = Literal["promote", "reject", "inconclusive"]

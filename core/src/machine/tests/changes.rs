@@ -262,3 +262,32 @@ fn a_resumed_run_overtakes_none() {
     let urgent = bench.enqueue(vec![urgent])[0];
     assert_eq!(bench.claim("n", 1)[0].0, urgent);
 }
+
+#[test]
+fn a_waiting_task_learns_when_a_node_should_be_free() {
+    let mut bench = Bench::default();
+    bench.apply(Command::RaiseFormat { format: FORMAT }).expect("raised");
+    let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
+    (spec.parallelism, spec.attempt_timeout) = (4, Span::seconds(590));
+    bench.apply(submit("r", RunSpec::Job(spec), &[])).expect("submitted");
+    bench.plan("r");
+    let said = |bench: &mut Bench, after_ms| {
+        bench.now += after_ms;
+        bench.apply(Command::Tick).expect("time passes");
+        let waiting = bench.machine.first_waiting(&id("r")).expect("one waits");
+        bench.waits(waiting)[0].to_string().replace("it waits for a free slot; ", "")
+    };
+    let first = bench.claim("n", 1)[0];
+    assert_eq!(bench.machine.first_held_up(&id("r")), None, "short tasks report no start");
+    bench.start(first).expect("started");
+    assert!(bench.machine.first_held_up(&id("r")).is_some());
+    assert_eq!(said(&mut bench, 5_500), "busy: n; r/0 on n ends within 10 min");
+    bench.complete(first).expect("completed");
+    let second = bench.claim("n", 1)[0];
+    bench.start(second).expect("started");
+    assert_eq!(
+        said(&mut bench, 2_000),
+        "busy: n; a task there should end in about 4 s, perhaps r/1 on n"
+    );
+    assert_eq!(said(&mut bench, 4_000), "busy: n; r/1 on n ends within 10 min", "it is overdue");
+}

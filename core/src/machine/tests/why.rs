@@ -66,7 +66,9 @@ fn room_is_missing_for_now_or_for_ever() {
     assert_eq!(told(&bench), none);
     has(&mut bench, "large", 2);
     assert_eq!(bench.claim("large", 1).len(), 1);
-    assert_eq!(told(&bench), "no node has room now; 1 of 2 would be large enough");
+    let expected = "no node has room now; 1 of 2 would be large enough; busy: large; \
+                    with 1 GPU instead of 2 it would fit on small now";
+    assert_eq!(told(&bench), expected);
     has(&mut bench, "other", 4);
     assert_eq!(words(&bench, ids[1]), ["no_claimer"]);
 }
@@ -158,7 +160,7 @@ fn room_on_a_node_that_lacks_a_label_does_not_count() {
     );
     let labels = [("zone".to_owned(), "x".to_owned())].into();
     assert_eq!(bench.claim_as(Claim { labels, ..claims("n") }).len(), 1);
-    assert_eq!(told(&bench), "no node has room now; 1 of 2 would be large enough");
+    assert_eq!(told(&bench), "no node has room now; 1 of 2 would be large enough; busy: n");
 }
 
 #[test]

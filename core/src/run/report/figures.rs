@@ -102,24 +102,38 @@ pub(super) fn standings(spec: &RunSpec, matchups: &[MatchupReport]) -> Vec<Stand
         wins: 0,
         draws: 0,
         losses: 0,
+        elo: None,
+        elo_lower: None,
+        elo_upper: None,
     };
     let players = spec.contestants.len();
     let mut table: Vec<Standing> = spec.contestants.iter().map(|one| line(&one.name)).collect();
+    let mut records = alloc::vec![Vec::new(); players];
     for (number, matchup) in (0..).zip(matchups) {
         let Some((first, second)) = round_robin(players, number) else {
             break;
         };
         let MatchupReport { wins, draws, losses, .. } = *matchup;
-        for (player, wins, losses) in [(first, wins, losses), (second, losses, wins)] {
-            let Some(line) = table.get_mut(player) else {
+        let pairs = Pentanomial::from(matchup.pentanomial);
+        let sides = [(first, wins, losses, pairs), (second, losses, wins, pairs.mirrored())];
+        for (player, wins, losses, pairs) in sides {
+            let (Some(line), Some(records)) = (table.get_mut(player), records.get_mut(player))
+            else {
                 continue;
             };
+            records.push(pairs);
             line.wins += wins;
             line.draws += draws;
             line.losses += losses;
         }
     }
-    for line in &mut table {
+    // Until the end, players have not met each other equally often, so their figures could not be compared.
+    let is_over = matchups.iter().all(|matchup| matchup.pairs_used >= matchup.pairs_max);
+    for (line, records) in table.iter_mut().zip(records) {
+        if is_over && let Some(estimate) = Estimate::against_all(&records) {
+            (line.elo, line.elo_lower, line.elo_upper) =
+                (estimate.elo, estimate.lower, estimate.upper);
+        }
         line.games = line.wins + line.draws + line.losses;
         line.points = f64::from(line.wins) + f64::from(line.draws) / 2.0;
     }

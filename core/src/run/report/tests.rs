@@ -33,7 +33,7 @@ fn a_jobs_sentence_counts_its_tasks() {
     assert_eq!((said.kind, said.phase), (RunKind::Job, Phase::Active));
     assert_eq!((said.done, said.total, said.running), (4, 10, 3));
     let said = report(&run, RunItems { outstanding: 1, ..IDLE });
-    assert_eq!(said.message, "4 of 10 tasks; 0 running; 1 item waits for a worker");
+    assert_eq!(said.message, "4 of 10 tasks; 0 running; 1 item waits for a free slot");
     let said = report(&run, RunItems { crowded: true, ..IDLE });
     assert_eq!(said.message, "4 of 10 tasks; 0 running; its queue is full");
     assert_eq!(
@@ -79,7 +79,7 @@ fn a_gauntlets_sentence_says_by_how_much_the_candidate_leads() {
     let mut run = fresh(gauntlet(1, 8, 10, 400));
     let waits = RunItems { running: 0, ..BUSY };
     let said = report(&run, waits).message;
-    assert_eq!(said, "0 of at most 400 pairs; no figures yet; 8 items wait for a worker");
+    assert_eq!(said, "0 of at most 400 pairs; no figures yet; 8 items wait for a free slot");
     let reason = Reason::NoNodeLargeEnough { nodes: 2, short: None };
     let said = explained(&run, waits, Some(&reason)).message;
     let why = "8 items wait; reason of the first: none of 2 nodes has all that it needs";

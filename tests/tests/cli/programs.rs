@@ -1,0 +1,70 @@
+//! Programs on nodes, as the command line shows them: secrets, attempts and usage.
+
+use ringrift_tests::agents::{Binaries, Cluster, SECRET, wait_for};
+
+use super::{AGREE_LIMIT, one_agent, ringrift, text};
+
+/// Runs a script as the only task of a run, and returns what `get` says about the task.
+async fn task(agent: &str, run: &str, flags: &[&str], script: &str) -> String {
+    let submit = ["submit", "--wait", "--run-id", run];
+    ringrift(agent, &[&submit, flags, &["--", "sh", "-c", script]].concat()).await;
+    text(&ringrift(agent, &["get", &format!("{run}/0")]).await)
+}
+
+#[tokio::test]
+async fn a_secret_reaches_its_task_and_no_backup() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent(dir.path()).await;
+    let flags = ["--secret", "KEY"];
+    ringrift(&agent, &["submit", "--run-id", "early", "--secret", "KEY", "--", "true"]).await;
+    let told = wait_for("the missing secret is named", AGREE_LIMIT, || async {
+        Ok(text(&ringrift(&agent, &["why", "early"]).await)
+            .contains("lacks the secret KEY")
+            .then_some(()))
+    });
+    told.await.unwrap();
+    let secrets = dir.path().join("agent-1/secrets");
+    std::fs::create_dir(&secrets).unwrap();
+    std::fs::write(secrets.join("KEY"), "open-sesame\n").unwrap();
+    let said = task(&agent, "outside", &["--env", "A=ringrift-secret:../node-id"], "echo $A").await;
+    assert!(said.contains("its name may have only letters"), "{said}");
+
+    let said = task(&agent, "good", &flags, "echo ${#KEY} $KEY").await;
+    assert!(said.contains("11 [secret]"), "{said}");
+    assert_eq!(text(&ringrift(&agent, &["logs", "good"]).await), "11 ***********\n");
+    assert!(ringrift(&agent, &["wait", "early"]).await.status.success());
+    let said = task(&agent, "bad", &flags, "set -x; false $KEY").await;
+    assert!(said.contains("false [secret]"), "{said}");
+    let stays = r#"while read -r task; do echo "${task%%,*},\"result\":[\"$KEY\"]}"; done"#;
+    let said = task(&agent, "stays", &["--secret", "KEY", "--persistent"], stays).await;
+    assert!(said.contains("[\"[secret]\"]"), "{said}");
+
+    let file = dir.path().join("backup");
+    ringrift(&agent, &["cluster", "backup", file.to_str().unwrap()]).await;
+    let backup = String::from_utf8_lossy(&std::fs::read(file).unwrap()).into_owned();
+    assert!(backup.contains("ringrift-secret:KEY") && !backup.contains("sesame"));
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn attempts_follow_their_rules_and_each_is_found_on_its_own_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(Binaries::locate(None).unwrap(), dir.path(), 2, 1).unwrap();
+    cluster.wait_until_agreed(2, AGREE_LIMIT).await.unwrap();
+    let agent = cluster.agents[0].http.clone();
+    assert!(ringrift(&agent, &["drain", "agent-1", "--reason", "later"]).await.status.success());
+    // The first attempt sends the second one to the other node.
+    let own = format!("ringrift --agent {agent} --token {SECRET}");
+    let script = format!(
+        "mkdir tried 2>/dev/null || {{ sleep 1.1; echo second; exit 7; }}
+         {{ {own} drain agent-2 --reason enough; {own} undrain agent-1; }} >/dev/null 2>&1; echo first; exit 75"
+    );
+    let flags = ["--attempts", "5", "--retry-on", "exit:75", "--cwd", dir.path().to_str().unwrap()];
+    let said = task(&agent, "r", &flags, &script).await;
+    for words in ["attempts   2", "node       agent-1", "7 B of output"] {
+        assert!(said.contains(words), "{words}: {said}");
+    }
+    assert_eq!(text(&ringrift(&agent, &["logs", "r/0", "--attempt", "1"]).await), "first\n");
+    assert_eq!(text(&ringrift(&agent, &["logs", "r/0", "--follow"]).await), "second\n");
+    cluster.stop().await;
+}
