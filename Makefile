@@ -53,7 +53,8 @@ bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part,
 
 bench-tasks: wheel ## programs and functions beside HyperQueue, Ray and GNU parallel, then their page
 	@tests/packages python3-venv parallel
-	@tests/programs/run $(RELEASE)/../wheel peers.py docs/benchmarks/tasks.md
+	cargo build --release --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
+	@tests/programs/run $(RELEASE)/../wheel peers.py docs/benchmarks/tasks.md $(RELEASE)/examples/programs
 
 kills: wheel ## Jobs of 100,000 programs for 20 minutes, one after the other, while agents, leashes and programs get SIGKILL; KILLS="--minutes 5"
 	@tests/packages python3-venv

@@ -1,7 +1,8 @@
 """Many short programs on three agents, while agents, leashes and programs get SIGKILL at random.
 
 `make kills` installs what this needs. Each task must be done once, with its own result, and no program may be left over.
-The memory and the open files of the agents are written down and drawn.
+The memory and the open files of the agents are written down and drawn. One agent is never killed, because a restart
+hides a leak. Its memory and its open files must not grow.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import csv
+import doctest
 import os
 import random
 import signal
@@ -16,7 +18,7 @@ import tempfile
 import threading
 import time
 from pathlib import Path
-from typing import Dict, List
+from typing import Dict, List, NamedTuple, Tuple
 
 import matplotlib
 from nodes import NODES, Agents, children, wait_for
@@ -32,6 +34,24 @@ RESTART_SECONDS = 0.5
 # Leases end within 30 s, and with them whatever no agent holds.
 ORPHANS_SECONDS = 45.0
 MARK = "KILLS_MARK"
+# This agent is never killed; its leashes and programs are.
+SPARED = NODES - 1
+# An agent keeps 20,000 finished items (ITEMS_FINISHED_MAX), so it grows for good reasons until then.
+WARM_TASKS_MIN = 20_000
+# Runs that must end in each of the two compared thirds. A single sample may fall on a snapshot.
+RUNS_MIN = 2
+# Growth is clear above the noise of the allocator, or of connections that come and go.
+NOISE_MIB = 16
+NOISE_FILES = 16
+
+
+class Rest(NamedTuple):
+    """The spared agent between two runs, when it has no results to keep."""
+
+    seconds: float
+    tasks_done: int
+    mib: float
+    files: int
 
 
 class Killer(threading.Thread):
@@ -51,6 +71,10 @@ class Killer(threading.Thread):
             programs = [program for leash in leashes for program in children(leash)]
             what = self.random.choice(["agents", "leashes", "leashes", "programs", "programs", "programs"])
             if what == "agents":
+                number = self.random.choice([other for other in range(NODES) if other != SPARED])
+                # Otherwise the spared agent would soon lead for ever, and no leader would be killed.
+                if self.random.random() < 0.5:
+                    self.agents.ask_to_lead(number)
                 self.agents.kill_and_restart(number, RESTART_SECONDS)
                 self.killed[what] += 1
                 continue
@@ -77,10 +101,46 @@ class Meter(threading.Thread):
             for number, agent in enumerate(self.agents.running):
                 # An agent may have just been killed.
                 with contextlib.suppress(OSError, IndexError):
-                    status = Path(f"/proc/{agent.pid}/status").read_text()
-                    row[f"n{number} MiB"] = int(status.split("VmRSS:")[1].split()[0]) / 1_024
-                    row[f"n{number} files"] = len(os.listdir(f"/proc/{agent.pid}/fd"))
+                    row[f"n{number} MiB"], row[f"n{number} files"] = usage(agent.pid)
             self.rows.append(row)
+
+
+def usage(process: int) -> Tuple[float, int]:
+    """The memory of a process in MiB, and the number of its open files."""
+    status = Path(f"/proc/{process}/status").read_text()
+    return int(status.split("VmRSS:")[1].split()[0]) / 1_024, len(os.listdir(f"/proc/{process}/fd"))
+
+
+def has_grown(rests: List[Rest]) -> bool:
+    """Prints and compares the lowest use in the middle and the last third of the time. A leak raises it; a peak does not.
+
+    >>> has_grown([Rest(run, run * 100_000, 300 if run == 9 else 100, 40) for run in range(1, 10)])
+    middle third: 100 MiB, 40 files; last third: 100 MiB, 40 files
+    False
+    >>> has_grown([Rest(run, run * 100_000, 100 + 6 * run, 40) for run in range(1, 10)])
+    middle third: 124 MiB, 40 files; last third: 142 MiB, 40 files
+    True
+    >>> has_grown([Rest(run, run * 100_000, 100, 40 + 20 * run) for run in range(1, 10)])
+    middle third: 100 MiB, 120 files; last third: 100 MiB, 180 files
+    True
+    >>> has_grown([Rest(1, 100_000, 100, 40)])  # doctest: +ELLIPSIS
+    too short, cannot judge growth: ...
+    False
+    """
+    third = rests[-1].seconds / 3
+    warm = [rest for rest in rests if rest.tasks_done >= WARM_TASKS_MIN]
+    middle = [rest for rest in warm if third < rest.seconds <= 2 * third]
+    last = [rest for rest in warm if 2 * third < rest.seconds]
+    if min(len(middle), len(last)) < RUNS_MIN:
+        print(
+            f"too short, cannot judge growth: after the first {WARM_TASKS_MIN:,} tasks, {len(middle)} runs ended in the "
+            f"middle third and {len(last)} in the last, and each needs {RUNS_MIN}. Give more --minutes or fewer --tasks"
+        )
+        return False
+    mib, mib_last = (min(rest.mib for rest in part) for part in (middle, last))
+    files, files_last = (min(rest.files for rest in part) for part in (middle, last))
+    print(f"middle third: {mib:.0f} MiB, {files} files; last third: {mib_last:.0f} MiB, {files_last} files")
+    return mib_last > mib + NOISE_MIB or files_last > files + NOISE_FILES
 
 
 def left_over(mark: str) -> List[str]:
@@ -130,9 +190,11 @@ def main() -> None:
     parser.add_argument("--minutes", type=float, default=20.0, help="runs follow each other for this long")
     parser.add_argument("--seed", type=int, default=1)
     args = parser.parse_args()
+    assert not doctest.testmod().failed, "the check of growth fails its examples"
     args.folder.mkdir(parents=True, exist_ok=True)
     mark = str(os.getpid())
     begin, done = time.monotonic(), 0
+    rests: List[Rest] = []
     with tempfile.TemporaryDirectory(prefix="kills") as folder:
         with Agents(Path(folder), {"RINGRIFT_RESTARTS_WITHIN": "15"}) as agents:
             killer, meter = Killer(agents, args.seed), Meter(agents)
@@ -141,6 +203,9 @@ def main() -> None:
             while done == 0 or time.monotonic() - begin < args.minutes * 60:
                 one_run(agents, args.tasks, mark)
                 done += args.tasks
+                spared = agents.running[SPARED]
+                assert spared.poll() is None, f"n{SPARED} ended by itself with {spared.returncode}"
+                rests.append(Rest(time.monotonic() - begin, done, *usage(spared.pid)))
                 print(f"{done:,} tasks done once after {time.monotonic() - begin:.0f} s; {killer.killed}", flush=True)
             killer.is_over.set()
             killer.join()
@@ -155,6 +220,9 @@ def main() -> None:
         table.writerows(meter.rows)
     draw(meter.rows, args.folder / "kills.png")
     print(f"no program was left over; figures in {args.folder}")
+    print(f"n{SPARED} was never killed; its lowest use between two runs:")
+    if has_grown(rests):
+        raise SystemExit(f"n{SPARED} has clearly grown, so it may leak; see {args.folder / 'kills.png'}")
 
 
 if __name__ == "__main__":

@@ -85,6 +85,12 @@ class Agents:
             program = Path(sys.executable).parent / "ringrift-agent"
             return subprocess.Popen([program, *flags], env=environment, stdout=log, stderr=log)
 
+    def ask_to_lead(self, number: int) -> None:
+        """An agent that has just started may refuse."""
+        flags = ["--agent", ",".join(self.addresses), "--token-file", str(self.folder / "0/ringrift/token")]
+        program = Path(sys.executable).parent / "ringrift"
+        subprocess.run([program, *flags, "cluster", "transfer", f"n{number}"], check=False, capture_output=True)
+
     def kill_and_restart(self, number: int, pause: float) -> None:
         self.running[number].kill()
         self.running[number].wait()

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import multiprocessing
 import os
+import re
 import statistics
 import subprocess
 import sys
@@ -22,7 +23,7 @@ from typing import Any, Callable, Dict, List, Optional, Tuple
 from nodes import NODES, SLOTS, Agents, children
 
 TURNS = 5
-PROGRAMS = 2_000
+PROGRAMS = 4_000
 CALLS = 20_000
 # HyperQueue starts Python for each call, so it makes fewer.
 SLOW = 300
@@ -149,19 +150,29 @@ def of_shell(figures: Figures, _folder: Path) -> None:
         for _ in range(count):
             os.waitpid(os.posix_spawn(ONE[0], ONE, {}), 0)
 
-    figures.setdefault(("programs", "GNU parallel"), []).append(rate(PROGRAMS, parallel))
+    figures.setdefault(("programs", "GNU parallel"), []).append(rate(PROGRAMS // 4, parallel))
     figures.setdefault(("programs", "one loop of `posix_spawn`"), []).append(rate(PROGRAMS, spawn))
+
+
+def of_node(figures: Figures, example: str) -> None:
+    """The time on a node alone, by `agent/worker/examples/programs.rs`."""
+    said = subprocess.run([example, str(PROGRAMS), "1"], check=True, capture_output=True, encoding="utf-8").stdout
+    assert said.startswith(f"{PROGRAMS} of {PROGRAMS} "), said
+    for title, micros in zip(("half of the tasks", "99 % of the tasks"), re.findall(r"(\d+) µs", said)):
+        figures.setdefault(("start", title), []).append(int(micros) / 1_000)
 
 
 def table(figures: Figures, part: str, unit: str, digits: int) -> str:
     rows = {title: values for (of, title), values in figures.items() if of == part}
     peer = rows.get("HyperQueue")
-    header = ["", f"{unit}: median", "smallest", "largest", *(["beside HyperQueue"] if peer else [])]
+    header = ["", f"{unit}: median", "smallest", "largest", *(["beside HyperQueue (in single turns)"] if peer else [])]
     lines = [f"| {' | '.join(header)} |", "|---" * len(header) + "|"]
     for title, values in sorted(rows.items(), key=lambda row: -statistics.median(row[1])):
         cells = [f"{value:,.{digits}f}" for value in (statistics.median(values), min(values), max(values))]
         if peer:
-            cells.append(f"{statistics.median(values) / statistics.median(peer):.1f} times")
+            turns = [own / other for own, other in zip(values, peer)]
+            ratio = statistics.median(values) / statistics.median(peer)
+            cells.append(f"{ratio:.1f} times ({min(turns):.1f} to {max(turns):.1f})")
         lines.append(f"| {title} | {' | '.join(cells)} |")
     return "\n".join(lines)
 
@@ -177,13 +188,17 @@ One machine with {SLOTS} processors; {versions}. Each system ran alone in {TURNS
 
 ## Programs
 
-`/bin/true`, {PROGRAMS:,} times:
+`/bin/true`, {PROGRAMS:,} times; by GNU parallel a quarter of that:
 
 {table(figures, "programs", "tasks a second", 0)}
 
 Processor time of agents and leashes for each of these tasks, without the program's own:
 
 {table(figures, "processor", "milliseconds", 2)}
+
+Time from a task with a free slot on its node to the end of `/bin/true`. The program runs sooner than that:
+
+{table(figures, "start", "milliseconds", 2)}
 
 ## Functions
 
@@ -205,8 +220,8 @@ def alone(measure: Callable[[Figures, Path], None]) -> Figures:
 
 
 def main() -> None:
-    if len(sys.argv) != 2:
-        raise SystemExit("usage: peers.py PAGE")
+    if len(sys.argv) != 3:
+        raise SystemExit("usage: peers.py PAGE EXAMPLE")
     out = Path(sys.argv[1]).absolute()
     figures: Figures = {}
     for turn in range(TURNS):
@@ -214,6 +229,7 @@ def main() -> None:
             with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
                 for row, values in process.submit(alone, measure).result().items():
                     figures.setdefault(row, []).extend(values)
+        of_node(figures, sys.argv[2])
         print(f"turn {turn + 1} of {TURNS} done", flush=True)
     out.parent.mkdir(parents=True, exist_ok=True)
     out.write_text(page(figures))
