@@ -17,8 +17,10 @@ use crate::tree::Tree;
 
 /// Time between two looks. A look at many processes takes milliseconds, and then the next one comes later.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
-/// The next look comes after this many times the duration of the last one: at most two percent of a processor.
+/// The next look comes after this many times the duration of the last one: two percent of a processor.
 const PAUSES_PER_LOOK: u32 = 50;
+/// Beside a fork bomb a look can take seconds, and just then the next one must come soon.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The kernel ends processes with a high value first when the machine has no memory left. Agents have 0.
 const OOM_SCORE: i32 = 500;
 const OOM_SCORE_FILE: &str = "/proc/self/oom_score_adj";
@@ -62,7 +64,7 @@ impl Watch {
         }
         let excess = self.excess(&processes);
         let took = since_boot().saturating_sub(begun);
-        self.at = begun.saturating_add((took * PAUSES_PER_LOOK).max(LOOK_INTERVAL));
+        self.at = since_boot().saturating_add(pause_after(took));
         excess
     }
 
@@ -79,6 +81,10 @@ impl Watch {
         let used = sum(processes, proportional);
         (used > limit).then_some(End::Memory { used })
     }
+}
+
+fn pause_after(look: Duration) -> Duration {
+    (look * PAUSES_PER_LOOK).clamp(LOOK_INTERVAL, PAUSE_MAX)
 }
 
 /// Makes sure that the kernel ends programs, and not the agent, when the machine has no memory left.
@@ -137,5 +143,11 @@ mod tests {
         assert!(matches!(excess(Some(1), &own), Some(End::Memory { used: 2.. })));
         let many = own.repeat(PROCESSES_MAX + 1);
         assert_eq!(excess(None, &many), Some(End::Processes { count: 4_097 }));
+    }
+
+    #[test]
+    fn a_slow_look_does_not_blind_the_leash() {
+        let pauses = [1, 20, 2_000].map(|ms| pause_after(Duration::from_millis(ms)).as_millis());
+        assert_eq!(pauses, [250, 1_000, 2_000]);
     }
 }
