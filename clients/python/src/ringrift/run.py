@@ -84,7 +84,7 @@ class Run:
             if timeout is not None and now - began >= timeout:
                 raise self._too_late(timeout, status)
             left = pause if timeout is None else max(began + timeout - now, 0)
-            yield min(pause, left)
+            yield min(pause, left, half_of_the_rest(status, now - began))
             pause, looks = min(pause * POLL_GROWTH, POLL_SECONDS_MAX), looks + 1
 
     def look(self, heard: float) -> Optional[RunStatus]:
@@ -255,3 +255,12 @@ def row(result: TaskResult) -> Dict[str, Any]:
     elif not isinstance(fields, dict):
         fields = {"result": fields}
     return {"task": result["index"], **{name: fields[name] for name in fields if name != "task"}}
+
+
+def half_of_the_rest(status: Optional[RunStatus], waited: float) -> float:
+    """The longest pause with which the end of a fast run is seen soon. It is at least a hundredth of the time so far,
+    so one slow task at the end causes few requests."""
+    if status is None or not status["done"]:
+        return POLL_SECONDS_MAX
+    rest = (status["total"] - status["done"] - status["failed"]) / status["done"]
+    return max(waited * rest / 2, waited / 100, POLL_SECONDS_MIN)
