@@ -314,12 +314,18 @@ async fn a_baseline_that_crashes_promotes_nobody_and_its_last_words_are_shown() 
         echo "$line"
     done | ringrift-match engine"#;
     std::fs::write(dir.path().join("late.sh"), script).unwrap();
-    let flags = "gauntlet run --pairs-min 4 --elo1 200 --candidate new=own@nodes=9 --baseline";
-    let rest = ["old=bash late.sh@nodes=9", "--cwd", dir.path().to_str().unwrap()];
-    let output = ringrift(&agent, &flags.split(' ').chain(rest).collect::<Vec<_>>()).await;
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(4), "{output:?}");
-    assert!(said.contains("the baseline old crashed") && said.contains("out of memory"), "{said}");
+    // By their scores, the first would promote and the second would be inconclusive.
+    for stop in ["--pairs-min 4 --elo1 200", "--pairs-max 3"] {
+        let flags = format!("gauntlet run {stop} --candidate new=own@nodes=9 --baseline");
+        let rest = ["old=bash late.sh@nodes=9", "--cwd", dir.path().to_str().unwrap()];
+        let output = ringrift(&agent, &flags.split(' ').chain(rest).collect::<Vec<_>>()).await;
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(4), "{output:?}");
+        assert!(
+            said.contains("the baseline old crashed") && said.contains("out of memory"),
+            "{said}"
+        );
+    }
     cluster.stop().await;
 }
 

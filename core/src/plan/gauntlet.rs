@@ -70,7 +70,7 @@ pub(super) fn step(run: &Run, spec: &GauntletSpec, items_max: usize) -> Advance 
     end_at_first_rejection(&mut step);
     if let Some(verdict) = verdict(&step.advance.plan.decided) {
         let unearned = broken_baseline(run, spec, &step.advance.plan.decided);
-        let unearned = unearned.filter(|_| verdict == Verdict::Promote);
+        let unearned = unearned.filter(|_| verdict != Verdict::Reject);
         return step.end(unearned.unwrap_or(RunOutcome::Verdict(verdict)));
     }
     if let Some(outcome) = step.lost_to_machines() {
