@@ -35,7 +35,9 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
         output::age(status.uptime_seconds),
     ));
     let voters = status.voter_node_ids.len();
-    if usize::try_from(status.voters_alive).is_ok_and(|alive| alive * 2 <= voters) {
+    if status.joining.is_none()
+        && usize::try_from(status.voters_alive).is_ok_and(|alive| alive * 2 <= voters)
+    {
         output::line(
             "no majority of the voters is alive, so nothing can be submitted; `ringrift ls` says what to do",
         );
