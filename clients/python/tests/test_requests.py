@@ -123,7 +123,7 @@ class Requests(unittest.TestCase):
 
     def test_a_run_that_waits_says_why_once(self) -> None:
         waits = [{"reason": "no_folder", "message": "no node has /data"}]
-        status = {"run_id": "a", "phase": "active", "running": 0, "failed": 0, "waits": waits, "peers": {}}
+        status = {"run_id": "a", "phase": "active", "done": 0, "running": 0, "failed": 0, "waits": waits, "peers": {}}
         with FakeAgent(lambda _: (200, status)) as agent, mock.patch.object(progress, "LINE_SECONDS", 0.0):
             with self.assertLogs("ringrift") as logs, self.assertRaisesRegex(RingRiftError, "RUN_ACTIVE"):
                 client(agent.address).run("a").wait(timeout=0.2)
