@@ -45,7 +45,7 @@ use kube::core::DeserializeGuard;
 use kube::runtime::controller::{Action, Config, Controller, Error as ControllerError};
 use kube::runtime::{finalizer, watcher};
 pub(crate) use orphans::cancel_orphans;
-use pace::Pace;
+use pace::{Pace, Rewordings};
 use retry::Retries;
 use ringrift_client::{Client as Agents, ClientError};
 use ringrift_crds::FINALIZER;
@@ -78,6 +78,7 @@ pub(crate) struct Context {
     pub(crate) metrics: Metrics,
     pub(crate) clock: Clock,
     pub(crate) pace: Pace,
+    pub(crate) rewordings: Rewordings,
     pub(crate) retries: Retries,
     pub(crate) releases: Retries,
     pub(crate) told: Told,
@@ -102,7 +103,8 @@ impl Context {
             lost_runs,
             metrics,
             clock,
-            pace: Pace::default(),
+            pace: Pace::new(pace::PERIOD_MIN),
+            rewordings: Rewordings::new(),
             retries: Retries::default(),
             releases: Retries::default(),
             told: Told::default(),

@@ -75,6 +75,16 @@ pub(super) fn differs(before: &Status, after: &Status) -> bool {
     Status { log_index: before.log_index, ..after.clone() } != *before
 }
 
+/// Whether only the message differs: for example `should end in about 12 min` became `11 min`.
+pub(super) fn is_reworded(before: &Status, after: &Status) -> bool {
+    let without_words = |status: &Status| {
+        let mut status = Status { message: None, ..status.clone() };
+        status.conditions.iter_mut().for_each(|condition| condition.message.clear());
+        status
+    };
+    !differs(&without_words(before), &without_words(after))
+}
+
 pub(super) fn is_true(status: &Status, wanted: ConditionType) -> bool {
     status.conditions.iter().any(|one| one.type_ == wanted.as_str() && one.status == "True")
 }

@@ -43,6 +43,7 @@ pub(super) async fn release<K: Kind>(
     }
     context.releases.forget(uid);
     context.pace.forget(uid);
+    context.rewordings.forget(uid);
     Ok(Action::await_change())
 }
 

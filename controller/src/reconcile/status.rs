@@ -165,7 +165,13 @@ pub(super) async fn write<K: Kind>(
     let after = digest::digest(&before, metadata.generation, &run_id, finding, now);
     let complete = digest::is_true(&after, ConditionType::Complete);
     let failed = digest::is_true(&after, ConditionType::Failed);
-    if digest::differs(&before, &after) {
+    let must_wait = || {
+        let uid = metadata.uid.as_deref().unwrap_or_default();
+        matches!(finding, Finding::Seen(run) if run.standstill().is_some())
+            && digest::is_reworded(&before, &after)
+            && !context.rewordings.take(uid, context.clock.monotonic())
+    };
+    if digest::differs(&before, &after) && !must_wait() {
         patch::<K>(context, metadata, FIELD_MANAGER, &after).await?;
         context.metrics.status_written(K::NAME);
         if let Some(message) = digest::loss(&before, finding) {

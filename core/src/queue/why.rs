@@ -403,7 +403,8 @@ impl fmt::Display for Reason {
             Self::NoFolder { folder, nodes } => no_folder(f, folder, *nodes),
             Self::Drained { node, reason, by, nodes } => drained(f, node, reason, *by, *nodes),
             Self::NoRoom { large_enough, nodes, outlook, with_less } => {
-                write!(f, "{}{outlook}", no_room(*large_enough, *nodes))?;
+                write!(f, "no node has room now; {large_enough} of {nodes} would be large enough")?;
+                outlook.fmt(f)?;
                 with_less.iter().try_for_each(|(node, short)| would_help(f, node, short))
             }
             Self::ArrayFull { array, outstanding, limit } => {
@@ -424,11 +425,6 @@ impl fmt::Display for Reason {
             Self::NoClaimer { outlook, .. } => write!(f, "it waits for a free slot{outlook}"),
         }
     }
-}
-
-/// The part of [`Reason::NoRoom`] that stays the same while tasks come and go.
-pub(crate) fn no_room(large_enough: usize, nodes: usize) -> String {
-    format!("no node has room now; {large_enough} of {nodes} would be large enough")
 }
 
 fn would_help(f: &mut fmt::Formatter<'_>, node: &NodeId, short: &Shortage) -> fmt::Result {

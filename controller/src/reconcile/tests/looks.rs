@@ -136,3 +136,24 @@ async fn an_object_that_cannot_be_read_is_written_once() {
     look_at(&told, &context).await.unwrap();
     assert_eq!(server.read("j"), told);
 }
+
+#[tokio::test]
+async fn a_forecast_is_not_written_at_each_look_and_a_new_reason_is() {
+    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let context = server.controller("a/ringrift", &agents, LostRuns::Hold);
+    server.create("j", job());
+    submitted(&server, &context).await;
+    let written = async |reason: &str, message: &str| {
+        for run in agents.known.lock().unwrap().runs.values_mut() {
+            run.waits =
+                serde_json::from_value(json!([{ "reason": reason, "message": message }])).unwrap();
+            (run.running, run.message) = (0, message.to_owned());
+        }
+        look_at(&server.read("j"), &context).await.unwrap();
+        server.read("j")["status"]["conditions"][0]["message"].clone()
+    };
+    assert_eq!(written("no_room", "busy: gpu-1").await, "busy: gpu-1");
+    assert_eq!(written("no_room", "in 90 s").await, "in 90 s");
+    assert_eq!(written("no_room", "in 88 s").await, "in 90 s");
+    assert_eq!(written("drained", "gpu-1 is drained").await, "gpu-1 is drained");
+}

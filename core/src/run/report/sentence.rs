@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 
 use super::{MatchupReport, RunItems, RunKind, RunReport};
-use crate::queue::why::{Reason, no_room};
+use crate::queue::why::Reason;
 use crate::run::{DecisionKind, RunOutcome, Verdict};
 
 /// The sentence for `report`, whose own message is still empty.
@@ -48,17 +48,7 @@ fn active(report: &RunReport, items: RunItems, waits: Option<&Reason>) -> String
         let verb = if outstanding == 1 { "waits" } else { "wait" };
         let items = amount(outstanding, "item");
         match waits {
-            // These reasons have numbers that change all the time. Without them the sentence stays the
-            // same, so a program that stores it need not write it again.
-            Some(Reason::InLine { .. } | Reason::NoClaimer { .. }) | None => {
-                format!("; {items} {verb} for a free slot")
-            }
-            Some(Reason::Delayed { .. }) => {
-                format!("; {items} {verb}, the first for its next attempt")
-            }
-            Some(Reason::NoRoom { large_enough, nodes, .. }) => {
-                format!("; {items} {verb}; reason of the first: {}", no_room(*large_enough, *nodes))
-            }
+            None => format!("; {items} {verb} for a free slot"),
             Some(reason) => format!("; {items} {verb}; reason of the first: {reason}"),
         }
     } else if items.wait_for_room() {
