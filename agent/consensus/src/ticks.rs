@@ -17,6 +17,28 @@ use crate::timing::Timing;
 /// How long a leader without followers may rest: for ever. A much longer time would overflow the clock.
 const REST_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 
+/// After so many heartbeats without a new log entry, a leader leaves out every second one. They are most of what an idle
+/// agent does. With the default timing, followers then hear it each 200 ms, and campaign after 800 ms at the earliest.
+const IDLE_AFTER_HEARTBEATS: u32 = 50;
+
+/// Counts the heartbeats since the last log entry.
+#[derive(Debug, Default)]
+struct Idleness {
+    last_entry: Option<u64>,
+    heartbeats: u32,
+}
+
+impl Idleness {
+    /// Counts a heartbeat, and returns whether the cluster is idle.
+    fn count(&mut self, last_entry: Option<u64>) -> bool {
+        if last_entry != self.last_entry {
+            *self = Self { last_entry, heartbeats: 0 };
+        }
+        self.heartbeats = self.heartbeats.saturating_add(1);
+        self.heartbeats > IDLE_AFTER_HEARTBEATS
+    }
+}
+
 /// The needs of openraft at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Need {
@@ -49,7 +71,9 @@ pub(super) async fn steer(
     let heartbeat = Duration::from_millis(timing.heartbeat_ms);
     let quiet = Duration::from_millis(timing.election_max_ms);
     let mut metrics = raft.server_metrics();
+    let mut idleness = Idleness::default();
     loop {
+        let last_entry = raft.metrics().borrow_watched().last_log_index;
         let need = {
             let metrics = metrics.borrow_and_update();
             let is_alone = metrics.membership_config.nodes().all(|(id, _)| *id == metrics.id);
@@ -59,6 +83,7 @@ pub(super) async fn steer(
         let (rest, pause) = match need {
             // The leader may be heard again.
             Need::Ticks => (Duration::ZERO, quiet),
+            Need::Heartbeat if idleness.count(last_entry) => (heartbeat, 2 * heartbeat),
             Need::Heartbeat => (Duration::ZERO, heartbeat),
             Need::Rest(time) => (time, time),
         };
@@ -95,5 +120,13 @@ mod tests {
         let leader = |is_alone| need(ServerState::Leader, is_alone, Some(MS), 500 * MS);
         assert_eq!((leader(false), leader(true)), (Need::Heartbeat, Need::Rest(REST_MAX)));
         assert_eq!(need(ServerState::Candidate, false, None, 500 * MS), Need::Ticks);
+    }
+
+    #[test]
+    fn a_new_log_entry_ends_the_idle_time() {
+        let mut idleness = Idleness::default();
+        assert!((0..IDLE_AFTER_HEARTBEATS).all(|_| !idleness.count(Some(7))));
+        assert!(idleness.count(Some(7)));
+        assert!(!idleness.count(Some(8)));
     }
 }
