@@ -6,9 +6,12 @@
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use ringrift_agent::gpus::{Found, Gpu};
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 fn probe() -> Command {
     let mut probe = Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
@@ -96,4 +99,35 @@ fn the_driver_of_this_machine_is_asked_without_harm() {
             "{gpus:?} {faults:?}"
         );
     }
+}
+
+#[tokio::test]
+async fn an_agent_gets_ready_while_its_driver_hangs() {
+    let dir = tempfile::tempdir().unwrap();
+    build_driver(dir.path());
+    std::fs::write(dir.path().join("cards"), "00000000:3B:00.0 GPU-b 143771 hangs NVIDIA H200\n")
+        .unwrap();
+    let mut agent = tokio::process::Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
+    agent.args(
+        "--data-dir data --listen 127.0.0.1:0 --swim-port 0 --raft-port 0 --insecure-no-token"
+            .split(' '),
+    );
+    agent
+        .current_dir(&dir)
+        .env("LD_LIBRARY_PATH", dir.path())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
+    let mut agent = agent.spawn().unwrap();
+    let mut log = BufReader::new(agent.stderr.take().unwrap()).lines();
+    let story = async {
+        let mut line = String::new();
+        while !line.contains("ready:") {
+            line = log.next_line().await.unwrap().unwrap();
+        }
+        assert!(line.contains("maybe GPUs, whose driver has not replied yet"), "{line}");
+        kill_process(Pid::from_raw(agent.id().unwrap().cast_signed()).unwrap(), Signal::TERM)
+            .unwrap();
+        assert!(agent.wait().await.unwrap().success());
+    };
+    tokio::time::timeout(Duration::from_secs(60), story).await.unwrap();
 }

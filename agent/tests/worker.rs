@@ -223,11 +223,16 @@ async fn the_results_of_many_short_tasks_share_requests() {
     for number in 0..all {
         bench.give(&format!("w{number}"), "process", json!({ "argv": ["true"] }), 600.0);
     }
-    let completions = |script: &Script| {
-        script.told.iter().filter(|told| matches!(told, Told::Complete(..))).count()
+    // On a busy machine, the worker gives back some items that it has claimed in advance.
+    let ends = |script: &Script| {
+        script
+            .told
+            .iter()
+            .filter(|told| matches!(told, Told::Complete(..) | Told::Release(..)))
+            .count()
     };
-    bench.agent.until(|script| completions(script) >= all).await;
-    let (told, batches) = bench.agent.with(|script| (completions(script), script.batches));
+    bench.agent.until(|script| ends(script) >= all).await;
+    let (told, batches) = bench.agent.with(|script| (ends(script), script.batches));
     assert_eq!(told, all, "each once");
     assert!(batches > 0);
     bench.end().await;

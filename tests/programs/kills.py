@@ -28,6 +28,7 @@ from matplotlib import pyplot  # noqa: E402
 
 # A killed program has failed, so its task needs further attempts.
 ATTEMPTS = 20
+LATER_TASKS_MAX = 20_000
 SAMPLE_SECONDS = 5.0
 # An agent is started again as soon as a service manager does it.
 RESTART_SECONDS = 0.5
@@ -186,7 +187,7 @@ def draw(rows: List[Dict[str, float]], out: Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path, help="where the figures go")
-    parser.add_argument("--tasks", type=int, default=100_000, help="tasks of one run")
+    parser.add_argument("--tasks", type=int, default=100_000, help="tasks of the first run")
     parser.add_argument("--minutes", type=float, default=20.0, help="runs follow each other for this long")
     parser.add_argument("--seed", type=int, default=1)
     args = parser.parse_args()
@@ -201,8 +202,10 @@ def main() -> None:
             killer.start()
             meter.start()
             while done == 0 or time.monotonic() - begin < args.minutes * 60:
-                one_run(agents, args.tasks, mark)
-                done += args.tasks
+                # Growth is judged between runs, so the later ones are shorter.
+                count = args.tasks if done == 0 else min(args.tasks, LATER_TASKS_MAX)
+                one_run(agents, count, mark)
+                done += count
                 spared = agents.running[SPARED]
                 assert spared.poll() is None, f"n{SPARED} ended by itself with {spared.returncode}"
                 rests.append(Rest(time.monotonic() - begin, done, *usage(spared.pid)))

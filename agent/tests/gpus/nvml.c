@@ -21,7 +21,7 @@ static unsigned count;
 
 int nvmlInit_v2(void) {
   const char *path = getenv("FAKE_CARDS");
-  FILE *file = path ? fopen(path, "r") : NULL;
+  FILE *file = fopen(path ? path : "cards", "r"); // an agent gives its probe no such variable
   if (!file) return DRIVER_NOT_LOADED;
   for (card *c = cards; count < 16 && fscanf(file, "%31s %63s %llu %15s %63[^\n]", c->place, c->id, &c->mebibytes,
                                              c->state, c->model) == 5; c++)
