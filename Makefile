@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo test verify fix e2e chaos bench bench-queue bench-tasks kills bench-docs wheel crds image tools sim clean-tools help
+.PHONY: demo test verify fix e2e chaos bench bench-queue bench-tasks kills gossip systemd bench-docs wheel crds image tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 RELEASE = $(or $(CARGO_TARGET_DIR),target)/release
@@ -56,9 +56,19 @@ bench-tasks: wheel ## programs and functions beside HyperQueue, Ray and GNU para
 	cargo build --release --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
 	@tests/programs/run $(RELEASE)/../wheel peers.py docs/benchmarks/tasks.md $(RELEASE)/examples/programs
 
-kills: wheel ## Jobs of 100,000 programs for 20 minutes, one after the other, while agents, leashes and programs get SIGKILL; KILLS="--minutes 5"
+kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, leashes and programs get SIGKILL; KILLS="--minutes 5"
 	@tests/packages python3-venv
 	@tests/programs/run $(RELEASE)/../wheel kills.py $(RELEASE)/../kills $(KILLS)
+
+gossip: ## thirty agents in network namespaces under faults, beside Serf
+	@tests/packages python3 util-linux mount iproute2 nftables serf
+	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
+	@tests/network/run thirty.py $(RELEASE)
+
+systemd: ## the agent under a real systemd with cgroup v2, in an emulated machine: limits of tasks, restarts of the agent
+	@tests/packages qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs util-linux binutils
+	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
+	@tests/systemd/run $(RELEASE)
 
 wheel: ## a Python package with the three programs inside, in target/wheel
 	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match

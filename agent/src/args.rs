@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Parser;
 use clap::builder::BoolishValueParser;
@@ -152,6 +153,14 @@ pub struct Args {
     )]
     pub consensus_profile: String,
 
+    /// A git checkout that GET /git/status shows and POST /git/update moves forward. Without it, both are off
+    #[arg(long, env = "RINGRIFT_ADMIN_CHECKOUT", value_name = "PATH")]
+    pub admin_checkout: Option<PathBuf>,
+
+    /// Print each setting with its source, check them together, and end
+    #[arg(long)]
+    pub check_config: bool,
+
     /// Format of the log on standard error: text or json
     #[arg(long, env = "RINGRIFT_LOG_FORMAT", value_name = "FORMAT", default_value_t)]
     pub log_format: Format,
@@ -174,6 +183,63 @@ pub struct Args {
 
     #[arg(long, env = "PATH", hide = true)]
     pub(crate) search_path: Option<OsString>,
+
+    /// How agents find out which of them are alive
+    #[command(flatten, next_help_heading = "Membership")]
+    pub membership: MembershipArgs,
+}
+
+/// How agents find out which of them are alive.
+#[derive(Debug, Clone, clap::Args)]
+pub struct MembershipArgs {
+    /// swim: probes by UDP, which find a failure within seconds. http: heartbeats to the voters. hybrid: both
+    /// [default: swim]
+    #[arg(long, env = "RINGRIFT_MEMBERSHIP_MODE", value_name = "MODE", value_parser = ["swim", "http", "hybrid"])]
+    pub membership_mode: Option<String>,
+
+    /// false means --membership-mode http
+    #[arg(long, env = "RINGRIFT_SWIM_ENABLED", value_name = "BOOL", value_parser = BoolishValueParser::new())]
+    pub swim_enabled: Option<bool>,
+
+    /// Other agents cannot connect to this one. It is then a client that sends heartbeats and keeps a stream open to
+    /// the voters. Needs --join
+    #[arg(long, env = "RINGRIFT_BEHIND_NAT", value_parser = BoolishValueParser::new())]
+    pub behind_nat: bool,
+
+    /// Time within which all agents know of a dead one. The other times of SWIM follow from it [default: 5, or as much as
+    /// the other times need]
+    #[arg(long, env = "RINGRIFT_SWIM_FAILURE_TIMEOUT", value_name = "SECONDS", value_parser = seconds)]
+    pub swim_failure_timeout: Option<Duration>,
+
+    /// Time between two probes [default: 8 % of the failure timeout]
+    #[arg(long, env = "RINGRIFT_SWIM_PING_INTERVAL", value_name = "SECONDS", value_parser = seconds)]
+    pub swim_ping_interval: Option<Duration>,
+
+    /// Time that a suspected agent has to prove that it is alive [default: 40 % of the failure timeout, and at least
+    /// three ping intervals]
+    #[arg(long, env = "RINGRIFT_SWIM_SUSPICION_TIMEOUT", value_name = "SECONDS", value_parser = seconds)]
+    pub swim_suspicion_timeout: Option<Duration>,
+
+    /// Time between two rounds of gossip [default: half of the ping interval]
+    #[arg(long, env = "RINGRIFT_SWIM_GOSSIP_INTERVAL", value_name = "SECONDS", value_parser = seconds)]
+    pub swim_gossip_interval: Option<Duration>,
+
+    /// Number of agents that are asked to repeat a probe without a reply [default: 3]
+    #[arg(long, env = "RINGRIFT_SWIM_INDIRECT_PING_COUNT", value_name = "N")]
+    pub swim_indirect_ping_count: Option<usize>,
+
+    /// Time between two heartbeats over HTTP [default: 15]
+    #[arg(long, env = "RINGRIFT_P2P_HEARTBEAT_INTERVAL", value_name = "SECONDS", value_parser = seconds)]
+    pub heartbeat_interval: Option<Duration>,
+
+    /// Time without a heartbeat after which an agent counts as failed [default: four heartbeat intervals]
+    #[arg(long, env = "RINGRIFT_P2P_PEER_TIMEOUT", value_name = "SECONDS", value_parser = seconds)]
+    pub peer_timeout: Option<Duration>,
+}
+
+fn seconds(text: &str) -> Result<Duration, &'static str> {
+    let time = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    time.ok_or("give seconds as a number, such as 5 or 0.4")
 }
 
 /// The resources that a machine offers.

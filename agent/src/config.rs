@@ -1,6 +1,7 @@
 //! Checks the settings together, once at start. A contradiction is an error that names the setting, and no
 //! later code reads the flags again.
 
+mod membership;
 mod resources;
 mod ssh;
 
@@ -11,6 +12,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 pub use resources::Given;
+use ring::digest::{SHA256, digest};
+use ringrift_cluster::membership::Profile as MembershipProfile;
 use ringrift_cluster::voters::Rules;
 use ringrift_consensus::{Profile, VoterCount, VoterPolicy};
 use ringrift_core::id::{NodeId, ZoneName};
@@ -127,6 +130,10 @@ pub struct Config {
     pub profile: Profile,
     /// How many voters there shall be, and when a dead one is replaced.
     pub voters: VoterPolicy,
+    /// How failed agents are found.
+    pub membership: MembershipProfile,
+    /// The git checkout that callers may update.
+    pub checkout: Option<PathBuf>,
 }
 
 impl Config {
@@ -136,80 +143,76 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] names the first setting that is wrong or contradicts another.
     pub fn from_args(args: Args) -> Result<Self, ConfigError> {
-        let Args {
-            node_id,
-            data_dir,
-            listen,
-            swim_port,
-            raft_port,
-            advertise,
-            join,
-            bootstrap,
-            bootstrap_host,
-            client,
-            slots,
-            resources,
-            restarts_within,
-            ssh,
-            task_user,
-            capability,
-            label,
-            match_program,
-            token,
-            token_file,
-            insecure_no_token,
-            allow_host,
-            consensus_profile,
-            voters,
-            disk_limit,
-            replace_voters_after,
-            zone,
-            log_format: _,
-            log: _,
-            upstream,
-            xdg_state_home,
-            home,
-            search_path,
-        } = args;
-        let listen = listen_address(&listen, raft_port)?;
-        let bootstrap = bootstrap || (bootstrap_host.is_some() && bootstrap_host == advertise);
-        let entry = entry(join, bootstrap, upstream)?;
+        let membership = membership::profile(&args)?;
+        let listen = listen_address(&args.listen, args.raft_port)?;
+        let bootstrap = args.bootstrap
+            || (args.bootstrap_host.is_some() && args.bootstrap_host == args.advertise);
+        let entry = entry(args.join, bootstrap, args.upstream)?;
         let joins = matches!(entry, Entry::Join { addresses: _, bootstrap: false });
-        let default = secret::default_directory(xdg_state_home, home);
-        let secret = secret_source(token, token_file, insecure_no_token, default.clone(), joins)?;
+        let default = secret::default_directory(args.xdg_state_home, args.home);
+        let secret = secret_source(
+            args.token,
+            args.token_file,
+            args.insecure_no_token,
+            default.clone(),
+            joins,
+        )?;
+        let client = args.client || args.membership.behind_nat;
         check_client(client, &entry, bootstrap)?;
         Ok(Self {
-            node_id: node_id.map(|text| node_name(&text)).transpose()?,
-            data_dir: data_dir.or(default).ok_or_else(|| {
+            node_id: args.node_id.map(|text| node_name(&text)).transpose()?,
+            data_dir: args.data_dir.or(default).ok_or_else(|| {
                 setting("--data-dir", "is missing, and neither XDG_STATE_HOME nor HOME is set")
             })?,
             listen,
-            swim_port,
-            raft_port,
-            advertise: advertised_host(advertise, listen)?,
+            swim_port: args.swim_port,
+            raft_port: args.raft_port,
+            advertise: advertised_host(args.advertise, listen)?,
             entry,
             client,
-            slots: slot_count(slots)?,
-            restarts_within: restarts_within_lease(restarts_within)?,
-            given: resources::given(&resources)?,
-            disk_limit,
+            slots: slot_count(args.slots)?,
+            restarts_within: restarts_within_lease(args.restarts_within)?,
+            given: resources::given(&args.resources)?,
+            disk_limit: args.disk_limit,
             gpu_probe: None,
-            ssh: ssh::ssh(&ssh)?,
-            task_user: task_user.filter(|name| !name.is_empty()).map(other_user).transpose()?,
-            capabilities: capabilities(capability)?,
-            labels: labels(&label)?,
-            match_program: find_match_program(match_program, search_path.as_deref())?,
+            ssh: ssh::ssh(&args.ssh)?,
+            task_user: args
+                .task_user
+                .filter(|name| !name.is_empty())
+                .map(other_user)
+                .transpose()?,
+            capabilities: capabilities(args.capability)?,
+            labels: labels(&args.label)?,
+            match_program: find_match_program(args.match_program, args.search_path.as_deref())?,
             waits_max: WAITS_MAX,
             secret,
-            allowed_hosts: allow_host,
-            zone: zone_name(zone)?,
-            profile: profile(&consensus_profile)?,
-            voters: voter_policy(voters, replace_voters_after)?,
+            allowed_hosts: args.allow_host,
+            zone: zone_name(args.zone)?,
+            profile: profile(&args.consensus_profile)?,
+            voters: voter_policy(args.voters, args.replace_voters_after)?,
+            membership,
+            checkout: args.admin_checkout.map(checkout).transpose()?,
         })
     }
-}
 
-impl Config {
+    /// A short hash of the settings that should be the same on all agents.
+    #[must_use]
+    pub fn hash_of_shared_settings(&self) -> String {
+        let MembershipProfile { probe_period, suspicion, heartbeat_interval, peer_timeout, .. } =
+            self.membership;
+        let times =
+            [probe_period, suspicion, heartbeat_interval, peer_timeout, self.restarts_within];
+        let voters = (self.voters.wanted.get(), self.voters.rules.silence.map(|span| span.0));
+        let text =
+            format!("{:?} {voters:?} {:?}", times.map(|time| time.as_millis()), self.profile);
+        digest(&SHA256, text.as_bytes())
+            .as_ref()
+            .iter()
+            .take(4)
+            .map(|byte| format!("{byte:02x}"))
+            .collect()
+    }
+
     /// `host:port` of the agent that takes the requests of this one, if it hears of no others.
     #[must_use]
     pub fn upstream(&self) -> Option<&str> {
@@ -240,6 +243,13 @@ fn restarts_within_lease(seconds: u32) -> Result<Duration, ConfigError> {
         return Err(setting("--restarts-within", problem));
     }
     Ok(Duration::from_millis(given.0))
+}
+
+fn checkout(path: PathBuf) -> Result<PathBuf, ConfigError> {
+    let found = path.canonicalize().ok().filter(|path| path.join(".git").exists());
+    found.ok_or_else(|| {
+        setting("--admin-checkout", format!("is {}, which has no .git", path.display()))
+    })
 }
 
 fn node_name(text: &str) -> Result<NodeId, ConfigError> {

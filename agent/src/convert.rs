@@ -24,6 +24,7 @@ use ringrift_core::queue::why::Reason;
 use ringrift_core::run::RunSpec;
 use ringrift_core::time::{Moment, Span};
 use ringrift_wire::problem::Code;
+use ringrift_wire::status::Role;
 use ringrift_wire::work::{self, ItemStatus};
 use serde_json::Value;
 
@@ -392,6 +393,17 @@ pub(crate) fn work_result(
         Some(index) => Some(pair::result(&json::parse_field("result", result)?, index)?),
     };
     Ok(command::WorkResult { text, pair })
+}
+
+/// The role of an agent with a replica.
+pub(crate) const fn role(role: ringrift_consensus::Role) -> Role {
+    match role {
+        ringrift_consensus::Role::Leader => Role::Leader,
+        ringrift_consensus::Role::Follower => Role::Follower,
+        ringrift_consensus::Role::Candidate => Role::Candidate,
+        ringrift_consensus::Role::Learner => Role::Learner,
+        ringrift_consensus::Role::Stopped => Role::Stopped,
+    }
 }
 
 #[cfg(test)]

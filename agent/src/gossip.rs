@@ -1,4 +1,4 @@
-//! The gossip shell: a UDP socket around [`ringrift_cluster::membership`].
+//! The gossip shell: a UDP socket and calls by TCP around [`ringrift_cluster::membership`].
 //!
 //! One thread owns the machine, the socket and the one queue of timers. All others send it requests through a
 //! bounded inbox and read the roster that it publishes. The thread does nothing else, so an agent whose other
@@ -7,6 +7,7 @@
 //! The thread waits by the system's `poll` and not by a runtime. An idle agent gossips about 15 times a second, and
 //! a runtime wakes twice for most of its timers.
 
+mod calls;
 mod detector;
 mod envelope;
 mod inbox;
@@ -18,14 +19,18 @@ use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::Duration;
 
+use calls::{CALLS_MAX, SealedCalls};
 use detector::Detector;
 use envelope::Envelope;
-use inbox::{GossipInbox, GossipSender, Request};
+use inbox::{GossipSender, Request};
+pub use ringrift_cluster::membership::{Health, Link, Member, Mode, Profile, ProfileError, State};
 use ringrift_cluster::membership::{Identity, IdentityError, Membership};
-pub use ringrift_cluster::membership::{Member, Profile, ProfileError, State};
 use ringrift_core::id::NodeId;
-use ringrift_guard::Guard;
-use tokio::sync::{oneshot, watch};
+use ringrift_wire::SWIM_PORT;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio_util::task::TaskTracker;
+
+use crate::peers::Peers;
 
 /// A farewell that takes longer is not worth waiting for: the others find out by themselves.
 const LEAVE_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -49,7 +54,7 @@ pub struct GossipConfig {
     /// Must grow with every start: the greater of the kept one plus 1 and the wall clock's
     /// milliseconds.
     pub generation: u64,
-    /// The timing.
+    /// The mode and the timing.
     pub profile: Profile,
 }
 
@@ -88,21 +93,23 @@ pub struct Gossip {
     roster: watch::Receiver<Arc<[Member]>>,
     changes: watch::Receiver<u64>,
     generation: watch::Receiver<u64>,
+    health: watch::Receiver<(Health, Option<String>)>,
+    pub(crate) calls: SealedCalls,
+    /// The task that makes the calls of the detector.
+    calling: TaskTracker,
     listen_address: SocketAddr,
     advertised: SocketAddr,
     profile: Profile,
 }
 
 impl Gossip {
-    /// Opens the socket and starts the detector. It knows nobody until [`Gossip::join`].
+    /// Opens the socket and starts the detector, from within a runtime. It knows nobody until [`Gossip::join`].
     ///
     /// # Errors
     /// As [`GossipError`] says; nothing is left running then.
-    pub fn start(config: GossipConfig, guard: Guard) -> Result<Self, GossipError> {
-        let listen = |cause| GossipError::Listen { address: config.listen, cause };
-        let socket = UdpSocket::bind(config.listen).map_err(listen)?;
-        socket.set_nonblocking(true).map_err(listen)?;
-        let listen_address = socket.local_addr().map_err(listen)?;
+    pub fn start(config: GossipConfig, peers: Peers) -> Result<Self, GossipError> {
+        let (listen_address, socket) = open_socket(config.listen, config.profile.mode)
+            .map_err(|cause| GossipError::Listen { address: config.listen, cause })?;
         let advertised = advertised(config.advertise, listen_address);
         let identity = Identity::new(
             config.node_id.clone(),
@@ -115,25 +122,54 @@ impl Gossip {
 
         let chance = |error| GossipError::Thread { cause: io::Error::other(error) };
         let seed = getrandom::u64().map_err(chance)?;
-        let mut session = [0; 12];
-        getrandom::fill(&mut session).map_err(chance)?;
+        let guard = peers.guard().clone();
+        let envelope = || {
+            let mut session = [0; 12];
+            getrandom::fill(&mut session).map_err(chance)?;
+            Ok(Envelope::new(guard.clone(), &config.cluster, session))
+        };
+        let (envelope, calls) = (envelope()?, SealedCalls::new(peers, envelope()?));
         let machine = Membership::new(identity, config.profile, seed);
         let (sender, inbox) = inbox::open().map_err(|cause| GossipError::Thread { cause })?;
         let (roster_sender, roster) = watch::channel(Arc::from(machine.roster()));
         let (changes_sender, changes) = watch::channel(0);
         let (generation_sender, generation) = watch::channel(config.generation);
+        let (health_sender, health) = watch::channel((machine.health(), None));
+        let (calls_sender, to_call) = mpsc::channel(CALLS_MAX);
         let publish = detector::Publish {
             roster: roster_sender,
             changes: changes_sender,
             generation: generation_sender,
+            health: health_sender,
+            calls: calls_sender,
         };
-        let envelope = Envelope::new(guard.clone(), &config.cluster, session);
-        let clock = guard.clock();
-        let detector =
-            Detector::new(machine, envelope, guard, clock, publish, Arc::downgrade(&sender));
-        spawn(detector, socket, inbox)?;
+        let mut detector = Detector::new(
+            machine,
+            envelope,
+            guard,
+            (listen_address, socket),
+            publish,
+            Arc::downgrade(&sender),
+        );
+        detector.tick();
+        let thread = std::thread::Builder::new().name("gossip".to_owned());
+        thread.spawn(move || detector.run(inbox)).map_err(|cause| GossipError::Thread { cause })?;
+        let calling = TaskTracker::new();
+        calling.spawn(calls.clone().carry(to_call, Arc::downgrade(&sender)));
+        calling.close();
         let profile = config.profile;
-        Ok(Self { sender, roster, changes, generation, listen_address, advertised, profile })
+        Ok(Self {
+            sender,
+            roster,
+            changes,
+            generation,
+            health,
+            calls,
+            calling,
+            listen_address,
+            advertised,
+            profile,
+        })
     }
 
     /// Where it listens, with the port that it got.
@@ -166,8 +202,33 @@ impl Gossip {
         self.sender.request(Request::Announce(address)).await;
     }
 
+    /// Learns the members from the agent that serves HTTP at `address`. This needs no UDP.
+    pub async fn meet(&self, address: String) {
+        self.sender.request(Request::Meet(address)).await;
+    }
+
+    /// Returns the reply to a call of another agent; it is empty after the farewell.
+    pub(crate) async fn reply_to(&self, message: Vec<u8>) -> Vec<u8> {
+        let (reply, replied) = oneshot::channel();
+        self.sender.request(Request::Called(message, reply)).await;
+        replied.await.unwrap_or_default()
+    }
+
+    /// The state of the detectors, up to a second old.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        self.health.borrow().0
+    }
+
+    /// Why SWIM does not run although it should.
+    #[must_use]
+    pub fn swim_problem(&self) -> Option<String> {
+        self.health.borrow().1.clone()
+    }
+
     /// Names the cluster, once it is known.
     pub async fn set_cluster(&self, cluster: &str) {
+        self.calls.envelope().set_cluster(cluster);
         self.sender.request(Request::Cluster(cluster.to_owned())).await;
     }
 
@@ -199,10 +260,9 @@ impl Gossip {
 
     /// Says farewell, so that the others need not find out, and stops. Takes at most a second.
     pub async fn leave(&self) {
-        let (done, wait) = oneshot::channel();
-        self.sender.request(Request::Leave(done)).await;
-        if tokio::time::timeout(LEAVE_WAIT_MAX, wait).await.is_err() {
-            tracing::warn!("the gossip thread did not confirm the farewell in time");
+        self.sender.request(Request::Leave).await;
+        if tokio::time::timeout(LEAVE_WAIT_MAX, self.calling.wait()).await.is_err() {
+            tracing::debug!("some members did not take the farewell in time");
         }
     }
 }
@@ -219,10 +279,18 @@ fn advertised(asked: Option<SocketAddr>, listening: SocketAddr) -> SocketAddr {
     }
 }
 
-fn spawn(detector: Detector, socket: UdpSocket, inbox: GossipInbox) -> Result<(), GossipError> {
-    std::thread::Builder::new()
-        .name("gossip".to_owned())
-        .spawn(move || detector.run(&socket, inbox))
-        .map_err(|cause| GossipError::Thread { cause })?;
-    Ok(())
+/// Returns the address, and the socket if the mode has one. In the mode `hybrid` the detector waits for a port that is taken.
+fn open_socket(listen: SocketAddr, mode: Mode) -> io::Result<(SocketAddr, Option<UdpSocket>)> {
+    let socket = match mode {
+        Mode::Swim => Some(detector::bind(listen)?),
+        Mode::Hybrid => detector::bind(listen).ok(),
+        Mode::Http | Mode::BehindNat => None,
+    };
+    let address = match &socket {
+        Some(socket) => socket.local_addr()?,
+        // An identity needs a port.
+        None if listen.port() == 0 => SocketAddr::new(listen.ip(), SWIM_PORT),
+        None => listen,
+    };
+    Ok((address, socket))
 }

@@ -3,6 +3,7 @@
 //! Handlers translate between the wire and the core and call [`Requests`]; they do not decide. The list of
 //! routes says who may call and which agent carries the request out.
 
+mod admin;
 pub(crate) mod auth;
 mod backup;
 mod body;
@@ -11,6 +12,7 @@ mod cluster;
 mod events;
 pub(crate) mod forward;
 mod gauntlet;
+mod gossip;
 mod health;
 mod jobs;
 mod locks;
@@ -22,6 +24,7 @@ pub(crate) mod observe;
 mod pages;
 mod queue;
 mod raft;
+mod relay;
 mod reply;
 mod routes;
 mod runs;
@@ -42,11 +45,18 @@ use axum::Router;
 use axum::extract::{FromRef, Request};
 use axum::http::Method;
 use axum::middleware;
+use ringrift_client::Client;
 use ringrift_guard::Guard;
 use ringrift_wire::problem::Code;
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 use tower_http::catch_panic::CatchPanicLayer;
 
+use crate::checkout::Checkout;
+use crate::config::Config;
+use crate::facts::SharedFacts;
+use crate::gpus::Cards;
+use crate::peers::Peers;
+use crate::relay::Relay;
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
 use crate::stream::Streams;
@@ -68,7 +78,15 @@ pub(crate) struct HttpPort {
     /// The names by which people may call.
     pub(crate) hosts: auth::Hosts,
     /// For requests to other agents.
-    pub(crate) peers: forward::Peers,
+    pub(crate) peers: Peers,
+    pub(crate) last_answerer: forward::LastAnswerer,
+    /// For requests to agents behind NAT.
+    pub(crate) relay: Arc<Relay>,
+    /// For requests that this agent makes as any client would.
+    pub(crate) own_client: Client,
+    pub(crate) facts: SharedFacts,
+    /// One request at a time uses it.
+    pub(crate) checkout: Option<Mutex<Checkout>>,
     /// Where the output of attempts lies.
     pub(crate) spool: PathBuf,
     pub(crate) match_program: Option<PathBuf>,
@@ -82,6 +100,39 @@ pub(crate) struct HttpPort {
     pub(crate) logins: Semaphore,
     /// The OpenAPI document, made from the list of routes.
     pub(crate) openapi: OnceLock<String>,
+}
+
+impl Doors {
+    /// `names` are those by which people may call, and `spool` has the output of attempts.
+    pub(crate) fn new(
+        requests: Requests,
+        config: &Config,
+        names: &[String],
+        spool: PathBuf,
+        peers: Peers,
+        own_client: Client,
+        gpus: Cards,
+    ) -> Self {
+        let requests = Arc::new(requests);
+        let port = HttpPort {
+            guard: peers.guard().clone(),
+            hosts: auth::Hosts::new(names, &config.allowed_hosts),
+            peers,
+            last_answerer: forward::LastAnswerer::default(),
+            relay: Arc::default(),
+            own_client,
+            facts: SharedFacts::new(Arc::clone(&requests), config, gpus),
+            checkout: config.checkout.clone().map(Checkout).map(Mutex::new),
+            spool,
+            match_program: config.match_program.clone(),
+            streams: Arc::new(Streams::new()),
+            places: observe::Places::new(),
+            logins: Semaphore::new(login::LOGINS_MAX),
+            used_codes: login::UsedCodes::default(),
+            openapi: OnceLock::new(),
+        };
+        Self { requests, port: Arc::new(port) }
+    }
 }
 
 impl FromRef<Doors> for Arc<Requests> {

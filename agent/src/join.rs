@@ -33,7 +33,7 @@ const JOIN_PATIENCE: Duration = Duration::from_secs(45);
 /// Agents that start together need a moment to listen.
 const BOOTSTRAP_PATIENCE: Duration = Duration::from_secs(10);
 /// An agent that is part of nothing says so again after this time.
-const REMINDER_PAUSE: Duration = Duration::from_secs(30);
+const REMINDER_PAUSE: Duration = Duration::from_secs(10);
 /// Earlier peers that one round asks. Each that is gone takes 2 s, and the next round asks others.
 const EARLIER_PEERS_ASKED: usize = 4;
 /// How long a restarted single agent looks for its own leadership before its cluster gets the name
@@ -86,8 +86,8 @@ pub(crate) enum Entered {
 
 /// The result of one round of requests.
 enum JoinRound {
-    /// Somebody took this agent in.
-    Joined(Joined),
+    /// The agent at this address took this one in.
+    Joined(String, Joined),
     /// No agent accepted it. `nowhere` is true if no reply showed that a cluster exists. `for_good` is true
     /// if this agent was removed or belongs to another cluster.
     Refused { reason: String, nowhere: bool, for_good: bool },
@@ -174,8 +174,8 @@ impl Joiner {
                 return Ok(Entered::Settled);
             }
             match self.round(&addresses).await? {
-                JoinRound::Joined(joined) => {
-                    return Ok(self.settle(joined).await);
+                JoinRound::Joined(address, joined) => {
+                    return Ok(self.settle(address, joined).await);
                 }
                 JoinRound::Refused { reason, nowhere, for_good } => {
                     let now = self.clock.monotonic();
@@ -260,7 +260,7 @@ impl Joiner {
                 cause: error.to_string(),
             })?;
             match client.post::<Join, Joined>("/cluster/join", &self.own).await {
-                Ok(joined) => return Ok(JoinRound::Joined(joined)),
+                Ok(joined) => return Ok(JoinRound::Joined(address.clone(), joined)),
                 Err(error) => {
                     nowhere &= shows_no_cluster(&error);
                     let code = error.problem().map(|problem| problem.code);
@@ -274,7 +274,7 @@ impl Joiner {
         Ok(JoinRound::Refused { reason: reasons.join("; "), nowhere, for_good })
     }
 
-    async fn settle(&self, joined: Joined) -> Entered {
+    async fn settle(&self, address: String, joined: Joined) -> Entered {
         let Joined { part, cluster_id, swim_seeds, voters_wanted } = joined;
         tracing::info!(%part, cluster_id, "joined");
         if let Some(consensus) = &self.consensus {
@@ -292,6 +292,7 @@ impl Joiner {
             }
         }
         self.gossip.set_cluster(&cluster_id).await;
+        self.gossip.meet(address).await;
         self.gossip.join(swim_seeds).await;
         self.joining.send_replace(None);
         Entered::Settled

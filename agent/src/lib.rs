@@ -4,15 +4,21 @@
 
 pub mod args;
 pub mod capacity;
+pub mod check_config;
+mod checkout;
 pub mod config;
 mod convert;
+mod facts;
 pub mod gossip;
 pub mod gpus;
 pub mod hidden_token;
 mod http;
+mod incidents;
 pub mod join;
 pub mod leader;
 mod metrics;
+pub mod peers;
+mod relay;
 mod requests;
 pub mod restore;
 pub mod run;

@@ -7,7 +7,7 @@ use clap::Parser as _;
 use ringrift_agent::args::Args;
 use ringrift_agent::config::Config;
 use ringrift_agent::run::{self, RunError, system};
-use ringrift_agent::{gpus, hidden_token, restore, tethered};
+use ringrift_agent::{check_config, gpus, hidden_token, restore, tethered};
 use ringrift_system::own_process;
 use ringrift_telemetry::logging;
 
@@ -24,11 +24,13 @@ fn main() -> ExitCode {
         Some(word) if word == tethered::COMMAND => tethered::args()
             .map_err(|error| system("take its settings from the other agent", &error))
             .and_then(|args| start(args, Ok(()))),
-        Some(_) | None => {
-            let mut args = Args::parse();
-            let hidden = hidden_token::hide_token(&mut args);
-            start(args, hidden)
-        }
+        Some(_) | None => match Args::parse() {
+            args if args.check_config => check_config::print(args).map_err(RunError::from),
+            mut args => {
+                let hidden = hidden_token::hide_token(&mut args);
+                start(args, hidden)
+            }
+        },
     };
     match started {
         Ok(()) => ExitCode::SUCCESS,

@@ -6,11 +6,10 @@ mod work;
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_client::ClientError;
-use ringrift_cluster::membership::Profile;
 use ringrift_consensus::{Consensus, ConsensusConfig, ConsensusError};
 use ringrift_core::command::FORMAT;
 use ringrift_core::id::NodeId;
@@ -32,18 +31,14 @@ use work::Work;
 
 use crate::config::{Config, ConfigError, host_and_port};
 use crate::gossip::{Gossip, GossipConfig, GossipError};
-use crate::http::auth::Hosts;
-use crate::http::forward::Peers;
-use crate::http::login::{LOGINS_MAX, UsedCodes};
-use crate::http::observe::Places;
-use crate::http::{self, Doors, HttpPort};
+use crate::http::{self, Doors};
 use crate::join::{Entered, JoinError, Joiner, Rediscovery};
 use crate::leader;
 use crate::metrics::Metrics;
+use crate::peers::Peers;
 use crate::requests::Requests;
 use crate::requests::claim::ClaimQueue;
 use crate::requests::lock::LockWaits;
-use crate::stream::Streams;
 
 /// Attempts to start again with what was just given back, and the pause between them: a second, while
 /// a thread that ends closes its socket.
@@ -192,8 +187,10 @@ impl Agent {
         let consensus =
             open_consensus(&config, &data_dir, &node_id, &http_address, &guard, clock).await?;
         let generation = data_dir.next_generation(clock.wall().0);
+        let peers = Peers::new(guard.clone(), config.membership)
+            .map_err(|error| system("set up an HTTP client", &error))?;
         let gossip =
-            start_gossip(&config, &node_id, &http_address, consensus.as_ref(), generation, &guard)
+            start_gossip(&config, &node_id, &http_address, consensus.as_ref(), generation, &peers)
                 .await?;
         let is_member = consensus.as_ref().is_some_and(Consensus::is_initialized);
         let reason = (!is_member).then(|| "it has just started".to_owned());
@@ -230,19 +227,8 @@ impl Agent {
             joining: joining_seen,
             stopping: CancellationToken::new(),
         };
-        let port = HttpPort {
-            peers: Peers::new(&guard).map_err(|error| system("set up an HTTP client", &error))?,
-            hosts: Hosts::new(&names, &config.allowed_hosts),
-            guard,
-            spool: data_dir.spool(),
-            match_program: config.match_program.clone(),
-            streams: Arc::new(Streams::new()),
-            places: Places::new(),
-            logins: Semaphore::new(LOGINS_MAX),
-            used_codes: UsedCodes::default(),
-            openapi: OnceLock::new(),
-        };
-        let doors = Doors { requests: Arc::new(requests), port: Arc::new(port) };
+        let (client, gpus) = (work.offer.client.clone(), work.offer.gpus.clone());
+        let doors = Doors::new(requests, &config, &names, data_dir.spool(), peers, client, gpus);
         Ok(Self { doors, config, data_dir, http_listen, listener, joiner, work, line })
     }
 
@@ -260,11 +246,14 @@ impl Agent {
             ),
             None => String::new(),
         };
+        let swim = match self.config.membership.has_swim() {
+            true => format!("swim {}/udp", self.doors.requests.gossip.listen_address().port()),
+            false => "no swim".to_owned(),
+        };
         format!(
-            "ringrift-agent {} listens on http://{} (swim {}/udp, {raft}), {reserve}stores in {}",
+            "ringrift-agent {} listens on http://{} ({swim}, {raft}), {reserve}stores in {}",
             self.doors.requests.node_id,
             self.http_listen,
-            self.doors.requests.gossip.listen_address().port(),
             self.data_dir.path().display()
         )
     }
@@ -340,11 +329,8 @@ impl Agent {
                 leader::run(duties, gossip, config.restarts_within, stop).await;
                 Ok(())
             });
-            let rediscovery = Rediscovery {
-                consensus: consensus.clone(),
-                gossip: doors.requests.gossip.clone(),
-                guard: doors.port.guard.clone(),
-            };
+            let rediscovery =
+                Rediscovery { consensus: consensus.clone(), gossip: doors.requests.gossip.clone() };
             let stop = stops.duties.clone();
             tasks.spawn(Part::Rediscovery, async {
                 rediscovery.run(stop).await;
@@ -447,7 +433,7 @@ async fn start_gossip(
     http_address: &str,
     consensus: Option<&Consensus>,
     generation: u64,
-    guard: &Guard,
+    peers: &Peers,
 ) -> Result<Gossip, RunError> {
     let cluster = consensus.map(|it| it.read(|machine| machine.cluster_id().to_owned()));
     let gossip = GossipConfig {
@@ -458,9 +444,9 @@ async fn start_gossip(
         http_address: http_address.to_owned(),
         raft_address: consensus.map(|it| it.this_member().raft_address.clone()),
         generation,
-        profile: Profile::default(),
+        profile: config.membership,
     };
-    Ok(Gossip::start(gossip, guard.clone())?)
+    Ok(Gossip::start(gossip, peers.clone())?)
 }
 
 /// `None` for a client, which takes no part.

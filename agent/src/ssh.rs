@@ -19,7 +19,6 @@ use std::time::Duration;
 use program::Programs;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use ringrift_cluster::membership::Profile;
 use ringrift_guard::Guard;
 use ringrift_wire::status::Join;
 use tokio::io::{
@@ -32,8 +31,9 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{Entry, Ssh, SshHost, host_and_port, own_address};
-use crate::gossip::{Gossip, GossipConfig};
+use crate::gossip::{Gossip, GossipConfig, Profile};
 use crate::join::Joiner;
+use crate::peers::Peers;
 use crate::tethered::{BEAT, COMMAND, READY, Settings};
 
 /// First and longest pause between two connections.
@@ -69,6 +69,7 @@ const LAST_WORDS: Duration = Duration::from_millis(100);
 #[derive(Debug, Clone)]
 pub(crate) struct SshMachines {
     pub(crate) ssh: Ssh,
+    pub(crate) membership: Profile,
     /// Where this agent serves HTTP.
     pub(crate) http: SocketAddr,
     /// Where others find it.
@@ -266,9 +267,10 @@ impl Machine {
             http_address: http_address.clone(),
             raft_address: None,
             generation: guard.clock().wall().0,
-            profile: Profile::default(),
+            profile: self.machines.membership,
         };
-        let gossip = Gossip::start(gossip, guard.clone()).map_err(|error| error.to_string())?;
+        let peers = Peers::new(guard.clone(), gossip.profile).map_err(|error| error.to_string())?;
+        let gossip = Gossip::start(gossip, peers).map_err(|error| error.to_string())?;
         let (joining, obstacle) = watch::channel(None);
         let own = Join {
             node_id: node_id.to_string(),

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use ringrift_agent::gossip::{Gossip, GossipConfig, GossipError, Profile, State};
+use ringrift_agent::peers::Peers;
 use ringrift_guard::Guard;
 use ringrift_system::clock::Clock;
 use ringrift_trust::{Secrets, Trust};
@@ -19,7 +20,7 @@ fn config(name: &str, cluster: &str, generation: u64) -> GossipConfig {
         cluster: cluster.to_owned(),
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         advertise: None,
-        http_address: format!("{name}:8770"),
+        http_address: "127.0.0.1:1".to_owned(),
         raft_address: Some(format!("{name}:4321")),
         generation,
         profile: Profile::default(),
@@ -31,8 +32,12 @@ fn guard() -> Guard {
     Guard::of(trust, Clock::start())
 }
 
+fn peers(guard: Guard) -> Peers {
+    Peers::new(guard, Profile::default()).unwrap()
+}
+
 fn start(name: &str, cluster: &str) -> Gossip {
-    Gossip::start(config(name, cluster, 1), guard()).unwrap()
+    Gossip::start(config(name, cluster, 1), peers(guard())).unwrap()
 }
 
 fn view(gossip: &Gossip) -> Vec<(String, State)> {
@@ -63,7 +68,7 @@ async fn three_find_each_other_one_dies_and_comes_back() {
     }
     let of_c = a.members().into_iter().find(|member| member.node_id.as_str() == "c").unwrap();
     assert_eq!(of_c.swim_address, c.listen_address());
-    assert_eq!(of_c.http_address, "c:8770");
+    assert_eq!(of_c.http_address, "127.0.0.1:1");
     assert_eq!(of_c.raft_address.as_deref(), Some("c:4321"));
 
     let address = c.listen_address();
@@ -76,7 +81,7 @@ async fn three_find_each_other_one_dies_and_comes_back() {
     let restarted = GossipConfig { listen: address, ..config("c", "blue", 2) };
     let c = tokio::time::timeout(PATIENCE, async {
         loop {
-            match Gossip::start(restarted.clone(), guard()) {
+            match Gossip::start(restarted.clone(), peers(guard())) {
                 Ok(gossip) => return gossip,
                 Err(_in_use) => tokio::time::sleep(Duration::from_millis(10)).await,
             }
@@ -113,9 +118,10 @@ async fn another_cluster_is_not_heard_until_the_name_is_learnt() {
 #[tokio::test]
 async fn who_holds_another_secret_is_not_heard_and_is_named() {
     let here = guard();
-    let a = Gossip::start(config("a", "blue", 1), here.clone()).unwrap();
+    let a = Gossip::start(config("a", "blue", 1), peers(here.clone())).unwrap();
     let trust = Trust::new(Secrets::parse("other").unwrap(), &[]).unwrap();
-    let stranger = Gossip::start(config("b", "blue", 1), Guard::of(trust, Clock::start())).unwrap();
+    let stranger =
+        Gossip::start(config("b", "blue", 1), peers(Guard::of(trust, Clock::start()))).unwrap();
     stranger.join(vec![a.listen_address().to_string()]).await;
     let named = tokio::time::timeout(PATIENCE, async {
         loop {
@@ -133,13 +139,13 @@ async fn who_holds_another_secret_is_not_heard_and_is_named() {
 async fn an_address_that_nobody_can_reach_is_refused_at_start() {
     let everywhere =
         GossipConfig { listen: SocketAddr::from(([0, 0, 0, 0], 0)), ..config("a", "blue", 1) };
-    let refused = Gossip::start(everywhere.clone(), guard());
+    let refused = Gossip::start(everywhere.clone(), peers(guard()));
     assert!(matches!(refused, Err(GossipError::Identity { .. })), "{refused:?}");
 
     let advertise = Some(SocketAddr::from(([127, 0, 0, 1], 0)));
-    let gossip = Gossip::start(GossipConfig { advertise, ..everywhere }, guard()).unwrap();
+    let gossip = Gossip::start(GossipConfig { advertise, ..everywhere }, peers(guard())).unwrap();
     assert_eq!(gossip.advertised_address().port(), gossip.listen_address().port());
 
     let taken = GossipConfig { listen: gossip.listen_address(), ..config("b", "blue", 1) };
-    assert!(matches!(Gossip::start(taken, guard()), Err(GossipError::Listen { .. })));
+    assert!(matches!(Gossip::start(taken, peers(guard())), Err(GossipError::Listen { .. })));
 }

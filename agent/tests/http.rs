@@ -10,6 +10,7 @@
 mod specs;
 
 mod http {
+    mod admin;
     mod capacity;
     mod cluster;
     mod doors;
@@ -20,6 +21,7 @@ mod http {
     mod jobs;
     mod killed;
     mod locks;
+    mod membership;
     mod own_worker;
     mod pages;
     mod pending;

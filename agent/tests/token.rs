@@ -63,3 +63,33 @@ fn an_agent_whose_port_is_taken_leaves_no_secret_behind() {
     let folder = home.path().join(".local/state/ringrift");
     assert!(folder.join("node-id").exists() && !folder.join("token").exists());
 }
+
+#[test]
+fn the_check_of_settings_names_their_sources_and_hides_the_token() {
+    let mut agent = std::process::Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
+    agent
+        .args(["--check-config", "--token", "s3cret", "--voters", "5"])
+        .env("RINGRIFT_SWIM_PING_INTERVAL", "1");
+    let checked = agent.output().unwrap();
+    let said =
+        String::from_utf8_lossy(&checked.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
+    for part in [
+        "--voters 5 flag",
+        "-interval 1 RINGRIFT_SWIM_PING_INTERVAL",
+        "7947 default",
+        "failure timeout 8s",
+    ] {
+        assert!(said.contains(part), "{part}: {said}");
+    }
+    assert!(checked.status.success() && !said.contains("s3cret"), "{checked:?}");
+    let mut without_file = std::process::Command::new(agent.get_program());
+    assert!(
+        !without_file
+            .args(["--check-config", "--token-file", "/no/such"])
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+    assert!(!agent.env("RINGRIFT_SWIM_FAILURE_TIMEOUT", "5").output().unwrap().status.success());
+}

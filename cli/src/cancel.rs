@@ -30,6 +30,11 @@ async fn cancel(client: &Client, id: &str, json: bool) -> Result<(), Failure> {
             output::json_line(&changed)?;
         } else {
             output::line(&format!("{} {}", changed.work_id, changed.status));
+            if id.contains('/') {
+                output::note(&format!(
+                    "it counts as a failed task; `ringrift retry {id}` runs it again"
+                ));
+            }
         }
         return Ok(());
     }

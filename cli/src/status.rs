@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use ringrift_client::Client;
-use ringrift_wire::status::{Health, RaftStats, Status, WorkStats};
+use ringrift_wire::status::{Health, NodeFacts, Peer, PeerLink, RaftStats, Status, WorkStats};
 use serde::Serialize;
 
 use crate::output::{self, Failure};
@@ -53,7 +53,7 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
         stats.cancelled,
         output::amount(status.swim_raft.raft.pending_jobs, "run"),
     ));
-    let mut table = output::table(&["agent", "state", "part", "http", "swim", "raft"]);
+    let mut table = output::table(&["agent", "state", "part", "http", "swim", "raft", "facts"]);
     for (id, peer) in &status.peers {
         let part = if status.leader_id.as_deref() == Some(id) {
             "leader"
@@ -69,15 +69,46 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
             peer.state.as_str(),
             part,
             &peer.http_address,
-            &peer.swim_address,
+            &swim(peer),
             peer.raft_address.as_deref().unwrap_or("-"),
+            &peer.facts.as_ref().map_or_else(|| "unknown".to_owned(), in_words),
         ]);
     }
     output::print_table(&table);
+    tell_of_other_settings(&status);
     // An agent that does not serve says why in `joining`.
     let health = client.get::<Health>("/health").await.ok();
     if let Some(notice) = health.and_then(|health| health.notice) {
         output::line(&notice);
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn tell_of_other_settings(status: &Status) {
+    let hash = |id: &String| Some(&status.peers.get(id)?.facts.as_ref()?.settings_hash);
+    let Some(of_leader) = status.leader_id.as_ref().and_then(hash) else { return };
+    let others = status.peers.keys().filter(|id| hash(id).is_some_and(|hash| hash != of_leader));
+    let names = others.map(String::as_str).collect::<Vec<_>>().join(", ");
+    if !names.is_empty() {
+        output::line(&format!(
+            "other settings than the leader: {names}; compare `ringrift-agent --check-config` on both"
+        ));
+    }
+}
+
+/// The address of gossip, or the way that the agent takes instead.
+fn swim(peer: &Peer) -> String {
+    match &peer.link {
+        Some(PeerLink::Tcp) => format!("{} (UDP blocked)", peer.swim_address),
+        Some(PeerLink::Heartbeats) => "none (heartbeats)".to_owned(),
+        Some(PeerLink::Relay) => "none (behind NAT)".to_owned(),
+        Some(PeerLink::Udp | PeerLink::Unknown(_)) | None => peer.swim_address.clone(),
+    }
+}
+
+/// For example `load 3.5, disk 41 %, 4 s ago`.
+fn in_words(facts: &NodeFacts) -> String {
+    let load = facts.load.map_or_else(|| "unknown".to_owned(), |load| format!("{load:.1}"));
+    let disk = facts.disk_percent.map_or_else(|| "unknown".to_owned(), |used| format!("{used} %"));
+    format!("load {load}, disk {disk}, {} s ago", facts.age_seconds)
 }

@@ -13,8 +13,8 @@ use ringrift_wire::run::MatchupStatus;
 use ringrift_wire::run::Phase;
 use ringrift_wire::run::RunKind;
 use ringrift_wire::run::RunStatus;
-use ringrift_wire::status::PeerState;
 use ringrift_wire::status::Status;
+use ringrift_wire::status::{PeerLink, PeerState};
 
 use crate::crosstable;
 use crate::logs::{Followed, note_cut};
@@ -95,8 +95,8 @@ async fn follow(client: &Client, run_id: &str, quiet: bool) -> Result<RunStatus,
         if let Ok(status) = client.status().await {
             view.notice(&status);
             // If the agent that replies now dies, the others can still be asked.
-            let peers: Vec<String> =
-                status.peers.values().map(|peer| peer.http_address.clone()).collect();
+            let peers = status.peers.values().filter(|peer| peer.link != Some(PeerLink::Relay));
+            let peers: Vec<String> = peers.map(|peer| peer.http_address.clone()).collect();
             client = client.knowing(&peers);
         }
         tokio::time::sleep(POLL).await;

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::format::{FORMAT, FORMAT_WITH_TASKS, in_first_format};
 pub use self::reply::{Refusal, Reply};
+use crate::event::Incident;
 use crate::id::{LockName, NodeId, Owner, QueueName, RunId, SessionId, Token, WorkId};
 use crate::queue::drain::DrainRequest;
 use crate::queue::item::NewItem;
@@ -328,6 +329,21 @@ pub enum Command {
         /// The number of tasks that it may add.
         most: u32,
     },
+    /// Cancels one task of a Job, also if it has no work item yet. The task counts as failed and can be retried. Returns
+    /// [`Reply::Done`], also for a repeat.
+    CancelTask {
+        /// The Job.
+        run: RunId,
+        /// The task.
+        index: u32,
+    },
+    /// Records an event about a node. Returns [`Reply::Done`].
+    RecordIncident {
+        /// The node.
+        node: NodeId,
+        /// Its report.
+        incident: Incident,
+    },
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -380,6 +396,7 @@ impl Command {
             | Self::SetCapacity { .. }
             | Self::DrainNode { .. }
             | Self::ChangeRun { .. }
+            | Self::RecordIncident { .. }
             | Self::OpenSession => CommandClass::Begins,
             Self::Start { .. }
             | Self::Heartbeat { .. }
@@ -388,6 +405,7 @@ impl Command {
             | Self::Release { .. }
             | Self::Cancel { .. }
             | Self::CancelArray { .. }
+            | Self::CancelTask { .. }
             | Self::CancelRun { .. }
             | Self::DisownRun { .. } => CommandClass::Settles,
             Self::ExpireNode { .. }

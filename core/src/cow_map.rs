@@ -144,6 +144,16 @@ impl<K: Number, V> CowMap<K, V> {
         self.get(key).is_some()
     }
 
+    /// The number of keys that are at least `key`.
+    #[must_use]
+    pub fn count_from(&self, key: K) -> u32 {
+        let (first, slot) = place(key);
+        let held: u64 = self.pages.range(first..).map(|(_, page)| page.held).sum();
+        let before =
+            self.pages.get(&first).map_or(0, |page| page.slots.iter().take(slot).flatten().count());
+        u32::of_u64(held.saturating_sub(before as u64))
+    }
+
     /// All values in the order of their numbers.
     #[must_use]
     pub fn iter(&self) -> Iter<'_, K, V> {

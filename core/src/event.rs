@@ -137,6 +137,30 @@ pub enum Event {
         /// The changed settings.
         change: RunChange,
     },
+    /// An agent reported something about itself.
+    OnNode {
+        /// The agent.
+        node: NodeId,
+        /// Its report.
+        incident: Incident,
+    },
+}
+
+/// A change on one node, outside of the replicated state.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Incident {
+    /// Its failure detector was broken and runs again.
+    SwimRecovered {
+        /// How often that has happened since the agent started.
+        recoveries: u32,
+    },
+    /// It is about to move its git checkout from one commit to another.
+    CheckoutUpdateBegan {
+        /// The old commit.
+        from: String,
+        /// The new commit.
+        to: String,
+    },
 }
 
 /// The kind of an event. Consumers can filter by it.
@@ -172,11 +196,15 @@ pub enum EventKind {
     NodeResumed,
     /// [`Event::RunChanged`].
     RunChanged,
+    /// [`Incident::SwimRecovered`].
+    SwimRecovered,
+    /// [`Incident::CheckoutUpdateBegan`].
+    CheckoutUpdateBegan,
 }
 
 impl EventKind {
     /// All kinds.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 17] = [
         Self::ItemDied,
         Self::ItemEnded,
         Self::RunSubmitted,
@@ -192,6 +220,8 @@ impl EventKind {
         Self::NodeDrained,
         Self::NodeResumed,
         Self::RunChanged,
+        Self::SwimRecovered,
+        Self::CheckoutUpdateBegan,
     ];
 
     /// The kind in lower-case words.
@@ -213,6 +243,8 @@ impl EventKind {
             Self::NodeDrained => "node_drained",
             Self::NodeResumed => "node_resumed",
             Self::RunChanged => "run_changed",
+            Self::SwimRecovered => "swim_recovered",
+            Self::CheckoutUpdateBegan => "checkout_update_began",
         }
     }
 
@@ -249,6 +281,10 @@ impl Event {
             Self::NodeDrained { .. } => EventKind::NodeDrained,
             Self::NodeResumed { .. } => EventKind::NodeResumed,
             Self::RunChanged { .. } => EventKind::RunChanged,
+            Self::OnNode { incident, node: _ } => match incident {
+                Incident::SwimRecovered { .. } => EventKind::SwimRecovered,
+                Incident::CheckoutUpdateBegan { .. } => EventKind::CheckoutUpdateBegan,
+            },
         }
     }
 }

@@ -163,6 +163,7 @@ impl Machine {
             }
             Command::DrainNode { node, drain, by } => self.drain_node(node, drain.as_ref(), *by),
             Command::ExpireNode { node } => Ok(Reply::Ticked { expired: self.expire_node(node) }),
+            Command::RecordIncident { node, incident } => Ok(self.record_incident(node, incident)),
             Command::OpenSession => self.open_session(),
             Command::CloseSession { session } => {
                 self.drop_session(*session);
@@ -192,6 +193,7 @@ impl Machine {
                 self.advance_run(run, *version, advance)
             }
             Command::CancelRun { run } => self.cancel_run(run),
+            Command::CancelTask { run, index } => self.cancel_task(run, *index),
             Command::RetryRun { run, index } => self.retry_run(run, *index),
             Command::ForgetRun { run } => self.forget_run(run),
             Command::Tick => Ok(Reply::Ticked { expired }),

@@ -80,6 +80,14 @@ pub struct PlanState {
 }
 
 impl PlanState {
+    /// The index that the planner of a Job has come to.
+    #[must_use]
+    pub fn next_task(&self) -> u32 {
+        self.next.first().copied().unwrap_or(0)
+    }
+}
+
+impl PlanState {
     /// Number of pairs that the test has examined, from index 0 without a gap; `None` if there is no test.
     #[must_use]
     pub fn pairs_tested(&self, matchup: usize) -> Option<u32> {

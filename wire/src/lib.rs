@@ -4,11 +4,13 @@
 //! These types can stay the same when the core's types change. Unknown fields are refused, so that a typing
 //! error is never ignored.
 
+pub mod admin;
 pub mod backup;
 pub mod event;
 pub mod job;
 pub mod lock;
 pub mod manifest;
+pub mod network;
 pub mod pair;
 pub mod problem;
 pub mod process;

@@ -8,7 +8,8 @@ use utoipa::ToSchema;
 #[serde(deny_unknown_fields)]
 pub struct AcquireLock {
     /// The owner that wants the lock. If it holds the lock already, the lock is renewed and the token stays
-    /// the same.
+    /// the same. Callers that name none are all the owner `default`, so they do not exclude each other.
+    #[serde(default = "owner")]
     pub owner: String,
     /// Seconds after which the lock is released automatically, 1 to 3,600.
     #[serde(default = "ttl_seconds")]
@@ -18,6 +19,13 @@ pub struct AcquireLock {
     /// its wait ends keeps its place.
     #[serde(default)]
     pub wait_seconds: f64,
+}
+
+/// The owner of a request that names none.
+pub const DEFAULT_OWNER: &str = "default";
+
+fn owner() -> String {
+    DEFAULT_OWNER.to_owned()
 }
 
 const fn ttl_seconds() -> f64 {
@@ -72,8 +80,9 @@ pub struct LockWaiter {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseLock {
-    /// The token from the reply that granted the lock.
-    pub token: String,
+    /// The token from the reply that granted the lock. Without one, only a lock of the owner `default` is released.
+    #[serde(default)]
+    pub token: Option<String>,
 }
 
 /// Reply of `DELETE /raft/lock/{name}`.

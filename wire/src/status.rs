@@ -30,6 +30,9 @@ pub struct Status {
     pub peers: BTreeMap<String, Peer>,
     /// Membership and consensus in detail.
     pub swim_raft: SwimRaft,
+    /// Heartbeats, and calls to other agents.
+    #[serde(default)]
+    pub http: HttpSection,
     /// Number of tasks that this agent runs now.
     pub local_jobs: u32,
     /// Version of the agent.
@@ -91,6 +94,12 @@ pub struct Peer {
     /// Its Raft address; absent for a client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub raft_address: Option<String>,
+    /// How this agent knows its state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub link: Option<PeerLink>,
+    /// Its facts; absent while they are not known, and in clusters of more than 250 nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub facts: Option<NodeFacts>,
 }
 
 words! {
@@ -208,6 +217,9 @@ pub struct SwimStatus {
     pub config: SwimConfigStatus,
     /// Counts of members.
     pub summary: SwimSummary,
+    /// The work of the detector.
+    #[serde(default)]
+    pub health: SwimHealth,
 }
 
 /// Settings of SWIM; times in seconds.
@@ -221,6 +233,9 @@ pub struct SwimConfigStatus {
     pub suspicion_timeout: f64,
     /// Seconds between two probes.
     pub ping_interval: f64,
+    /// Seconds between two rounds of gossip.
+    #[serde(default)]
+    pub gossip_interval: f64,
 }
 
 /// Counts of members, this agent included.
@@ -640,4 +655,89 @@ pub struct AddedMember {
     pub node_id: String,
     /// `voter` or `learner`; `client` if there are enough of both.
     pub part: Part,
+}
+
+words! {
+    /// The way by which an agent knows whether a peer is alive.
+    pub enum PeerLink {
+        /// By SWIM over UDP.
+        Udp = "udp",
+        /// By SWIM over TCP, since UDP does not get through.
+        Tcp = "tcp",
+        /// By heartbeats over HTTP.
+        Heartbeats = "heartbeats",
+        /// By heartbeats of a peer that takes no connections. Voters reach it over a stream that it keeps open.
+        Relay = "relay",
+    }
+}
+
+/// The work of the failure detector since it started.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SwimHealth {
+    /// 0 to 8. It grows while this agent seems slow or cut off itself, and slows its probes down.
+    pub doubt: u32,
+    /// Probes that were sent.
+    pub probes: u64,
+    /// Probes that were repeated over TCP and through other members.
+    pub probes_repeated: u64,
+    /// Probes without any reply.
+    pub probes_failed: u64,
+    /// Suspicions of this agent that it has refuted.
+    pub refutations: u64,
+    /// How often the detector was broken and started again.
+    pub recoveries: u32,
+    /// Why the detector does not run; absent if it runs or is switched off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
+}
+
+/// Section `http` of `GET /status`: heartbeats, and calls to other agents.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct HttpSection {
+    /// Whether this agent sends heartbeats. Every agent replies to them.
+    pub sends_heartbeats: bool,
+    /// Seconds between two heartbeats.
+    pub heartbeat_interval: f64,
+    /// Seconds without a heartbeat after which a peer counts as failed.
+    pub peer_timeout: f64,
+    /// Heartbeats that this agent sent.
+    pub heartbeats_sent: u64,
+    /// Heartbeats that it received, replies included.
+    pub heartbeats_received: u64,
+    /// The circuit breakers of addresses whose last call timed out.
+    pub circuits: BTreeMap<String, Circuit>,
+}
+
+/// The circuit breaker of one address.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Circuit {
+    /// Whether calls fail at once, except for a trial now and then.
+    pub open: bool,
+    /// Calls in a row that timed out.
+    pub failures: u32,
+}
+
+/// The facts that a node shares about itself. A figure that it could not measure is null, never 0.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct NodeFacts {
+    /// Unix time of the measurement, by the clock of that node.
+    pub measured_at: f64,
+    /// Seconds since then, by the clock of the agent that sent this reply.
+    pub age_seconds: f64,
+    /// The version of its agent.
+    pub version: String,
+    /// A hash of the settings that should be the same on all agents.
+    pub settings_hash: String,
+    /// Its role in Raft.
+    pub role: Role,
+    /// Number of tasks that it runs at the same time.
+    pub slots: u32,
+    /// Its working GPUs: the number of each model. Null until the drivers have replied.
+    pub gpus: Option<BTreeMap<String, u32>>,
+    /// Processes that ran or waited to run, as a mean of the last minute.
+    pub load: Option<f64>,
+    /// Percent of its memory in use.
+    pub memory_percent: Option<u8>,
+    /// Percent of the disk under its data directory in use.
+    pub disk_percent: Option<u8>,
 }

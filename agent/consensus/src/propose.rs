@@ -294,6 +294,8 @@ fn items_of(command: &Command) -> usize {
         | Command::SubmitOwnedRun { .. }
         | Command::CancelRun { .. }
         | Command::DisownRun { .. }
+        | Command::CancelTask { .. }
+        | Command::RecordIncident { .. }
         | Command::RetryRun { .. }
         | Command::ForgetRun { .. }
         | Command::InitCluster { .. }

@@ -187,3 +187,18 @@ fn the_unit_for_systemd_has_settings_that_the_agent_knows() {
     assert!(!config.restarts_within.is_zero());
     assert_eq!(value("KillMode="), Some("process"), "systemd must not kill the tasks");
 }
+
+#[test]
+fn the_mode_of_membership_follows_its_three_settings() {
+    use ringrift_cluster::membership::Mode;
+    let mode = |line: &str| config(line).unwrap().membership.mode;
+    assert_eq!(mode("--swim-enabled true"), Mode::Swim);
+    assert_eq!(mode("--swim-enabled true --membership-mode hybrid"), Mode::Hybrid);
+    assert_eq!(mode("--swim-enabled false --membership-mode hybrid"), Mode::Http);
+    assert_eq!(mode("--behind-nat --join a:1 --membership-mode swim"), Mode::BehindNat);
+    assert!(refusal("--swim-enabled false --membership-mode swim").contains("contradicts"));
+    assert!(refusal("--behind-nat").contains("--join"));
+    assert!(
+        refusal("--peer-timeout 20").starts_with("--peer-timeout is 20s; it must be at least 30s")
+    );
+}

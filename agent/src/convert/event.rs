@@ -1,6 +1,6 @@
 //! Events as consumers see them.
 
-use ringrift_core::event::{Event, Recorded};
+use ringrift_core::event::{Event, Incident, Recorded};
 use ringrift_core::id::WorkId;
 use ringrift_core::machine::{EventPage, Machine};
 use ringrift_core::queue::item::{Cause, Origin};
@@ -114,6 +114,7 @@ fn data(machine: &Machine, event: &Event) -> Value {
             "parallelism": change.parallelism,
             "priority": change.priority,
         }),
+        Event::OnNode { node, incident } => on_node(node.as_str(), incident),
         Event::RunRetried { run, tasks } => json!({ "run_id": run.to_string(), "tasks": tasks }),
     }
 }
@@ -131,4 +132,15 @@ fn run_ended(run: &str, outcome: &RunOutcome) -> Value {
         "reason": reason,
         "message": message,
     })
+}
+
+fn on_node(node: &str, incident: &Incident) -> Value {
+    match incident {
+        Incident::SwimRecovered { recoveries } => {
+            json!({ "node_id": node, "recoveries": recoveries })
+        }
+        Incident::CheckoutUpdateBegan { from, to } => {
+            json!({ "node_id": node, "old_commit": from, "new_commit": to })
+        }
+    }
 }

@@ -1,20 +1,20 @@
 //! The loop that owns the machine: wait for an event, step, carry out the effects.
 
 use std::io;
-use std::net::UdpSocket;
+use std::net::{SocketAddr, UdpSocket};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use ringrift_cluster::membership::{
-    Effects, Event, Input, Member, Membership, PACKET_BYTES_MAX, Timers,
+    Effects, Event, Fault, Health, Input, Member, Membership, PACKET_BYTES_MAX, TICK, Timers,
 };
 use ringrift_guard::{Door, Guard};
-use ringrift_system::clock::Clock;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 use super::envelope::{self, Envelope, Unopened};
-use super::inbox::{GossipInbox, GossipSender, Request};
+use super::inbox::{GossipInbox, GossipSender, REQUESTS_MAX, Request};
 use super::seeds::{self, Seeds};
 
 /// Room for the largest datagram that may be ours, and a byte by which a larger one shows itself.
@@ -26,8 +26,6 @@ const FIRE_BATCH: usize = 64;
 /// Shortest time between two comparisons of the roster with the published one. A suspicion changes the roster without an
 /// event, so the detector compares after steps. It does not wake for this alone.
 const COMPARE_PERIOD: Duration = Duration::from_millis(100);
-/// The longest sleep, so that a lost wake-up could never stop the detector.
-const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// Attempts to join without an answer between two lines in the log.
 const ATTEMPTS_PER_WARNING: u32 = 16;
 
@@ -37,6 +35,9 @@ pub(super) struct Publish {
     pub(super) roster: watch::Sender<Arc<[Member]>>,
     pub(super) changes: watch::Sender<u64>,
     pub(super) generation: watch::Sender<u64>,
+    /// With the reason for which SWIM does not run, if it should.
+    pub(super) health: watch::Sender<(Health, Option<String>)>,
+    pub(super) calls: mpsc::Sender<(String, Vec<u8>)>,
 }
 
 /// The machine with its surroundings.
@@ -46,7 +47,11 @@ pub(super) struct Detector {
     timers: Timers,
     envelope: Envelope,
     guard: Guard,
-    clock: Clock,
+    /// The address of the socket. There is no socket while SWIM does not run.
+    listen: SocketAddr,
+    socket: Option<UdpSocket>,
+    problem: Option<String>,
+    tick_at: Duration,
     publish: Publish,
     seeds: Seeds,
     fingerprint: u64,
@@ -65,7 +70,7 @@ impl Detector {
         machine: Membership,
         envelope: Envelope,
         guard: Guard,
-        clock: Clock,
+        (listen, socket): (SocketAddr, Option<UdpSocket>),
         publish: Publish,
         sender: Weak<GossipSender>,
     ) -> Self {
@@ -75,7 +80,10 @@ impl Detector {
             timers: Timers::default(),
             envelope,
             guard,
-            clock,
+            listen,
+            socket,
+            problem: None,
+            tick_at: Duration::ZERO,
             publish,
             seeds: Seeds::default(),
             compare_at: Duration::ZERO,
@@ -86,64 +94,102 @@ impl Detector {
     }
 
     /// Runs until the last handle is dropped or asks to leave.
-    pub(super) fn run(mut self, socket: &UdpSocket, mut inbox: GossipInbox) {
+    pub(super) fn run(mut self, mut inbox: GossipInbox) {
         let mut buffer = vec![0; DATAGRAM_BYTES];
-        while inbox.wait(socket, self.pause()) {
-            while let Some(request) = inbox.next() {
+        while inbox.wait(self.socket.as_ref(), self.pause()) {
+            for request in std::iter::from_fn(|| inbox.next()).take(REQUESTS_MAX) {
                 match request {
-                    Request::Leave(done) => {
-                        self.step(socket, Input::Leave);
-                        self.publish_roster();
-                        let _nobody_waits = done.send(());
-                        return;
+                    Request::Leave => {
+                        self.step(Input::Leave);
+                        // The port must be free when the farewell is over.
+                        self.socket = None;
+                        return self.publish_roster();
                     }
-                    Request::Join(names) => self.seeds.add(names, self.clock.monotonic()),
-                    Request::Announce(address) => self.step(socket, Input::Join(address)),
+                    Request::Join(names) => self.seeds.add(names, self.now()),
+                    Request::Announce(address) => drop(self.step(Input::Join(address))),
                     Request::Found(addresses) => {
                         for address in addresses {
-                            self.step(socket, Input::Join(address));
+                            self.step(Input::Join(address));
                         }
                     }
                     Request::Cluster(name) => self.envelope.set_cluster(&name),
+                    Request::Meet(address) => drop(self.step(Input::Meet(&address))),
+                    Request::Called(message, reply) => {
+                        drop(reply.send(self.step(Input::Called(&message))))
+                    }
+                    Request::Replied(address, reply) => {
+                        drop(self.step(Input::Replied(&address, &reply)))
+                    }
+                    Request::Refused(address) => drop(self.step(Input::Refused(&address))),
                 }
             }
             // Packets that have arrived are read before timers fire. After a pause of this process the
             // replies are in the socket, and no member should be suspected because of our own absence.
-            self.receive(socket, &mut buffer);
-            self.fire(socket);
+            self.receive(&mut buffer);
+            self.fire();
+            // A tick that is nearly due needs no wake of its own.
+            if self.now() + TICK / 4 >= self.tick_at {
+                self.tick();
+            }
             self.look_up_seeds();
             self.publish_if_changed();
         }
     }
 
-    fn pause(&self) -> Duration {
-        let seeds = self.seeds.next_at().filter(|_| !self.is_looking_up());
-        let due = [self.timers.next_due(), seeds];
-        let first = due.into_iter().flatten().min().unwrap_or(Duration::MAX);
-        first.saturating_sub(self.clock.monotonic()).min(SLEEP_MAX)
+    fn now(&self) -> Duration {
+        self.guard.clock().monotonic()
     }
 
-    fn receive(&mut self, socket: &UdpSocket, buffer: &mut [u8]) {
-        for _ in 0..RECEIVE_BATCH {
-            match socket.recv_from(buffer) {
-                Ok((length, from)) => {
-                    let packet = match self.envelope.open(&buffer[..length]) {
-                        Ok(packet) => packet,
-                        Err(reason) => {
-                            if reason == Unopened::OtherSecret {
-                                self.guard.turn_away(from.ip(), Door::Gossip);
-                            }
-                            tracing::debug!(%from, length, ?reason, "ignored a datagram");
-                            continue;
-                        }
-                    };
-                    let now = self.clock.monotonic();
-                    let effects = self.machine.step(now, Input::Datagram(&packet));
-                    if let Some(fault) = &effects.fault {
-                        tracing::debug!(%from, %fault, "ignored a packet");
-                    }
-                    self.carry_out(socket, effects);
+    fn pause(&self) -> Duration {
+        let seeds = self.seeds.next_at().filter(|_| self.may_look_up());
+        let due = [self.timers.next_due(), seeds];
+        due.into_iter().flatten().fold(self.tick_at, Duration::min).saturating_sub(self.now())
+    }
+
+    /// Lets time pass for the machine, starts SWIM if that is due, and publishes the health.
+    pub(super) fn tick(&mut self) {
+        self.tick_at = self.now() + TICK;
+        self.step(Input::Tick);
+        if self.machine.wants_swim() {
+            match self.socket.take().map_or_else(|| bind(self.listen), Ok) {
+                Ok(socket) => {
+                    (self.socket, self.problem) = (Some(socket), None);
+                    self.step(Input::StartSwim(&[]));
                 }
+                Err(error) => {
+                    self.step(Input::StopSwim);
+                    self.note_problem(format!("cannot listen on {} (UDP): {error}", self.listen));
+                }
+            }
+            self.publish_roster();
+        }
+        self.publish.health.send_replace((self.machine.health(), self.problem.clone()));
+        let generation = self.machine.identity().generation();
+        self.publish
+            .generation
+            .send_if_modified(|held| std::mem::replace(held, generation) != generation);
+    }
+
+    fn note_problem(&mut self, problem: String) {
+        if self.problem.as_ref() != Some(&problem) {
+            tracing::warn!(problem, "swim does not run; heartbeats stand in until it starts again");
+        }
+        (self.socket, self.timers, self.problem) = (None, Timers::default(), Some(problem));
+    }
+
+    fn receive(&mut self, buffer: &mut [u8]) {
+        for _ in 0..RECEIVE_BATCH {
+            let Some(socket) = &self.socket else { return };
+            match socket.recv_from(buffer) {
+                Ok((length, from)) => match self.envelope.open(&buffer[..length]) {
+                    Ok(packet) => drop(self.step(Input::Datagram(&packet))),
+                    Err(reason) => {
+                        if reason == Unopened::OtherSecret {
+                            self.guard.turn_away(from.ip(), Door::Gossip);
+                        }
+                        tracing::debug!(%from, length, ?reason, "ignored a datagram");
+                    }
+                },
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
                 // Linux reports here that an earlier datagram of ours was refused: its addressee is
                 // gone, which the probes find out by themselves.
@@ -152,48 +198,59 @@ impl Detector {
         }
     }
 
-    fn fire(&mut self, socket: &UdpSocket) {
+    fn fire(&mut self) {
         for _ in 0..FIRE_BATCH {
-            let Some(timer) = self.timers.pop_due(self.clock.monotonic()) else {
+            let Some(timer) = self.timers.pop_due(self.now()) else {
                 return;
             };
-            self.step(socket, Input::Due(timer));
+            self.step(Input::Due(timer));
         }
     }
 
-    fn step(&mut self, socket: &UdpSocket, input: Input<'_>) {
-        let effects = self.machine.step(self.clock.monotonic(), input);
-        if let Some(fault) = &effects.fault {
-            tracing::warn!(%fault, "a step of membership failed");
+    /// Returns the reply to a call.
+    fn step(&mut self, input: Input<'_>) -> Vec<u8> {
+        let (now, had_swim) = (self.now(), self.machine.health().swim.is_some());
+        // After a panic the state of SWIM is dropped, so it does not matter what it was.
+        let effects = catch_unwind(AssertUnwindSafe(|| self.machine.step(now, input)));
+        let effects = effects.unwrap_or_else(|_printed| self.machine.step(now, Input::StopSwim));
+        if had_swim && self.machine.health().swim.is_none() {
+            self.note_problem("it stopped probing, which is a fault of this program".to_owned());
         }
-        self.carry_out(socket, effects);
+        self.carry_out(effects)
     }
 
-    fn carry_out(&mut self, socket: &UdpSocket, effects: Effects) {
-        let Effects { datagrams, timers, events, fault: _ } = effects;
+    fn carry_out(&mut self, effects: Effects) -> Vec<u8> {
+        let Effects { datagrams, calls, reply, timers, events, fault } = effects;
         self.has_stepped = true;
+        match fault {
+            Some(fault @ Fault::Step(_)) => tracing::warn!(%fault, "a step of membership failed"),
+            Some(fault @ (Fault::Packet(_) | Fault::Full)) => {
+                tracing::debug!(%fault, "ignored a packet")
+            }
+            None => {}
+        }
         for timer in timers {
             self.timers.insert(timer);
         }
         for (to, packet) in datagrams {
             // A full socket loses the datagram, as any network may.
-            let Some(datagram) = self.envelope.seal(&packet) else {
-                continue;
-            };
-            if let Err(error) = socket.send_to(&datagram, to) {
+            if let (Some(socket), Some(datagram)) = (&self.socket, self.envelope.seal(&packet))
+                && let Err(error) = socket.send_to(&datagram, to)
+            {
                 tracing::debug!(%to, %error, "could not send a datagram");
             }
         }
-        let changed = !events.is_empty();
-        for event in events {
-            self.tell(event);
+        for call in calls {
+            let _lost_if_full = self.publish.calls.try_send(call);
         }
-        if changed {
+        if !events.is_empty() {
+            events.into_iter().for_each(Self::tell);
             self.publish_roster();
         }
+        reply
     }
 
-    fn tell(&self, event: Event) {
+    fn tell(event: Event) {
         match event {
             Event::Up(member) => tracing::info!(
                 node = %member.node_id(), address = %member.swim_address(), "member is up"
@@ -210,21 +267,24 @@ impl Detector {
                     generation,
                     "other members had declared this agent failed; it rejoined"
                 );
-                self.publish.generation.send_replace(generation);
             }
+            Event::UdpBlocked(member) => tracing::warn!(
+                node = %member.node_id(), address = %member.swim_address(),
+                "udp does not reach a member, so probes go by tcp; is a firewall between?"
+            ),
         }
     }
 
-    fn is_looking_up(&self) -> bool {
-        self.look_up.as_ref().is_some_and(|last| !last.is_finished())
+    fn may_look_up(&self) -> bool {
+        self.socket.is_some() && self.look_up.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
     fn look_up_seeds(&mut self) {
-        if self.is_looking_up() {
+        if !self.may_look_up() {
             return;
         }
         let alone = self.machine.others() == 0;
-        let Some(names) = self.seeds.take_due(self.clock.monotonic(), alone) else {
+        let Some(names) = self.seeds.take_due(self.now(), alone) else {
             return;
         };
         if alone && self.seeds.failures().is_multiple_of(ATTEMPTS_PER_WARNING) {
@@ -244,7 +304,7 @@ impl Detector {
     }
 
     fn publish_if_changed(&mut self) {
-        let now = self.clock.monotonic();
+        let now = self.now();
         if self.has_stepped && now >= self.compare_at {
             self.has_stepped = false;
             self.compare_at = now.saturating_add(COMPARE_PERIOD);
@@ -261,4 +321,11 @@ impl Detector {
         self.publish.roster.send_replace(Arc::from(self.machine.roster()));
         self.publish.changes.send_modify(|changes| *changes = changes.saturating_add(1));
     }
+}
+
+/// Opens the socket of SWIM.
+pub(super) fn bind(address: SocketAddr) -> io::Result<UdpSocket> {
+    let socket = UdpSocket::bind(address)?;
+    socket.set_nonblocking(true)?;
+    Ok(socket)
 }

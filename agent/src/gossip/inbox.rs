@@ -10,8 +10,8 @@ use std::time::Duration;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::sync::{mpsc, oneshot};
 
-/// Requests that may wait. They are rare: joins, addresses of seeds, a cluster name, a farewell.
-const REQUESTS_MAX: usize = 16;
+/// Requests that may wait. Further senders wait for room.
+pub(super) const REQUESTS_MAX: usize = 16;
 
 /// Requests to the detector.
 #[derive(Debug)]
@@ -21,7 +21,14 @@ pub(super) enum Request {
     /// The addresses of the seeds.
     Found(Vec<SocketAddr>),
     Cluster(String),
-    Leave(oneshot::Sender<()>),
+    /// The HTTP address of an agent of the cluster.
+    Meet(String),
+    /// A call of another agent, and the way for the reply.
+    Called(Vec<u8>, oneshot::Sender<Vec<u8>>),
+    /// The outcomes of a call to an address.
+    Replied(String, Vec<u8>),
+    Refused(String),
+    Leave,
 }
 
 /// Takes requests from other threads. The detector ends when this sender is dropped.
@@ -76,16 +83,16 @@ impl GossipSender {
 
 impl GossipInbox {
     /// Waits for a datagram or a request, at most for `patience`. Returns whether the sender is still there.
-    pub(super) fn wait(&mut self, socket: &UdpSocket, patience: Duration) -> bool {
-        let mut events =
-            [PollFd::new(socket, PollFlags::IN), PollFd::new(&self.bell, PollFlags::IN)];
+    pub(super) fn wait(&mut self, socket: Option<&UdpSocket>, patience: Duration) -> bool {
+        let mut events = vec![PollFd::new(&self.bell, PollFlags::IN)];
+        events.extend(socket.map(|socket| PollFd::new(socket, PollFlags::IN)));
         let timeout = Timespec::try_from(patience).ok();
         if let Err(error) = poll(&mut events, timeout.as_ref()) {
             // A signal came, or the system has no memory. The detector looks at everything and waits again.
             tracing::debug!(%error, "could not wait for gossip");
             return true;
         }
-        if events[1].revents().is_empty() {
+        if events[0].revents().is_empty() {
             return true;
         }
         !matches!(self.bell.read(&mut [0; REQUESTS_MAX]), Ok(0))

@@ -22,7 +22,7 @@ const BODY_PATIENCE: Duration = Duration::from_secs(30);
 
 /// Bound of the body of a request to this path.
 pub(crate) fn bytes_max(path: &str) -> usize {
-    let is_batch = matches!(path, "/work/add_batch" | "/work/complete_batch");
+    let is_batch = matches!(path, "/work/add_batch" | "/work/complete_batch" | "/swim/call");
     if is_batch { BATCH_BODY_BYTES_MAX } else { BODY_BYTES_MAX }
 }
 

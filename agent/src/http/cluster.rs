@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use ringrift_cluster::membership::State as MemberState;
+use ringrift_cluster::membership::{Link, State as MemberState};
 use ringrift_consensus::{Member, MembershipError, Part, TransferError};
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
@@ -52,6 +52,7 @@ pub(crate) async fn join(
     };
     let mut seeds = doors.requests.gossip.members();
     seeds.retain(|member| member.state == MemberState::Alive && member.swim_address != swim);
+    seeds.retain(|member| matches!(member.link, Link::Udp | Link::Tcp));
     let own = doors.requests.gossip.advertised_address();
     // The one who answers is surely there.
     seeds.sort_by_key(|member| member.swim_address != own);
@@ -72,21 +73,21 @@ pub(crate) async fn join(
 /// longer answers at its old one.
 async fn must_be_free(doors: &Doors, node_id: &NodeId, http_address: &str) -> Result<(), Failure> {
     let members = doors.requests.gossip.members();
-    let bearer = members
-        .iter()
-        .find(|member| member.node_id == *node_id && member.http_address != http_address);
+    let mut direct = members.iter().filter(|member| member.link != Link::Relay);
+    let bearer =
+        direct.find(|member| member.node_id == *node_id && member.http_address != http_address);
     // Gossip may be behind, so the bearer itself is asked.
-    match bearer {
+    let place = match bearer {
         Some(bearer) if forward::answers_at(doors, node_id, &bearer.http_address).await => {
-            let text = format!(
-                "node_id {node_id} is the name of the agent at {}; start this one with another \
-                 --node-id and another --data-dir",
-                bearer.http_address
-            );
-            Err(Failure::conflict(text).at("node_id"))
+            format!("at {}", bearer.http_address)
         }
-        Some(_) | None => Ok(()),
-    }
+        _ if doors.port.relay.replies(node_id).await => "behind NAT".to_owned(),
+        Some(_) | None => return Ok(()),
+    };
+    let text = format!(
+        "node_id {node_id} is the name of the agent {place}; start this one with another --node-id and another --data-dir"
+    );
+    Err(Failure::conflict(text).at("node_id"))
 }
 
 /// Hands leadership over. When the voter does not take it at once, somebody leads nevertheless.
@@ -177,7 +178,10 @@ pub(super) fn refused(error: MembershipError) -> Failure {
     let later = || Failure::problem(Code::Unavailable, text.clone()).retry_after(1);
     match error {
         MembershipError::Propose(error) => error.into(),
-        MembershipError::Unreachable { .. } => conflict().at("raft_address"),
+        MembershipError::Unreachable { .. } => {
+            let text = format!("{text}; an agent that takes no connections needs --behind-nat");
+            Failure::conflict(text).at("raft_address")
+        }
         MembershipError::Foreign { .. } => Failure::problem(Code::OtherCluster, text).at("node_id"),
         MembershipError::Impostor { .. }
         | MembershipError::Doubled { .. }

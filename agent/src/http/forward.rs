@@ -14,10 +14,8 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use ringrift_client::root_cause;
 use ringrift_consensus::{Consensus, Leadership};
 use ringrift_core::id::NodeId;
-use ringrift_guard::Guard;
 use ringrift_wire::problem::Code;
 use ringrift_wire::routes;
 use ringrift_wire::{
@@ -29,6 +27,8 @@ use tokio::sync::watch;
 
 use super::reply::Untouched;
 use super::{Doors, body, observe};
+use crate::gossip::Link;
+use crate::peers::{Lost, collect_reply};
 use crate::requests::failure::Failure;
 
 /// Header of a forwarded reply: the agent that passed it on.
@@ -42,41 +42,23 @@ const LEADER_PATIENCE: Duration = Duration::from_secs(2);
 const LOOK_PAUSE: Duration = Duration::from_millis(25);
 /// Looks for a leader by one request: its patience in pauses.
 const LOOKS_MAX: u32 = 80;
-/// A machine that vanished does not refuse a connection; it stays silent.
-const CONNECT_PATIENCE: Duration = Duration::from_millis(500);
-/// The longest request is a claim that waits 60 s for work.
-const FORWARD_PATIENCE: Duration = Duration::from_secs(70);
 /// A question that this agent asks for itself, for a status view.
 const ASK_PATIENCE: Duration = Duration::from_secs(1);
-/// A reply that is passed on: 256 claimed items with full payloads, and their escapes.
-const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 const _: () = assert!(LOOK_PAUSE.as_millis() * LOOKS_MAX as u128 >= LEADER_PATIENCE.as_millis());
 
-/// The way to other agents.
-#[derive(Debug)]
-pub(crate) struct Peers {
-    http: reqwest::Client,
-    /// The agent that replied to the last request that was passed on: most likely the leader.
-    last_answerer: Mutex<Option<NodeId>>,
-}
+/// The agent that replied to the last request that was passed on: most likely the leader.
+#[derive(Debug, Default)]
+pub(crate) struct LastAnswerer(Mutex<Option<NodeId>>);
 
-impl Peers {
-    /// # Errors
-    /// When no TLS or TCP stack can be set up.
-    pub(crate) fn new(guard: &Guard) -> Result<Self, Box<dyn std::error::Error + Send + Sync>> {
-        let http = ringrift_client::http(Some(guard.trust()))?;
-        let http = http.connect_timeout(CONNECT_PATIENCE).timeout(FORWARD_PATIENCE).build()?;
-        Ok(Self { http, last_answerer: Mutex::default() })
-    }
-
-    fn last_answerer(&self) -> Option<NodeId> {
-        self.last_answerer.lock().unwrap_or_else(PoisonError::into_inner).clone()
+impl LastAnswerer {
+    fn get(&self) -> Option<NodeId> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     fn remember(&self, reply: &Response) {
         let name = answerer(reply.headers());
-        *self.last_answerer.lock().unwrap_or_else(PoisonError::into_inner) = name;
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = name;
     }
 }
 
@@ -86,14 +68,6 @@ enum Whereabouts {
     /// `host:port` of its HTTP server, or of an agent that knows better.
     There(String),
     Unknown,
-}
-
-/// Why a request was not answered by another agent.
-enum Lost {
-    /// It never left: it may be sent again.
-    Unsent(String),
-    /// It left, and no reply came.
-    Unanswered(String),
 }
 
 /// Has a request carried out by the leader.
@@ -172,10 +146,12 @@ async fn lead_to_answer(
                 };
                 match passed {
                     Ok(response) => {
-                        doors.port.peers.remember(&response);
+                        doors.port.last_answerer.remember(&response);
                         return Ok(response);
                     }
-                    Err(Lost::Unsent(cause)) => obstacle = format!("{address}: {cause}"),
+                    Err(Lost::Refused(cause) | Lost::Unsent(cause)) => {
+                        obstacle = format!("{address}: {cause}")
+                    }
                     Err(Lost::Unanswered(cause)) if repeat.allows(is_in_session, &body) => {
                         obstacle = format!("{address}: {cause}");
                         // However long that took: from here on a new leader is looked for.
@@ -251,7 +227,7 @@ fn whereabouts(
 /// A client knows by gossip who replicates. It prefers who answered last, then takes turns.
 fn any_voter(doors: &Doors, look: u32) -> Whereabouts {
     let alive = doors.requests.replicas_alive();
-    let last = doors.port.peers.last_answerer();
+    let last = doors.port.last_answerer.get();
     let preferred = alive.iter().position(|member| Some(&member.node_id) == last.as_ref());
     let turn = usize::try_from(look).unwrap_or(0) + preferred.unwrap_or(0);
     match alive.get(turn % alive.len().max(1)) {
@@ -298,18 +274,20 @@ async fn pass_on(
     body: &Bytes,
 ) -> Result<Response, Lost> {
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-    let mut request =
-        doors.port.peers.http.request(parts.method.clone(), format!("https://{address}{path}"));
+    let mut headers = HeaderMap::new();
     for name in REQUEST_HEADERS {
         if let Some(value) = parts.headers.get(&name) {
-            request = request.header(name, value);
+            headers.insert(name, value.clone());
         }
     }
     // The agent at the other end of a connection over SSH only passes requests on.
     let counts = u16::from(doors.requests.upstream.is_none());
     let hops = hops(&parts.headers).saturating_add(counts);
-    let request = request.header(HOPS_HEADER, hops).body(body.clone());
-    let reply = request.send().await.map_err(|error| lost(&error))?;
+    headers.insert(HOPS_HEADER, hops.into());
+    let peers = &doors.port.peers;
+    let reply = peers
+        .send(parts.method.clone(), address, path, |it| it.headers(headers).body(body.clone()))
+        .await?;
     let mut response = Response::new(Body::empty());
     *response.status_mut() = reply.status();
     for name in REPLY_HEADERS {
@@ -322,22 +300,6 @@ async fn pass_on(
     }
     *response.body_mut() = Body::from(collect_reply(reply).await?);
     Ok(response)
-}
-
-async fn collect_reply(mut reply: reqwest::Response) -> Result<Vec<u8>, Lost> {
-    let mut collected = Vec::new();
-    while let Some(chunk) = reply.chunk().await.map_err(|error| lost(&error))? {
-        if collected.len().saturating_add(chunk.len()) > REPLY_BYTES_MAX {
-            return Err(Lost::Unanswered(format!("its reply exceeds {REPLY_BYTES_MAX} bytes")));
-        }
-        collected.extend_from_slice(&chunk);
-    }
-    Ok(collected)
-}
-
-fn lost(error: &reqwest::Error) -> Lost {
-    let cause = root_cause(error);
-    if error.is_connect() { Lost::Unsent(cause) } else { Lost::Unanswered(cause) }
 }
 
 /// The reply of the leader to a request that reads. `None` if this agent leads, or if no other one replies soon.
@@ -360,9 +322,12 @@ pub(crate) async fn ask_replica<T: DeserializeOwned>(doors: &Doors, path: &str) 
     let Whereabouts::There(address) = any_voter(doors, 0) else {
         return None;
     };
-    let request =
-        doors.port.peers.http.get(format!("https://{address}{path}")).timeout(ASK_PATIENCE);
-    let reply = request.send().await.ok()?;
+    let reply = doors
+        .port
+        .peers
+        .send(Method::GET, &address, path, |it| it.timeout(ASK_PATIENCE))
+        .await
+        .ok()?;
     if !reply.status().is_success() {
         return None;
     }
@@ -371,8 +336,11 @@ pub(crate) async fn ask_replica<T: DeserializeOwned>(doors: &Doors, path: &str) 
 
 /// Whether the agent of this name answers at this address now.
 pub(crate) async fn answers_at(doors: &Doors, node_id: &NodeId, http_address: &str) -> bool {
-    let request = doors.port.peers.http.get(format!("https://{http_address}/health"));
-    let reply = request.timeout(ASK_PATIENCE).send().await;
+    let reply = doors
+        .port
+        .peers
+        .send_ignoring_breaker(Method::GET, http_address, "/health", |it| it.timeout(ASK_PATIENCE))
+        .await;
     reply.is_ok_and(|reply| answerer(reply.headers()).as_ref() == Some(node_id))
 }
 
@@ -381,10 +349,11 @@ fn answerer(headers: &HeaderMap) -> Option<NodeId> {
     headers.get(NODE_HEADER)?.to_str().ok()?.parse().ok()
 }
 
-/// Passes a GET on to a named agent, at another path.
-pub(crate) async fn fetch_from(
+/// Sends a request without a body to a named agent: over its stream if it is behind NAT.
+pub(crate) async fn ask_node(
     doors: &Doors,
     node_id: &NodeId,
+    method: Method,
     path: &str,
 ) -> Result<Response, Failure> {
     let member =
@@ -393,16 +362,20 @@ pub(crate) async fn fetch_from(
         let text = format!("agent {node_id} holds what was asked for, but {why}");
         Failure::problem(Code::NodeUnreachable, text)
     };
-    let member = member.ok_or_else(|| unreachable("it is not a member now"))?;
     let mut request = Request::new(Body::empty());
     *request.uri_mut() = path.parse().map_err(|_bad| unreachable("its path is not valid"))?;
-    let (parts, _body) = request.into_parts();
-    match pass_on(doors, &member.http_address, &parts, &Bytes::new()).await {
-        Ok(response) => Ok(response),
-        Err(Lost::Unsent(cause) | Lost::Unanswered(cause)) => {
-            Err(unreachable(&format!("it does not answer: {cause}")))
+    *request.method_mut() = method;
+    let reply = match member {
+        Some(member) if member.link != Link::Relay => {
+            pass_on(doors, &member.http_address, &request.into_parts().0, &Bytes::new()).await
         }
-    }
+        // After a restart of this agent, the stream of a node comes before its next heartbeat.
+        None if !doors.port.relay.has_stream(node_id) => {
+            return Err(unreachable("it is not a member now"));
+        }
+        Some(_) | None => doors.port.relay.send(node_id, request).await,
+    };
+    reply.map_err(|cause| unreachable(&format!("it does not answer: {cause}")))
 }
 
 #[cfg(test)]

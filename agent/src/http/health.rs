@@ -12,7 +12,7 @@ use ringrift_wire::status::{Health, Role};
 use super::Doors;
 use super::VERSION;
 use super::pages;
-use super::status;
+use crate::convert;
 
 /// Where to go from here, for people. A browser gets the overview.
 #[utoipa::path(
@@ -52,7 +52,7 @@ pub(crate) async fn health(State(doors): State<Doors>) -> Response {
             // The first leader of a new cluster names it. Before that it cannot say which cluster it is.
             let is_named = consensus.read(|machine: &Machine| !machine.cluster_id().is_empty());
             let has_cluster = leadership.initialized && leader_id.is_some() && is_named;
-            (status::role(leadership.role), leader_id, has_cluster)
+            (convert::role(leadership.role), leader_id, has_cluster)
         }
         None => {
             let mut members = doors.requests.gossip.members().into_iter();

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::{Path, RawQuery, State};
 use ringrift_core::command::{Command, Reply};
-use ringrift_core::id::LockName;
+use ringrift_core::id::{LockName, Token};
 use ringrift_core::queue::lock::{Lock, Waiter};
 use ringrift_wire::lock::{
-    AcquireLock, AcquiredLock, LockStatus, LockWaiter, ReleaseLock, ReleasedLock,
+    AcquireLock, AcquiredLock, DEFAULT_OWNER, LockStatus, LockWaiter, ReleaseLock, ReleasedLock,
 };
-use ringrift_wire::problem::Problem;
+use ringrift_wire::problem::{Code, Problem};
 
 use super::body::JsonBody;
 use super::reply::Answer;
@@ -30,8 +30,16 @@ use crate::requests::lock::{self, LockRequest};
 pub(crate) async fn acquire(
     State(requests): State<Arc<Requests>>,
     Path(lock_name): Path<String>,
+    RawQuery(query): RawQuery,
     JsonBody(AcquireLock { owner, ttl_seconds, wait_seconds }): JsonBody<AcquireLock>,
 ) -> Answer<AcquiredLock> {
+    // With `?owner=anna` and no body, the caller would be the default owner without knowing it.
+    if query.is_some() {
+        return Err(Failure::invalid(
+            "query",
+            r#"must be absent; send a body such as {"owner": "anna"}"#,
+        ));
+    }
     let name = convert::id("name", &lock_name)?;
     let ttl = convert::span("ttl_seconds", ttl_seconds)?;
     let wait = convert::wait("wait_seconds", wait_seconds)?;
@@ -93,9 +101,23 @@ pub(crate) async fn release(
 ) -> Answer<ReleasedLock> {
     let lock_name = name.clone();
     let name = convert::id("name", &name)?;
-    let token = convert::id("token", &token)?;
+    let token = match token {
+        Some(token) => convert::id("token", &token)?,
+        None => token_of_default_owner(&requests, &name).await?,
+    };
     match requests.commit(Command::LockRelease { name, token }).await? {
         Reply::Done => Ok(Json(ReleasedLock { released: true, lock_name })),
         other => Err(Failure::unexpected(&other)),
     }
+}
+
+async fn token_of_default_owner(requests: &Requests, name: &LockName) -> Result<Token, Failure> {
+    let text = match requests.view(|machine| machine.lock(name).cloned()).await? {
+        Some(lock) if lock.owner == DEFAULT_OWNER => return Ok(lock.token),
+        Some(lock) => {
+            format!("lock {name} is held by {}; send its token to release it", lock.owner)
+        }
+        None => format!("lock {name} is not held"),
+    };
+    Err(Failure::problem(Code::LockNotHeld, text))
 }

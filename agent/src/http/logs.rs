@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{Path, State};
-use axum::http::header;
+use axum::http::{Method, header};
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
 use ringrift_core::command::Refusal;
@@ -113,7 +113,7 @@ async fn ask(
         Record::Output => format!("/spool/{id}?from={from}&{attempt}"),
         Record::Usage => format!("/spool/{id}/usage?{attempt}"),
     };
-    forward::fetch_from(doors, node, &path).await
+    forward::ask_node(doors, node, Method::GET, &path).await
 }
 
 /// Output that lies on this agent.

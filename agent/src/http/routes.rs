@@ -13,9 +13,9 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter, UtoipaMethodRouterE
 use utoipa_axum::routes;
 
 use super::{
-    Doors, auth, backup, claims, cluster, events, forward, gauntlet, health, jobs, locks, login,
-    logs, members, metrics, pages, queue, raft, runs, sessions, status, stream, swim, tasks,
-    tenancy, tournament, work,
+    Doors, admin, auth, backup, claims, cluster, events, forward, gauntlet, gossip, health, jobs,
+    locks, login, logs, members, metrics, pages, queue, raft, relay, runs, sessions, status,
+    stream, swim, tasks, tenancy, tournament, work,
 };
 
 type Methods = UtoipaMethodRouter<Doors>;
@@ -121,6 +121,23 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.guarded(routes!(backup::take)))
         .merge(files_of_attempts(&t))
         .merge(views_of_runs(&t))
+        .merge(between_agents(&t))
+}
+
+/// Gossip, the relay, and commands for one agent.
+fn between_agents(t: &RouteTable) -> OpenApiRouter<Doors> {
+    OpenApiRouter::new()
+        .routes(t.guarded(routes!(gossip::membership)))
+        .routes(t.guarded(routes!(gossip::facts)))
+        .routes(t.guarded(routes!(gossip::known)))
+        .routes(t.guarded(routes!(gossip::refresh)))
+        .routes(t.guarded(routes!(relay::open)))
+        .routes(t.guarded(t.replica(routes!(relay::peers))))
+        .routes(t.guarded(t.leader(routes!(relay::status))))
+        .routes(t.guarded(t.leader(routes!(relay::enqueue))))
+        .routes(t.guarded(routes!(admin::status)))
+        .routes(t.guarded(routes!(admin::update)))
+        .routes(t.guarded(t.leader(routes!(admin::record))))
 }
 
 /// Output and usage: the leader knows the node, and the node has the file.

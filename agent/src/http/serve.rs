@@ -33,6 +33,8 @@ use tower::ServiceExt as _;
 
 use super::Doors;
 use super::auth::Caller;
+use crate::gossip::Mode;
+use crate::relay;
 
 /// Time for the first byte, for the TLS handshake, and for the head of each request. It is also how long
 /// an unused connection stays open; our own clients close theirs a little sooner.
@@ -92,9 +94,14 @@ pub(crate) async fn serve(
             }
         }
     };
+    let is_behind_nat = doors.requests.gossip.profile().mode == Mode::BehindNat;
+    let relayed = relay::keep_streams(&doors.requests, &doors.port.peers, |stream| {
+        port.clone().serve_replica(stream, &places)
+    });
     tokio::select! {
         () = stop.cancelled() => {}
         () = accept => {}
+        () = relayed, if is_behind_nat => {}
     }
     drop(listener);
     connections.close();
@@ -148,6 +155,13 @@ impl Port {
             place.keep();
         }
         self.requests(stream, Caller { is_agent, is_encrypted: true, ..person }).await
+    }
+
+    /// Serves a stream that this agent has opened itself. The replica has shown its certificate then.
+    async fn serve_replica(self, stream: reqwest::Upgraded, places: &Places) -> io::Result<()> {
+        let (place, withdrawn) = (Arc::new(places.enter().await), self.guard.withdrawal());
+        place.keep();
+        self.requests(stream, Caller { is_agent: true, is_encrypted: true, withdrawn, place }).await
     }
 
     async fn shake_hands(

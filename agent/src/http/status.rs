@@ -2,16 +2,17 @@
 
 use axum::Json;
 use axum::extract::State;
-use ringrift_cluster::membership::{Member, State as MemberState};
+use ringrift_cluster::membership::State as MemberState;
 use ringrift_consensus::Consensus;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
 use ringrift_wire::status::{
-    ConsensusMode, HybridStatus, LowDisk, MembershipMode, Peer, RaftSection, RaftStats, RaftStatus,
-    Role, Status, SwimRaft, SwimSection, SwimSummary, WorkStats,
+    ConsensusMode, HybridStatus, LowDisk, RaftSection, RaftStats, RaftStatus, Role, Status,
+    SwimRaft, SwimSection, SwimSummary, WorkStats,
 };
 
 use super::{Doors, VERSION, forward, swim};
+use crate::convert;
 
 /// The part of `/status` about consensus, from this replica or, on a client, from a voter.
 struct Picture {
@@ -44,6 +45,7 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
     };
     let voters_alive = count(picture.voters.iter().filter(is_alive).count());
     let quorum = count(picture.voters.len() / 2 + 1);
+    let (profile, health) = (doors.requests.gossip.profile(), doors.requests.gossip.health());
     Json(Status {
         node_id: doors.requests.node_id.to_string(),
         role: picture.role,
@@ -53,14 +55,15 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
         voters_alive,
         voter_quorum_ok: !picture.voters.is_empty() && voters_alive >= quorum,
         voter_node_ids: picture.voters,
-        peers: members.iter().map(peer).collect(),
+        peers: swim::peers(&doors, &members).await,
+        http: swim::http_section(&doors),
         swim_raft: SwimRaft {
-            membership_mode: MembershipMode::Swim,
+            membership_mode: swim::mode(profile.mode),
             consensus_mode: ConsensusMode::Raft,
             swim: SwimSection {
-                enabled: true,
+                enabled: profile.has_swim(),
                 available: true,
-                started: true,
+                started: health.swim.is_some(),
                 alive_count: alive,
                 suspected_count: suspected,
                 failed_count: failed,
@@ -75,7 +78,7 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
                 pending_jobs: picture.active_runs,
             },
             hybrid_status: HybridStatus {
-                swim_fallback_active: false,
+                swim_fallback_active: health.is_fallback,
                 raft_fallback_active: false,
             },
         },
@@ -103,27 +106,6 @@ fn count(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
-fn peer(member: &Member) -> (String, Peer) {
-    let peer = Peer {
-        state: swim::state(member.state),
-        http_address: member.http_address.clone(),
-        swim_address: member.swim_address.to_string(),
-        raft_address: member.raft_address.clone(),
-    };
-    (member.node_id.to_string(), peer)
-}
-
-/// The role of an agent with a replica.
-pub(super) const fn role(role: ringrift_consensus::Role) -> Role {
-    match role {
-        ringrift_consensus::Role::Leader => Role::Leader,
-        ringrift_consensus::Role::Follower => Role::Follower,
-        ringrift_consensus::Role::Candidate => Role::Candidate,
-        ringrift_consensus::Role::Learner => Role::Learner,
-        ringrift_consensus::Role::Stopped => Role::Stopped,
-    }
-}
-
 /// Items that a node has started, and those that it is about to.
 pub(crate) fn held_by(machine: &Machine, node_id: &NodeId) -> u64 {
     machine.held_by(node_id).count() as u64
@@ -140,7 +122,7 @@ fn of_replica(doors: &Doors) -> Picture {
     });
     let is_leader = consensus.leadership().borrow().is_leader;
     Picture {
-        role: role(status.role),
+        role: convert::role(status.role),
         leader_id: status.leader.as_ref().map(|leader| leader.node_id.to_string()),
         leader_address: status.leader.as_ref().map(|leader| leader.raft_address.clone()),
         is_leader,

@@ -31,14 +31,7 @@ pub(crate) async fn open(
     Extension(connection): Extension<Caller>,
     mut request: Request,
 ) -> Result<Response, Failure> {
-    if !asks_for_stream(request.headers()) {
-        let text = format!("this path takes HTTP/1.1 requests with `Upgrade: {UPGRADE}` only");
-        return Err(Failure::problem(Code::Unsupported, text));
-    }
-    let Some(upgrade) = request.extensions_mut().remove::<OnUpgrade>() else {
-        let text = "this connection cannot be upgraded; use HTTP/1.1 without a proxy in between";
-        return Err(Failure::problem(Code::Unsupported, text));
-    };
+    let (upgrade, response) = upgrade_to(UPGRADE, &mut request)?;
     let streams = &doors.port.streams;
     let Some(place) = streams.place() else {
         let text = format!("this agent holds {STREAMS_MAX} streams already; retry later");
@@ -47,18 +40,34 @@ pub(crate) async fn open(
     };
     let upgrade = async { upgrade.await.map(TokioIo::new).map_err(io::Error::other) };
     streams.serve(Arc::clone(&doors.requests), upgrade, place, connection.withdrawn);
+    Ok(response)
+}
+
+/// Returns the connection of a request that asks for this protocol, and the response that grants it.
+pub(super) fn upgrade_to(
+    protocol: &'static str,
+    request: &mut Request,
+) -> Result<(OnUpgrade, Response), Failure> {
+    if !asks_for(protocol, request.headers()) {
+        let text = format!("this path takes HTTP/1.1 requests with `Upgrade: {protocol}` only");
+        return Err(Failure::problem(Code::Unsupported, text));
+    }
+    let Some(upgrade) = request.extensions_mut().remove::<OnUpgrade>() else {
+        let text = "this connection cannot be upgraded; use HTTP/1.1 without a proxy in between";
+        return Err(Failure::problem(Code::Unsupported, text));
+    };
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
     let headers = response.headers_mut();
     headers.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
-    headers.insert(header::UPGRADE, HeaderValue::from_static(UPGRADE));
-    Ok(response)
+    headers.insert(header::UPGRADE, HeaderValue::from_static(protocol));
+    Ok((upgrade, response))
 }
 
-fn asks_for_stream(headers: &HeaderMap) -> bool {
+fn asks_for(protocol: &str, headers: &HeaderMap) -> bool {
     let has = |name, word: &str| {
         let values = headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
         values.flat_map(|value| value.split(',')).any(|it| it.trim().eq_ignore_ascii_case(word))
     };
-    has(header::UPGRADE, UPGRADE) && has(header::CONNECTION, "upgrade")
+    has(header::UPGRADE, protocol) && has(header::CONNECTION, "upgrade")
 }

@@ -155,10 +155,32 @@ pub(super) struct Named {
     pub(super) attempts: Option<u32>,
 }
 
-/// Finds the item that a caller means: `w42`, the task `sweep1/13`, or `hello`, a run with one task.
+/// The thing that a name stands for.
+pub(super) enum Target {
+    Item(Named),
+    /// A task without a work item: the planner has not reached it, or it was cancelled before that.
+    Unplanned {
+        run: RunId,
+        index: u32,
+    },
+}
+
+/// Finds the item that a caller means; see [`target`].
 pub(super) async fn named(requests: &Requests, text: &str) -> Result<Named, Failure> {
+    match target(requests, text).await? {
+        Target::Item(item) => Ok(item),
+        Target::Unplanned { run, index } => {
+            let text =
+                format!("{run}/{index} has not begun; `ringrift why {run}/{index}` says why");
+            Err(Failure::problem(Code::InvalidValue, text).at("work_id"))
+        }
+    }
+}
+
+/// Reads a name: `w42`, the task `sweep1/13`, or `hello`, a run with one task.
+pub(super) async fn target(requests: &Requests, text: &str) -> Result<Target, Failure> {
     if let Ok(id) = text.parse() {
-        return Ok(Named { id, node: None, attempts: None });
+        return Ok(Target::Item(Named { id, node: None, attempts: None }));
     }
     let (run, index) = match text.split_once('/') {
         Some((run, index)) => (run, Some(convert::id::<u32>("work_id", index)?)),
@@ -171,14 +193,10 @@ pub(super) async fn named(requests: &Requests, text: &str) -> Result<Named, Fail
         let Some(JobTask { work_id, node, index, attempts, .. }) = task else {
             return Err(no_such_task(machine, &id, text));
         };
-        let id = work_id.ok_or_else(|| {
-            let text = format!(
-                "{id}/{index} has not begun yet: it comes after other tasks of {id}, and can be read or cancelled \
-                 once it is in the queue"
-            );
-            Failure::problem(Code::InvalidValue, text).at("work_id")
-        })?;
-        Ok(Named { id, node: node.cloned(), attempts: Some(attempts) })
+        Ok(match work_id {
+            Some(id) => Target::Item(Named { id, node: node.cloned(), attempts: Some(attempts) }),
+            None => Target::Unplanned { run: id.clone(), index },
+        })
     });
     task.await?
 }

@@ -18,7 +18,7 @@ use ringrift_wire::work::{
 
 use super::body::JsonBody;
 use super::reply::Answer;
-use super::tasks::named;
+use super::tasks::{Target, target};
 use crate::convert;
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
@@ -272,8 +272,11 @@ pub(crate) async fn cancel(
     session: SessionSlot,
     JsonBody(Cancel { work_id }): JsonBody<Cancel>,
 ) -> Answer<Changed> {
-    let id = named(&requests, &work_id).await?.id;
-    done(&requests, session, Command::Cancel { work_id: id }, work_id, Change::Cancelled).await
+    let command = match target(&requests, &work_id).await? {
+        Target::Item(item) => Command::Cancel { work_id: item.id },
+        Target::Unplanned { run, index } => Command::CancelTask { run, index },
+    };
+    done(&requests, session, command, work_id, Change::Cancelled).await
 }
 
 /// Cancels what has not ended of an array.

@@ -1,32 +1,25 @@
 //! Finds members again that gossip does not know: the log says who takes part and where they serve HTTP,
-//! and each tells there where it gossips now.
+//! and gossip can meet them there.
 //!
 //! An agent is told whom to gossip with when it joins. That can be nobody: when the leader that took it
 //! in died before it answered, and the agent, or another that had just joined, leads next. Without this
 //! such a cluster would gossip in two halves for good.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
-use ringrift_client::Client;
 use ringrift_consensus::{Consensus, Member};
 use ringrift_core::id::NodeId;
-use ringrift_guard::Guard;
-use ringrift_wire::status::Status;
 use tokio_util::sync::CancellationToken;
 
 use crate::gossip::{self, Gossip, State};
 
 /// How often the members are compared. Gossip itself finds those out of whom it knows anybody sooner.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
-/// A member that does not answer by then is asked again at the next look.
-const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Everything that is needed to find a member again.
 pub(crate) struct Rediscovery {
     pub(crate) consensus: Consensus,
     pub(crate) gossip: Gossip,
-    pub(crate) guard: Guard,
 }
 
 impl Rediscovery {
@@ -49,31 +42,8 @@ impl Rediscovery {
         let own = &self.consensus.this_member().node_id;
         let members = status.voters.into_iter().chain(status.learners);
         for member in lost(members, own, &self.gossip.members()) {
-            match self.ask(&member).await {
-                Ok(address) => {
-                    tracing::info!(node = %member.node_id, %address, "gossip had lost a member");
-                    self.gossip.announce(address).await;
-                }
-                Err(reason) => {
-                    tracing::debug!(node = %member.node_id, reason, "a member is not to be found");
-                }
-            }
+            self.gossip.meet(member.http_address).await;
         }
-    }
-
-    /// Where a member says that it gossips. A stranger that has the address of a member that is gone is
-    /// not believed: it has no certificate of this cluster.
-    async fn ask(&self, member: &Member) -> Result<SocketAddr, String> {
-        let address = std::slice::from_ref(&member.http_address);
-        let client = Client::of_agent(address, self.guard.trust(), PATIENCE);
-        let client = client.map_err(|error| error.to_string())?;
-        let status: Status = client.get("/status").await.map_err(|error| error.to_string())?;
-        let name = member.node_id.as_str();
-        if status.node_id != name {
-            return Err(format!("{} is {} now", member.http_address, status.node_id));
-        }
-        let own = status.peers.get(name).ok_or("it does not say where it gossips")?;
-        own.swim_address.parse().map_err(|error| format!("{}: {error}", own.swim_address))
     }
 }
 
@@ -102,7 +72,8 @@ mod tests {
             node_id: node(name),
             state,
             generation: 1,
-            swim_address: SocketAddr::from(([127, 0, 0, 1], 9)),
+            link: gossip::Link::Udp,
+            swim_address: ([127, 0, 0, 1], 9).into(),
             http_address: "127.0.0.1:1".to_owned(),
             raft_address: None,
         }

@@ -18,7 +18,7 @@ use ringrift_core::id::NodeId;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use crate::gossip::{Gossip, Member, State};
+use crate::gossip::{Gossip, Link, Member, State};
 use crate::leader::leads;
 
 /// Nodes that are looked at at once. A rack that lost its power is dozens.
@@ -46,7 +46,8 @@ enum Check {
 struct Suspect {
     node_id: NodeId,
     generation: u64,
-    http_address: String,
+    /// `None` for a node behind NAT, where the leader cannot look.
+    http_address: Option<String>,
 }
 
 /// Which nodes were dealt with, each in one life: a node that starts again has a later generation.
@@ -61,25 +62,25 @@ impl Departures {
     /// The nodes to look at: failed, not dealt with in this life, and of some weight: they hold
     /// something, or count as room. Forgets
     /// nodes that gossip has forgotten.
-    fn suspects(&mut self, members: &[Member], holds: impl Fn(&NodeId) -> bool) -> Vec<Suspect> {
-        self.settled.retain(|node_id, _| members.iter().any(|member| member.node_id == *node_id));
+    fn suspects(&mut self, members: &[Member], holds: impl Fn(&Member) -> bool) -> Vec<Suspect> {
+        // A member that sends heartbeats comes back under the same generation.
+        let failed = members.iter().filter(|member| member.state == State::Failed);
+        self.settled.retain(|node_id, _| failed.clone().any(|member| member.node_id == *node_id));
         self.refused.retain(|(node_id, generation), _| {
             let is_it =
                 |member: &Member| member.node_id == *node_id && member.generation == *generation;
-            members.iter().any(is_it)
+            failed.clone().any(is_it)
         });
         let fresh = |member: &&Member| {
             self.settled.get(&member.node_id).is_none_or(|settled| *settled < member.generation)
         };
-        members
-            .iter()
-            .filter(|member| member.state == State::Failed)
+        failed
             .filter(fresh)
-            .filter(|member| holds(&member.node_id))
+            .filter(|member| holds(member))
             .map(|member| Suspect {
                 node_id: member.node_id.clone(),
                 generation: member.generation,
-                http_address: member.http_address.clone(),
+                http_address: (member.link != Link::Relay).then(|| member.http_address.clone()),
             })
             .collect()
     }
@@ -140,13 +141,21 @@ async fn look(
 ) -> bool {
     let members = gossip.members();
     let suspects = consensus.read(|machine| {
-        departures.suspects(&members, |node_id| {
-            machine.held_by(node_id).next().is_some() || machine.is_counted_on(node_id)
+        departures.suspects(&members, |Member { node_id, link, .. }| {
+            is_worth_a_look(
+                *link,
+                machine.held_by(node_id).next().is_some(),
+                machine.is_counted_on(node_id),
+            )
         })
     });
     let mut checks = futures::stream::iter(suspects)
         .map(|suspect| async {
-            let check = check(&suspect.http_address).await;
+            let check = match &suspect.http_address {
+                Some(address) => check(address).await,
+                // It may have left to start again.
+                None => Check::Refused,
+            };
             (suspect, check)
         })
         .buffer_unordered(CHECKS_AT_ONCE_MAX);
@@ -174,6 +183,15 @@ async fn look(
         }
     }
     open
+}
+
+/// Heartbeats say only that the leader does not hear a node. If the node still has claims by then, it renews them through
+/// another voter, or they are about to end anyway.
+fn is_worth_a_look(link: Link, has_claims: bool, has_capacity: bool) -> bool {
+    match link {
+        Link::Udp | Link::Tcp => has_claims || has_capacity,
+        Link::Heartbeats | Link::Relay => !has_claims && has_capacity,
+    }
 }
 
 /// Waits for news of the members, a short time only while something is open. False when gossip ended.
@@ -214,6 +232,7 @@ mod tests {
             node_id: name.parse().unwrap(),
             state,
             generation,
+            link: Link::Udp,
             swim_address: SocketAddr::from(([127, 0, 0, 1], 1)),
             http_address: format!("{name}.invalid:8770"),
             raft_address: None,
@@ -232,7 +251,7 @@ mod tests {
             member("idle", 1, State::Failed),
             member("suspected", 1, State::Suspected),
         ];
-        let holds = |node_id: &NodeId| node_id.as_str() != "idle";
+        let holds = |member: &Member| member.node_id.as_str() != "idle";
         let mut departures = Departures::default();
         assert_eq!(names(&departures.suspects(&members, holds)), ["failed"]);
     }
@@ -287,5 +306,17 @@ mod tests {
         drop(listener);
         assert_eq!(check(&address).await, Check::Refused);
         assert_eq!(check("no address").await, Check::Unknown);
+    }
+
+    #[test]
+    fn a_sender_of_heartbeats_keeps_its_claims_and_can_fail_twice_in_one_life() {
+        assert!(
+            !is_worth_a_look(Link::Relay, true, true) && is_worth_a_look(Link::Relay, false, true)
+        );
+        let (mut departures, failed) = (Departures::default(), [member("a", 1, State::Failed)]);
+        let suspect = departures.suspects(&failed, |_| true).remove(0);
+        departures.settle(suspect);
+        departures.suspects(&[member("a", 1, State::Alive)], |_| true);
+        assert_eq!(names(&departures.suspects(&failed, |_| true)), ["a"]);
     }
 }

@@ -11,8 +11,9 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::RunError;
-use crate::gossip::State;
+use crate::gossip::{Link, State};
 use crate::http::Doors;
+use crate::incidents::report_recoveries;
 
 /// The worker ends within 15 s by its own promise; a hung one must not keep the agent.
 const WORKER_STOP_PATIENCE: Duration = Duration::from_secs(20);
@@ -158,7 +159,7 @@ impl Tasks {
 }
 
 /// Tells gossip the cluster's name once it is known, keeps gossip's generation and the addresses of other agents on
-/// disk, and follows changes of the secret.
+/// disk, follows changes of the secret, shares the facts of this node, and reports recoveries of SWIM.
 pub(super) async fn keep(
     doors: Doors,
     data_dir: Arc<DataDir>,
@@ -191,6 +192,9 @@ pub(super) async fn keep(
         loop {
             let mut members = doors.requests.gossip.members();
             members.retain(|member| member.state == State::Alive);
+            members.retain(|member| {
+                member.link != Link::Relay || member.node_id == doors.requests.node_id
+            });
             let alive: Vec<_> = members.into_iter().map(|member| member.http_address).collect();
             // Its own address too: `ringrift` looks here when the agent does not listen where it usually does.
             if let Err(error) = data_dir.keep_peers(&alive) {
@@ -203,11 +207,14 @@ pub(super) async fn keep(
             }
         }
     };
+    let facts = doors.port.facts.share();
+    let recoveries =
+        report_recoveries(&doors.port.own_client, &doors.requests.node_id, &doors.requests.gossip);
     let keep_secret = doors.port.guard.keep(data_dir.path());
     tokio::select! {
         () = stop.cancelled() => {}
-        ((), (), (), ()) = async {
-            tokio::join!(name_cluster, keep_generation, keep_peers, keep_secret)
+        _ = async {
+            tokio::join!(name_cluster, keep_generation, keep_peers, keep_secret, facts, recoveries)
         } => {}
     }
     Ok(())

@@ -75,6 +75,7 @@ impl Work {
         };
         let machines = SshMachines {
             ssh: config.ssh.clone(),
+            membership: config.membership,
             http,
             advertise: config.advertise.clone(),
             swim,

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ringrift_agent::gossip::{Gossip, GossipConfig, Profile, State as Presence};
 use ringrift_agent::leader;
+use ringrift_agent::peers::Peers;
 use ringrift_consensus::Consensus;
 use ringrift_core::command::{Claim, Command, Reply, WorkResult};
 use ringrift_core::id::{QueueName, RunId};
@@ -57,7 +58,7 @@ fn gossip(name: &str, http_port: u16) -> Gossip {
         generation: 1,
         profile: Profile::default(),
     };
-    Gossip::start(config, guard(Clock::start())).unwrap()
+    Gossip::start(config, Peers::new(guard(Clock::start()), Profile::default()).unwrap()).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ringrift_agent::gossip::{Gossip, GossipConfig, Profile};
 use ringrift_agent::leader;
+use ringrift_agent::peers::Peers;
 use ringrift_cluster::voters::{Decision, Rules};
 use ringrift_consensus::{Member, MembershipError, Part, Timing, VoterPolicy};
 use ringrift_core::time::Span;
@@ -48,12 +49,14 @@ impl Full {
             cluster: "test".to_owned(),
             listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
             advertise: None,
-            http_address: format!("{}.invalid:8770", agent.name),
+            http_address: "127.0.0.1:1".to_owned(),
             raft_address: Some(agent.member().raft_address),
             generation,
             profile: Profile::default(),
         };
-        let gossip = Gossip::start(config, guard(Clock::start())).unwrap();
+        let gossip =
+            Gossip::start(config, Peers::new(guard(Clock::start()), Profile::default()).unwrap())
+                .unwrap();
         let stop = CancellationToken::new();
         let duties = tokio::spawn(leader::run(
             agent.consensus.clone(),

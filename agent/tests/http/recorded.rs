@@ -220,8 +220,9 @@ impl Words {
 fn kind(path: &str, field: &str) -> Option<&'static str> {
     let kind = match field {
         "acquired_at" | "created_at" | "deadline" | "ended_at" | "expires_at" | "retry_at"
-        | "since" | "submitted_at" | "time" | "until" => "time",
-        "contact_age_seconds"
+        | "measured_at" | "since" | "submitted_at" | "time" | "until" => "time",
+        "age_seconds"
+        | "contact_age_seconds"
         | "last_change_seconds"
         | "last_contact_seconds"
         | "last_replacement_seconds"
@@ -236,12 +237,13 @@ fn kind(path: &str, field: &str) -> Option<&'static str> {
         | "swim_seeds" => "address",
         "bind_port" => "port",
         "cluster_id" => "cluster",
-        "cpu_count" => "number",
+        "cpu_count" | "disk_percent" | "load" | "memory_percent" => "number",
         "error" | "joining" | "message" | "notice" | "problem" | "voters_outlook" => "sentence",
         "id" if path.starts_with("/events") => "event",
         "raft_id" => "raft",
         "token" => "token",
         "version" if ["/health", "/openapi.json", "/status"].contains(&path) => "version",
+        "version" if path.starts_with("/gossip") || path.starts_with("/relay") => "version",
         _ => return None,
     };
     Some(kind)

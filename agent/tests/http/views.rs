@@ -60,7 +60,8 @@ async fn membership_and_consensus_views_have_the_seeds_shapes() {
     let expected = ["config", "membership_mode", "node_id", "summary", "swim_available"];
     assert_has(&swim, &expected);
     assert_has(&swim, &["swim_enabled", "swim_started"]);
-    let expected = ["bind_port", "failure_timeout", "ping_interval", "suspicion_timeout"];
+    let expected =
+        ["bind_port", "failure_timeout", "gossip_interval", "ping_interval", "suspicion_timeout"];
     assert_eq!(keys(&swim["config"]), expected);
     assert_eq!(keys(&swim["summary"]), ["alive", "failed", "members", "suspected"]);
     let members = agent.get("/swim/members").await.ok();

@@ -2,6 +2,7 @@
 //!
 //! - [`membership`]: which nodes are in the cluster, and which of them have failed.
 //! - [`voters`]: which members of the replicated log vote.
+//! - [`breaker`]: which agents are not worth a call now.
 //! - [`devices`]: which GPUs fail tasks that others do.
 //! - [`room`]: whether the disks of the voters have room for new work.
 //!
@@ -11,6 +12,7 @@
 
 extern crate alloc;
 
+pub mod breaker;
 pub mod devices;
 pub mod membership;
 pub mod room;

@@ -1,147 +1,117 @@
-//! The members of the cluster and their failures: SWIM, using the `foca` crate, as a value without I/O.
+//! The members of the cluster and their failures, as a value without I/O.
 //!
-//! [`Membership::step`] gets the time and one [`Input`]: a datagram, a timer that is due, a seed to join,
-//! or the wish to leave. It returns [`Effects`]: datagrams to send, timers to set, events. It has no socket
-//! and no clock, so that the agent and a simulated cluster run the same code.
+//! [`Membership::step`] gets the time and one [`Input`], and returns [`Effects`]: datagrams and calls to send, timers to
+//! set, events. It has no socket and no clock, so that the agent and a simulated cluster run the same code.
 //!
-//! This module adds to foca:
-//! - an [`Identity`] that survives restarts and address conflicts by its generation;
-//! - a bounded packet format ([`codec`]) and a bounded number of members;
-//! - the suspected state in the [`roster`];
-//! - Lifeguard's local health: a member that misses replies, or whose own timers come late, doubts
-//!   itself first. It probes more slowly and gives others more time to refute a suspicion;
-//! - no verdict by a member that slept: a probe or a suspicion whose timer comes late is given one
-//!   more wait, because the answer may lie unread in the socket, or was lost when it overflowed.
+//! There are two detectors, and the [`Mode`] says which of them a member uses: `swim` finds a failure within seconds, and
+//! `heartbeats` need only outgoing connections. Every member replies to heartbeats, so the modes can be mixed. The
+//! [`roster`] combines the two. If SWIM breaks, heartbeats stand in until it has started again.
+//!
+//! The tests of whole clusters are in `tests/sim/src/swim`.
 
+mod call;
 pub mod codec;
-mod health;
+mod heartbeats;
 pub mod identity;
+mod lifeguard;
+mod lists;
 pub mod profile;
 pub mod roster;
+mod step;
+mod swim;
 pub mod timers;
 
-#[cfg(test)]
-mod tests;
-
-use alloc::string::{String, ToString};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::string::String;
+use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
-use core::net::SocketAddr;
 use core::time::Duration;
 
-use codec::Codec;
-pub use codec::PACKET_BYTES_MAX;
-use foca::{Foca, NoCustomBroadcast, Notification, OwnedNotification};
-use health::Health;
+use call::{Call, Entry};
+pub use codec::{MEMBERS_MAX, PACKET_BYTES_MAX};
+use heartbeats::Heartbeats;
 pub use identity::{Identity, IdentityError};
-pub use profile::{Profile, ProfileError};
-use rand::SeedableRng;
-use rand::rngs::StdRng;
-pub use roster::{Member, State};
-pub use timers::Timers;
+pub use lifeguard::SwimFigures;
+pub use profile::{Mode, Profile, ProfileError, Wishes};
+use ringrift_core::id::NodeId;
+use roster::Sighting;
+pub use roster::{Link, Member, State};
+pub use step::{Effects, Event, Fault, Input};
+use swim::Swim;
+pub use timers::{Timer, Timers};
 
-/// Members known at once, failed ones included: the largest cluster that is promised, twice, so that
-/// a flood of forged identities cannot fill the memory.
-pub const MEMBERS_MAX: usize = 20_000;
+/// Time between two [`Input::Tick`].
+pub const TICK: Duration = Duration::from_secs(1);
+/// Addresses of replicas or contacts that are called in one round. A cluster has at most seven replicas.
+const CALLED_MAX: usize = 16;
+/// Members that become contacts in each round, since the agent that took this one in may go for good.
+const CONTACTS_RENEWED: usize = 3;
+/// A heartbeat without a reply is sent once more after this time. With 1 % of packets lost, 4 % of calls are, and three
+/// lost rounds in a row would fail a member every few days.
+const REPEAT_AFTER: Duration = Duration::from_secs(3);
+/// Time between two calls to the contacts of a member that knows no other.
+const LONELY_PAUSE: Duration = Duration::from_secs(3);
+/// Probe periods without a probe after which SWIM is broken. A member that doubts itself pauses for nine at most.
+const IDLE_PERIODS_MAX: u32 = 75;
+/// Shortest time between two restarts of SWIM. Each is news for all members.
+const RESTART_PAUSE: Duration = Duration::from_secs(300);
+/// The fallback ends when it was not needed for so long.
+const FALLBACK_HOLD: Duration = Duration::from_secs(30);
 
-/// Something that happened to this member.
-#[derive(Debug)]
-pub enum Input<'a> {
-    /// Bytes came from the network.
-    Datagram(&'a [u8]),
-    /// A timer of an earlier step is due.
-    Due(Timer),
-    /// Ask the agent at this address, if there is one, for admission.
-    Join(SocketAddr),
-    /// Tell the others that this member leaves, and stop taking part.
-    Leave,
-}
-
-/// The actions that the shell must take.
-#[derive(Debug, Default)]
-pub struct Effects {
-    /// Datagrams to send, in this order. Losing one is harmless.
-    pub datagrams: Vec<(SocketAddr, Vec<u8>)>,
-    /// Timers to hand back when they are due. Losing one is not harmless.
-    pub timers: Vec<Timer>,
-    /// The changes.
-    pub events: Vec<Event>,
-    /// Why the input was not carried out, when it was not: mostly a packet that is not ours.
-    pub fault: Option<Fault>,
-}
-
-/// A change that the shell may want to act on.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Event {
-    /// A member is there.
-    Up(Identity),
-    /// A member failed or left.
-    Down(Identity),
-    /// A member came back under a later generation, or another took its address.
-    Renamed {
-        /// The old identity.
-        before: Identity,
-        /// The new identity.
-        after: Identity,
-    },
-    /// Others had declared this member failed, so it continues under a later generation. Store the
-    /// generation on disk, so that a restart uses a later one still.
-    Renewed {
-        /// The new generation.
-        generation: u64,
-    },
-}
-
-/// An input that was refused. The state is still valid.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
-    /// The packet is malformed, too large, or names this member as its sender.
-    #[error("the packet was refused: {0}")]
-    Packet(String),
-    /// The packet names members, and no more can be remembered.
-    #[error("{MEMBERS_MAX} members are known already; the packet names more")]
-    Full,
-    /// A reply could not be encoded, or a timer came at an impossible time.
-    #[error("the step was left unfinished: {0}")]
-    Step(String),
-}
-
-/// A timer that is handed back when it is due.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Timer {
-    due: Duration,
-    graced: bool,
-    event: foca::Timer<Identity>,
-}
-
-impl Timer {
-    /// When to hand it back, in the time that [`Membership::step`] is given.
-    #[must_use]
-    pub fn due(&self) -> Duration {
-        self.due
-    }
-}
-
-impl fmt::Debug for Timer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Timer({:?} at {:?})", self.event, self.due)
-    }
+/// The state of the detectors.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Health {
+    /// `None` while SWIM does not run.
+    pub swim: Option<SwimFigures>,
+    /// How often SWIM was broken and started again.
+    pub recoveries: u32,
+    /// Whether SWIM should run, and heartbeats stand in for it: for all members, or for some.
+    pub is_fallback: bool,
+    /// Whether this member sends heartbeats.
+    pub sends_heartbeats: bool,
+    /// Heartbeats that it sent.
+    pub heartbeats_sent: u64,
+    /// Heartbeats that it received, replies included.
+    pub heartbeats_received: u64,
 }
 
 /// One member's view of the cluster.
 pub struct Membership {
-    foca: Foca<Identity, Codec, StdRng, NoCustomBroadcast>,
+    own: Identity,
     profile: Profile,
-    health: Health,
+    seed: u64,
     has_left: bool,
+    swim: Option<Swim>,
+    heartbeats: Heartbeats,
+    health: Health,
+    /// HTTP addresses through which this member finds the cluster again, the newest first.
+    contacts: VecDeque<String>,
+    ticked_at: Duration,
+    /// The time for which this member has run. A process that stood still must not count that as silence of the others.
+    /// The times below are by this clock.
+    awake: Duration,
+    heartbeat_at: Duration,
+    /// The start of the last round, until its lost heartbeats were sent again.
+    round_at: Option<Duration>,
+    rounds: usize,
+    lonely_call_at: Duration,
+    /// The number of probes, and when it last grew.
+    probed: (u64, Duration),
+    is_swim_broken: bool,
+    /// Whether this is a client whose SWIM knows no working replica. Theirs may be broken or switched off.
+    lacks_replica: bool,
+    restart_at: Duration,
+    /// Whether the last tick needed the fallback. A single one does not count: a newcomer's heartbeat may be first.
+    needed_fallback: bool,
+    fallback_until: Duration,
 }
 
 impl fmt::Debug for Membership {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Membership")
-            .field("identity", self.foca.identity())
-            .field("members", &self.foca.num_members())
-            .field("health", &self.health)
+            .field("own", &self.own)
+            .field("health", &self.health())
             .finish_non_exhaustive()
     }
 }
@@ -149,215 +119,367 @@ impl fmt::Debug for Membership {
 impl Membership {
     /// A member that knows no others yet. `seed` determines which members it probes and gossips with.
     #[must_use]
-    pub fn new(identity: Identity, profile: Profile, seed: u64) -> Self {
-        let rng = StdRng::seed_from_u64(seed);
+    pub fn new(own: Identity, profile: Profile, seed: u64) -> Self {
         Self {
-            foca: Foca::new(identity, profile.config(), rng, Codec),
+            own,
             profile,
-            health: Health::default(),
+            seed,
             has_left: false,
+            swim: None,
+            heartbeats: Heartbeats::default(),
+            health: Health::default(),
+            contacts: VecDeque::new(),
+            ticked_at: Duration::ZERO,
+            awake: Duration::ZERO,
+            heartbeat_at: Duration::ZERO,
+            round_at: None,
+            rounds: 0,
+            lonely_call_at: Duration::ZERO,
+            probed: (0, Duration::ZERO),
+            is_swim_broken: false,
+            lacks_replica: false,
+            restart_at: Duration::ZERO,
+            needed_fallback: false,
+            fallback_until: Duration::ZERO,
         }
     }
 
     /// Handles one input at the time `now`, which must never decrease. Returns the actions to take.
     pub fn step(&mut self, now: Duration, input: Input<'_>) -> Effects {
         let mut effects = Effects::default();
-        let outcome = match input {
-            Input::Datagram(packet) => self.receive(now, packet, &mut effects),
-            Input::Due(timer) => self.fire(now, timer, &mut effects),
-            Input::Join(address) => self.announce(now, address, &mut effects),
-            Input::Leave => self.leave(now, &mut effects),
-        };
-        effects.fault = outcome.err();
+        if self.has_left {
+            return effects;
+        }
+        effects.fault = self.handle(now, input, &mut effects).err();
+        for event in &effects.events {
+            match (event, &self.swim) {
+                (Event::Down(member), _) => self.heartbeats.fail(member),
+                (Event::Renewed { .. }, Some(swim)) => self.own = swim.identity().clone(),
+                _ => {}
+            }
+        }
         effects
     }
 
     /// This member. Its generation grows when it is wrongly declared failed.
     #[must_use]
     pub fn identity(&self) -> &Identity {
-        self.foca.identity()
+        &self.own
     }
 
-    /// The timing in force.
-    #[must_use]
-    pub fn profile(&self) -> Profile {
-        self.profile
-    }
-
-    /// Other members that are not failed.
+    /// Other members that work according to SWIM.
     #[must_use]
     pub fn others(&self) -> usize {
-        self.foca.num_members()
+        self.swim.as_ref().map_or(0, Swim::others)
+    }
+
+    /// Whether the shell should open a socket now, and then give [`Input::StartSwim`].
+    #[must_use]
+    pub fn wants_swim(&self) -> bool {
+        self.profile.has_swim() && self.swim.is_none() && self.awake >= self.restart_at
+    }
+
+    /// The state of the detectors.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        Health {
+            swim: self.swim.as_ref().map(Swim::figures),
+            is_fallback: self.is_swim_broken || self.awake < self.fallback_until,
+            sends_heartbeats: self.sends_heartbeats(),
+            ..self.health
+        }
     }
 
     /// Everybody that is known, this member included, sorted by node; one entry for each node.
     #[must_use]
     pub fn roster(&self) -> Vec<Member> {
-        roster::of(self.foca.identity(), self.has_left, self.foca.iter_membership_state())
+        roster::of(self.own_sighting(), self.sightings())
     }
 
     /// Changes whenever [`Membership::roster`] would; cheap, so that it can be asked often.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
-        roster::fingerprint(self.foca.identity(), self.has_left, self.foca.iter_membership_state())
+        roster::fingerprint(self.sightings().chain([self.own_sighting()]))
     }
 
-    fn receive(&mut self, now: Duration, packet: &[u8], out: &mut Effects) -> Result<(), Fault> {
-        if self.has_left {
-            return Ok(());
-        }
-        let known = self.foca.iter_membership_state().len();
-        if known.saturating_add(codec::PACKET_MEMBERS_MAX) > MEMBERS_MAX {
-            self.check_names_known(packet)?;
-        }
-        let readdressed = codec::readdress_announce(packet, self.foca.identity())
-            .map_err(|error| Fault::Packet(error.to_string()))?;
-        let packet = readdressed.as_deref().unwrap_or(packet);
-        let runtime = Drain { now, health: &mut self.health, probe_failed: false, out };
-        self.foca.handle_data(packet, runtime).map_err(|error| match error {
-            foca::Error::Encode(_) => Fault::Step(error.to_string()),
-            foca::Error::Decode(cause) => Fault::Packet(cause.to_string()),
-            other => Fault::Packet(other.to_string()),
-        })
-    }
-
-    fn check_names_known(&self, packet: &[u8]) -> Result<(), Fault> {
-        let named =
-            codec::addresses_in(packet).map_err(|error| Fault::Packet(error.to_string()))?;
-        let known = |address: &SocketAddr| {
-            let same = |member: &foca::Member<Identity>| member.id().swim_address() == *address;
-            self.foca.iter_membership_state().any(same)
+    fn own_sighting(&self) -> Sighting<'_> {
+        let link = match self.swim {
+            Some(_) => Link::Udp,
+            None if self.profile.mode == Mode::BehindNat => Link::Relay,
+            None => Link::Heartbeats,
         };
-        if named.iter().all(known) { Ok(()) } else { Err(Fault::Full) }
+        (&self.own, if self.has_left { State::Failed } else { State::Alive }, link)
     }
 
-    fn fire(&mut self, now: Duration, timer: Timer, out: &mut Effects) -> Result<(), Fault> {
-        let late = now.saturating_sub(timer.due) > self.profile.direct_wait();
-        let is_probe = matches!(timer.event, foca::Timer::ProbeRandomMember(_));
-        if late && is_probe && !timer.graced {
-            self.health.worsen();
-        }
-        if late
-            && !timer.graced
-            && let Some(wait) = self.grace(&timer.event)
-        {
-            out.timers.push(Timer { due: now.saturating_add(wait), graced: true, ..timer });
-            return Ok(());
-        }
-        if self.is_stale(&timer.event) {
-            return Ok(());
-        }
-        let mut runtime = Drain { now, health: &mut self.health, probe_failed: false, out };
-        let outcome = self.foca.handle_timer(timer.event, &mut runtime);
-        if is_probe && !runtime.probe_failed && !late {
-            self.health.improve();
-        }
-        outcome.map_err(|error| Fault::Step(error.to_string()))
+    fn sightings(&self) -> impl Iterator<Item = Sighting<'_>> {
+        self.swim.iter().flat_map(Swim::sightings).chain(self.heartbeats.sightings())
     }
 
-    /// How much longer to wait before this late timer is believed.
-    fn grace(&self, event: &foca::Timer<Identity>) -> Option<Duration> {
-        match event {
-            foca::Timer::ProbeRandomMember(_) => Some(self.profile.direct_wait()),
-            foca::Timer::ChangeSuspectToDown { .. } => Some(self.profile.suspicion()),
-            foca::Timer::SendIndirectProbe { .. }
-            | foca::Timer::PeriodicAnnounce(_)
-            | foca::Timer::PeriodicAnnounceDown(_)
-            | foca::Timer::PeriodicGossip(_)
-            | foca::Timer::RemoveDown(_) => None,
-        }
+    /// The other agents with a copy of the log.
+    fn replicas(&self) -> BTreeMap<&NodeId, Sighting<'_>> {
+        let mut replicas =
+            roster::best(self.sightings().filter(|(member, ..)| member.raft_address().is_some()));
+        replicas.remove(self.own.node_id());
+        replicas
     }
 
-    /// Whether a suspicion was refuted meanwhile. foca would leave the member alone too, yet tell it
-    /// that it is down, whereupon the member would needlessly come back under a new generation.
-    fn is_stale(&self, event: &foca::Timer<Identity>) -> bool {
-        let foca::Timer::ChangeSuspectToDown { member_id, incarnation, token: _ } = event else {
-            return false;
-        };
-        !self.foca.iter_membership_state().any(|member| {
-            member.id() == member_id
-                && member.incarnation() == *incarnation
-                && member.state() == foca::State::Suspect
-        })
+    fn sends_heartbeats(&self) -> bool {
+        self.profile.mode != Mode::Swim || self.is_swim_broken || self.lacks_replica
     }
 
-    fn announce(&mut self, now: Duration, at: SocketAddr, out: &mut Effects) -> Result<(), Fault> {
-        if self.has_left || at == self.identity().swim_address() {
-            return Ok(());
-        }
-        // The name of the agent at this address is unknown. Any agent treats an announcement as meant for
-        // itself.
-        let somebody = self.identity().placeholder_at(at);
-        let runtime = Drain { now, health: &mut self.health, probe_failed: false, out };
-        self.foca.announce(somebody, runtime).map_err(|error| Fault::Step(error.to_string()))
-    }
-
-    fn leave(&mut self, now: Duration, out: &mut Effects) -> Result<(), Fault> {
-        if core::mem::replace(&mut self.has_left, true) {
-            return Ok(());
-        }
-        let runtime = Drain { now, health: &mut self.health, probe_failed: false, out };
-        self.foca.leave_cluster(runtime).map_err(|error| Fault::Step(error.to_string()))
-    }
-}
-
-/// Turns foca's calls into [`Effects`], with the timers stretched by the local health.
-struct Drain<'a> {
-    now: Duration,
-    health: &'a mut Health,
-    probe_failed: bool,
-    out: &'a mut Effects,
-}
-
-impl foca::Runtime<Identity> for Drain<'_> {
-    fn notify(&mut self, notification: Notification<'_, Identity>) {
-        let event = match notification.to_owned() {
-            OwnedNotification::MemberUp(member) => Event::Up(member),
-            OwnedNotification::MemberDown(member) => Event::Down(member),
-            OwnedNotification::Rename(before, after) => Event::Renamed { before, after },
-            OwnedNotification::Rejoin(own) => Event::Renewed { generation: own.generation() },
-            OwnedNotification::Active | OwnedNotification::Idle | OwnedNotification::Defunct => {
-                return;
+    fn handle(&mut self, now: Duration, input: Input<'_>, out: &mut Effects) -> Result<(), Fault> {
+        match (input, &mut self.swim) {
+            (Input::StartSwim(members), _) => self.start_swim(now, members, out)?,
+            (Input::StopSwim, _) => self.stop_swim(),
+            (Input::Tick, _) => self.tick(now, out)?,
+            (Input::Called(message), _) => self.called(now, Call::decode(message)?, out)?,
+            (Input::Replied(_, []), _) => {}
+            (Input::Replied(address, message), _) => {
+                self.replied(now, address, Call::decode(message)?, out)?
             }
-        };
-        self.out.events.push(event);
-    }
-
-    fn send_to(&mut self, to: Identity, data: &[u8]) {
-        self.out.datagrams.push((to.swim_address(), data.to_vec()));
-    }
-
-    fn submit_after(&mut self, event: foca::Timer<Identity>, after: Duration) {
-        let wait = match event {
-            foca::Timer::ChangeSuspectToDown { .. } => {
-                // Only a failed probe of our own causes this, so our side may be at fault.
-                self.probe_failed = true;
-                self.health.worsen();
-                self.health.stretch(after)
+            (Input::Meet(address), _) => {
+                self.remember(address.into());
+                self.lonely_call_at = self.awake + LONELY_PAUSE;
+                self.meet(address, out)?;
             }
-            foca::Timer::ProbeRandomMember(_) => self.health.stretch(after),
-            foca::Timer::SendIndirectProbe { .. }
-            | foca::Timer::PeriodicAnnounce(_)
-            | foca::Timer::PeriodicAnnounceDown(_)
-            | foca::Timer::PeriodicGossip(_)
-            | foca::Timer::RemoveDown(_) => after,
-        };
-        self.out.timers.push(Timer { due: self.now.saturating_add(wait), graced: false, event });
-    }
-}
-
-impl foca::Identity for Identity {
-    type Addr = SocketAddr;
-
-    fn renew(&self) -> Option<Self> {
-        Some(self.next_generation())
+            (Input::Leave, swim) => {
+                self.has_left = true;
+                swim.iter_mut().try_for_each(|swim| swim.leave(now, out))?;
+                self.send_round(out)?;
+            }
+            (Input::Datagram(packet), Some(swim)) => swim.receive(now, packet, false, out)?,
+            (Input::Due(timer), Some(swim)) => swim.fire(now, timer, out)?,
+            (Input::Join(address), Some(swim)) => swim.announce(now, address, out)?,
+            (Input::Refused(address), Some(swim)) => swim.note_refusal(address),
+            (Input::Datagram(_) | Input::Due(_) | Input::Join(_) | Input::Refused(_), None) => {}
+        }
+        Ok(())
     }
 
-    fn addr(&self) -> SocketAddr {
-        self.swim_address()
+    fn start_swim(
+        &mut self,
+        now: Duration,
+        members: &[Identity],
+        out: &mut Effects,
+    ) -> Result<(), Fault> {
+        if core::mem::take(&mut self.is_swim_broken) {
+            self.own = self.own.next_generation();
+            self.health.recoveries = self.health.recoveries.saturating_add(1);
+            self.restart_at = self.awake + RESTART_PAUSE;
+            self.fallback_until = self.awake + FALLBACK_HOLD;
+            self.lonely_call_at = self.awake;
+            self.remember_members();
+        }
+        self.probed = (0, self.awake);
+        self.swim
+            .insert(Swim::new(self.own.clone(), self.profile, self.seed))
+            .know(now, members, out)
     }
 
-    fn win_addr_conflict(&self, adversary: &Self) -> bool {
-        self > adversary
+    /// Heartbeats take over the members, so that the roster has no gap.
+    fn stop_swim(&mut self) {
+        for sighting in self.swim.take().iter().flat_map(Swim::sightings) {
+            self.heartbeats.hear(self.awake, heartbeats::entry(sighting), false);
+        }
+        self.is_swim_broken = self.profile.has_swim();
+    }
+
+    /// Adds some living members to the contacts, the replicas first.
+    fn remember_members(&mut self) {
+        let living = self
+            .sightings()
+            .filter(|(_, state, link)| *state == State::Alive && *link != Link::Relay);
+        let living =
+            living.map(|(member, ..)| (member.raft_address().is_none(), member.http_address()));
+        let first = BTreeSet::from_iter(living).into_iter().take(CONTACTS_RENEWED);
+        let addresses: Vec<String> = first.map(|(_, address)| address.into()).collect();
+        addresses.into_iter().for_each(|address| self.remember(address));
+    }
+
+    fn remember(&mut self, address: String) {
+        self.contacts.retain(|known| *known != address);
+        self.contacts.push_front(address);
+        self.contacts.truncate(CALLED_MAX);
+    }
+
+    fn meet(&mut self, address: &str, out: &mut Effects) -> Result<(), Fault> {
+        self.swim.iter().try_for_each(|swim| swim.compare_with(address, out))?;
+        self.send_heartbeat(address.into(), true, out)
+    }
+
+    fn tick(&mut self, now: Duration, out: &mut Effects) -> Result<(), Fault> {
+        self.awake +=
+            now.saturating_sub(core::mem::replace(&mut self.ticked_at, now)).min(2 * TICK);
+        let expired = self.heartbeats.expire(self.awake, self.profile.peer_timeout);
+        self.tell(expired, out);
+        self.check_swim();
+        self.check_fallback();
+        if self.awake >= self.heartbeat_at && self.sends_heartbeats() {
+            // A tick may come a little early or late.
+            self.heartbeat_at = self.awake + self.profile.heartbeat_interval - TICK / 2;
+            self.round_at = Some(self.awake);
+            self.remember_members();
+            self.send_round(out)?;
+        }
+        if let Some(round_at) = self.round_at.take_if(|at| self.awake >= *at + REPEAT_AFTER) {
+            let silent: Vec<String> =
+                self.heartbeats.replicas_silent_since(round_at).take(CALLED_MAX).collect();
+            silent.into_iter().try_for_each(|address| self.send_heartbeat(address, true, out))?;
+        }
+        if self.awake >= self.lonely_call_at && self.is_lonely() {
+            self.lonely_call_at = self.awake + LONELY_PAUSE;
+            self.contacts.clone().iter().try_for_each(|address| self.meet(address, out))?;
+        }
+        self.swim.iter_mut().try_for_each(|swim| swim.compare_if_due(now, out))
+    }
+
+    fn is_lonely(&self) -> bool {
+        match &self.swim {
+            Some(swim) => swim.others() == 0,
+            None => self.replicas().values().all(|(_, state, _)| *state == State::Failed),
+        }
+    }
+
+    /// Stops SWIM if it knows members and does not probe them.
+    fn check_swim(&mut self) {
+        let Some(swim) = &self.swim else { return };
+        self.lacks_replica = self.own.raft_address().is_none()
+            && !self.contacts.is_empty()
+            && !swim.sightings().any(|(member, state, _)| {
+                state != State::Failed && member.raft_address().is_some()
+            });
+        if swim.others() == 0 || swim.figures().probes != self.probed.0 {
+            self.probed = (swim.figures().probes, self.awake);
+        } else if self.awake > self.probed.1 + self.profile.probe_period * IDLE_PERIODS_MAX {
+            self.stop_swim();
+        }
+    }
+
+    fn check_fallback(&mut self) {
+        let by_heartbeats =
+            |(_, state, link): Sighting<'_>| state == State::Alive && link == Link::Heartbeats;
+        let is_needed = self.swim.is_some()
+            && self.heartbeats.sightings().any(by_heartbeats)
+            && roster::best(self.sightings()).into_values().any(by_heartbeats);
+        if core::mem::replace(&mut self.needed_fallback, is_needed) && is_needed {
+            self.fallback_until = self.awake + FALLBACK_HOLD;
+        }
+    }
+
+    /// Sends a heartbeat to each replica. The working ones take turns to return their list.
+    fn send_round(&mut self, out: &mut Effects) -> Result<(), Fault> {
+        let replicas = self.replicas().into_values();
+        let mut replicas: Vec<(bool, String)> = replicas
+            .map(|(member, state, _)| (state == State::Failed, member.http_address().into()))
+            .collect();
+        replicas.sort();
+        replicas.truncate(CALLED_MAX);
+        self.rounds = self.rounds.wrapping_add(1);
+        let lister =
+            self.rounds % replicas.iter().filter(|(is_failed, _)| !is_failed).count().max(1);
+        for (at, (_, address)) in replicas.into_iter().enumerate() {
+            // Members that run SWIM may know each other by heartbeats only, if they joined through one that does not.
+            if at == lister && self.needed_fallback {
+                self.swim.iter().try_for_each(|swim| swim.compare_with(&address, out))?;
+            }
+            self.send_heartbeat(address, at == lister, out)?;
+        }
+        Ok(())
+    }
+
+    fn send_heartbeat(
+        &mut self,
+        address: String,
+        has_list: bool,
+        out: &mut Effects,
+    ) -> Result<(), Fault> {
+        if self.sends_heartbeats() {
+            self.health.heartbeats_sent += 1;
+            let members = vec![heartbeats::entry(self.own_sighting())];
+            out.calls.push((address, Call::Heartbeat { has_list, members }.encode()?));
+        }
+        Ok(())
+    }
+
+    /// Records the sender of a heartbeat, and its list. A replica that is new gets a heartbeat at once.
+    fn hear(&mut self, members: Vec<(Entry, bool)>, out: &mut Effects) -> Result<(), Fault> {
+        self.health.heartbeats_received += 1;
+        let mut changes = Vec::new();
+        for (at, member) in members.into_iter().enumerate() {
+            let identity = member.0.id().clone();
+            if identity.node_id() == self.own.node_id() {
+                continue;
+            }
+            let is_replica = identity.raft_address().is_some();
+            // Two clients meet only once, so they must go by the lists.
+            let is_direct = at == 0 && (is_replica || self.own.raft_address().is_some());
+            let change = self.heartbeats.hear(self.awake, member, is_direct);
+            if at > 0 && is_replica && matches!(change, Some(Event::Up(_))) {
+                self.send_heartbeat(identity.http_address().into(), true, out)?;
+            }
+            changes.extend(change);
+        }
+        self.tell(changes, out);
+        Ok(())
+    }
+
+    /// Passes on the changes that heartbeats found, except for members that work according to SWIM.
+    fn tell(&self, mut changes: Vec<Event>, out: &mut Effects) {
+        if let Some(swim) = self.swim.as_ref().filter(|_| !changes.is_empty()) {
+            let working =
+                roster::best(swim.sightings().filter(|(_, state, _)| *state != State::Failed));
+            changes.retain(|it| !matches!(it, Event::Up(it) | Event::Down(it) if working.contains_key(it.node_id())));
+        }
+        out.events.extend(changes);
+    }
+
+    fn called(&mut self, now: Duration, call: Call<'_>, out: &mut Effects) -> Result<(), Fault> {
+        match (call, &mut self.swim) {
+            (Call::Heartbeat { has_list, members }, _) => {
+                self.hear(members, out)?;
+                let mut members = vec![heartbeats::entry(self.own_sighting())];
+                if has_list {
+                    let known = self
+                        .swim
+                        .iter()
+                        .flat_map(Swim::sightings)
+                        .chain(self.heartbeats.direct_sightings());
+                    members.extend(roster::best(known).into_values().map(heartbeats::entry));
+                }
+                out.reply = Call::Heartbeat { has_list, members }.encode()?;
+            }
+            (Call::Packet(packet), Some(swim)) => swim.reply_to(now, packet, out)?,
+            (Call::Compare(other), Some(swim)) => {
+                if let Some((digests, members)) = swim.difference(&other) {
+                    out.reply = Call::Difference(digests, members).encode()?;
+                }
+            }
+            (Call::Push(members), Some(swim)) => swim.merge(now, members, out)?,
+            (Call::Difference(..), _)
+            | (Call::Packet(_) | Call::Compare(_) | Call::Push(_), None) => {}
+        }
+        Ok(())
+    }
+
+    fn replied(
+        &mut self,
+        now: Duration,
+        address: &str,
+        reply: Call<'_>,
+        out: &mut Effects,
+    ) -> Result<(), Fault> {
+        match (reply, &mut self.swim) {
+            (Call::Heartbeat { has_list: _, members }, _) => self.hear(members, out)?,
+            (Call::Packet(packet), Some(swim)) => swim.receive(now, packet, true, out)?,
+            (Call::Difference(other, members), Some(swim)) => {
+                swim.merge(now, members, out)?;
+                if let Some((_, members)) = swim.difference(&other) {
+                    out.calls.push((address.into(), Call::Push(members).encode()?));
+                }
+            }
+            (Call::Compare(_) | Call::Push(_), _)
+            | (Call::Packet(_) | Call::Difference(..), None) => {}
+        }
+        Ok(())
     }
 }

@@ -30,6 +30,8 @@ impl Command {
             | Self::DrainNode { .. }
             | Self::ChangeRun { .. }
             | Self::SubmitRunAfter { .. }
+            | Self::CancelTask { .. }
+            | Self::RecordIncident { .. }
             | Self::StepJob { .. } => FORMAT_WITH_TASKS,
             Self::SubmitRun { spec, .. } | Self::SubmitOwnedRun { spec, .. } => format_of_run(spec),
             Self::Enqueue(items) | Self::Complete { then: items, .. } => {

@@ -92,3 +92,18 @@ fn a_copy_shares_all_values_and_a_change_copies_only_its_own() {
     assert_eq!(apart, [500]);
     assert_eq!(copy.get(&500).map(String::as_str), Some("500"));
 }
+
+#[test]
+fn keys_are_counted_from_any_number() {
+    let (mut map, keys) = (CowMap::<u32, ()>::default(), [0, 5, 63, 64, 70, 300]);
+    for key in keys {
+        map.insert(key, ());
+    }
+    for from in 0..400 {
+        assert_eq!(
+            map.count_from(from) as usize,
+            keys.iter().filter(|key| **key >= from).count(),
+            "{from}"
+        );
+    }
+}

@@ -6,8 +6,10 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::Machine;
+use crate::command::Reply;
 use crate::cow_map::CowMap;
-use crate::event::{Event, EventKind, Recorded};
+use crate::event::{Event, EventKind, Incident, Recorded};
+use crate::id::NodeId;
 use crate::id::WorkId;
 use crate::limits;
 use crate::time::Moment;
@@ -56,6 +58,11 @@ impl Events {
 }
 
 impl Machine {
+    pub(super) fn record_incident(&mut self, node: &NodeId, incident: &Incident) -> Reply {
+        self.record(Event::OnNode { node: node.clone(), incident: incident.clone() });
+        Reply::Done
+    }
+
     /// Records an event of the log entry that is being applied.
     pub(super) fn record(&mut self, event: Event) {
         let at = self.facts.now;

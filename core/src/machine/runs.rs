@@ -327,6 +327,10 @@ impl Machine {
         if self.run(&origin.run).is_some_and(|run| matches!(run.spec, RunSpec::Job(_))) {
             self.keep_task(id, begun, &error, false);
         }
+        self.count_failure(origin, error);
+    }
+
+    fn count_failure(&mut self, origin: Origin, error: String) {
         let Some(run) = self.facts.run_mut(&origin.run) else {
             return;
         };

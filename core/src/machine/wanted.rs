@@ -67,8 +67,9 @@ impl Machine {
             return 0;
         }
         let outstanding = self.index.runs.get(&run.id).map_or(0, |of_run| of_run.outstanding.len());
-        let next = run.plan.next.first().copied().unwrap_or(0);
-        let left = u64::from(spec.completions.saturating_sub(next));
+        let next = run.plan.next_task();
+        let cancelled = run.ledger.tasks.failed.count_from(next);
+        let left = u64::from(spec.completions.saturating_sub(next).saturating_sub(cancelled));
         left.min(u64::from(spec.parallelism).saturating_sub(outstanding as u64))
     }
 }

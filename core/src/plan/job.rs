@@ -31,17 +31,21 @@ pub(super) fn step(run: &Run, spec: &JobSpec, items_max: usize) -> Advance {
     if advance.outcome.is_some() {
         return advance;
     }
-    let next = run.plan.next.first().copied().unwrap_or(0);
+    let mut next = run.plan.next_task();
     // With a parallelism of 0 the run would never end. Validation refuses it, and `max(1)` makes sure.
     let room =
-        spec.parallelism.max(1).saturating_sub(next.saturating_sub(run.ledger.tasks_settled()));
-    let batch = u32::try_from(items_max).unwrap_or(u32::MAX).min(room);
-    let again = run.ledger.tasks.again.iter().take(usize::try_from(batch).unwrap_or(usize::MAX));
+        spec.parallelism.max(1).saturating_sub(next.saturating_sub(run.ledger.tasks_settled(next)));
+    let batch = usize::try_from(room).unwrap_or(usize::MAX).min(items_max);
+    let again = run.ledger.tasks.again.iter().take(batch);
     advance.enqueue = again.map(|(index, replay)| task(run, spec, index, *replay)).collect();
-    let rest = batch.saturating_sub(u32::try_from(advance.enqueue.len()).unwrap_or(u32::MAX));
-    let end = next.saturating_add(rest).min(spec.completions.max(next));
-    advance.enqueue.extend((next..end).map(|index| task(run, spec, index, 0)));
-    advance.plan.next = vec![end];
+    while advance.enqueue.len() < batch && next < spec.completions {
+        // A task can be cancelled before its turn.
+        if !run.ledger.tasks.failed.contains_key(&next) {
+            advance.enqueue.push(task(run, spec, next, 0));
+        }
+        next += 1;
+    }
+    advance.plan.next = vec![next];
     advance
 }
 

@@ -32,11 +32,12 @@ impl Ledger {
         self.tasks_done.saturating_add(self.tasks_failed)
     }
 
-    /// Tasks of a Job that were added and are not outstanding: they ended, or must run again.
+    /// Tasks of a Job before the index `next` that are not outstanding: they ended, or must run again.
     #[must_use]
-    pub fn tasks_settled(&self) -> u32 {
+    pub fn tasks_settled(&self, next: u32) -> u32 {
         let again = u32::try_from(self.tasks.again.len()).unwrap_or(u32::MAX);
-        self.tasks_ended().saturating_add(again)
+        let cancelled_early = self.tasks.failed.count_from(next);
+        self.tasks_ended().saturating_add(again).saturating_sub(cancelled_early)
     }
 
     /// Counts the faults of both contestants of a match-up in its first `pairs` pairs.

@@ -32,7 +32,7 @@ pub struct Tasks {
 /// The end of one task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskEnd {
-    /// Its last work item.
+    /// Its last work item, or [`Self::NO_ITEM`].
     pub work_id: WorkId,
     /// The number of this play: 0, and one more for each retry.
     pub replay: u16,
@@ -49,6 +49,9 @@ pub struct TaskEnd {
 }
 
 impl TaskEnd {
+    /// The work item of a task that was cancelled before it had one. Items count from 1.
+    pub const NO_ITEM: WorkId = WorkId(0);
+
     /// Bytes that it takes, as [`Tasks::bytes`] counts them.
     #[must_use]
     pub fn bytes(&self) -> u64 {
@@ -66,14 +69,17 @@ impl Tasks {
         }
     }
 
-    /// Marks failed tasks to run again: one, or all. Returns how many there were.
-    pub fn retry(&mut self, index: Option<u32>) -> u32 {
+    /// Marks failed tasks to run again: one, or all. Returns how many there were. Tasks from the index `next` on need no
+    /// mark, since the planner has yet to reach them.
+    pub fn retry(&mut self, index: Option<u32>, next: u32) -> u32 {
         let mut count = 0;
         while let Some(index) = index.or_else(|| self.failed.first_key())
             && let Some(end) = self.failed.remove(&index)
         {
             self.bytes = self.bytes.saturating_sub(end.bytes());
-            self.again.insert(index, end.replay.saturating_add(1));
+            if index < next {
+                self.again.insert(index, end.replay.saturating_add(1));
+            }
             count += 1;
         }
         count
@@ -119,10 +125,10 @@ mod tests {
         for index in [1, 2, 70] {
             tasks.end(index, end("exit 7"), false);
         }
-        assert_eq!(tasks.retry(Some(2)), 1);
-        assert_eq!(tasks.retry(Some(2)), 0, "it runs again already");
-        assert_eq!(tasks.retry(Some(0)), 0, "it did not fail");
-        assert_eq!(tasks.retry(None), 2);
+        assert_eq!(tasks.retry(Some(2), 100), 1);
+        assert_eq!(tasks.retry(Some(2), 100), 0, "it runs again already");
+        assert_eq!(tasks.retry(Some(0), 100), 0, "it did not fail");
+        assert_eq!(tasks.retry(None, 100), 2);
         assert_eq!(
             tasks.again.iter().collect::<alloc::vec::Vec<_>>(),
             [(1, &1), (2, &1), (70, &1)]

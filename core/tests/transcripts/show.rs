@@ -63,6 +63,7 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         | Event::RunChanged { run, .. }
         | Event::RunRetried { run, .. } => run.to_string(),
         Event::NodeGone { node, .. }
+        | Event::OnNode { node, .. }
         | Event::NodeDrained { node, .. }
         | Event::NodeResumed { node } => node.to_string(),
         Event::QueueSet { queue, .. } | Event::QueueRemoved { queue } => queue.to_string(),

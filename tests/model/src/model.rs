@@ -242,11 +242,9 @@ impl Model {
             Command::Complete { work_id, token, result, then } => {
                 self.complete(work_id.0, *token, result.pair.as_ref(), then)
             }
-            Command::Fail { work_id, token, error: _, retry } => match self.held(work_id.0, *token)
-            {
-                Err(refused) => refused,
-                Ok(at) => Answer::RetryAt(self.fail(at, *retry)),
-            },
+            Command::Fail { work_id, token, retry, .. } => {
+                self.fail_held(work_id.0, *token, *retry)
+            }
             Command::Release { work_id, token, delay } => {
                 self.give_back(work_id.0, *token, delay.0)
             }
@@ -279,8 +277,11 @@ impl Model {
             Command::SubmitOwnedRun { run, queue, spec, owner: _ } => {
                 self.submit(run, queue.as_str(), spec, true)
             }
-            // No history has runs that wait for others, or Jobs that the machine steps itself.
-            Command::SubmitRunAfter { .. } | Command::StepJob { .. } => Answer::Refused("Invalid"),
+            // No history has incidents, runs that wait for others, or Jobs that the machine steps itself.
+            Command::SubmitRunAfter { .. }
+            | Command::StepJob { .. }
+            | Command::RecordIncident { .. }
+            | Command::CancelTask { .. } => Answer::Refused("Invalid"),
             Command::DisownRun { run } => self.disown(run),
             Command::AdvanceRun { run, version, advance } => self.advance(run, *version, advance),
             Command::CancelRun { run } => self.cancel_run(run),
@@ -291,6 +292,11 @@ impl Model {
             | Command::ChangeMembers { .. }
             | Command::RaiseFormat { .. } => Answer::Done,
         }
+    }
+
+    fn fail_held(&mut self, id: u64, token: Token, retry: bool) -> Answer {
+        self.held(id, token)
+            .map_or_else(|refused| refused, |at| Answer::RetryAt(self.fail(at, retry)))
     }
 
     fn lose_node(&mut self, node: &NodeId) -> Answer {

@@ -3,7 +3,7 @@
 //!
 //! There are two worlds. One has the real core over a small model of an ordered log: it is quick, and
 //! meets every order of events. The other has the real core over the real consensus. `queue` plays
-//! both, `raft` the second alone.
+//! both, `raft` the second alone. `swim` simulates membership instead.
 
 mod chance;
 mod client;
@@ -14,6 +14,7 @@ mod panics;
 mod raft;
 mod replica;
 mod scenario;
+mod swim;
 mod world;
 
 #[cfg(test)]
@@ -76,6 +77,8 @@ enum Worlds {
         #[arg(long, default_value_t = 0)]
         again: u64,
     },
+    /// Membership: how soon all members know of killed ones, and whether they blame living ones.
+    Swim(swim::SwimArgs),
 }
 
 /// The simulated world and the planted bug.
@@ -185,6 +188,7 @@ struct Summary {
 
 fn main() -> ExitCode {
     let (seeds, json, game) = match Args::parse().world {
+        Worlds::Swim(args) => return print(swim::report(args)),
         Worlds::Queue { seeds, json, mutation: None } => (seeds, json, Game::Queue),
         Worlds::Queue { seeds, json, mutation } => (seeds, json, Game::Model(mutation)),
         Worlds::Raft { seeds, json, mutation: bug, again } => {
@@ -202,6 +206,15 @@ fn main() -> ExitCode {
     let verdicts = played.iter().filter(|played| played.verdict).count();
     report(&summary, verdicts, &failed, json, game);
     if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+#[expect(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]
+fn print(outcome: Result<String, String>) -> ExitCode {
+    match &outcome {
+        Ok(figures) => println!("{figures}"),
+        Err(error) => eprintln!("ringrift-sim: {error}"),
+    }
+    ExitCode::from(u8::from(outcome.is_err()))
 }
 
 #[expect(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]

@@ -68,3 +68,34 @@ async fn attempts_follow_their_rules_and_each_is_found_on_its_own_node() {
     assert_eq!(text(&ringrift(&agent, &["logs", "r/0", "--follow"]).await), "second\n");
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn a_task_is_cancelled_long_before_its_turn() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent(dir.path()).await;
+    let go = dir.path().join("go");
+    let script = format!("until [ -e {} ]; do sleep 0.05; done", go.display());
+    let submit = [
+        "submit",
+        "--run-id",
+        "s",
+        "--count",
+        "9",
+        "--parallelism",
+        "1",
+        "--",
+        "sh",
+        "-c",
+        &script,
+    ];
+    ringrift(&agent, &submit).await;
+    assert_eq!(text(&ringrift(&agent, &["cancel", "s/7"]).await), "s/7 cancelled\n");
+    std::fs::write(go, "").unwrap();
+    assert_eq!(ringrift(&agent, &["wait", "s"]).await.status.code(), Some(4));
+    assert_eq!(
+        text(&ringrift(&agent, &["why", "s/7"]).await),
+        "s/7 has failed: cancelled by request\n"
+    );
+    assert!(ringrift(&agent, &["retry", "--wait", "s"]).await.status.success());
+    cluster.stop().await;
+}

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ringrift_core::command::{Batch, Claim, Command, FORMAT, PairResult, Reply, WorkResult};
+use ringrift_core::event::Incident;
 use ringrift_core::id::{NodeId, Position, RunId, Token, WorkId};
 use ringrift_core::machine::{Bounds, Machine};
 use ringrift_core::plan;
@@ -299,6 +300,18 @@ impl Story {
         });
         let change = RunChange { suspended: Some(true), parallelism: Some(2), priority: None };
         self.act(Command::ChangeRun { run, version: None, change });
+
+        let run: RunId = "thinned".parse().unwrap();
+        self.act(Command::SubmitRun { run: run.clone(), queue: queue(), spec: job() });
+        self.act(Command::CancelTask { run: run.clone(), index: 1 });
+        self.step(&run);
+
+        let (from, to) = ("917c398".to_owned(), "eb7caa8".to_owned());
+        for incident in
+            [Incident::SwimRecovered { recoveries: 1 }, Incident::CheckoutUpdateBegan { from, to }]
+        {
+            self.act(Command::RecordIncident { node: name("node-a"), incident });
+        }
     }
 }
 

@@ -174,7 +174,7 @@ class Agents:
         """Reads the status of the cluster, and asks its other agents too from now on."""
         status: Status = self.get("/status")
         alive = [peer for peer in status["peers"].values() if peer["state"] == "alive"]
-        urls = [self._url(peer["http_address"]) for peer in alive]
+        urls = [self._url(peer["http_address"]) for peer in alive if peer.get("link") != "relay"]
         self._addresses += tuple(url for url in urls if url not in self._addresses)
         return status
 

@@ -202,9 +202,45 @@ class Session(TypedDict):
     status: SessionStatus
 
 
+class Circuit(TypedDict):
+    failures: int
+    open: bool
+
+
+class HttpSection(TypedDict):
+    circuits: Dict[str, Circuit]
+    heartbeat_interval: float
+    heartbeats_received: int
+    heartbeats_sent: int
+    peer_timeout: float
+    sends_heartbeats: bool
+
+
 class LowDisk(TypedDict):
     free_bytes: int
     node_id: str
+
+
+Role = Literal["leader", "follower", "candidate", "learner", "stopped", "client"]
+
+
+class _NodeFacts(TypedDict):
+    age_seconds: float
+    measured_at: float
+    role: Role
+    settings_hash: str
+    slots: int
+    version: str
+
+
+class NodeFacts(_NodeFacts, total=False):
+    disk_percent: Optional[int]
+    gpus: Optional[Dict[str, int]]
+    load: Optional[float]
+    memory_percent: Optional[int]
+
+
+PeerLink = Literal["udp", "tcp", "heartbeats", "relay"]
 
 
 PeerState = Literal["alive", "suspected", "failed", "unknown"]
@@ -217,10 +253,9 @@ class _Peer(TypedDict):
 
 
 class Peer(_Peer, total=False):
+    facts: Optional[NodeFacts]
+    link: Optional[PeerLink]
     raft_address: Optional[str]
-
-
-Role = Literal["leader", "follower", "candidate", "learner", "stopped", "client"]
 
 
 ConsensusMode = Literal["bully", "raft", "hybrid"]
@@ -280,6 +315,7 @@ class _Status(TypedDict):
 
 
 class Status(_Status, total=False):
+    http: HttpSection
     joining: Optional[str]
     leader_id: Optional[str]
     low_disks: List[LowDisk]

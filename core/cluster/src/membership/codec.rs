@@ -25,6 +25,10 @@ use super::identity::{ADDRESS_BYTES_MAX, Identity};
 /// what the shell adds to seal it.
 pub const PACKET_BYTES_MAX: usize = 1_336;
 
+/// Members known at once, failed ones included: the largest cluster that is promised, twice, so that
+/// a flood of forged identities cannot fill the memory.
+pub const MEMBERS_MAX: usize = 20_000;
+
 const TEXT_LENGTH_BYTES: usize = 1;
 const IDENTITY_BYTES_MAX: usize = (TEXT_LENGTH_BYTES + NAME_BYTES_MAX)
     + 8
@@ -37,11 +41,14 @@ const MEMBER_TAIL_BYTES: usize = 3;
 pub(super) const PACKET_MEMBERS_MAX: usize =
     PACKET_BYTES_MAX / (IDENTITY_BYTES_MIN + MEMBER_TAIL_BYTES) + 1;
 
-const _: () = assert!(1 + 3 * IDENTITY_BYTES_MAX + 2 + 1 + 2 <= PACKET_BYTES_MAX);
+const _: () =
+    assert!(1 + 3 * IDENTITY_BYTES_MAX + 2 + 1 + 2 + MEMBER_TAIL_BYTES <= PACKET_BYTES_MAX);
 const _: () = assert!(NAME_BYTES_MAX <= u8::MAX as usize && ADDRESS_BYTES_MAX <= u8::MAX as usize);
 
 /// Tag of an announcement, with which an unknown agent asks for admission.
 const ANNOUNCE: u8 = 7;
+/// Tag of the reply to a probe.
+const ACK: u8 = 2;
 
 /// Why bytes are not a packet, or a packet does not fit.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -156,6 +163,24 @@ pub(super) fn readdress_announce(
     Ok(Some(readdressed))
 }
 
+pub(super) fn is_ack(packet: &[u8]) -> bool {
+    packet.first() == Some(&ACK)
+}
+
+/// A packet with this header, and with news of one member if there is any.
+pub(super) fn packet(
+    header: &Header<Identity>,
+    news: Option<&foca::Member<Identity>>,
+) -> Result<Vec<u8>, CodecError> {
+    let mut packet = Vec::new();
+    Codec.encode_header(header, &mut packet)?;
+    if let Some(member) = news {
+        packet.put_u16(1);
+        Codec.encode_member(member, &mut packet)?;
+    }
+    Ok(packet)
+}
+
 /// The gossip addresses of everybody that a packet names.
 pub(super) fn addresses_in(packet: &[u8]) -> Result<Vec<SocketAddr>, CodecError> {
     let mut rest = packet;
@@ -174,7 +199,7 @@ pub(super) fn addresses_in(packet: &[u8]) -> Result<Vec<SocketAddr>, CodecError>
 fn parts(message: &Message<Identity>) -> (u8, Option<&Identity>, Option<u8>) {
     match message {
         Message::Ping(probe) => (1, None, Some(*probe)),
-        Message::Ack(probe) => (2, None, Some(*probe)),
+        Message::Ack(probe) => (ACK, None, Some(*probe)),
         Message::PingReq { target, probe_number } => (3, Some(target), Some(*probe_number)),
         Message::IndirectPing { origin, probe_number } => (4, Some(origin), Some(*probe_number)),
         Message::IndirectAck { target, probe_number } => (5, Some(target), Some(*probe_number)),
@@ -191,7 +216,7 @@ fn take_message(tag: u8, buf: &mut impl Buf) -> Result<Message<Identity>, CodecE
     let probe = |buf: &mut _| take_u8(buf, "the probe number");
     Ok(match tag {
         1 => Message::Ping(probe(buf)?),
-        2 => Message::Ack(probe(buf)?),
+        ACK => Message::Ack(probe(buf)?),
         3 => Message::PingReq { target: take_identity(buf)?, probe_number: probe(buf)? },
         4 => Message::IndirectPing { origin: take_identity(buf)?, probe_number: probe(buf)? },
         5 => Message::IndirectAck { target: take_identity(buf)?, probe_number: probe(buf)? },
@@ -278,7 +303,7 @@ fn take_text(buf: &mut impl Buf, max: usize, what: &'static str) -> Result<Strin
     String::from_utf8(bytes).map_err(|_not_utf8| CodecError::Text(what))
 }
 
-fn take_u8(buf: &mut impl Buf, what: &'static str) -> Result<u8, CodecError> {
+pub(super) fn take_u8(buf: &mut impl Buf, what: &'static str) -> Result<u8, CodecError> {
     ensure(buf, 1, what)?;
     Ok(buf.get_u8())
 }
@@ -288,7 +313,7 @@ fn take_u16(buf: &mut impl Buf, what: &'static str) -> Result<u16, CodecError> {
     Ok(buf.get_u16())
 }
 
-fn ensure(buf: &impl Buf, bytes: usize, what: &'static str) -> Result<(), CodecError> {
+pub(super) fn ensure(buf: &impl Buf, bytes: usize, what: &'static str) -> Result<(), CodecError> {
     if buf.remaining() < bytes { Err(CodecError::Truncated(what)) } else { Ok(()) }
 }
 

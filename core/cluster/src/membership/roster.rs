@@ -3,7 +3,7 @@
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use core::hash::{Hash, Hasher};
+use core::cmp::Reverse;
 use core::net::SocketAddr;
 
 use ringrift_core::id::NodeId;
@@ -21,6 +21,22 @@ pub enum State {
     Failed,
 }
 
+/// The way by which the state of a member is known, the best one first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Link {
+    /// SWIM.
+    Udp,
+    /// SWIM, whose probes reach the member only by TCP.
+    Tcp,
+    /// Heartbeats.
+    Heartbeats,
+    /// Heartbeats of a member that takes no connections.
+    Relay,
+}
+
+/// The word of one detector about one member.
+pub(super) type Sighting<'a> = (&'a Identity, State, Link);
+
 /// A member as this one sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
@@ -28,6 +44,8 @@ pub struct Member {
     pub node_id: NodeId,
     /// Whether it works.
     pub state: State,
+    /// How that is known.
+    pub link: Link,
     /// Grows with every start of the agent.
     pub generation: u64,
     /// The gossip address.
@@ -38,48 +56,38 @@ pub struct Member {
     pub raft_address: Option<String>,
 }
 
-/// Every node once, this one included. foca knows a node as two members when it came back at another
-/// address, or when two agents have one name. The member that works counts; of two that work, or of two
-/// that failed, the one with the later generation.
-pub(super) fn of<'a>(
-    own: &'a Identity,
-    own_left: bool,
-    others: impl Iterator<Item = &'a foca::Member<Identity>>,
-) -> Vec<Member> {
-    let rank = |(identity, state): (&'a Identity, State)| (state != State::Failed, identity);
-    let mut nodes: BTreeMap<&NodeId, (&Identity, State)> = BTreeMap::new();
-    for member in others {
-        let candidate = (member.id(), state_of(member));
-        let held = nodes.entry(member.id().node_id()).or_insert(candidate);
-        if rank(candidate) > rank(*held) {
-            *held = candidate;
+/// Every node once, sorted by name. A node is seen several times if it came back at another address, if two agents have one
+/// name, or if both detectors know it. A sighting that works counts first, then the later generation, then the better link.
+pub(super) fn best<'a>(
+    sightings: impl Iterator<Item = Sighting<'a>>,
+) -> BTreeMap<&'a NodeId, Sighting<'a>> {
+    let rank =
+        |(identity, state, link): Sighting<'a>| (state != State::Failed, identity, Reverse(link));
+    let mut nodes = BTreeMap::new();
+    for sighting in sightings {
+        let held = nodes.entry(sighting.0.node_id()).or_insert(sighting);
+        if rank(sighting) > rank(*held) {
+            *held = sighting;
         }
     }
-    let own_state = if own_left { State::Failed } else { State::Alive };
-    nodes.insert(own.node_id(), (own, own_state));
-    nodes.into_values().map(|(identity, state)| member(identity, state)).collect()
+    nodes
 }
 
-/// A number that changes whenever the result of [`of`] would change.
-pub(super) fn fingerprint<'a>(
-    own: &Identity,
-    own_left: bool,
-    others: impl Iterator<Item = &'a foca::Member<Identity>>,
-) -> u64 {
-    let one = |identity: &Identity, state: State| {
-        let mut hash = Fnv::new();
-        (identity, state).hash(&mut hash);
-        hash.finish()
-    };
-    let own_state = if own_left { State::Failed } else { State::Alive };
-    // foca shuffles its members, so the sum must not depend on their order.
-    let sum = |sum: u64, member: &foca::Member<Identity>| {
-        sum.wrapping_add(one(member.id(), state_of(member)))
-    };
-    others.fold(one(own, own_state), sum)
+/// The roster of the member `own`.
+pub(super) fn of<'a>(own: Sighting<'a>, others: impl Iterator<Item = Sighting<'a>>) -> Vec<Member> {
+    let mut nodes = best(others);
+    nodes.insert(own.0.node_id(), own);
+    nodes.into_values().map(member).collect()
 }
 
-fn state_of(member: &foca::Member<Identity>) -> State {
+/// A number that changes with each sighting, and not with their order: foca shuffles its members.
+pub(super) fn fingerprint<'a>(sightings: impl Iterator<Item = Sighting<'a>>) -> u64 {
+    let digest =
+        |(identity, state, link): Sighting<'_>| identity.digest((link as u64) << 8 | state as u64);
+    sightings.map(digest).fold(0, u64::wrapping_add)
+}
+
+pub(super) fn state_of(member: &foca::Member<Identity>) -> State {
     match member.state() {
         foca::State::Alive => State::Alive,
         foca::State::Suspect => State::Suspected,
@@ -87,35 +95,15 @@ fn state_of(member: &foca::Member<Identity>) -> State {
     }
 }
 
-fn member(identity: &Identity, state: State) -> Member {
+fn member((identity, state, link): Sighting<'_>) -> Member {
     Member {
         node_id: identity.node_id().clone(),
         state,
+        link,
         generation: identity.generation(),
         swim_address: identity.swim_address(),
         http_address: identity.http_address().to_string(),
         raft_address: identity.raft_address().map(ToString::to_string),
-    }
-}
-
-/// FNV-1a: this crate has no hasher of its own, and this use needs none that resists an attacker.
-struct Fnv(u64);
-
-impl Fnv {
-    fn new() -> Self {
-        Self(0xcbf2_9ce4_8422_2325)
-    }
-}
-
-impl Hasher for Fnv {
-    fn finish(&self) -> u64 {
-        self.0
-    }
-
-    fn write(&mut self, bytes: &[u8]) {
-        for byte in bytes {
-            self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
-        }
     }
 }
 
@@ -129,42 +117,32 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_moved_appears_once_under_its_later_generation() {
-        let own = identity("a", 1, 1);
-        let before = foca::Member::new(identity("b", 1, 2), 0, foca::State::Down);
-        let after = foca::Member::new(identity("b", 2, 3), 0, foca::State::Suspect);
-        let own_past = foca::Member::new(identity("a", 0, 9), 0, foca::State::Down);
-        for order in [[&before, &after, &own_past], [&own_past, &after, &before]] {
-            let seen: Vec<_> = of(&own, false, order.into_iter())
-                .into_iter()
-                .map(|member| (member.node_id.to_string(), member.generation, member.state))
-                .collect();
-            let expected =
-                [("a".to_string(), 1, State::Alive), ("b".to_string(), 2, State::Suspected)];
-            assert_eq!(seen, expected);
-        }
-    }
-
-    #[test]
-    fn a_member_that_works_counts_before_a_later_one_that_failed() {
-        let own = identity("a", 1, 1);
-        let works = foca::Member::new(identity("b", 1, 2), 0, foca::State::Suspect);
-        let failed = foca::Member::new(identity("b", 7, 3), 0, foca::State::Down);
-        for order in [[&works, &failed], [&failed, &works]] {
-            let seen = of(&own, false, order.into_iter());
-            assert_eq!((seen[1].generation, seen[1].state), (1, State::Suspected));
+    fn a_node_appears_once_by_its_best_sighting() {
+        use Link::{Heartbeats, Udp};
+        use State::{Alive, Failed, Suspected};
+        let (own, own_past) = (identity("a", 1, 1), identity("a", 0, 9));
+        let (old, new) = (identity("b", 1, 2), identity("b", 2, 3));
+        for (better, worse) in [
+            ((&new, Suspected, Udp), (&old, Alive, Udp)),
+            ((&old, Suspected, Udp), (&new, Failed, Udp)),
+            ((&old, Alive, Heartbeats), (&old, Failed, Udp)),
+            ((&old, Suspected, Udp), (&old, Alive, Heartbeats)),
+        ] {
+            let (own, past) = ((&own, Alive, Udp), (&own_past, Failed, Udp));
+            for order in [[better, worse, past], [past, worse, better]] {
+                assert_eq!(of(own, order.into_iter()), [member(own), member(better)]);
+            }
         }
     }
 
     #[test]
     fn the_fingerprint_follows_states_and_not_order() {
-        let own = identity("a", 1, 1);
-        let alive = foca::Member::alive(identity("b", 1, 2));
-        let suspected = foca::Member::new(identity("b", 1, 2), 0, foca::State::Suspect);
-        let third = foca::Member::alive(identity("c", 1, 3));
-        let of =
-            |members: &[&foca::Member<Identity>]| fingerprint(&own, false, members.iter().copied());
-        assert_eq!(of(&[&alive, &third]), of(&[&third, &alive]));
-        assert_ne!(of(&[&alive, &third]), of(&[&suspected, &third]));
+        let (b, c) = (identity("b", 1, 2), identity("c", 1, 3));
+        let of = |members: [(&Identity, State); 2]| {
+            fingerprint(members.into_iter().map(|(identity, state)| (identity, state, Link::Udp)))
+        };
+        let both = of([(&b, State::Alive), (&c, State::Alive)]);
+        assert_eq!(both, of([(&c, State::Alive), (&b, State::Alive)]));
+        assert_ne!(both, of([(&b, State::Suspected), (&c, State::Alive)]));
     }
 }

@@ -5,7 +5,24 @@ use alloc::collections::BTreeMap;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use super::Timer;
+use super::identity::Identity;
+
+/// A timer that is handed back when it is due.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Timer {
+    pub(super) due: Duration,
+    /// Whether it came late once, and was given more time.
+    pub(super) graced: bool,
+    pub(super) event: foca::Timer<Identity>,
+}
+
+impl Timer {
+    /// When to hand it back, in the time that each step is given.
+    #[must_use]
+    pub fn due(&self) -> Duration {
+        self.due
+    }
+}
 
 /// The subject of a timer. foca keeps one member for each address, so one timer of each kind for each
 /// address is enough. So a flood of forged identities cannot make the queue longer than the roster.

@@ -15,7 +15,7 @@ use crate::event::Event;
 use crate::id::{Token, WorkId};
 use crate::limits;
 use crate::machine::items::admission::Source;
-use crate::machine::runs::tasks::begun;
+use crate::machine::runs::tasks::{CANCELLED, begun};
 use crate::machine::state::digest;
 use crate::machine::state::facts::ForgottenKey;
 use crate::machine::{Machine, clip, invalid};
@@ -106,7 +106,7 @@ impl Machine {
                 let begun = begun(item);
                 self.mark_cancelled(id);
                 // No other item will deliver this part of its run, so the planner must know.
-                self.fail_part(id, begun, "cancelled by request".to_string());
+                self.fail_part(id, begun, CANCELLED.to_string());
                 Ok(Reply::Done)
             }
             State::Cancelled { .. } => Ok(Reply::Done),

@@ -16,6 +16,9 @@ use crate::run::tasks::TaskEnd;
 use crate::run::{JobSpec, Ledger, Run, RunOutcome, RunSpec};
 use crate::time::{Moment, Span};
 
+/// The error of a part of a run that somebody cancelled.
+pub(in crate::machine) const CANCELLED: &str = "cancelled by request";
+
 /// The state of a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TaskState {
@@ -97,7 +100,11 @@ impl Machine {
             at,
             text: if has_room { text.into() } else { Box::default() },
         };
-        if let Some(run) = self.facts.run_mut(&run) {
+        self.keep_end(&run, index, end, is_done);
+    }
+
+    fn keep_end(&mut self, id: &RunId, index: u32, end: TaskEnd, is_done: bool) {
+        if let Some(run) = self.facts.run_mut(id) {
             let tasks = &mut run.ledger.tasks;
             let before = tasks.bytes;
             tasks.end(index, end, is_done);
@@ -129,6 +136,42 @@ impl Machine {
         {
             run.ledger.tasks.again.insert(origin.index, origin.replay.saturating_add(1));
         }
+    }
+
+    /// Cancels a task, whether it has a work item or not.
+    pub(in crate::machine) fn cancel_task(
+        &mut self,
+        id: &RunId,
+        index: u32,
+    ) -> Result<Reply, Refusal> {
+        self.run(id).ok_or_else(|| Refusal::UnknownRun(id.clone()))?;
+        let Some(JobTask { work_id, state, .. }) = self.task(id, index) else {
+            return Err(invalid("index", format!("is {index}, but the run has no such task")));
+        };
+        match (work_id, state) {
+            (Some(item), _) => return self.cancel(item),
+            (None, TaskState::Failed | TaskState::Cancelled) => return Ok(Reply::Done),
+            (None, TaskState::Waiting | TaskState::Running | TaskState::Done) => {}
+        }
+        let run = self.active_run(id)?;
+        let replay = run.ledger.tasks.again.get(&index).copied();
+        if replay.is_none() && index < run.plan.next_task() {
+            return Err(invalid(
+                "index",
+                "is a task that ended when the cluster did not keep single tasks yet",
+            ));
+        }
+        if let Some(run) = self.facts.run_mut(id) {
+            run.ledger.tasks.again.remove(&index);
+        }
+        let replay = replay.unwrap_or(0);
+        let text =
+            if self.make_room_for_task(CANCELLED) { CANCELLED.into() } else { Box::default() };
+        let (work_id, at) = (TaskEnd::NO_ITEM, self.facts.now);
+        let end = TaskEnd { work_id, replay, node: None, attempts: 0, took: Span(0), at, text };
+        self.keep_end(id, index, end, false);
+        self.count_failure(Origin { run: id.clone(), matchup: 0, index, replay }, CANCELLED.into());
+        Ok(Reply::Done)
     }
 
     /// Lets failed tasks of a Job run again: one, or all. A Job that has ended goes on, also with the tasks
@@ -164,7 +207,7 @@ impl Machine {
         };
         self.index.remove_run(run);
         let before = run.ledger.tasks.bytes;
-        let retried = run.ledger.tasks.retry(index);
+        let retried = run.ledger.tasks.retry(index, run.plan.next_task());
         let freed = before.saturating_sub(run.ledger.tasks.bytes);
         self.index.task_bytes = self.index.task_bytes.saturating_sub(freed);
         reopen(run, retried);
@@ -196,9 +239,9 @@ impl Machine {
             let problem = "did not begin, since a run that it waited for failed; submit it again with --again";
             return Err(invalid("run_id", problem));
         }
-        let added = run.plan.next.first().copied().unwrap_or(0);
+        let added = run.plan.next_task();
         let is_kept = u64::from(*tasks_failed) == tasks.failed.len() as u64;
-        if added != run.ledger.tasks_settled() || !is_kept {
+        if added != run.ledger.tasks_settled(added) || !is_kept {
             let problem = "ended when the cluster did not keep single tasks yet; submit it again under another id";
             return Err(invalid("run_id", problem));
         }
@@ -283,7 +326,7 @@ impl Machine {
         let ended = |end: &'a TaskEnd, state| JobTask {
             index,
             state,
-            work_id: Some(end.work_id),
+            work_id: Some(end.work_id).filter(|id| *id != TaskEnd::NO_ITEM),
             node: end.node.as_ref(),
             attempts: end.attempts,
             took: Some(end.took),

@@ -76,6 +76,10 @@ impl Bench {
         self.apply(Command::RetryRun { run: id(), index })
     }
 
+    fn cancel_task(&mut self, index: u32) -> Result<Reply, Refusal> {
+        self.apply(Command::CancelTask { run: id(), index })
+    }
+
     fn outcome(&self) -> Option<&RunOutcome> {
         self.machine.run(&id())?.outcome.as_ref()
     }
@@ -360,4 +364,48 @@ fn more_tasks_wait_while_they_end_fast() {
     let run = bench.machine.run(&id()).expect("the run");
     let room = |ended| bench.machine.room_to_plan(run, ended);
     assert_eq!([room(0), room(32), room(500)], [64, 64, 1_000]);
+}
+
+#[test]
+fn a_task_that_is_cancelled_before_its_turn_does_not_run_until_it_is_retried() {
+    let mut bench = with_job(None);
+    assert!(bench.step());
+    for index in [1, 3, 4, 9, 9] {
+        bench.cancel_task(index).expect("cancelled");
+    }
+    bench.cancel_task(10).expect_err("no such task");
+    assert!(bench.step());
+    assert_eq!(bench.machine.run_items(&id()).outstanding, 3, "only task 1 made room");
+    assert_eq!(bench.machine.task(&id(), 9).expect("a task").work_id, None);
+    bench.cancel_task(7).expect("cancelled");
+    bench.retry(Some(7)).expect("retried before its turn");
+    bench.retry(Some(1)).expect("retried");
+    bench.cancel_task(1).expect("cancelled before its second play");
+    bench.play_out(&[]);
+    assert_eq!(bench.of(TaskState::Failed), [1, 3, 4, 9]);
+    assert_eq!(bench.of(TaskState::Done), [0, 2, 5, 6, 7, 8]);
+    assert_eq!(bench.retry(None), Ok(Reply::RunRetried { tasks: 4 }));
+    bench.play_out(&[]);
+    assert_eq!(bench.outcome(), Some(&RunOutcome::Succeeded));
+    assert_eq!(bench.machine.run(&id()).expect("the run").ledger.tasks_done, 10);
+}
+
+#[test]
+fn a_job_that_a_cancelled_task_ended_early_can_be_retried() {
+    let mut bench = with_job(Some(0));
+    bench.cancel_task(8).expect("cancelled");
+    bench.play_out(&[]);
+    assert_eq!(bench.of(TaskState::Cancelled).len(), 9);
+    assert_eq!(bench.retry(None), Ok(Reply::RunRetried { tasks: 10 }));
+    bench.play_out(&[]);
+    assert_eq!(bench.of(TaskState::Done).len(), 10);
+}
+
+#[test]
+fn no_slots_are_wanted_for_cancelled_tasks() {
+    let mut bench = with_job(None);
+    for index in 1..10 {
+        bench.cancel_task(index).expect("cancelled");
+    }
+    assert_eq!(bench.machine.wanted()[&QueueName::default()].slots, 1);
 }

@@ -65,6 +65,7 @@ impl Told {
                 later
             }
             Event::NodeGone { .. }
+            | Event::OnNode { .. }
             | Event::NodeDrained { .. }
             | Event::NodeResumed { .. }
             | Event::RunChanged { .. }

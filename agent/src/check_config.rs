@@ -1,0 +1,58 @@
+//! `ringrift-agent --check-config`.
+
+use std::fs::File;
+use std::io::{self, Write as _};
+
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, CommandFactory as _};
+use ringrift_guard::SecretSource;
+
+use crate::args::Args;
+use crate::config::{Config, ConfigError};
+
+/// Prints each setting of this process with its source, and the values that follow from them.
+///
+/// # Errors
+/// The first setting that is wrong or contradicts another.
+pub fn print(args: Args) -> Result<(), ConfigError> {
+    let print = |line: String| drop(writeln!(io::stdout(), "{line}"));
+    let (command, given) = (Args::command(), Args::command().get_matches());
+    command.get_arguments().filter_map(|setting| line(setting, &given)).for_each(print);
+    let Config { data_dir, slots, secret, membership: it, .. } = Config::from_args(args)?;
+    if let SecretSource::File(path) = secret
+        && let Err(error) = File::open(&path)
+    {
+        let problem = format!("is {}, which cannot be read: {error}", path.display());
+        return Err(ConfigError::Setting { setting: "--token-file", problem });
+    }
+    print(format!("\nslots: {slots}\ndata directory: {}", data_dir.display()));
+    print(match it.has_swim() {
+        true => format!(
+            "SWIM: failure timeout {:?}, ping interval {:?}, suspicion timeout {:?}, gossip interval {:?}",
+            it.failure_timeout, it.probe_period, it.suspicion, it.gossip_period
+        ),
+        false => "SWIM: off".to_owned(),
+    });
+    print(format!(
+        "heartbeats, where they are used: every {:?}, failed after {:?}",
+        it.heartbeat_interval, it.peer_timeout
+    ));
+    print("the settings fit together".to_owned());
+    Ok(())
+}
+
+fn line(setting: &Arg, given: &ArgMatches) -> Option<String> {
+    let (id, flag) = (setting.get_id().as_str(), setting.get_long()?);
+    let variable = setting.get_env().filter(|_| !setting.is_hide_set())?;
+    let source = match given.value_source(id) {
+        Some(ValueSource::CommandLine) => "flag".into(),
+        Some(ValueSource::EnvVariable) => variable.to_string_lossy(),
+        _ => "default".into(),
+    };
+    let value = match given.get_raw(id) {
+        None => "-".to_owned(),
+        Some(_) if setting.is_hide_env_values_set() => "(hidden)".to_owned(),
+        Some(values) => values.map(|value| value.to_string_lossy()).collect::<Vec<_>>().join(","),
+    };
+    Some(format!("--{flag:<26} {value:<24} {source}"))
+}

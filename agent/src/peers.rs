@@ -1,0 +1,125 @@
+//! Calls to other agents: by TLS, with bounded replies, and through a [circuit breaker](ringrift_cluster::breaker).
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use reqwest::{Method, RequestBuilder, Response};
+use ringrift_client::root_cause;
+use ringrift_cluster::breaker::{Breakers, Circuit};
+use ringrift_cluster::membership::Profile;
+use ringrift_guard::Guard;
+
+/// A machine that vanished does not refuse a connection; it stays silent. The wait for it is a tenth of the failure timeout,
+/// so that slow links need one setting, and at least this.
+const CONNECT_PATIENCE_MIN: Duration = Duration::from_millis(500);
+/// The longest request is a claim that waits 60 s for work.
+pub(crate) const CALL_PATIENCE: Duration = Duration::from_secs(70);
+/// The largest reply: 256 claimed items with full payloads, and their escapes.
+pub(crate) const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The way to other agents; cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Peers {
+    http: reqwest::Client,
+    guard: Guard,
+    breakers: Arc<Mutex<Breakers>>,
+}
+
+/// Why another agent did not reply.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Lost {
+    /// No program listens at the address. The request may be sent again.
+    #[error("{0}")]
+    Refused(String),
+    /// The request never left for another reason. It may be sent again.
+    #[error("{0}")]
+    Unsent(String),
+    /// It left, and no reply came.
+    #[error("{0}")]
+    Unanswered(String),
+}
+
+impl From<reqwest::Error> for Lost {
+    fn from(error: reqwest::Error) -> Self {
+        let causes = std::iter::successors(error.source(), |cause| (*cause).source());
+        let mut kinds = causes.filter_map(|cause| cause.downcast_ref().map(io::Error::kind));
+        let cause = root_cause(&error);
+        match error.is_connect() {
+            true if kinds.any(|kind| kind == io::ErrorKind::ConnectionRefused) => {
+                Self::Refused(cause)
+            }
+            true => Self::Unsent(cause),
+            false => Self::Unanswered(cause),
+        }
+    }
+}
+
+impl Peers {
+    /// Calls with the certificate that comes from the guard's secret.
+    ///
+    /// # Errors
+    /// When no TLS or TCP stack can be set up.
+    pub fn new(guard: Guard, membership: Profile) -> Result<Self, Box<dyn Error + Send + Sync>> {
+        let http = ringrift_client::http(Some(guard.trust()))?;
+        let patience = (membership.failure_timeout / 10).max(CONNECT_PATIENCE_MIN);
+        let http = http.connect_timeout(patience).timeout(CALL_PATIENCE).build()?;
+        Ok(Self { http, guard, breakers: Arc::default() })
+    }
+
+    pub(crate) fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    /// The addresses whose last call timed out.
+    pub(crate) fn circuits(&self) -> BTreeMap<String, Circuit> {
+        self.breakers().circuits(self.guard.clock().monotonic()).clone()
+    }
+
+    /// Sends a request, unless the circuit of the address is open. `fill` adds headers and a body.
+    pub(crate) async fn send(
+        &self,
+        method: Method,
+        address: &str,
+        path: &str,
+        fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
+    ) -> Result<Response, Lost> {
+        if !self.breakers().allows(address, self.guard.clock().monotonic()) {
+            return Err(Lost::Unsent("the last calls to it timed out".to_owned()));
+        }
+        self.send_ignoring_breaker(method, address, path, fill).await
+    }
+
+    /// Sends a request even if the circuit is open. Gossip does this, since it must find out which agents are alive.
+    pub(crate) async fn send_ignoring_breaker(
+        &self,
+        method: Method,
+        address: &str,
+        path: &str,
+        fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
+    ) -> Result<Response, Lost> {
+        let outcome =
+            fill(self.http.request(method, format!("https://{address}{path}"))).send().await;
+        let timed_out = outcome.as_ref().is_err_and(reqwest::Error::is_timeout);
+        self.breakers().record(address, timed_out, self.guard.clock().monotonic());
+        Ok(outcome?)
+    }
+
+    fn breakers(&self) -> MutexGuard<'_, Breakers> {
+        self.breakers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The body of a reply.
+pub(crate) async fn collect_reply(mut reply: Response) -> Result<Vec<u8>, Lost> {
+    let mut collected = Vec::new();
+    while let Some(chunk) = reply.chunk().await? {
+        if collected.len().saturating_add(chunk.len()) > REPLY_BYTES_MAX {
+            return Err(Lost::Unanswered(format!("its reply exceeds {REPLY_BYTES_MAX} bytes")));
+        }
+        collected.extend_from_slice(&chunk);
+    }
+    Ok(collected)
+}
