@@ -27,7 +27,7 @@ const SLOWNESS: Duration = Duration::from_secs(2);
 /// The settings of a simulation.
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub(crate) struct SwimArgs {
-    /// Members of the cluster. 10,000 need 3 GB of memory.
+    /// Members of the cluster. 10,000 need 4 GB of memory.
     #[arg(long, default_value_t = 100)]
     nodes: u16,
     /// Members that are killed.
