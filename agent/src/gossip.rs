@@ -23,7 +23,7 @@ use calls::{CALLS_MAX, SealedCalls};
 use detector::Detector;
 use envelope::Envelope;
 use inbox::{GossipSender, Request};
-pub use ringrift_cluster::membership::{Health, Link, Member, Mode, Profile, ProfileError, State};
+pub use ringrift_cluster::membership::{Health, Link, Member, Mode, Profile, State};
 use ringrift_cluster::membership::{Identity, IdentityError, Membership};
 use ringrift_core::id::NodeId;
 use ringrift_wire::SWIM_PORT;

@@ -107,6 +107,10 @@ impl Relay {
             .map_err(|error| Lost::Unanswered(error.to_string()))
     }
 
+    pub(crate) fn is_full(&self) -> bool {
+        self.streams().len() >= RELAYED_MAX
+    }
+
     pub(crate) fn has_stream(&self, node: &NodeId) -> bool {
         self.streams().contains_key(node)
     }

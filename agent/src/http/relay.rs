@@ -37,7 +37,7 @@ pub(crate) async fn open(
     let node: NodeId = convert::id("node_id", &node_id)?;
     let (upgrade, response) = upgrade_to(UPGRADE, &mut request)?;
     let (relay, stopping) = (Arc::clone(&doors.port.relay), doors.requests.stopping.clone());
-    if relay.nodes().len() >= RELAYED_MAX {
+    if relay.is_full() {
         let text =
             format!("this agent holds the streams of {RELAYED_MAX} agents behind NAT already");
         return Err(Failure::problem(Code::Unavailable, text));
