@@ -1,10 +1,13 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo test verify fix e2e chaos bench bench-queue bench-tasks kills gossip systemd bench-docs wheel crds image tools sim clean-tools help
+.PHONY: demo test verify fix e2e chaos bench bench-queue bench-tasks kills gossip systemd bench-docs wheel empty-root crds image tools sim clean-tools help
 .DEFAULT_GOAL := help
 
-RELEASE = $(or $(CARGO_TARGET_DIR),target)/release
+TARGET = $(or $(CARGO_TARGET_DIR),target)
+RELEASE = $(TARGET)/release
+MACHINE = $(shell uname -m)-unknown-linux-gnu
+STATIC = $(TARGET)/$(MACHINE)/release
 CACHE = $(or $(RINGRIFT_CACHE),$(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ringrift)
 SEEDS ?= 200
 # Import groups are unstable in rustfmt.toml; as an argument they work on the stable toolchain.
@@ -53,26 +56,29 @@ bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part,
 
 bench-tasks: wheel ## programs and functions beside HyperQueue, Ray and GNU parallel, then their page
 	@tests/packages python3-venv parallel
-	cargo build --release --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
-	@tests/programs/run $(RELEASE)/../wheel peers.py docs/benchmarks/tasks.md $(RELEASE)/examples/programs
+	packaging/build-static $(MACHINE) --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
+	@tests/programs/run $(TARGET)/wheel peers.py docs/benchmarks/tasks.md $(STATIC)/examples/programs
 
 kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, leashes and programs get SIGKILL; KILLS="--minutes 5"
 	@tests/packages python3-venv
-	@tests/programs/run $(RELEASE)/../wheel kills.py $(RELEASE)/../kills $(KILLS)
+	@tests/programs/run $(TARGET)/wheel kills.py $(TARGET)/kills $(KILLS)
 
-gossip: ## thirty agents in network namespaces under faults, beside Serf
+gossip: wheel ## thirty agents in network namespaces under faults, beside Serf
 	@tests/packages python3 util-linux mount iproute2 nftables serf
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
-	@tests/network/run thirty.py $(RELEASE)
+	@tests/network/run thirty.py $(STATIC)
 
-systemd: ## the agent under a real systemd with cgroup v2, in an emulated machine: limits of tasks, restarts of the agent
+systemd: wheel ## the agent under a real systemd with cgroup v2, in an emulated machine: limits of tasks, restarts of the agent
 	@tests/packages qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs util-linux binutils
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
-	@tests/systemd/run $(RELEASE)
+	@tests/systemd/run $(STATIC)
 
-wheel: ## a Python package with the three programs inside, in target/wheel
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
-	@clients/python/wheel $(RELEASE) $(RELEASE)/../wheel
+wheel: ## a Python package with the three static programs inside, in target/wheel
+	packaging/build-static $(MACHINE) --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
+	@rm -f $(TARGET)/wheel/ringrift-*.whl
+	@clients/python/wheel $(STATIC) $(TARGET)/wheel
+
+empty-root: wheel ## the programs of that package in a root folder without any library
+	@tests/packages util-linux mount iproute2
+	@tests/empty-root $(TARGET)/wheel/ringrift-*.whl
 
 bench-docs: ## docs/benchmarks.md and its plots, from the figures of the last bench
 	cargo build --release -p ringrift-bench
@@ -83,7 +89,7 @@ crds: ## write the custom resources' YAML from their Rust types
 
 image: ## target/image/ringrift.tar, without a container engine (with one: tests/image/Dockerfile)
 	cargo build --release --workspace --bins
-	@tests/image/build $(RELEASE)/../image
+	@tests/image/build $(TARGET)/image
 
 tools: ## what the tests need and this machine lacks; the cache is outside of the repository
 	@tests/packages stockfish containerd runc containernetworking-plugins iproute2 nftables openssl curl

@@ -220,14 +220,17 @@ async fn find(program: &Path) -> io::Result<Found> {
     let paths = ["LD_LIBRARY_PATH", "PATH"].map(|name| Some((name, std::env::var_os(name)?)));
     let mut command = Command::new(program);
     command.arg("probe").env_clear().envs(paths.into_iter().flatten()).kill_on_drop(true);
-    let mut asked = std::pin::pin!(command.stdin(Stdio::null()).stderr(Stdio::null()).output());
+    let mut asked = std::pin::pin!(command.stdin(Stdio::null()).output());
     let replied = if let Ok(replied) = tokio::time::timeout(REPLY_USUAL, &mut asked).await {
         replied
     } else {
         tracing::warn!("the GPU driver has not replied for {REPLY_USUAL:?}; still waiting");
         asked.await
     };
-    let Output { status, stdout, stderr: _ } = replied?;
+    let Output { status, stdout, stderr } = replied?;
+    if !stderr.is_empty() {
+        tracing::warn!(said = %String::from_utf8_lossy(&stderr).trim(), "the look for GPUs had trouble");
+    }
     serde_json::from_slice(&stdout)
         .map_err(|error| io::Error::other(format!("the probe ended with {status}: {error}")))
 }

@@ -67,6 +67,8 @@ fn a_probe_finds_the_cards_that_work_and_names_the_others() {
     let [lost, sick] = &faults[..] else { panic!("{faults:?}") };
     assert!(lost.starts_with("GPU 2: ") && lost.contains("fell off"), "{lost}");
     assert_eq!(sick, "GPU-g (NVIDIA H100): it needs a reset: nvidia-smi --gpu-reset");
+    std::fs::write(&cards, "00000000:3B:00.0 GPU-b 143771 crashes NVIDIA H200\n").unwrap();
+    assert_eq!(driver(&cards).faults, ["the library of NVIDIA's driver crashed with signal 6"]);
     // The library is there, and the driver is not.
     assert_eq!(driver(Path::new("/nonexistent")).faults, [""; 0]);
 }
@@ -83,8 +85,11 @@ echo '00000000:1A:00.0, GPU-a, 24576, NVIDIA GeForce RTX 4090'
 ";
     std::fs::write(&program, script).unwrap();
     std::fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
+    let mut probe = probe();
     let Found { gpus, faults } =
-        found(probe().env("LD_LIBRARY_PATH", dir.path()).env("PATH", dir.path()));
+        found(probe.env("LD_LIBRARY_PATH", dir.path()).env("PATH", dir.path()));
+    let said = String::from_utf8(probe.output().unwrap().stderr).unwrap();
+    assert!(said.starts_with("cannot use NVIDIA's library ("), "{said}");
     let expected =
         [gpu("GPU-a", "NVIDIA GeForce RTX 4090", 24_576), gpu("GPU-b", "NVIDIA H200", 143_771)];
     assert_eq!((&gpus[..], &faults[..]), (&expected[..], &[][..]));

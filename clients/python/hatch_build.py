@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import platform
-import re
 from pathlib import Path
 from typing import Any, Dict, List
 
@@ -28,7 +27,8 @@ class ProgramsHook(BuildHookInterface[Any]):
 
 
 def platform_of(programs: List[Path]) -> str:
-    """The platform tag: Linux with the oldest C library that has all that the programs need."""
-    found = (re.findall(rb"GLIBC_2\.(\d+)", program.read_bytes()) for program in programs)
-    minor = max((int(number) for numbers in found for number in numbers), default=17)
-    return f"manylinux_2_{minor}_{platform.machine()}"
+    """The platform tag. Static programs run on any Linux. A dynamic one names its loader in its first page."""
+    machine = platform.machine()
+    if any(b"/ld-linux" in program.read_bytes()[:4_096] for program in programs):
+        return f"linux_{machine}"
+    return f"manylinux_2_17_{machine}.musllinux_1_1_{machine}"

@@ -1,6 +1,6 @@
 // A stand-in for the library of NVIDIA's driver, as `agent/tests/gpus.rs` needs it. The file FAKE_CARDS has a line for
-// each card: its place, its id, its mebibytes, its state, and its model. States: ok, lost, denied, hangs, sick, which
-// needs a reset, linked with all others of this state, or divided, which shows two parts of the card.
+// each card: its place, its id, its mebibytes, its state, and its model. States: ok, lost, denied, hangs, crashes, sick,
+// which needs a reset, linked with all others of this state, or divided, which shows two parts of the card.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +20,7 @@ static card cards[16], parts[2];
 static unsigned count;
 
 int nvmlInit_v2(void) {
+  puts("a library may print something");
   const char *path = getenv("FAKE_CARDS");
   FILE *file = fopen(path ? path : "cards", "r"); // an agent gives its probe no such variable
   if (!file) return DRIVER_NOT_LOADED;
@@ -34,6 +35,7 @@ int nvmlDeviceGetCount_v2(unsigned *number) { *number = count; return OK; }
 int nvmlDeviceGetHandleByIndex_v2(unsigned index, card **device) {
   *device = &cards[index];
   if (!strcmp(cards[index].state, "hangs")) sleep(600);
+  if (!strcmp(cards[index].state, "crashes")) abort();
   if (!strcmp(cards[index].state, "denied")) return NO_PERMISSION;
   return strcmp(cards[index].state, "lost") ? OK : GPU_LOST;
 }

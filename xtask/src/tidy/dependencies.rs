@@ -12,6 +12,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "ringrift-agent",
         &[
+            "ringrift-carried",
             "ringrift-client",
             "ringrift-cluster",
             "ringrift-consensus",
@@ -26,6 +27,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "ringrift-worker",
         ],
     ),
+    ("ringrift-carried", &[]),
     (
         "ringrift-cli",
         &["ringrift-client", "ringrift-core", "ringrift-match", "ringrift-trust", "ringrift-wire"],
@@ -58,6 +60,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("ringrift-guard", &["ringrift-system", "ringrift-trust"]),
     ("ringrift-leash", &[]),
     ("ringrift-match", &["ringrift-wire", "ringrift-core"]),
+    ("ringrift-nvml", &[]),
     ("ringrift-stats", &[]),
     ("ringrift-system", &["ringrift-core", "ringrift-trust"]),
     ("ringrift-telemetry", &[]),
@@ -66,7 +69,14 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("ringrift-wire", &["ringrift-core"]),
     (
         "ringrift-worker",
-        &["ringrift-client", "ringrift-core", "ringrift-leash", "ringrift-system", "ringrift-wire"],
+        &[
+            "ringrift-carried",
+            "ringrift-client",
+            "ringrift-core",
+            "ringrift-leash",
+            "ringrift-system",
+            "ringrift-wire",
+        ],
     ),
 ];
 /// Crates that are no part of the product.

@@ -1,17 +1,15 @@
 //! The agent's side of the leashes.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, Write as _};
-use std::os::fd::{AsRawFd as _, OwnedFd};
-use std::path::PathBuf;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use ringrift_carried::Carried;
 use ringrift_leash::{Inbox, Order, Report, Successor, pack};
-use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
-use rustix::io::Errno;
 use rustix::process::{Pid, Signal, getsid, kill_process_group};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
@@ -22,8 +20,6 @@ use crate::gpus;
 
 /// By these variables a program sees the GPUs that it has reserved.
 const GPU_VARIABLES: [&str; 2] = [gpus::NVIDIA_VARIABLE, gpus::AMD_VARIABLE];
-/// The program of a leash, as the build script has built it.
-const PROGRAM: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/ringrift-leash"));
 
 /// The leashes that wait for a program, and what new ones are started from. There are as many as programs that ever
 /// ran at the same time. Cheap to clone.
@@ -31,9 +27,8 @@ const PROGRAM: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/ringrift-leash"
 pub struct Leashes {
     /// Where the next agent will listen, and how long its leashes look for it; `None` if programs end with this agent.
     successor: Option<(PathBuf, Duration)>,
-    /// [`PROGRAM`] as a file in memory, since no folder is certain to allow programs. Made with the first leash: an idle
-    /// agent does not need it.
-    program: Arc<OnceLock<File>>,
+    /// Made with the first leash: an idle agent does not need it.
+    program: Arc<OnceLock<Carried>>,
     ready: Arc<Mutex<Vec<Leash>>>,
     /// Those whose persistent program waits for its next task, the oldest first.
     idle: Arc<Mutex<Vec<Leash>>>,
@@ -108,19 +103,16 @@ impl Leashes {
                         return Ok(leash);
                     }
                 }
-                None => {
-                    let program = self.program()?.as_raw_fd();
-                    return Leash::start(&format!("/proc/self/fd/{program}"));
-                }
+                None => return Leash::start(&self.program()?.path()),
             }
         }
     }
 
-    fn program(&self) -> io::Result<&File> {
+    fn program(&self) -> io::Result<&Carried> {
         if let Some(program) = self.program.get() {
             return Ok(program);
         }
-        let program = program_in_memory()?;
+        let program = Carried::leash()?;
         // Another thread may have made one meanwhile; then this one is closed.
         Ok(self.program.get_or_init(|| program))
     }
@@ -128,8 +120,7 @@ impl Leashes {
     /// The leash of a persistent program that has the command of this attempt and waits for a task.
     pub(super) fn take_idle(&self, attempt: &Attempt) -> Option<Leash> {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        let fits = |leash: &Leash| leash.program.as_ref().is_some_and(|it| it.is_of(attempt));
-        while let Some(at) = idle.iter().rposition(fits) {
+        while let Some(at) = idle.iter().rposition(|leash| leash.keeps_program_of(attempt)) {
             let mut leash = idle.remove(at);
             if leash.is_ready() {
                 return Some(leash);
@@ -182,22 +173,6 @@ impl Leashes {
     }
 }
 
-/// Fails when the system has no memory for the file, or allows no programs in memory.
-fn program_in_memory() -> io::Result<File> {
-    let flags = MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING;
-    let file = match memfd_create("ringrift-leash", flags | MemfdFlags::EXEC) {
-        // Before Linux 6.3, every such file could be executed.
-        Err(Errno::INVAL) => memfd_create("ringrift-leash", flags)?,
-        file => file?,
-    };
-    let mut program = File::from(file);
-    program.write_all(PROGRAM)?;
-    // A program could find the file by its leash, and change it for the next ones.
-    let all = SealFlags::WRITE | SealFlags::SHRINK | SealFlags::GROW | SealFlags::SEAL;
-    fcntl_add_seals(&program, all)?;
-    Ok(program)
-}
-
 /// A process that runs programs, one after the other. When this is dropped, the socket closes. The process then looks
 /// for the next agent if there will be one, or kills its program with all that the program has started, and ends.
 #[derive(Debug)]
@@ -213,7 +188,7 @@ pub(super) struct Leash {
 }
 
 impl Leash {
-    fn start(program: &str) -> io::Result<Self> {
+    fn start(program: &Path) -> io::Result<Self> {
         let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
         ours.set_nonblocking(true)?;
         let process = tokio::process::Command::new(program)
@@ -234,6 +209,11 @@ impl Leash {
     /// Whether this agent started it. Others may have another version, so they get no more programs.
     pub(super) fn is_own(&self) -> bool {
         self.process.is_some()
+    }
+
+    /// Whether its persistent program has the command of this attempt.
+    pub(super) fn keeps_program_of(&self, attempt: &Attempt) -> bool {
+        self.program.as_ref().is_some_and(|program| program.is_of(attempt))
     }
 
     /// Whether it is alive, and has nothing more to say about its last program.

@@ -1,0 +1,53 @@
+//! Builds the programs that the agent carries inside itself: `docs/adr/2026-12-25-static-programs.md`.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{fs, io};
+
+const STATIC_FLAGS: &str = include_str!("../../packaging/static-flags");
+
+fn main() -> io::Result<()> {
+    let workspace = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize()?;
+    for source in ["agent/leash", "agent/nvml", "Cargo.toml", "Cargo.lock"] {
+        println!("cargo::rerun-if-changed={}", workspace.join(source).display());
+    }
+    let flags: Vec<&str> = STATIC_FLAGS.lines().filter(|line| !line.starts_with('#')).collect();
+    build(&workspace, "ringrift-leash", &flags)?;
+    // A static program cannot load the library of a driver.
+    build(&workspace, "ringrift-nvml", &[])
+}
+
+fn build(workspace: &Path, name: &str, flags: &[&str]) -> io::Result<()> {
+    let (out, target) = (PathBuf::from(variable("OUT_DIR")?), variable("TARGET")?);
+    // Folders of its own: the usual ones are locked by the cargo that waits for this.
+    let built = out.join("target");
+    let status = Command::new(variable("CARGO")?)
+        .args(["rustc", "--quiet", "--locked", "--package", name, "--bin", name])
+        .args(["--profile", "carried", "--target"])
+        .arg(&target)
+        .arg("--target-dir")
+        .arg(&built)
+        .arg("--")
+        .args(flags)
+        .env("CARGO_BUILD_BUILD_DIR", &built)
+        .current_dir(workspace)
+        // Clippy looks at these crates as at every other one, and not here.
+        .env_remove("RUSTC_WORKSPACE_WRAPPER")
+        // These flags are for the agent, which may be static.
+        .env_remove("CARGO_ENCODED_RUSTFLAGS")
+        .env_remove("RUSTFLAGS")
+        .status()?;
+    if !status.success() {
+        return Err(io::Error::other(format!(
+            "cannot build {name}: {status}. If the linker finds no libc.a, install the static C library: \
+             libc6-dev on Debian, glibc-static on Fedora"
+        )));
+    }
+    fs::copy(built.join(target).join("carried").join(name), out.join(name)).map(drop)
+}
+
+/// One of the variables that cargo sets for build scripts.
+fn variable(name: &str) -> io::Result<OsString> {
+    std::env::var_os(name).ok_or_else(|| io::Error::other(format!("cargo has not set {name}")))
+}
