@@ -42,7 +42,7 @@ WARM_TASKS_MIN = 20_000
 # Runs that must end in each of the two compared thirds. A single sample may fall on a snapshot.
 RUNS_MIN = 2
 # Growth is clear above the noise of the allocator, or of connections that come and go.
-NOISE_MIB = 16
+NOISE_MIB = 4
 NOISE_FILES = 16
 
 

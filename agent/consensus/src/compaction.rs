@@ -1,7 +1,6 @@
-//! When to write a snapshot: by bytes, so that many small entries and few large ones cost the same.
+//! When to write a snapshot: when the log has many bytes, or many entries, beside the size of the state.
 //!
-//! openraft counts entries, and its bound stays as the second one: a restart applies each entry again,
-//! however small it is.
+//! openraft has a fixed bound of entries too: a restart applies each entry again, however large the state is.
 
 use std::sync::Weak;
 use std::time::Duration;
@@ -15,6 +14,11 @@ const LOG_BYTES_MIN: u64 = 64 * 1024 * 1024;
 /// The log may grow to this many times the last snapshot. So snapshots of a state that does not grow write
 /// no more than the log itself does, and a start applies again about as much as it loads.
 const LOG_PER_SNAPSHOT: u64 = 1;
+/// Entries that are never worth a snapshot. Each takes about 100 bytes of memory until then, so the agent would grow by
+/// 50 MB before openraft's own bound is reached.
+const LOG_ENTRIES_MIN: u64 = 16_000;
+/// The log may hold one entry for each 512 bytes of the last snapshot. The entries then use a fifth of its size in memory.
+const SNAPSHOT_BYTES_PER_ENTRY: u64 = 512;
 /// Each replica waits longer than the previous one by one part in this many of the threshold.
 const STAGGER_PART: u64 = 8;
 /// Largest rank that counts, so that no replica waits for more than one and a half times the threshold.
@@ -22,13 +26,22 @@ const RANK_MAX: u64 = 4;
 /// Pause between two checks. Meanwhile a disk writes at most a few hundred megabytes.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Whether a snapshot is due. `log_bytes` is the size of the log after the last snapshot, and
-/// `snapshot_bytes` the size of that snapshot. All replicas have the same log and often share disks and
-/// processors, so they must not all write at the same time. Therefore the threshold is an eighth higher for
+/// The log after the last snapshot.
+#[derive(Debug, Clone, Copy)]
+struct LogSize {
+    bytes: u64,
+    entries: u64,
+}
+
+/// Whether a snapshot is due. `snapshot_bytes` is the size of the last one. All replicas have the same log and often share
+/// disks and processors, so they must not all write at the same time. Therefore each threshold is an eighth higher for
 /// each replica with a lower id (`rank`).
-fn is_due(log_bytes: u64, snapshot_bytes: u64, rank: u64) -> bool {
-    let worth = LOG_BYTES_MIN.max(snapshot_bytes.saturating_mul(LOG_PER_SNAPSHOT));
-    log_bytes >= worth.saturating_add((worth / STAGGER_PART).saturating_mul(rank.min(RANK_MAX)))
+fn is_due(log: LogSize, snapshot_bytes: u64, rank: u64) -> bool {
+    let staggered = |worth: u64| {
+        worth.saturating_add((worth / STAGGER_PART).saturating_mul(rank.min(RANK_MAX)))
+    };
+    log.bytes >= staggered(LOG_BYTES_MIN.max(snapshot_bytes.saturating_mul(LOG_PER_SNAPSHOT)))
+        || log.entries >= staggered(LOG_ENTRIES_MIN.max(snapshot_bytes / SNAPSHOT_BYTES_PER_ENTRY))
 }
 
 /// Requests snapshots when they are due, until consensus has stopped.
@@ -39,17 +52,21 @@ pub(super) async fn watch(inner: Weak<Inner>) {
             return;
         };
         let metrics = inner.raft.metrics();
-        let (behind, rank) = {
+        let (behind, applied, rank) = {
             let metrics = metrics.borrow_watched();
             let behind = metrics.snapshot.map_or(0, |snapshot| snapshot.index.saturating_add(1));
             let members = metrics.membership_config.nodes();
-            (behind, members.filter(|(raft_id, _)| **raft_id < inner.raft_id).count() as u64)
+            let rank = members.filter(|(raft_id, _)| **raft_id < inner.raft_id).count() as u64;
+            (behind, metrics.last_applied.map_or(0, |last| last.index), rank)
         };
-        let log_bytes = inner.log.bytes_from(behind);
-        if !is_due(log_bytes, inner.snapshots.current_bytes(), rank) {
+        let log = LogSize {
+            bytes: inner.log.bytes_from(behind),
+            entries: applied.saturating_sub(behind),
+        };
+        if !is_due(log, inner.snapshots.current_bytes(), rank) {
             continue;
         }
-        tracing::debug!(log_bytes, "requesting a snapshot");
+        tracing::debug!(log.bytes, log.entries, "requesting a snapshot");
         // This does nothing while another snapshot is written, or if there is no space for one. Then the
         // snapshot stays due.
         if let Err(error) = inner.raft.trigger().snapshot().await {
@@ -64,6 +81,17 @@ mod tests {
     use super::*;
 
     const MIB: u64 = 1024 * 1024;
+
+    fn is_due(bytes: u64, snapshot_bytes: u64, rank: u64) -> bool {
+        super::is_due(LogSize { bytes, entries: 1 }, snapshot_bytes, rank)
+    }
+
+    #[test]
+    fn many_small_entries_are_worth_a_snapshot_of_a_small_state() {
+        let is_due = |entries, bytes| super::is_due(LogSize { bytes: MIB, entries }, bytes, 0);
+        assert!(!is_due(15_999, 4 * MIB) && is_due(16_000, 4 * MIB));
+        assert!(!is_due(204_799, 100 * MIB) && is_due(204_800, 100 * MIB));
+    }
 
     #[test]
     fn a_snapshot_is_due_by_the_bytes_of_the_log_and_of_the_last_one() {

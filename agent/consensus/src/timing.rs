@@ -54,8 +54,8 @@ pub struct Timing {
 const HEARTBEATS_LOST_MAX: u64 = 3;
 /// Largest election timeout. With a longer one, a dead leader would stop the cluster for minutes.
 const ELECTION_MS_MAX: u64 = 60_000;
-/// Log entries between two snapshots at most: a restart applies them in a few seconds. Larger ones
-/// make a snapshot earlier, by their bytes.
+/// Log entries between two snapshots at most: a restart applies them in a few seconds. Most snapshots
+/// come earlier: see [`crate::compaction`].
 const SNAPSHOT_ENTRIES: u64 = 500_000;
 /// Log entries kept behind a snapshot, so that a restarted voter catches up by log.
 const LOG_TAIL_ENTRIES: u64 = 10_000;

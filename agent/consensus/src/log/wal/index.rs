@@ -12,6 +12,8 @@ use crate::type_config::LogId;
 /// Recent entries kept in memory, so that feeding followers does not read the disk: some seconds of
 /// full load.
 const CACHE_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// The most entries in that cache. Entries of a light load are small: without this bound, an agent would grow for an hour.
+const CACHE_ENTRIES_MAX: usize = 1_024;
 
 /// The place of an entry's payload.
 #[derive(Debug, Clone, Copy)]
@@ -36,7 +38,7 @@ pub(super) struct LogEntry {
 }
 
 /// Vote, ends and entries. Memory is bounded by the log's length, which compaction bounds, and by
-/// [`CACHE_BYTES_MAX`].
+/// [`CACHE_BYTES_MAX`] and [`CACHE_ENTRIES_MAX`].
 #[derive(Debug, Default)]
 pub(super) struct Index {
     summary: LogSummary,
@@ -141,7 +143,9 @@ impl Index {
 
     /// Gives memory back, of entries that the flushes up to `durable` have written.
     pub(super) fn shrink(&mut self, durable: u64) {
-        while self.cached_bytes > CACHE_BYTES_MAX {
+        while self.cached_bytes > CACHE_BYTES_MAX
+            || self.slots.len().saturating_sub(self.uncached) > CACHE_ENTRIES_MAX
+        {
             let Some(slot) = self.slots.get_mut(self.uncached) else {
                 return;
             };

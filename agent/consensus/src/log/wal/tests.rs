@@ -288,6 +288,16 @@ fn what_left_the_memory_is_read_from_the_disk_and_checked() {
     assert!(error.to_string().contains("entry 3 in "), "{error}");
 }
 
+#[test]
+fn few_small_entries_stay_in_memory() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut log = Wal::open(directory.path()).unwrap();
+    append(&mut log, (0..3_000).map(|index| entry(1, index)).collect());
+    append(&mut log, vec![entry(1, 3_000)]);
+    assert_eq!(log.index.range(0, u64::MAX).filter(|it| it.cached.is_some()).count(), 1_024);
+    assert_eq!(log.read(5, 6, usize::MAX).unwrap(), [entry(1, 5)]);
+}
+
 /// A log as it should be, in memory.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Model {
