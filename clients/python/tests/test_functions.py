@@ -61,7 +61,7 @@ class Functions(unittest.TestCase):
 
         replies = answers(sealed(divide, range(3), {"by": 6}), [{"index": 2}, {"index": 0}, {"index": 1}])
         self.assertEqual(unpack(replies[0]["result"]), 3.0)
-        for part in ("ZeroDivisionError: ", "in divide"):
+        for part in ("ZeroDivisionError: ", "test_functions.py", "in divide", "return by / number"):
             self.assertIn(part, replies[1]["error"])
         self.assertNotIn("runner.py", replies[1]["error"])
         self.assertEqual(unpack(replies[2]["result"]), 6.0)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 import unittest
 from typing import List
 from unittest import mock
@@ -28,6 +29,12 @@ class Requests(unittest.TestCase):
             self.assertEqual([run.status(), run.status()], [{"done": 1}] * 2)
             self.assertEqual((len(silent.seen), len(good.seen)), (1, 2))
             self.assertEqual(good.seen[0].headers["authorization"], "Bearer secret")
+
+    def test_a_request_does_not_wait_for_the_acknowledgement_of_earlier_bytes(self) -> None:
+        with FakeAgent(lambda _: (200, {})) as agent:
+            with mock.patch.object(socket.socket, "setsockopt") as options:
+                client(agent.address).run("a").status()
+        options.assert_any_call(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def test_a_retry_whose_reply_is_lost_is_repeated_in_its_session(self) -> None:
         lost: List[Seen] = []
@@ -98,6 +105,8 @@ class Requests(unittest.TestCase):
         steps = [range(1, 300), range(0), range(300, 600), range(600, 2_000), range(1)]
 
         def answer(seen: Seen) -> Answer:
+            if seen.route == "GET /status":
+                return 200, {"peers": {}}
             if seen.route == "GET /runs/a":
                 done.extend(steps.pop(0))
                 return 200, {"phase": "active", "done": len(done), "failed": 0}
@@ -111,6 +120,20 @@ class Requests(unittest.TestCase):
             calls: Calls[int] = Calls(client(agent.address).run("a"), 2_000)
             self.assertEqual(list(calls.as_completed()), [(index, -index) for index in [*range(1, 2_000), 0]])
         self.assertLessEqual(len(sent), 2_002)
+
+    def test_results_of_calls_come_from_another_agent_when_the_first_one_dies(self) -> None:
+        status = {"phase": "succeeded", "done": 1, "failed": 0, "results": [{"index": 0, "result": {"value": 7}}]}
+        with FakeAgent(lambda _: (200, status)) as other:
+            peers = {"peers": {"b": {"state": "alive", "http_address": other.address}}}
+            with FakeAgent(lambda seen: (200, peers) if seen.route == "GET /status" else None) as first:
+                calls: Calls[int] = Calls(client(first.address).run("a"), 1)
+                self.assertEqual(list(calls.results()), [7])
+
+    def test_known_agents_are_asked_after_the_named_ones_of_their_cluster(self) -> None:
+        for named, expected in (("b:1", ["b:1", "a:1"]), ("c:1", ["c:1"])):
+            with mock.patch("ringrift.secret.known_agents", return_value=["a:1", "b:1"]):
+                with mock.patch.dict("os.environ", {requests.AGENTS: named}):
+                    self.assertEqual(requests.usual_agents(), expected)
 
     def test_elo_is_both_hypotheses(self) -> None:
         new, old = (engine(name, "own", nodes=1) for name in ("new", "old"))

@@ -110,6 +110,14 @@ class NoReply(Exception):
         self.is_other_secret = isinstance(cause, ssl.SSLCertVerificationError)
 
 
+def usual_agents() -> List[str]:
+    """The agents of the variable or the default one, and then the others of their cluster, as far as they are known."""
+    named, known = (os.environ.get(AGENTS) or DEFAULT_AGENT).split(","), secret.known_agents()
+    # An agent of another cluster must not reply for those that the variable names.
+    is_same_cluster = named == [DEFAULT_AGENT] or all(agent in known for agent in named)
+    return named + [agent for agent in known if is_same_cluster and agent not in named]
+
+
 class Agents:
     """The addresses of a cluster's agents. The one that replied last is asked first."""
 
@@ -120,7 +128,7 @@ class Agents:
         timeout: float,
     ) -> None:
         if addresses is None:
-            addresses = os.environ.get(AGENTS) or [DEFAULT_AGENT, *secret.known_agents()]
+            addresses = usual_agents()
         if isinstance(addresses, str):
             addresses = addresses.split(",")
         self._secrets = secrets
@@ -244,6 +252,8 @@ class Agents:
         stream = socket.create_connection((host, port), CONNECT_SECONDS_MAX)
         stream.settimeout(self._timeout)
         try:
+            # Otherwise the request waits 40 ms until the agent has acknowledged the end of the TLS handshake.
+            stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if parts.scheme == "https":
                 self._tls = self._tls or secret.tls(self._secrets)
                 stream = self._tls.wrap_socket(stream, server_hostname=AGENT_NAME)

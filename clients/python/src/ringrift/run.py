@@ -41,6 +41,7 @@ class Run:
     def __init__(self, agents: Agents, run_id: str) -> None:
         self._agents = agents
         self._path = f"/runs/{quote(run_id, safe='')}"
+        self._looks = itertools.count()
         self.run_id = run_id
 
     def __repr__(self) -> str:
@@ -69,7 +70,7 @@ class Run:
 
     def _looking(self, view: Progress, began: float, timeout: Optional[float]) -> Pausing[RunStatus]:
         """Looks at the run until it has ended. Agents may come and go meanwhile."""
-        pause, looks, heard = POLL_SECONDS_MIN, 0, began
+        pause, heard = POLL_SECONDS_MIN, began
         while True:
             status = self.look(heard)
             now = time.monotonic()
@@ -78,17 +79,17 @@ class Run:
                 view.show(status)
                 if status["phase"] != "active":
                     return status
-            if looks % LOOKS_PER_LEARNING == 0:
-                with contextlib.suppress(RingRiftError):
-                    self._agents.learn()
             if timeout is not None and now - began >= timeout:
                 raise self._too_late(timeout, status)
             left = pause if timeout is None else max(began + timeout - now, 0)
             yield min(pause, left, half_of_the_rest(status, now - began))
-            pause, looks = min(pause * POLL_GROWTH, POLL_SECONDS_MAX), looks + 1
+            pause = min(pause * POLL_GROWTH, POLL_SECONDS_MAX)
 
     def look(self, heard: float) -> Optional[RunStatus]:
         """The status, or `None` if the cluster does not reply at the moment. `heard` is when it last replied."""
+        if next(self._looks) % LOOKS_PER_LEARNING == 0:
+            with contextlib.suppress(RingRiftError):
+                self._agents.learn()
         try:
             return self.status()
         except RingRiftError as error:

@@ -67,14 +67,23 @@ def prepare() -> Callable[[Dict[str, Any]], Any]:
     return call
 
 
+def steps_of(error: BaseException) -> str:
+    """The traceback, without its first two steps, which are in this file."""
+    steps = []
+    for frame, line in list(traceback.walk_tb(error.__traceback__))[2:]:
+        # cloudpickle drops the file from a function's code, and keeps it in the function's variables.
+        code = frame.f_code
+        file = frame.f_globals.get("__file__") if code.co_filename == "<dynamic-code>" else None
+        steps.append(traceback.FrameSummary(file or code.co_filename, line, code.co_name))
+    return "".join(traceback.format_list(steps))
+
+
 def answer(call: Callable[[Dict[str, Any]], Any], payload: Dict[str, Any], retry_on: List[str]) -> Dict[str, Any]:
     """The result of a call, or its error with the traceback."""
     try:
         return {"result": pack(call(payload))}
     except BaseException as error:  # The function may call sys.exit.
-        # The first two steps are in this file.
-        steps = "".join(traceback.format_tb(error.__traceback__)[2:])
-        lines = [line for line in steps.splitlines() if line.strip(" ^~")]
+        lines = steps_of(error).splitlines()
         summary = f"{type(error).__name__}: {error}"[:SUMMARY_CHARACTERS_MAX]
         # A Python program would exit with this code.
         code = error.code if isinstance(error, SystemExit) and isinstance(error.code, int) else 1
