@@ -13,6 +13,8 @@ use ringrift_tests::documents::blocks;
 use serde_json::Value;
 
 const NAMESPACE: &str = "ringrift";
+/// The nodes of the cluster. Each has an agent that runs tasks.
+const NODES: u64 = 3;
 /// A real engine: Debian's package, in the image beside our own programs.
 const STOCKFISH: &str = "/usr/games/stockfish";
 /// Images are on the nodes already, so only processes have to start.
@@ -49,6 +51,7 @@ fn from_apply_to_verdict_through_an_outage_to_uninstall() {
 fn whole_path(cluster: &Kubernetes, root: &Path) -> Checked<()> {
     install(cluster, root)?;
     examples(cluster, root)?;
+    waiting(cluster)?;
     let pairs_per_minute = real_engine(cluster)?;
     outage(cluster, pairs_per_minute)?;
     uninstall(cluster)
@@ -92,6 +95,55 @@ fn examples(cluster: &Kubernetes, root: &Path) -> Checked<()> {
     println!("{}", cluster.kubectl(&["get", "ringrift", "--output=wide"])?);
     println!("the examples' ends are in status after {:?}", begin.elapsed());
     Ok(())
+}
+
+/// A Job that waits has the same reason in its conditions as in `ringrift why`.
+fn waiting(cluster: &Kubernetes) -> Checked<()> {
+    let agents = Agents::of(cluster)?;
+    let nodes: Value = serde_json::from_str(&agents.ask(cluster, &["--json", "nodes"])?)?;
+    let processors =
+        array(&nodes["nodes"]).iter().filter_map(|node| node["capacity"]["cpu_milli"].as_u64());
+    let whole_node = processors.max().ok_or(format!("no processors in {nodes}"))?;
+    apply(cluster, &endless("first", whole_node))?;
+    cluster.wait_for("each node is busy", RUN_LIMIT, |cluster| {
+        let status = object(cluster, "jobs.ringrift.dev/first")?["status"].clone();
+        let is_full = status["running"] == NODES;
+        Ok(if is_full { Look::Found(()) } else { Look::NotYet(status.to_string()) })
+    })?;
+    apply(cluster, &endless("second", whole_node))?;
+    let (run, reason) = cluster.wait_for("a condition names the nodes", RUN_LIMIT, |cluster| {
+        let status = object(cluster, "jobs.ringrift.dev/second")?["status"].clone();
+        let messages = array(&status["conditions"]).iter().filter_map(|it| it["message"].as_str());
+        let reason = messages.into_iter().find(|message| message.contains(" ends within "));
+        Ok(match (status["runId"].as_str(), reason) {
+            (Some(run), Some(reason)) => Look::Found((run.to_owned(), reason.to_owned())),
+            _ => Look::NotYet(status.to_string()),
+        })
+    })?;
+    let why = agents.ask(cluster, &["why", &run])?;
+    println!("the condition: {reason}\nringrift why: {why}");
+    // The time that follows these words changes each second.
+    let (_, words) = reason.split_once("no node has room").ok_or("another reason")?;
+    let (words, _) = words.split_once(" ends within ").ok_or("no time")?;
+    assert!(words.contains("; busy: ") && why.contains(words), "{reason}\n{why}");
+    cluster.kubectl(&["delete", "jobs.ringrift.dev", "second", "first"])?;
+    Ok(())
+}
+
+/// A Job with a task for each node. Only its timeout would end a task.
+fn endless(name: &str, cpu_milli: u64) -> String {
+    format!(
+        "apiVersion: ringrift.dev/v1alpha1
+kind: Job
+metadata: {{name: {name}}}
+spec:
+  command: [{STOCKFISH}, go, infinite]
+  completions: {NODES}
+  parallelism: {NODES}
+  timeoutSeconds: 600
+  resources: {{cpuMilli: {cpu_milli}}}
+"
+    )
 }
 
 /// A gauntlet of Stockfish; answers how many pairs were played in a minute.
@@ -279,18 +331,15 @@ impl Agents {
         })
     }
 
+    /// The output of `ringrift` with these arguments.
+    fn ask(&self, cluster: &Kubernetes, arguments: &[&str]) -> Checked<String> {
+        let common = [self.cli.as_str(), "--agent", &self.addresses, "--token", &self.token];
+        Ok(cluster.exec(&[&common, arguments].concat())?)
+    }
+
     /// Pairs of a run that are done.
     fn done(&self, cluster: &Kubernetes, run: &str) -> Checked<i64> {
-        let answer = cluster.exec(&[
-            &self.cli,
-            "--agent",
-            &self.addresses,
-            "--token",
-            &self.token,
-            "--json",
-            "get",
-            run,
-        ])?;
+        let answer = self.ask(cluster, &["--json", "get", run])?;
         let run: Value = serde_json::from_str(&answer)?;
         run["done"].as_i64().ok_or_else(|| format!("no pairs in {answer}").into())
     }
