@@ -6,6 +6,10 @@
     reason = "a test fails by panicking"
 )]
 
+#[path = "process/batches.rs"]
+mod batches;
+#[path = "process/cuda.rs"]
+mod cuda;
 #[path = "process/limits.rs"]
 mod limits;
 #[path = "process/persistent.rs"]

@@ -17,6 +17,8 @@ pub(crate) struct Agent {
     socket: UnixStream,
     inbox: Inbox,
     outbox: Vec<u8>,
+    /// Whether the outbox waits for further reports.
+    is_held_back: bool,
     is_there: bool,
 }
 
@@ -30,7 +32,8 @@ impl Agent {
 
     /// The agent at the other end of a socket that does not block.
     pub(crate) fn at(socket: UnixStream) -> Self {
-        Self { socket, inbox: Inbox::default(), outbox: Vec::new(), is_there: true }
+        let (inbox, outbox) = (Inbox::default(), Vec::new());
+        Self { socket, inbox, outbox, is_held_back: false, is_there: true }
     }
 
     /// False when the connection has ended, or one side did not understand the other.
@@ -48,7 +51,7 @@ impl Agent {
 
     pub(crate) fn add_sources<'a>(&'a self, sources: &mut Vec<PollFd<'a>>) {
         if self.is_there {
-            let writes = if self.outbox.is_empty() { PollFlags::empty() } else { PollFlags::OUT };
+            let writes = if self.has_to_send() { PollFlags::OUT } else { PollFlags::empty() };
             sources.push(PollFd::new(&self.socket, PollFlags::IN | writes));
         }
     }
@@ -83,16 +86,31 @@ impl Agent {
         }
     }
 
+    /// Lets reports gather, or go again.
+    pub(crate) fn hold_back(&mut self, is_held_back: bool) {
+        self.is_held_back = is_held_back;
+    }
+
+    pub(crate) fn bytes_unsent(&self) -> usize {
+        self.outbox.len()
+    }
+
+    fn has_to_send(&self) -> bool {
+        !self.is_held_back && !self.outbox.is_empty()
+    }
+
     /// Writes as much as the socket takes.
     pub(crate) fn send(&mut self) {
-        while !self.outbox.is_empty() {
+        while self.has_to_send() {
             match self.socket.write(&self.outbox) {
                 Ok(length) => drop(self.outbox.drain(..length)),
                 Err(error) if is_for_later(&error) => return,
                 Err(_gone) => self.leave(),
             }
         }
-        self.outbox.shrink_to(OUTBOX_BYTES_KEPT);
+        if self.outbox.is_empty() {
+            self.outbox.shrink_to(OUTBOX_BYTES_KEPT);
+        }
     }
 }
 

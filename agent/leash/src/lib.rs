@@ -17,6 +17,8 @@
 //!                    ◀──────  Replied            the program has printed its reply
 //!   Give(task)       ──────▶  writes the next task
 //!                    ◀──────  Replied
+//!   GiveBatch(tasks) ──────▶  writes each task when the program has replied to the one before
+//!                    ◀──────  Replied, Replied, ..., BatchOver
 //! ```
 //!
 //! If the agent dies and is started again, the program can go on. Its leash looks for the next agent:
@@ -62,6 +64,8 @@ pub const TAIL_BYTES: usize = 64 * 1024 + 2;
 pub const SUCCESSOR_SOCKET: &str = "leashes.sock";
 /// Shorter tasks report no [`Usage`]: the leash looks too seldom for them, and measuring would slow them down.
 pub const MEASURED_FROM: Duration = Duration::from_secs(1);
+/// No task of a batch begins later than this after the order, and no reply waits longer.
+pub const BATCH_TIME_MAX: Duration = Duration::from_millis(20);
 /// Bytes of a message's length.
 const LENGTH_BYTES: usize = size_of::<u32>();
 
@@ -78,6 +82,8 @@ pub enum Order {
     Kill,
     /// Give the program its next task. Only for a program that has replied.
     Give(Box<Task>),
+    /// Give the program these tasks, one after the other. Their replies come together, and then [`Report::BatchOver`].
+    GiveBatch(Vec<Task>),
 }
 
 /// A program to run.
@@ -197,6 +203,11 @@ pub enum Report {
         stderr: Tail,
         /// `None` if the task took less than [`MEASURED_FROM`].
         usage: Option<Usage>,
+    },
+    /// No further task of the batch will begin.
+    BatchOver {
+        /// Whether the task after the last reply has begun. Its end is then reported like that of a single task.
+        is_busy: bool,
     },
 }
 

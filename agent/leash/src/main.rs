@@ -17,10 +17,12 @@
 
 mod agent;
 mod alarm;
+mod batch;
 mod control_group;
 mod identity;
 mod meter;
 mod output;
+mod priority;
 mod processes;
 mod replies;
 mod search;
@@ -39,8 +41,10 @@ use std::time::Duration;
 
 use agent::Agent;
 use alarm::{Alarm, since_boot};
+use batch::Batch;
 use meter::Meter;
 use output::Output;
+use priority::Priority;
 use ringrift_leash::{Order, Program, Report, Task, Usage};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
@@ -53,9 +57,6 @@ use successor::{LOOK_INTERVAL, Legacy};
 
 /// A persistent program ends when it has had no task for so long. It may hold the memory of a GPU.
 const IDLE_MAX: Duration = Duration::from_secs(60);
-/// Nice value of programs. They have a lower priority than the agent, so that it can reply while they are
-/// busy.
-const NICENESS: i32 = 5;
 
 fn main() -> ExitCode {
     let mut words = std::env::args_os().skip(1);
@@ -109,7 +110,9 @@ struct Leash {
     deaths: UnixStream,
     output: Output,
     meter: Meter,
+    priority: Priority,
     running: Option<Running>,
+    batch: Option<Batch>,
     /// The last program, for the next agent; `None` if that one need not hear of it.
     legacy: Option<Legacy>,
 }
@@ -129,14 +132,22 @@ impl Leash {
             signal_hook::flag::register(signal, Arc::default())?;
         }
         rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
-        // A sandbox may forbid it; programs then run at the agent's own priority.
-        let _same_priority = rustix::process::nice(NICENESS);
-        // A sandbox may forbid this too.
+        // A sandbox may forbid it.
         let _same_score = watch::die_before_agent();
         // Otherwise lists of processes show the number of the open file that this program was started from.
         let _other_name = std::fs::write("/proc/self/comm", "ringrift-leash");
-        let (alarm, output) = (Alarm::new()?, Output::new());
-        Ok(Self { alarm, deaths, output, meter: Meter::default(), running: None, legacy: None })
+        let (alarm, output, meter) = (Alarm::new()?, Output::new(), Meter::default());
+        let priority = Priority::lower();
+        Ok(Self {
+            alarm,
+            deaths,
+            output,
+            meter,
+            priority,
+            running: None,
+            batch: None,
+            legacy: None,
+        })
     }
 
     /// Runs what the agent orders. Ends when the agent has gone, and with it the last program.
@@ -150,9 +161,12 @@ impl Leash {
                 self.obey(order, &mut agent)?;
             }
             if !agent.is_there() {
+                // The next agent gets a new connection, and hears only of the last task.
+                self.batch = None;
                 self.look_for_successor(&mut agent)?;
             }
             self.output.look();
+            self.priority.keep_trying();
             self.look_after(&mut agent, news)?;
             agent.send();
         }
@@ -173,7 +187,11 @@ impl Leash {
         }
         let is_looking = !agent.is_there() && self.legacy.is_some();
         let watched = self.running.as_ref().filter(|running| !running.tree.is_ending());
-        let pauses = [watched.map(|it| it.watch.pause()), is_looking.then_some(LOOK_INTERVAL)];
+        let pauses = [
+            watched.map(|it| it.watch.pause()),
+            is_looking.then_some(LOOK_INTERVAL),
+            self.batch.as_ref().map(Batch::time_left),
+        ];
         let pause = pauses.into_iter().flatten().min().and_then(|pause| pause.try_into().ok());
         match poll(&mut sources, pause.as_ref()) {
             Ok(_) => {
@@ -196,6 +214,10 @@ impl Leash {
             Order::Start(program) if self.running.is_none() => self.start(*program, agent),
             Order::Start(_) => agent.leave(),
             Order::Give(task) => self.give(*task, agent)?,
+            Order::GiveBatch(tasks) => {
+                self.batch = Some(Batch::begin(tasks, agent));
+                self.go_on_with_batch(agent)?;
+            }
             Order::KeepUntil(until) => {
                 // Without a program there is no deadline to keep.
                 if self.running.is_some() {
@@ -251,7 +273,7 @@ impl Leash {
     /// Gives the persistent program its next task, unless it has died or is about to.
     fn give(&mut self, mut task: Task, agent: &mut Agent) -> io::Result<()> {
         match &mut self.running {
-            Some(running) if !running.tree.is_ending() && running.streams.is_open() => {
+            Some(running) if running.takes_tasks() => {
                 let group = running.tree.group();
                 (running.has_task, running.is_experienced) = (true, true);
                 running.watch.peak = 0;
@@ -267,6 +289,19 @@ impl Leash {
             Some(_) | None => agent.tell(&unread()),
         }
         Ok(())
+    }
+
+    /// Gives the program the next task of the batch, or ends the batch. Returns whether the program got a task.
+    fn go_on_with_batch(&mut self, agent: &mut Agent) -> io::Result<bool> {
+        let takes_tasks = self.running.as_ref().is_some_and(Running::takes_tasks);
+        let batch = self.batch.as_mut().filter(|_| takes_tasks);
+        let Some(task) = batch.and_then(|batch| batch.next(agent)) else {
+            if let Some(batch) = self.batch.take() {
+                batch.end(false, agent);
+            }
+            return Ok(false);
+        };
+        self.give(task, agent).map(|()| true)
     }
 
     /// Does what the running program needs, and reports its end.
@@ -296,6 +331,10 @@ impl Leash {
                 self.output.finish();
             }
             running.end = Some(end);
+        }
+        let is_over = |batch: &mut Batch| running.end.is_some() || batch.time_left().is_zero();
+        if let Some(batch) = self.batch.take_if(is_over) {
+            batch.end(running.has_task, agent);
         }
         let Some(end) = running.end else { return Ok(()) };
         let is_written = self.output.is_written();
@@ -342,7 +381,9 @@ impl Leash {
                 legacy.ended = Some(replied);
             }
             running.has_task = false;
-            self.alarm.set(since_boot().saturating_add(IDLE_MAX))?;
+            if !self.go_on_with_batch(agent)? {
+                self.alarm.set(since_boot().saturating_add(IDLE_MAX))?;
+            }
         }
         Ok(())
     }

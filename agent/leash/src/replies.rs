@@ -4,6 +4,9 @@
 /// a reply that was cut.
 const LINE_BYTES_MAX: usize = 128 * 1024;
 
+/// A reply may begin with another of its fields, since many libraries choose the order themselves.
+const OTHER_BEGINNINGS: [&[u8]; 3] = [b"{\"result\"", b"{\"error\"", b"{\"retry\""];
+
 /// Looks at each line of the output.
 pub(crate) struct Replies {
     /// How the reply begins, without blanks.
@@ -46,14 +49,27 @@ impl Replies {
         self.line
     }
 
+    fn without_blanks(&self) -> impl Iterator<Item = &u8> {
+        self.line.iter().filter(|byte| **byte != b' ')
+    }
+
     fn is_reply(&self) -> bool {
-        let mut seen = self.line.iter().filter(|byte| **byte != b' ');
-        self.prefix.iter().all(|byte| seen.next() == Some(byte))
+        let begins_with = |start: &[u8]| self.without_blanks().take(start.len()).eq(start);
+        if begins_with(&self.prefix) {
+            return true;
+        }
+        // A field with the id, such as `,"id":"w7"`.
+        OTHER_BEGINNINGS.into_iter().any(begins_with) && {
+            let field = [b",", self.prefix.get(1..).unwrap_or_default()].concat();
+            let line: Vec<u8> = self.without_blanks().copied().collect();
+            line.windows(field.len()).any(|part| part == field)
+        }
     }
 
     fn may_be_reply(&self) -> bool {
-        let seen = self.line.iter().filter(|byte| **byte != b' ');
-        seen.zip(&self.prefix).all(|(seen, byte)| seen == byte)
+        let may_begin_with =
+            |start: &[u8]| self.without_blanks().zip(start).all(|(one, other)| one == other);
+        may_begin_with(&self.prefix) || OTHER_BEGINNINGS.into_iter().any(may_begin_with)
     }
 }
 
@@ -77,6 +93,23 @@ mod tests {
             assert_eq!(found, [b"{ \"id\" : \"w7\", \"result\": 3}\n"], "in parts of {size} bytes");
             let output = String::from_utf8(output).unwrap();
             assert_eq!(output, "step 1\n{\"id\": \"w71\"}\nstill {\"id\": \"w7\"}\nend");
+        }
+    }
+
+    #[test]
+    fn the_fields_of_a_reply_may_have_any_order() {
+        for (line, is_reply) in [
+            (r#"{"result": {"a": 1}, "id": "w7"}"#, true),
+            (r#"{"error":"no","id":"w7","retry":false}"#, true),
+            (r#"{"result": 1, "id": "w71"}"#, false),
+            (r#"{"result": {"id": "w7"}}"#, false),
+            (r#"{"level": "info", "id": "w7"}"#, false),
+        ] {
+            let (mut replies, mut output, line) = (of_w7(), Vec::new(), format!("{line}\n"));
+            let found =
+                line.as_bytes().chunks(3).find_map(|bytes| replies.find(bytes, &mut output));
+            assert_eq!(found.is_some(), is_reply, "{line}");
+            assert_eq!(found.unwrap_or(output), line.as_bytes());
         }
     }
 

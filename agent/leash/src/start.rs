@@ -28,6 +28,13 @@ pub(crate) struct Running {
     pub(crate) watch: Watch,
 }
 
+impl Running {
+    /// Whether a persistent program can get another task.
+    pub(crate) fn takes_tasks(&self) -> bool {
+        !self.tree.is_ending() && self.streams.is_open()
+    }
+}
+
 pub(crate) fn start(program: Program) -> io::Result<Running> {
     if let Some(files) = program.files {
         let maximum = getrlimit(Resource::Nofile).maximum;

@@ -7,7 +7,7 @@ use ringrift_core::machine::Machine;
 use ringrift_core::queue::capability;
 use ringrift_core::queue::item::{Item, Origin, Payload};
 use ringrift_core::queue::work_type::{PAIR, PROCESS};
-use ringrift_core::run::{Contestant, JobSpec, Play, RunSpec, Task};
+use ringrift_core::run::{Contestant, JobSpec, Play, Run, RunSpec, Task};
 use ringrift_wire::pair::PairSpec;
 use ringrift_wire::process::ProcessSpec;
 use serde_json::Value;
@@ -52,7 +52,7 @@ pub(crate) fn render(machine: &Machine, item: &Item) -> Value {
             request.map_or(Value::Null, |request| of_array(&request.payload, element.index))
         }
         Payload::OfRun(origin) => {
-            machine.run(&origin.run).and_then(|run| part(&run.spec, origin)).unwrap_or(Value::Null)
+            machine.run(&origin.run).and_then(|run| part(run, origin)).unwrap_or(Value::Null)
         }
     }
 }
@@ -77,7 +77,8 @@ fn of_array(shared: &Payload, index: u32) -> Value {
     config
 }
 
-fn part(spec: &RunSpec, origin: &Origin) -> Option<Value> {
+fn part(run: &Run, origin: &Origin) -> Option<Value> {
+    let spec = &run.spec;
     match spec {
         RunSpec::Job(JobSpec {
             task: Task { argv, env, cwd, each, persistent: true, retry_on },
@@ -88,9 +89,17 @@ fn part(spec: &RunSpec, origin: &Origin) -> Option<Value> {
                 .map(|(name, value)| (name.to_owned(), value.into()))
                 .collect();
             payload.insert("index".to_owned(), origin.index.into());
+            // A program gets only tasks with its own variables. So a later run or a retry starts a new program, which reads
+            // its code and its model again.
+            let mut env = env.clone();
+            env.insert("RINGRIFT_RUN".to_owned(), origin.run.to_string());
+            env.insert(
+                "RINGRIFT_ROUND".to_owned(),
+                format!("{}.{}", run.submitted.0, origin.replay),
+            );
             serde_json::to_value(ProcessSpec {
                 argv: argv.clone(),
-                env: env.clone(),
+                env,
                 cwd: cwd.clone(),
                 payload: Some(payload.into()),
                 retry_on: retry_on.clone(),

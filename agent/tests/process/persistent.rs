@@ -15,7 +15,7 @@ done"#;
 
 impl Bench {
     /// A task for a persistent program.
-    fn task(&self, id: &str, script: &str) -> Attempt {
+    pub(super) fn task(&self, id: &str, script: &str) -> Attempt {
         Attempt {
             cwd: Some(self.root.path().to_str().unwrap().to_owned()),
             stdin: format!("{{\"id\":\"{id}\"}}\n").into_bytes(),

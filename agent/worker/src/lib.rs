@@ -6,6 +6,7 @@
 //! before that time ends, so that no two nodes run one item at the same time. If this agent hangs, the
 //! process's leash kills the process, since it knows that time too.
 
+mod batch;
 mod claim;
 mod completions;
 mod folders;
@@ -38,6 +39,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use batch::BatchItem;
 use claim::{Claims, SentClaim, open_session};
 use folders::Folders;
 pub use gpus::GpuTask;
@@ -55,7 +57,7 @@ use slots::Slots;
 use spool::Spool;
 use sweep::Sweeper;
 use task::Runners;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 pub use user::OtherUser;
@@ -162,6 +164,8 @@ enum TaskOutput {
     Stops(Result<work::Stops, ClientError>),
     /// An item is done with here.
     Ended(task::ItemEnd),
+    /// The items of a batch go on by themselves.
+    BatchOver,
 }
 
 struct Worker {
@@ -404,6 +408,7 @@ impl Worker {
             Ok((_, TaskOutput::Closed)) => self.claiming = None,
             Ok((_, TaskOutput::Renewed { sent, reply })) => self.settle_renewal(sent, reply),
             Ok((_, TaskOutput::Stops(reply))) => self.settle_stops(reply),
+            Ok((_, TaskOutput::BatchOver)) => {}
             Ok((id, TaskOutput::Ended(end))) => {
                 if end == task::ItemEnd::NodeExhausted {
                     self.rests_until = self.clock.since_boot().saturating_add(EXHAUSTED_PAUSE);
@@ -451,8 +456,12 @@ impl Worker {
             0 => now,
             empty => sent.saturating_add(pause(empty, CLAIM_EMPTY_FIRST, CLAIM_EMPTY_MAX)),
         };
-        for item in items {
-            self.start(sent, item);
+        let size = self.slots.batch_size(items.len());
+        for batch in batch::divide(items, size) {
+            match <[_; 1]>::try_from(batch) {
+                Ok([item]) => self.start(sent, item),
+                Err(several) => self.start_batch(sent, several),
+            }
         }
     }
 
@@ -463,29 +472,56 @@ impl Worker {
     }
 
     fn start(&mut self, sent: Duration, item: work::WorkItem) {
-        let (Ok(work_id), Some(token)) = (item.work_id.parse::<WorkId>(), item.token.clone())
-        else {
-            tracing::error!(work_id = item.work_id, "claimed an item without a number or a token");
-            return;
-        };
-        if self.held.contains_key(&work_id) {
-            // It was given back a moment ago, and came again before that was done here.
-            let (reporter, until) =
-                (self.reporter.clone(), sent.saturating_add(self.timing.lease()));
-            self.tasks.spawn(async move {
-                reporter.release(work_id, &token, until).await;
-                TaskOutput::Ended(task::ItemEnd::Settled)
-            });
-            return;
-        }
-        if self.held.is_empty() {
-            self.renew_at = sent.saturating_add(self.timing.renew_period());
-        }
-        let until = sent.saturating_add(self.timing.lease());
+        let Some((work_id, token, until)) = self.accept(sent, &item) else { return };
         let place = self.slots.take_place();
         self.hold(work_id, token, until, |holding, runners, reporter| async move {
             task::carry_out(work_id, item, place, holding, &runners, &reporter).await
         });
+    }
+
+    fn start_batch(&mut self, sent: Duration, items: Vec<work::WorkItem>) {
+        let mut accepted = Vec::with_capacity(items.len());
+        for item in items {
+            let Some((work_id, token, until)) = self.accept(sent, &item) else { continue };
+            let (after, told) = oneshot::channel();
+            let holding =
+                self.hold(work_id, token, until, |holding, runners, reporter| async move {
+                    batch::follow(work_id, told, holding, (&runners, &reporter)).await
+                });
+            accepted.push((item, BatchItem::new(work_id, self.slots.take_place(), holding, after)));
+        }
+        let running = batch::run(accepted, Arc::clone(&self.runners), self.reporter.clone());
+        self.tasks.spawn(async move {
+            running.await;
+            TaskOutput::BatchOver
+        });
+    }
+
+    /// The number of a claimed item, its token and the end of its lease; `None` if this node cannot hold it.
+    fn accept(
+        &mut self,
+        sent: Duration,
+        item: &work::WorkItem,
+    ) -> Option<(WorkId, String, Duration)> {
+        let (Ok(work_id), Some(token)) = (item.work_id.parse::<WorkId>(), item.token.clone())
+        else {
+            tracing::error!(work_id = item.work_id, "claimed an item without a number or a token");
+            return None;
+        };
+        let until = sent.saturating_add(self.timing.lease());
+        if self.held.is_empty() {
+            self.renew_at = sent.saturating_add(self.timing.renew_period());
+        }
+        if !self.held.contains_key(&work_id) {
+            return Some((work_id, token, until));
+        }
+        // It was given back a moment ago, and came again before that was done here.
+        let reporter = self.reporter.clone();
+        self.tasks.spawn(async move {
+            reporter.release(work_id, &token, until).await;
+            TaskOutput::Ended(task::ItemEnd::Settled)
+        });
+        None
     }
 
     /// Holds an item under a lease that lasts to `until`, while `attempt` deals with it.
@@ -495,14 +531,16 @@ impl Worker {
         token: String,
         until: Duration,
         attempt: impl FnOnce(Holding, Arc<Runners>, Reporter) -> F,
-    ) {
+    ) -> Holding {
         let (lease, holding) = Lease::new(token, self.clock.since_boot(), until);
         self.expires_at = lease.stop_at(self.timing).unwrap_or_default().min(self.expires_at);
         self.held.insert(work_id, lease);
         // It is large, and would be copied several times on its way into the task.
-        let attempt = Box::pin(attempt(holding, Arc::clone(&self.runners), self.reporter.clone()));
+        let attempt =
+            Box::pin(attempt(holding.clone(), Arc::clone(&self.runners), self.reporter.clone()));
         let id = self.tasks.spawn(async move { TaskOutput::Ended(attempt.await) }).id();
         self.items.insert(id, work_id);
+        holding
     }
 
     fn settle_renewal(&mut self, sent: Duration, reply: Option<work::Renewed>) {

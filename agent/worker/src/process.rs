@@ -17,6 +17,7 @@
 //! This protects against programs that fail, not against malicious ones: a program runs as the agent's
 //! user, so it can kill or stop its leash.
 
+mod batch;
 mod captured;
 mod child;
 mod deadline;
@@ -34,6 +35,7 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::time::Duration;
 
+pub use batch::{BatchResult, Underway, run_batch};
 use captured::Captured;
 use child::{Child, EarlierLeash};
 pub use deadline::Deadline;

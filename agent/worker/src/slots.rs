@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use ringrift_leash::BATCH_TIME_MAX;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 /// Work that is held in advance, as time. A claim takes some milliseconds, and each costs all voters a log entry: one
@@ -16,6 +17,10 @@ const HELD_AHEAD: Duration = Duration::from_millis(200);
 const AHEAD_OF_SLOT_MAX: u32 = 128;
 /// Items that waited for longer are given back: the tasks before them turned out to be long.
 const WAIT_MAX: Duration = Duration::from_millis(400);
+/// Work of one batch, as time: half of what its leash allows, so that most batches are done whole.
+const BATCH_TIME: Duration = BATCH_TIME_MAX.checked_div(2).unwrap();
+/// The most tasks in one batch. Larger batches save almost no time.
+const BATCH_TASKS_MAX: usize = 32;
 /// Attempts whose mean duration says how many items to hold.
 const REMEMBERED: usize = 32;
 
@@ -41,6 +46,13 @@ struct State {
 #[derive(Debug)]
 pub(super) struct Place {
     slots: Slots,
+}
+
+/// A slot that a batch holds. If a task still runs when the batch ends, that task keeps the slot.
+#[derive(Debug)]
+pub(super) struct Turn {
+    slots: Slots,
+    permit: OwnedSemaphorePermit,
 }
 
 /// The slot of an item that runs. Dropping it makes room for the next one.
@@ -72,6 +84,14 @@ impl Slots {
         self.state().wanted()
     }
 
+    /// The size of the batches into which this many claimed items are divided. Each slot gets some of them.
+    pub(super) fn batch_size(&self, items: usize) -> usize {
+        let state = self.state();
+        let fit = usize::try_from(state.attempts_in(BATCH_TIME)).unwrap_or(usize::MAX);
+        let share = items / usize::try_from(state.slots.max(1)).unwrap_or(usize::MAX);
+        fit.min(share).clamp(1, BATCH_TASKS_MAX)
+    }
+
     /// Completes when an item has left its slot.
     pub(super) async fn freed(&self) {
         self.freed.notified().await;
@@ -96,29 +116,45 @@ impl State {
 
     /// Example: attempts take 5 ms, so each slot ends 40 of them in 200 ms. Two slots hold 80 in advance.
     fn ahead(&self) -> u32 {
-        let count = u32::try_from(self.took.len()).unwrap_or(u32::MAX);
-        if count == 0 {
-            return 0;
-        }
-        let mean = self.took.iter().sum::<Duration>() / count;
-        let of_slot = HELD_AHEAD.as_micros() / mean.as_micros().max(1);
-        let of_slot = u32::try_from(of_slot).unwrap_or(u32::MAX).min(AHEAD_OF_SLOT_MAX);
-        self.slots.saturating_mul(of_slot)
+        self.slots.saturating_mul(self.attempts_in(HELD_AHEAD).min(AHEAD_OF_SLOT_MAX))
+    }
+
+    /// The attempts that one slot ends in this time, judged by the last ones; 0 if none is known.
+    fn attempts_in(&self, time: Duration) -> u32 {
+        let took = self.took.iter().sum::<Duration>().as_micros().max(1);
+        u32::try_from(time.as_micros() * self.took.len() as u128 / took).unwrap_or(u32::MAX)
+    }
+
+    /// Remembers how long each of `count` attempts took. Returns whether no other item is here.
+    fn note(&mut self, count: u32, each: Duration) -> bool {
+        self.took.extend((0..count).map(|_| each));
+        self.took.drain(..self.took.len().saturating_sub(REMEMBERED));
+        self.taken <= count
     }
 }
 
 impl Place {
     /// Waits for a slot. `None` if that takes too long, and another node should have the item.
     pub(super) async fn slot(self) -> Option<Slot> {
+        let turn = self.turn().await?;
+        Some(self.into_slot(turn))
+    }
+
+    /// The same for a batch that begins with this item.
+    pub(super) async fn turn(&self) -> Option<Turn> {
         let permit = Arc::clone(&self.slots.permits).acquire_owned();
         match tokio::time::timeout(WAIT_MAX, permit).await {
-            Ok(permit) => Some(Slot { place: self, _permit: Some(permit.ok()?) }),
+            Ok(permit) => Some(Turn { slots: self.slots.clone(), permit: permit.ok()? }),
             Err(_elapsed) => {
                 // The tasks that run now are longer than the last ones. Nothing is held ahead until one ends.
                 self.slots.state().took.clear();
                 None
             }
         }
+    }
+
+    pub(super) fn into_slot(self, turn: Turn) -> Slot {
+        Slot { place: self, _permit: Some(turn.permit) }
     }
 
     /// The slot of a program that runs already.
@@ -132,12 +168,15 @@ impl Slot {
     /// Makes room for the next item, and remembers how long this one took. Returns whether no other item is
     /// here.
     pub(super) fn leave(self, took: Duration) -> bool {
-        let mut state = self.place.slots.state();
-        if state.took.len() == REMEMBERED {
-            state.took.pop_front();
-        }
-        state.took.push_back(took);
-        state.taken <= 1
+        self.place.slots.state().note(1, took)
+    }
+}
+
+impl Turn {
+    /// Remembers how long the `count` tasks of a batch took together. Returns whether no other item is here.
+    pub(super) fn note(&self, count: usize, took: Duration) -> bool {
+        let count = u32::try_from(count).unwrap_or(u32::MAX);
+        self.slots.state().note(count, took / count.max(1))
     }
 }
 
@@ -172,6 +211,19 @@ mod tests {
         assert_eq!(slots.wanted(), 0, "one of the last was long");
         drop(places);
         assert_eq!(slots.wanted(), 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_short_tasks_go_in_batches_and_each_slot_gets_one() {
+        let slots = Slots::new(4);
+        assert_eq!(slots.batch_size(256), 1, "no duration is known yet");
+        let turn = slots.take_place().turn().await.unwrap();
+        turn.note(REMEMBERED, 32 * MS);
+        assert_eq!([256, 20, 3].map(|items| slots.batch_size(items)), [10, 5, 1]);
+        turn.note(REMEMBERED, MS);
+        assert_eq!(slots.batch_size(256), BATCH_TASKS_MAX);
+        turn.note(1, 200 * MS);
+        assert_eq!(slots.batch_size(256), 1, "one of the last was long");
     }
 
     #[tokio::test(start_paused = true)]

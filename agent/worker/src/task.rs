@@ -26,7 +26,7 @@ use super::slots::{Place, Slot};
 use super::spool::Spool;
 use super::user::OtherUser;
 use crate::logs;
-use crate::process::{self, Attempt, Ending, Finished, Leashes, Returned};
+use crate::process::{self, Attempt, Ending, Finished, Leashes, Returned, Underway};
 
 /// Attempts of runs that take longer than this are reported as started. Shorter ones cost one request less.
 const ANNOUNCED_AFTER: Duration = Duration::from_millis(50);
@@ -144,7 +144,7 @@ impl Runners {
             secrets: secrets::names(&env),
         };
         let (memory_mib, cpu_milli) = (item.memory_mib, milli(item.cpu));
-        let is_awaited = cpu_milli > 0 || memory_mib > 0 || !item.devices.is_empty();
+        let is_awaited = reserves(item);
         let user = self.user.as_ref().map(|user| user.numbers.clone());
         Ok(Attempt {
             argv,
@@ -198,6 +198,11 @@ fn pair_input(config: &serde_json::Value) -> Result<Vec<u8>, String> {
         return Err(format!("config: longer than {INPUT_BYTES_MAX} bytes"));
     }
     Ok(stdin)
+}
+
+/// Whether the item reserves processors, memory or GPUs.
+pub(super) fn reserves(item: &work::WorkItem) -> bool {
+    milli(item.cpu) > 0 || item.memory_mib > 0 || !item.devices.is_empty()
 }
 
 /// Thousandths of a processor.
@@ -271,16 +276,14 @@ async fn run_in_slot(
     runners: &Runners,
     reporter: &Reporter,
 ) -> ItemEnd {
-    let begun = reporter.now();
-    let (mut attempt, secrets) =
-        match prepare(work_id, &item, begun, &holding, (runners, reporter)).await {
-            Ok(prepared) => prepared,
-            Err(end) => return end,
-        };
+    let prepared = match prepare(work_id, item, reporter.now(), &holding, (runners, reporter)).await
+    {
+        Ok(prepared) => prepared,
+        Err(end) => return end,
+    };
     // An attempt of a single item counts even if it ends its node at once, so the cluster must know of it before. Those
     // of runs do not count then.
-    let is_single = item.run_id.is_none();
-    if is_single {
+    if prepared.item.run_id.is_none() {
         let has_begun = tokio::select! {
             has_begun = reporter.start(work_id, &holding) => has_begun,
             cause = holding.stopped() => {
@@ -292,20 +295,56 @@ async fn run_in_slot(
             return ItemEnd::Settled;
         }
     }
+    run(prepared, None, slot, holding, (runners, reporter)).await
+}
+
+/// An item with its attempt.
+pub(super) struct Prepared {
+    work_id: WorkId,
+    pub(super) item: work::WorkItem,
+    pub(super) attempt: Attempt,
+    secrets: TaskSecrets,
+}
+
+/// Runs an attempt, or goes on with one that a batch has begun, and reports it.
+pub(super) async fn run(
+    mut prepared: Prepared,
+    underway: Option<Underway>,
+    slot: Slot,
+    holding: Holding,
+    (runners, reporter): (&Runners, &Reporter),
+) -> ItemEnd {
+    let Prepared { work_id, item, attempt, secrets: _ } = &mut prepared;
     tracing::debug!(%work_id, work_type = item.work_type, "attempt started");
     let deadline = holding.deadline(reporter.timing());
-    let on_gpu = runners.gpu_tasks.begin(&item);
-    let running = process::run(&attempt, deadline, stop(work_id, !is_single, &holding, reporter));
-    let mut finished = tokio::select! {
+    let on_gpu = runners.gpu_tasks.begin(item);
+    let running = async {
+        let stop = stop(*work_id, item.run_id.is_some(), &holding, reporter);
+        match underway {
+            None => process::run(attempt, deadline, stop).await,
+            Some(underway) => underway.finish(attempt, deadline, stop).await,
+        }
+    };
+    let finished = tokio::select! {
         finished = running => finished,
         () = holding.left() => return ItemEnd::Settled,
     };
-    secrets.hide_in(&mut finished);
     // The run may have no more tasks at once than it has now, and this node would be idle until it hears of the result.
-    attempt.is_awaited |= slot.leave(reporter.now().saturating_sub(begun));
+    attempt.is_awaited |= slot.leave(reporter.now().saturating_sub(attempt.begun));
     if let (Some(on_gpu), Some(has_failed)) = (on_gpu, finished.ending.has_failed()) {
-        runners.gpu_tasks.end(on_gpu, &item, has_failed);
+        runners.gpu_tasks.end(on_gpu, item, has_failed);
     }
+    report(prepared, finished, holding, (runners, reporter)).await
+}
+
+/// Reports the end of an attempt that this agent has begun.
+pub(super) async fn report(
+    Prepared { work_id, item, attempt, secrets }: Prepared,
+    mut finished: Finished,
+    holding: Holding,
+    (runners, reporter): (&Runners, &Reporter),
+) -> ItemEnd {
+    secrets.hide_in(&mut finished);
     if let (Ending::NotStarted { .. }, Some(folder)) = (&finished.ending, &attempt.cwd)
         && !runners.folders.has(folder).await
     {
@@ -317,14 +356,14 @@ async fn run_in_slot(
 }
 
 /// Creates the attempt with its secrets. If this node cannot run it, the cluster has been told.
-async fn prepare(
+pub(super) async fn prepare(
     work_id: WorkId,
-    item: &work::WorkItem,
+    item: work::WorkItem,
     now: Duration,
     holding: &Holding,
     (runners, reporter): (&Runners, &Reporter),
-) -> Result<(Attempt, TaskSecrets), ItemEnd> {
-    let mut attempt = match runners.attempt(work_id, holding.token(), item, now) {
+) -> Result<Prepared, ItemEnd> {
+    let mut attempt = match runners.attempt(work_id, holding.token(), &item, now) {
         Ok(attempt) => attempt,
         Err(fault) => {
             reporter.fail(work_id, holding, &fault, false).await;
@@ -339,7 +378,7 @@ async fn prepare(
     let fault = match TaskSecrets::read(&runners.secrets_dir, &secrets::names(&attempt.env)).await {
         Ok(secrets) => {
             secrets.put_into(&mut attempt);
-            return Ok((attempt, secrets));
+            return Ok(Prepared { work_id, item, attempt, secrets });
         }
         Err(fault) => fault,
     };

@@ -99,3 +99,46 @@ async fn a_task_is_cancelled_long_before_its_turn() {
     assert!(ringrift(&agent, &["retry", "--wait", "s"]).await.status.success());
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn among_thousands_of_short_tasks_only_the_bad_ones_fail_and_each_runs_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let (binaries, log) =
+        (Binaries::locate(None).unwrap(), ["--log=ringrift_worker::batch=debug".to_owned()]);
+    let mut cluster = Cluster::start_with(binaries, dir.path(), 1, 2, &log).unwrap();
+    cluster.wait_until_agreed(1, AGREE_LIMIT).await.unwrap();
+    let agent = cluster.agents[0].http.clone();
+    let script = r#"while read -r task; do
+        index=${task##*:} index=${index%%\}*}; echo "$index" >> begun
+        case $index in 700) exit 3 ;; 1400) sleep 600 ;; 2100) sleep 1 ;; esac
+        echo "${task%%,*},\"result\":{\"seen\":$index}}"
+    done"#;
+    let flags = "submit --wait --run-id s --count 3000 --persistent --timeout 5s --cwd";
+    let mut submit: Vec<&str> = flags.split(' ').collect();
+    submit.extend([dir.path().to_str().unwrap(), "--", "sh", "-c", script]);
+    assert_eq!(ringrift(&agent, &submit).await.status.code(), Some(4));
+    let good = (0..3_000).filter(|index| ![700, 1_400].contains(index));
+    let rows: String = good.map(|index| format!("{index},{index}\n")).collect();
+    let results = text(&ringrift(&agent, &["results", "s", "--csv"]).await);
+    assert_eq!(results, format!("task,seen\n{rows}"));
+    assert_eq!(std::fs::read_to_string(dir.path().join("begun")).unwrap().lines().count(), 3_000);
+    assert!(std::fs::read_to_string(&cluster.agents[0].log).unwrap().contains("batch ended"));
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_retry_and_a_later_run_do_not_get_the_program_with_the_old_model() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent(dir.path()).await;
+    let script = r#"model=$(cat model); while read -r task; do echo "${task%%,*},$model}"; done"#;
+    let model = |reply: &str| std::fs::write(dir.path().join("model"), reply).unwrap();
+    let flags = ["--persistent", "--cwd", dir.path().to_str().unwrap()];
+    model(r#""error":"broken""#);
+    assert!(task(&agent, "first", &flags, script).await.contains("broken"));
+    model(r#""result":"mended""#);
+    assert!(ringrift(&agent, &["retry", "--wait", "first"]).await.status.success());
+    model(r#""result":"newer""#);
+    let said = task(&agent, "second", &flags, script).await;
+    assert!(said.contains("newer"), "{said}");
+    cluster.stop().await;
+}

@@ -48,8 +48,8 @@ impl Child {
                     self.captured = Captured { stdout, stderr, usage };
                     Some(reply::read(&line))
                 }
-                // It says so once, when it comes.
-                Some(Report::Returned { .. }) => None,
+                // These come before a child is made.
+                Some(Report::Returned { .. } | Report::BatchOver { .. }) => None,
                 None => Some(Ending::Lost),
             };
         }
