@@ -67,6 +67,11 @@ def processor_seconds(agents: List[int]) -> float:
     return used / os.sysconf("SC_CLK_TCK")
 
 
+def stolen_seconds() -> float:
+    """The time for which the host of this virtual machine gave its processors to others."""
+    return int(Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK")
+
+
 def of_ringrift(figures: Figures, folder: Path) -> None:
     with Agents(folder) as agents:
         client, processes = agents.client, [agent.pid for agent in agents.running]
@@ -177,7 +182,7 @@ def table(figures: Figures, part: str, unit: str, digits: int) -> str:
     return "\n".join(lines)
 
 
-def page(figures: Figures) -> str:
+def page(figures: Figures, stolen: float) -> str:
     versions = f"HyperQueue {version('hyperqueue')}, Ray {version('ray')}"
     return f"""# Tasks beside HyperQueue, Ray and GNU parallel
 
@@ -185,6 +190,9 @@ def page(figures: Figures) -> str:
 
 One machine with {SLOTS} processors; {versions}. Each system ran alone in {TURNS} turns. RingRift and HyperQueue had \
 {NODES} nodes of {SLOTS} slots; Ray and GNU parallel had as many slots on one node. RingRift writes each task to the disks of two agents before it counts; the others keep their tasks in memory.
+
+The machine's host took {stolen:.0%} of the processor time away. At 20% every system is about half as fast, so compare \
+ratios between runs. The rates of RingRift's functions and lines include the start of their programs.
 
 ## Programs
 
@@ -224,6 +232,7 @@ def main() -> None:
         raise SystemExit("usage: peers.py PAGE EXAMPLE")
     out = Path(sys.argv[1]).absolute()
     figures: Figures = {}
+    begin, stolen_before = time.monotonic(), stolen_seconds()
     for turn in range(TURNS):
         for measure in (of_ringrift, of_hyperqueue, of_ray, of_shell):
             with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
@@ -231,9 +240,10 @@ def main() -> None:
                     figures.setdefault(row, []).extend(values)
         of_node(figures, sys.argv[2])
         print(f"turn {turn + 1} of {TURNS} done", flush=True)
+    text = page(figures, (stolen_seconds() - stolen_before) / SLOTS / (time.monotonic() - begin))
     out.parent.mkdir(parents=True, exist_ok=True)
-    out.write_text(page(figures))
-    print(page(figures))
+    out.write_text(text)
+    print(text)
 
 
 if __name__ == "__main__":
