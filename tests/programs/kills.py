@@ -209,7 +209,8 @@ def main() -> None:
                 spared = agents.running[SPARED]
                 assert spared.poll() is None, f"n{SPARED} ended by itself with {spared.returncode}"
                 rests.append(Rest(time.monotonic() - begin, done, *usage(spared.pid)))
-                print(f"{done:,} tasks done once after {time.monotonic() - begin:.0f} s; {killer.killed}", flush=True)
+                print(f"{done:,} tasks counted once after {time.monotonic() - begin:.0f} s; {killer.killed}", flush=True)
+            assert killer.is_alive() and all(killer.killed.values()), f"too few kills: {killer.killed}"
             killer.is_over.set()
             killer.join()
             wait_for("no program is left over", ORPHANS_SECONDS, lambda: not left_over(mark))

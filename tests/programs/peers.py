@@ -191,8 +191,9 @@ def page(figures: Figures, stolen: float) -> str:
 One machine with {SLOTS} processors; {versions}. Each system ran alone in {TURNS} turns. RingRift and HyperQueue had \
 {NODES} nodes of {SLOTS} slots; Ray and GNU parallel had as many slots on one node. RingRift writes each task to the disks of two agents before it counts; the others keep their tasks in memory.
 
-The machine's host took {stolen:.0%} of the processor time away. At 20% every system is about half as fast, so compare \
-ratios between runs. The rates of RingRift's functions and lines include the start of their programs.
+The machine's host took {stolen:.0%} of the processor time away. Above 5% the rates are lower, and not all by the same part. \
+HyperQueue is timed without the start and the end of its job. RingRift is timed from submission to end, with the start of \
+its persistent programs.
 
 ## Programs
 
@@ -204,14 +205,14 @@ Processor time of agents and leashes for each of these tasks, without the progra
 
 {table(figures, "processor", "milliseconds", 2)}
 
-Time from a task with a free slot on its node to the end of `/bin/true`. The program runs sooner than that:
+Time from a task with a free slot on its node to the end of `/bin/true`, one task at a time and without the queue. The program runs sooner than that:
 
 {table(figures, "start", "milliseconds", 2)}
 
 ## Functions
 
 {CALLS:,} calls of a Python function that squares a number. HyperQueue starts Python for each, so it made {SLOW}. \
-Lines of JSON are for programs in any language: the guide calls them persistent.
+Lines of JSON are for programs in any language: the guide calls them persistent. That program replies with a constant.
 
 {table(figures, "calls", "calls a second", 0)}
 """
