@@ -40,10 +40,11 @@ e2e: tools ## a real three-node Kubernetes, the chart, three examples, an outage
 sim: ## the core, and consensus under it, in seeded worlds; SEEDS=200
 	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)
 
-chaos: ## real agents under faults and load, ten minutes each with three and five; CHAOS="--minutes 1 --agents 3 --seed 7"
+chaos: ## real agents under faults and load, ten minutes each with three and five, then switches of the modes; CHAOS="--minutes 1 --agents 3 --seed 7"
 	@tests/packages util-linux mount e2fsprogs iproute2 nftables
 	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-chaos
 	@$(RELEASE)/ringrift-chaos $(CHAOS)
+	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 2000 --switches 10)
 
 bench: bench-queue bench-tasks ## both of these
 

@@ -21,6 +21,10 @@ pub struct Args {
     #[arg(long, env = "RINGRIFT_NODE_ID", value_name = "NAME")]
     pub node_id: Option<String>,
 
+    /// YAML file with the hosts of the cluster, their roles and their settings. Flags and variables win over it
+    #[arg(long, env = "RINGRIFT_CLUSTER_FILE", value_name = "PATH")]
+    pub cluster_file: Option<PathBuf>,
+
     /// Directory for the log, the snapshots and the output of tasks; at least 300 MB [default:
     /// $XDG_STATE_HOME/ringrift, else ~/.local/state/ringrift]
     #[arg(long, env = "RINGRIFT_DATA_DIR", value_name = "PATH")]
@@ -133,6 +137,11 @@ pub struct Args {
     #[arg(long, env = "RINGRIFT_CLUSTER_AUTH_TOKEN_FILE", value_name = "PATH")]
     pub token_file: Option<PathBuf>,
 
+    /// Join without the cluster's secret, by a token of `ringrift ca invite`. The agent is a client then, and can be shut
+    /// out. The token works once; keep the flag for later starts
+    #[arg(long, env = "RINGRIFT_JOIN_TOKEN", value_name = "TOKEN", hide_env_values = true)]
+    pub join_token: Option<String>,
+
     /// Run without a secret. Everybody who can reach a port of this agent can then run programs here, so
     /// use it only in closed networks, such as tests in their own namespace
     #[arg(long, env = "RINGRIFT_INSECURE_NO_TOKEN", value_parser = BoolishValueParser::new())]
@@ -187,13 +196,47 @@ pub struct Args {
     /// How agents find out which of them are alive
     #[command(flatten, next_help_heading = "Membership")]
     pub membership: MembershipArgs,
+
+    /// How the voters elect a leader and keep the log
+    #[command(flatten, next_help_heading = "Consensus")]
+    pub consensus: ConsensusArgs,
+}
+
+/// How the voters elect a leader and keep the log.
+#[derive(Debug, Clone, clap::Args)]
+pub struct ConsensusArgs {
+    /// raft: on the Raft port. bully: on the HTTP port, with the log in SQLite. hybrid: Raft, and Bully while its port is
+    /// closed. The cluster switches when all voters ask for the same [default: as the cluster has it; raft in a new one]
+    #[arg(long, env = "RINGRIFT_CONSENSUS_MODE", value_name = "MODE", value_parser = ["raft", "bully", "hybrid"])]
+    pub consensus_mode: Option<String>,
+
+    /// false means --consensus-mode bully
+    #[arg(long, env = "RINGRIFT_RAFT_ENABLED", value_name = "BOOL", value_parser = BoolishValueParser::new())]
+    pub raft_enabled: Option<bool>,
+
+    /// Least time between two snapshots. The log grows meanwhile, up to 500,000 entries [default: none]
+    #[arg(long, env = "RINGRIFT_RAFT_SNAPSHOT_INTERVAL", value_name = "SECONDS", value_parser = seconds)]
+    pub raft_snapshot_interval: Option<Duration>,
+
+    /// With bully: time without a word of the leader after which the voters elect another one [default: 3]
+    #[arg(long, env = "RINGRIFT_P2P_ELECTION_TIMEOUT", value_name = "SECONDS", value_parser = seconds)]
+    pub election_timeout: Option<Duration>,
+
+    /// With bully: time without the replies of a majority after which a leader stops [default: 90]
+    #[arg(long, env = "RINGRIFT_P2P_LEADER_LEASE_DURATION", value_name = "SECONDS", value_parser = seconds)]
+    pub leader_lease: Option<Duration>,
+
+    /// With hybrid: time for which only the HTTP port reaches a majority before Bully steps in. Raft returns when its port
+    /// has worked for twice this time [default: 30]
+    #[arg(long, env = "RINGRIFT_RAFT_FALLBACK_AFTER", value_name = "SECONDS", value_parser = seconds)]
+    pub raft_fallback_after: Option<Duration>,
 }
 
 /// How agents find out which of them are alive.
 #[derive(Debug, Clone, clap::Args)]
 pub struct MembershipArgs {
-    /// swim: probes by UDP, which find a failure within seconds. http: heartbeats to the voters. hybrid: both
-    /// [default: swim]
+    /// swim: probes by UDP, which find a failure within seconds. http: heartbeats to the voters. hybrid: both. The cluster
+    /// switches when all voters ask for the same [default: as the cluster has it; swim in a new one]
     #[arg(long, env = "RINGRIFT_MEMBERSHIP_MODE", value_name = "MODE", value_parser = ["swim", "http", "hybrid"])]
     pub membership_mode: Option<String>,
 

@@ -4,21 +4,35 @@ use std::fs::File;
 use std::io::{self, Write as _};
 
 use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, CommandFactory as _};
+use clap::{Arg, CommandFactory as _};
+use ringrift_core::mode::Modes;
 use ringrift_guard::SecretSource;
 
 use crate::args::Args;
+use crate::cluster_file::ParsedArgs;
 use crate::config::{Config, ConfigError};
+use crate::convert;
 
 /// Prints each setting of this process with its source, and the values that follow from them.
 ///
 /// # Errors
 /// The first setting that is wrong or contradicts another.
-pub fn print(args: Args) -> Result<(), ConfigError> {
+pub fn print(parsed: ParsedArgs) -> Result<(), ConfigError> {
     let print = |line: String| drop(writeln!(io::stdout(), "{line}"));
-    let (command, given) = (Args::command(), Args::command().get_matches());
-    command.get_arguments().filter_map(|setting| line(setting, &given)).for_each(print);
-    let Config { data_dir, slots, secret, membership: it, .. } = Config::from_args(args)?;
+    Args::command().get_arguments().filter_map(|setting| line(setting, &parsed)).for_each(print);
+    let Args { membership, consensus, .. } = &parsed.args;
+    for (flag, is_on, mode, without) in [
+        ("swim", membership.swim_enabled, &membership.membership_mode, "http"),
+        ("raft", consensus.raft_enabled, &consensus.consensus_mode, "bully"),
+    ] {
+        if let Some(mode) = mode.as_ref().filter(|mode| is_on == Some(false) && *mode != without) {
+            print(format!(
+                "\n--{flag}-enabled false contradicts the mode {mode}, and wins: the mode is {without}"
+            ));
+        }
+    }
+    let Config { data_dir, slots, secret, membership: it, modes, .. } =
+        Config::from_args(parsed.args)?;
     if let SecretSource::File(path) = secret
         && let Err(error) = File::open(&path)
     {
@@ -37,16 +51,20 @@ pub fn print(args: Args) -> Result<(), ConfigError> {
         "heartbeats, where they are used: every {:?}, failed after {:?}",
         it.heartbeat_interval, it.peer_timeout
     ));
+    let wished = convert::mode::modes(modes.wish.over(Modes::default()));
+    print(format!("modes: those of the cluster; a new one begins with {wished}"));
     print("the settings fit together".to_owned());
     Ok(())
 }
 
-fn line(setting: &Arg, given: &ArgMatches) -> Option<String> {
+fn line(setting: &Arg, parsed: &ParsedArgs) -> Option<String> {
+    let ParsedArgs { args: _, matches: given, from_file } = parsed;
     let (id, flag) = (setting.get_id().as_str(), setting.get_long()?);
     let variable = setting.get_env().filter(|_| !setting.is_hide_set())?;
     let source = match given.value_source(id) {
         Some(ValueSource::CommandLine) => "flag".into(),
         Some(ValueSource::EnvVariable) => variable.to_string_lossy(),
+        _ if from_file.iter().any(|named| named == flag) => "cluster file".into(),
         _ => "default".into(),
     };
     let value = match given.get_raw(id) {

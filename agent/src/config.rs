@@ -1,7 +1,7 @@
 //! Checks the settings together, once at start. A contradiction is an error that names the setting, and no
 //! later code reads the flags again.
 
-mod membership;
+mod modes;
 mod resources;
 mod ssh;
 
@@ -15,12 +15,13 @@ pub use resources::Given;
 use ring::digest::{SHA256, digest};
 use ringrift_cluster::membership::Profile as MembershipProfile;
 use ringrift_cluster::voters::Rules;
-use ringrift_consensus::{Profile, VoterCount, VoterPolicy};
+use ringrift_consensus::{ModeSettings, Profile, VoterCount, VoterPolicy};
 use ringrift_core::id::{NodeId, ZoneName};
 use ringrift_core::limits;
 use ringrift_core::queue::capability;
 use ringrift_core::time::Span;
 use ringrift_guard::SecretSource;
+use ringrift_trust::pin::Pin;
 use ringrift_trust::{Secrets, secret};
 use ringrift_worker::OtherUser;
 pub use ssh::{Ssh, SshHost};
@@ -122,6 +123,8 @@ pub struct Config {
     pub waits_max: usize,
     /// Where the cluster's secret comes from.
     pub secret: SecretSource,
+    /// The token for an identity. With it, the agent uses no secret.
+    pub join_token: Option<String>,
     /// Host names under which people may call, beside the usual ones.
     pub allowed_hosts: Vec<String>,
     /// The machines that fail together with this one.
@@ -132,6 +135,8 @@ pub struct Config {
     pub voters: VoterPolicy,
     /// How failed agents are found.
     pub membership: MembershipProfile,
+    /// The modes that this agent asks for, and the times of Bully.
+    pub modes: ModeSettings,
     /// The git checkout that callers may update.
     pub checkout: Option<PathBuf>,
 }
@@ -143,8 +148,9 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] names the first setting that is wrong or contradicts another.
     pub fn from_args(args: Args) -> Result<Self, ConfigError> {
-        let membership = membership::profile(&args)?;
+        let (membership, modes) = (modes::profile(&args)?, modes::settings(&args)?);
         let listen = listen_address(&args.listen, args.raft_port)?;
+        let join_token = join_token(&args)?;
         let bootstrap = args.bootstrap
             || (args.bootstrap_host.is_some() && args.bootstrap_host == args.advertise);
         let entry = entry(args.join, bootstrap, args.upstream)?;
@@ -157,7 +163,7 @@ impl Config {
             default.clone(),
             joins,
         )?;
-        let client = args.client || args.membership.behind_nat;
+        let client = args.client || args.membership.behind_nat || join_token.is_some();
         check_client(client, &entry, bootstrap)?;
         Ok(Self {
             node_id: args.node_id.map(|text| node_name(&text)).transpose()?,
@@ -186,11 +192,13 @@ impl Config {
             match_program: find_match_program(args.match_program, args.search_path.as_deref())?,
             waits_max: WAITS_MAX,
             secret,
+            join_token,
             allowed_hosts: args.allow_host,
             zone: zone_name(args.zone)?,
             profile: profile(&args.consensus_profile)?,
             voters: voter_policy(args.voters, args.replace_voters_after)?,
             membership,
+            modes,
             checkout: args.admin_checkout.map(checkout).transpose()?,
         })
     }
@@ -213,6 +221,15 @@ impl Config {
             .collect()
     }
 
+    /// The HTTP addresses of `--join`.
+    #[must_use]
+    pub fn join_addresses(&self) -> &[String] {
+        match &self.entry {
+            Entry::Join { addresses, bootstrap: _ } => addresses,
+            Entry::Found | Entry::Tethered { .. } => &[],
+        }
+    }
+
     /// `host:port` of the agent that takes the requests of this one, if it hears of no others.
     #[must_use]
     pub fn upstream(&self) -> Option<&str> {
@@ -233,6 +250,25 @@ const fn contradiction(
     problem: &'static str,
 ) -> ConfigError {
     ConfigError::Contradiction { setting, other, problem }
+}
+
+fn join_token(args: &Args) -> Result<Option<String>, ConfigError> {
+    let Some(token) = args.join_token.as_deref().map(str::trim).filter(|token| !token.is_empty())
+    else {
+        return Ok(None);
+    };
+    let refuse = |other, problem| Err(contradiction("--join-token", other, problem));
+    if Pin::of_token(token).is_none() {
+        Err(setting("--join-token", "is no token of `ringrift ca invite`, which begins with rrt_"))
+    } else if args.join.is_empty() {
+        refuse("the missing --join", "give an agent to join")
+    } else if args.token.is_some() || args.token_file.is_some() || args.insecure_no_token {
+        refuse("--token", "an agent with the secret needs no join token; remove one of the two")
+    } else if args.ssh.ssh_hosts.iter().any(|host| !host.trim().is_empty()) {
+        refuse("--ssh", "those machines need the secret, which this agent does not get")
+    } else {
+        Ok(Some(token.to_owned()))
+    }
 }
 
 /// A task does not outlive the lease of its item, and half of that is certain to be left.

@@ -1,10 +1,12 @@
 //! Between the wire and the core: requests are checked here once, and everything behind trusts them.
 
+pub(crate) mod access;
 pub(crate) mod capacity;
 pub(crate) mod config;
 pub(crate) mod event;
 pub(crate) mod job;
 pub(crate) mod json;
+pub(crate) mod mode;
 pub(crate) mod pair;
 pub(crate) mod run;
 pub(crate) mod task;

@@ -141,6 +141,7 @@ impl SharedFacts {
             age_seconds: 0.0,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             settings_hash: self.settings_hash.clone(),
+            wish: convert::mode::wish(self.requests.wish),
             role: role.unwrap_or(Role::Client),
             slots: self.slots,
             // An agent without slots does not look for GPUs.

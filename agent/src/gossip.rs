@@ -26,7 +26,6 @@ use inbox::{GossipSender, Request};
 pub use ringrift_cluster::membership::{Health, Link, Member, Mode, Profile, State};
 use ringrift_cluster::membership::{Identity, IdentityError, Membership};
 use ringrift_core::id::NodeId;
-use ringrift_wire::SWIM_PORT;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::task::TaskTracker;
 
@@ -184,10 +183,17 @@ impl Gossip {
         self.advertised
     }
 
-    /// The timing in force.
+    /// The mode and the timing in force.
     #[must_use]
     pub fn profile(&self) -> Profile {
-        self.profile
+        let mut profile = self.profile;
+        profile.mode = self.health().mode;
+        profile
+    }
+
+    /// Runs another mode from now on. An agent behind NAT keeps its own.
+    pub async fn switch(&self, mode: Mode) {
+        self.sender.request(Request::Switch(mode)).await;
     }
 
     /// Announces itself to the seeds, each `host:port`, again and again: quickly until somebody
@@ -288,8 +294,8 @@ fn open_socket(listen: SocketAddr, mode: Mode) -> io::Result<(SocketAddr, Option
     };
     let address = match &socket {
         Some(socket) => socket.local_addr()?,
-        // An identity needs a port.
-        None if listen.port() == 0 => SocketAddr::new(listen.ip(), SWIM_PORT),
+        // An identity needs a port, and a later switch to SWIM uses it.
+        None if listen.port() == 0 => detector::bind(listen)?.local_addr()?,
         None => listen,
     };
     Ok((address, socket))

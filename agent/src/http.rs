@@ -3,12 +3,14 @@
 //! Handlers translate between the wire and the core and call [`Requests`]; they do not decide. The list of
 //! routes says who may call and which agent carries the request out.
 
+mod access;
 mod admin;
 pub(crate) mod auth;
 mod backup;
 mod body;
 mod claims;
 mod cluster;
+mod election;
 mod events;
 pub(crate) mod forward;
 mod gauntlet;
@@ -20,12 +22,14 @@ pub(crate) mod login;
 mod logs;
 mod members;
 mod metrics;
+mod modes;
 pub(crate) mod observe;
 mod pages;
 mod queue;
 mod raft;
 mod relay;
 mod reply;
+mod rights;
 mod routes;
 mod runs;
 pub(crate) mod serve;

@@ -170,7 +170,10 @@ impl Joiner {
         loop {
             let addresses = self.addresses(&mut chance);
             if addresses.is_empty() {
-                // A restarted single agent: there is nobody to ask.
+                // There is nobody to ask: this is a restarted single agent, or one that joins only itself.
+                if let Some(consensus) = self.consensus.as_ref().filter(|_| self.may_bootstrap()) {
+                    self.found(consensus).await?;
+                }
                 return Ok(Entered::Settled);
             }
             match self.round(&addresses).await? {

@@ -6,6 +6,7 @@ pub mod args;
 pub mod capacity;
 pub mod check_config;
 mod checkout;
+pub mod cluster_file;
 pub mod config;
 mod convert;
 mod facts;
@@ -13,10 +14,13 @@ pub mod gossip;
 pub mod gpus;
 pub mod hidden_token;
 mod http;
+pub mod identity;
 mod incidents;
 pub mod join;
+mod keys;
 pub mod leader;
 mod metrics;
+mod modes;
 pub mod peers;
 mod relay;
 mod requests;
@@ -25,3 +29,7 @@ pub mod run;
 mod ssh;
 mod stream;
 pub mod tethered;
+
+#[cfg(test)]
+#[path = "../../tests/fuzz.rs"]
+mod fuzz;

@@ -3,11 +3,10 @@
 use std::io;
 use std::process::ExitCode;
 
-use clap::Parser as _;
 use ringrift_agent::args::Args;
 use ringrift_agent::config::Config;
 use ringrift_agent::run::{self, RunError, system};
-use ringrift_agent::{check_config, gpus, hidden_token, restore, tethered};
+use ringrift_agent::{check_config, cluster_file, gpus, hidden_token, restore, tethered};
 use ringrift_system::own_process;
 use ringrift_telemetry::logging;
 
@@ -24,9 +23,13 @@ fn main() -> ExitCode {
         Some(word) if word == tethered::COMMAND => tethered::args()
             .map_err(|error| system("take its settings from the other agent", &error))
             .and_then(|args| start(args, Ok(()))),
-        Some(_) | None => match Args::parse() {
-            args if args.check_config => check_config::print(args).map_err(RunError::from),
-            mut args => {
+        Some(_) | None => match cluster_file::parse(&std::env::args_os().collect::<Vec<_>>()) {
+            Err(error) => error.exit(),
+            Ok(parsed) if parsed.args.check_config => {
+                check_config::print(parsed).map_err(RunError::from)
+            }
+            Ok(parsed) => {
+                let mut args = parsed.into_args();
                 let hidden = hidden_token::hide_token(&mut args);
                 start(args, hidden)
             }

@@ -6,11 +6,13 @@ use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use reqwest::{Method, RequestBuilder, Response};
+use reqwest::{ClientBuilder, Method, RequestBuilder, Response};
 use ringrift_client::root_cause;
 use ringrift_cluster::breaker::{Breakers, Circuit};
 use ringrift_cluster::membership::Profile;
 use ringrift_guard::Guard;
+use ringrift_wire::problem::Problem;
+use serde::de::DeserializeOwned;
 
 /// A machine that vanished does not refuse a connection; it stays silent. The wait for it is a tenth of the failure timeout,
 /// so that slow links need one setting, and at least this.
@@ -20,10 +22,15 @@ pub(crate) const CALL_PATIENCE: Duration = Duration::from_secs(70);
 /// The largest reply: 256 claimed items with full payloads, and their escapes.
 pub(crate) const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
 
+/// A question that this agent asks for itself, such as for a status view.
+pub(crate) const ASK_PATIENCE: Duration = Duration::from_secs(1);
+
 /// The way to other agents; cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Peers {
     http: reqwest::Client,
+    /// It accepts nodes with an identity too.
+    to_any_node: reqwest::Client,
     guard: Guard,
     breakers: Arc<Mutex<Breakers>>,
 }
@@ -58,15 +65,43 @@ impl From<reqwest::Error> for Lost {
 }
 
 impl Peers {
+    /// The JSON reply of an agent to a `GET`; `None` if it refuses, or does not reply soon.
+    pub(crate) async fn ask<T: DeserializeOwned>(&self, address: &str, path: &str) -> Option<T> {
+        self.ask_or_refusal(address, path).await?.ok()
+    }
+
+    /// As [`Peers::ask`], but a refusal returns its problem.
+    pub(crate) async fn ask_or_refusal<T: DeserializeOwned>(
+        &self,
+        address: &str,
+        path: &str,
+    ) -> Option<Result<T, Problem>> {
+        let reply =
+            self.send(Method::GET, address, path, |it| it.timeout(ASK_PATIENCE)).await.ok()?;
+        let (is_success, body) = (reply.status().is_success(), collect_reply(reply).await.ok()?);
+        if is_success {
+            serde_json::from_slice(&body).ok().map(Ok)
+        } else {
+            serde_json::from_slice(&body).ok().map(Err)
+        }
+    }
+
     /// Calls with the certificate that comes from the guard's secret.
     ///
     /// # Errors
     /// When no TLS or TCP stack can be set up.
     pub fn new(guard: Guard, membership: Profile) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        let http = ringrift_client::http(Some(guard.trust()))?;
         let patience = (membership.failure_timeout / 10).max(CONNECT_PATIENCE_MIN);
-        let http = http.connect_timeout(patience).timeout(CALL_PATIENCE).build()?;
-        Ok(Self { http, guard, breakers: Arc::default() })
+        let build =
+            |http: ClientBuilder| http.connect_timeout(patience).timeout(CALL_PATIENCE).build();
+        let http = build(ringrift_client::http(Some(guard.trust()))?)?;
+        let to_any_node = build(ringrift_client::http_to_any_node(guard.trust())?)?;
+        Ok(Self { http, to_any_node, guard, breakers: Arc::default() })
+    }
+
+    /// Returns peers that also call nodes with an identity. Such a node may lie, so it gets no requests for the leader.
+    pub(crate) fn any_node(&self) -> Self {
+        Self { http: self.to_any_node.clone(), ..self.clone() }
     }
 
     pub(crate) fn guard(&self) -> &Guard {

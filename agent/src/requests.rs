@@ -5,6 +5,7 @@
 //! that wait for work, requests that wait for locks, and places for all who wait.
 
 pub(crate) mod admission;
+pub(crate) mod caller;
 pub(crate) mod claim;
 pub(crate) mod failure;
 pub(crate) mod lock;
@@ -13,9 +14,11 @@ pub(crate) mod session;
 
 use ringrift_cluster::membership::{Member, State as MemberState};
 use ringrift_consensus::Consensus;
-use ringrift_core::command::{Command, CommandClass, Refusal, Reply};
+use ringrift_core::access::Principal;
+use ringrift_core::command::{Command, CommandClass, FORMAT_WITH_MODES, Refusal, Reply};
 use ringrift_core::id::{NodeId, Position};
 use ringrift_core::machine::Machine;
+use ringrift_core::mode::{ModeState, ModeWish};
 use ringrift_system::clock::Clock;
 use ringrift_wire::problem::Code;
 use tokio::sync::{Semaphore, watch};
@@ -37,6 +40,10 @@ pub(crate) struct Requests {
     pub(crate) gossip: Gossip,
     /// `host:port` of the agent that takes the requests of this one, if it hears of no others.
     pub(crate) upstream: Option<String>,
+    /// The modes that the settings of this agent ask for.
+    pub(crate) wish: ModeWish,
+    /// On a client: the modes as a replica has told them.
+    pub(crate) learned_mode: watch::Sender<ModeState>,
     pub(crate) metrics: Metrics,
     /// Claims that wait for work.
     pub(crate) claims: ClaimQueue,
@@ -82,13 +89,33 @@ impl Requests {
         commands: Vec<Command>,
     ) -> Result<Vec<Result<Reply, Refusal>>, Failure> {
         let replica = self.replica()?;
-        check_format(replica, &commands)?;
+        self.check_format(&commands).map_err(|text| Failure::problem(Code::Unsupported, text))?;
         if commands.iter().any(|command| command.class() == CommandClass::Brings) {
             replica.admit()?;
         }
-        let outcome = replica.propose(commands).await;
+        let outcome = replica.propose(self.with_caller(commands)?).await;
         self.metrics.count_proposal(&outcome);
         Ok(outcome?.replies)
+    }
+
+    /// Checks the commands against the rights of the request's caller, and returns them with its name.
+    fn with_caller(&self, commands: Vec<Command>) -> Result<Vec<Command>, Failure> {
+        let Some(caller) = caller::current() else {
+            return Ok(commands);
+        };
+        self.check_rights(&caller, &commands)?;
+        if self.replica()?.read(Machine::format) < FORMAT_WITH_MODES {
+            return Ok(commands);
+        }
+        Ok(commands.into_iter().map(|command| command.by(&caller.name)).collect())
+    }
+
+    /// Refuses commands that go beyond the rights of a caller.
+    fn check_rights(&self, caller: &Principal, commands: &[Command]) -> Result<(), Failure> {
+        let checked = self
+            .replica()?
+            .read(|machine| commands.iter().try_for_each(|it| machine.check_rights(caller, it)));
+        checked.map_err(|text| Failure::problem(Code::Forbidden, text))
     }
 
     /// Looks at the machine as it is after everything that was acknowledged before. Leader only.
@@ -123,6 +150,20 @@ impl Requests {
         let mut members = self.gossip.members();
         members.retain(|it| it.raft_address.is_some() && it.state == MemberState::Alive);
         members
+    }
+
+    /// The HTTP address of a random living replica, else of the agent that takes the requests of this one.
+    pub(crate) fn any_replica(&self) -> Option<String> {
+        let mut alive = self.replicas_alive();
+        let at = usize::try_from(getrandom::u32().ok()?).ok()?.checked_rem(alive.len());
+        at.map(|at| alive.swap_remove(at).http_address).or_else(|| self.upstream.clone())
+    }
+
+    /// The modes of the cluster as this agent knows them.
+    pub(crate) fn mode(&self) -> ModeState {
+        self.consensus
+            .as_ref()
+            .map_or_else(|| *self.learned_mode.borrow(), |it| *it.mode().borrow())
     }
 
     /// The voters that are away, if those that are left cannot elect a leader.
@@ -176,22 +217,18 @@ impl Requests {
         let text = format!("agent {} is not part of a cluster yet: {reason}", self.node_id);
         Some(Failure::problem(Code::NoCluster, text).retry_after(1))
     }
-}
 
-/// Refuses commands that agents of the version before cannot read, while the cluster may have some.
-fn check_format(replica: &Consensus, commands: &[Command]) -> Result<(), Failure> {
-    let needed = commands.iter().map(Command::format).max().unwrap_or_default();
-    // Nearly all commands are as old as the first format, so the replica need not be asked.
-    if needed <= 1 {
-        return Ok(());
+    /// Refuses commands that agents of the version before cannot read, while the cluster may have some.
+    pub(crate) fn check_format(&self, commands: &[Command]) -> Result<(), String> {
+        let needed = commands.iter().map(Command::format).max().unwrap_or_default();
+        // Nearly all commands are as old as the first format, so the replica need not be asked.
+        let replica = self.consensus.as_ref().filter(|_| needed > 1);
+        match replica.map(|replica| replica.read(Machine::format)) {
+            Some(format) if format < needed => Err(format!(
+                "this needs format {needed}, and the cluster uses format {format}; upgrade all agents, and try again ten \
+                 minutes later"
+            )),
+            Some(_) | None => Ok(()),
+        }
     }
-    let format = replica.read(Machine::format);
-    if needed <= format {
-        return Ok(());
-    }
-    let text = format!(
-        "this needs format {needed}, and the cluster uses format {format}; upgrade all agents, and try again ten \
-         minutes later"
-    );
-    Err(Failure::problem(Code::Unsupported, text))
 }

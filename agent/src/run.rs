@@ -18,6 +18,7 @@ use ringrift_system::clock::Clock;
 use ringrift_system::data_dir::{DataDir, DataDirError};
 use ringrift_telemetry::logging::LoggingError;
 use ringrift_telemetry::metrics::MetricsError;
+use ringrift_trust::Trust;
 use ringrift_wire::status::Join;
 use ringrift_worker::WorkerError;
 pub use tasks::Part;
@@ -32,6 +33,7 @@ use work::Work;
 use crate::config::{Config, ConfigError, host_and_port};
 use crate::gossip::{Gossip, GossipConfig, GossipError};
 use crate::http::{self, Doors};
+use crate::identity::{IdentityError, OwnIdentity};
 use crate::join::{Entered, JoinError, Joiner, Rediscovery};
 use crate::leader;
 use crate::metrics::Metrics;
@@ -63,6 +65,9 @@ pub enum RunError {
     /// The cluster's secret cannot be had.
     #[error(transparent)]
     Secret(#[from] SecretFileError),
+    /// The agent gets no identity for its join token, or has lost it.
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
     /// The HTTP port cannot be had.
     #[error("cannot listen for HTTP on {address}: {cause}; choose another --listen")]
     Listen {
@@ -166,6 +171,8 @@ pub struct Agent {
     work: Work,
     /// The line of claims that wait; nothing on an agent that never leads.
     line: Option<AbortOnDropHandle<()>>,
+    /// `None` for an agent with the secret.
+    identity: Option<OwnIdentity>,
 }
 
 impl Agent {
@@ -180,7 +187,7 @@ impl Agent {
         let names = names(&config);
         // A command that finds the port finds the secret too. An agent whose port is taken leaves none behind.
         let port = HttpSocket::bind(config.listen)?;
-        let guard = Guard::start(&config.secret, data_dir.path(), &names, clock)?;
+        let (guard, identity) = start_guard(&config, &data_dir, &node_id, clock).await?;
         let (listener, http_listen) = port.listen()?;
         let http_address = host_and_port(&config.advertise, http_listen.port());
 
@@ -220,6 +227,8 @@ impl Agent {
             consensus,
             gossip,
             upstream: config.upstream().map(str::to_owned),
+            wish: config.modes.wish,
+            learned_mode: watch::Sender::default(),
             metrics: Metrics::new()?,
             claims,
             locks: LockWaits::new(chance),
@@ -229,7 +238,7 @@ impl Agent {
         };
         let (client, gpus) = (work.offer.client.clone(), work.offer.gpus.clone());
         let doors = Doors::new(requests, &config, &names, data_dir.spool(), peers, client, gpus);
-        Ok(Self { doors, config, data_dir, http_listen, listener, joiner, work, line })
+        Ok(Self { doors, config, data_dir, http_listen, listener, joiner, work, line, identity })
     }
 
     /// Where it listens and stores, in one line.
@@ -246,7 +255,7 @@ impl Agent {
             ),
             None => String::new(),
         };
-        let swim = match self.config.membership.has_swim() {
+        let swim = match self.doors.requests.gossip.profile().has_swim() {
             true => format!("swim {}/udp", self.doors.requests.gossip.listen_address().port()),
             false => "no swim".to_owned(),
         };
@@ -301,8 +310,17 @@ impl Agent {
 
     /// Serves until it is to stop, or to go on as a client.
     async fn serve(self, shutdown: impl Future<Output = ()>) -> Result<Entered, RunError> {
-        let Self { doors, config, data_dir, http_listen, listener, joiner, work, line: _line } =
-            self;
+        let Self {
+            doors,
+            config,
+            data_dir,
+            http_listen,
+            listener,
+            joiner,
+            work,
+            line: _line,
+            identity,
+        } = self;
         let stops = Stops::default();
         let mut tasks = Tasks::default();
         let serving = http::serve::serve(listener, doors.clone(), stops.http.clone());
@@ -321,7 +339,11 @@ impl Agent {
             Ok(())
         });
         work.begin(&mut tasks, &stops);
-        tasks.spawn(Part::Keeping, tasks::keep(doors.clone(), data_dir, stops.duties.clone()));
+        let known = config.join_addresses().to_vec();
+        tasks.spawn(
+            Part::Keeping,
+            tasks::keep(doors.clone(), data_dir, (known, identity), stops.duties.clone()),
+        );
         if let Some(consensus) = doors.requests.consensus.clone() {
             let (duties, gossip) = (consensus.clone(), doors.requests.gossip.clone());
             let stop = stops.duties.clone();
@@ -420,6 +442,25 @@ impl HttpSocket {
     }
 }
 
+/// Finds the secret, or gets an identity for the join token.
+async fn start_guard(
+    config: &Config,
+    data_dir: &DataDir,
+    node_id: &NodeId,
+    clock: Clock,
+) -> Result<(Guard, Option<OwnIdentity>), RunError> {
+    let Some(token) = &config.join_token else {
+        return Ok((Guard::start(&config.secret, data_dir.path(), &names(config), clock)?, None));
+    };
+    let identity =
+        OwnIdentity::open(data_dir.path(), node_id, (token, config.join_addresses()), clock)
+            .await?;
+    let mut chance = [0; 32];
+    getrandom::fill(&mut chance).map_err(|error| system("draw random numbers", &error))?;
+    let trust = Trust::of_node(identity.credentials(&[]), &chance).map_err(IdentityError::from)?;
+    Ok((Guard::of(trust, clock), Some(identity)))
+}
+
 fn own_name(config: &Config, data_dir: &DataDir, chance: u64) -> Result<NodeId, RunError> {
     let host = rustix::system::uname();
     let host_name = host.nodename().to_string_lossy();
@@ -436,6 +477,10 @@ async fn start_gossip(
     peers: &Peers,
 ) -> Result<Gossip, RunError> {
     let cluster = consensus.map(|it| it.read(|machine| machine.cluster_id().to_owned()));
+    let mut profile = config.membership;
+    if let Some(mode) = consensus.and_then(|it| it.mode().borrow().membership()) {
+        profile.mode = mode.into();
+    }
     let gossip = GossipConfig {
         node_id: node_id.clone(),
         cluster: cluster.unwrap_or_default(),
@@ -444,7 +489,7 @@ async fn start_gossip(
         http_address: http_address.to_owned(),
         raft_address: consensus.map(|it| it.this_member().raft_address.clone()),
         generation,
-        profile: config.membership,
+        profile,
     };
     Ok(Gossip::start(gossip, peers.clone())?)
 }
@@ -471,6 +516,7 @@ async fn open_consensus(
         timing: config.profile.timing(),
         voters: config.voters,
         format: FORMAT,
+        modes: config.modes,
     };
     Ok(Some(Consensus::open(consensus, guard.clone(), clock).await?))
 }

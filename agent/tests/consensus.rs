@@ -8,6 +8,8 @@
 
 #[path = "consensus/backup.rs"]
 mod backup;
+#[path = "consensus/bully.rs"]
+mod bully;
 #[path = "consensus/compaction.rs"]
 mod compaction;
 #[path = "consensus/duties.rs"]
@@ -28,3 +30,6 @@ mod replacement;
 mod replication;
 #[path = "consensus/transfer.rs"]
 mod transfer;
+
+// The tests that `bully` runs once more take their cluster from the module above them.
+use harness::cluster;

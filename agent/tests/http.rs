@@ -6,10 +6,14 @@
     reason = "a test that cannot go on stops"
 )]
 
+#[expect(dead_code, reason = "requests are sent one by one, so `check` is of no use")]
+#[path = "../../tests/fuzz.rs"]
+mod fuzz;
 #[path = "../../tests/specs.rs"]
 mod specs;
 
 mod http {
+    mod access;
     mod admin;
     mod capacity;
     mod cluster;
@@ -22,6 +26,7 @@ mod http {
     mod killed;
     mod locks;
     mod membership;
+    mod modes;
     mod own_worker;
     mod pages;
     mod pending;

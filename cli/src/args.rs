@@ -1,8 +1,10 @@
 //! Flags and environment.
 
+mod access;
 mod change;
 mod drain;
 mod games;
+mod mode;
 mod rules;
 mod tournament;
 mod ui;
@@ -13,12 +15,14 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+pub(crate) use access::{Authority, NewToken, Token};
 pub(crate) use change::Update;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum, value_parser};
 use clap_complete::Shell;
 pub(crate) use drain::Drain;
 pub(crate) use games::GamesRun;
+pub(crate) use mode::{Mode, NewModes};
 use ringrift_core::limits;
 use ringrift_core::queue::process;
 use ringrift_wire::pair::Contestant;
@@ -68,10 +72,10 @@ pub(crate) struct Connection {
         global = true
     )]
     pub(crate) agents: Vec<String>,
-    /// The cluster's secret. Prefer --token-file: other users of this machine can see this flag.
+    /// The cluster's secret, or a token. Prefer --token-file: other users of this machine can see this flag.
     #[arg(long, env = "RINGRIFT_CLUSTER_AUTH_TOKEN", hide_env_values = true, global = true)]
     pub(crate) token: Option<String>,
-    /// File with the cluster's secret [default: the file that an agent of this user made, if there is one].
+    /// File with the cluster's secret or a token [default: the file that an agent of this user made, if there is one].
     #[arg(long, env = "RINGRIFT_CLUSTER_AUTH_TOKEN_FILE", conflicts_with = "token", global = true)]
     pub(crate) token_file: Option<PathBuf>,
     #[arg(long, env = "XDG_STATE_HOME", hide = true, global = true)]
@@ -159,6 +163,17 @@ pub(crate) enum Command {
     /// Show and change the members of the log; take backups.
     #[command(subcommand)]
     Cluster(Cluster),
+    /// Make, list and revoke tokens for people and programs.
+    #[command(subcommand)]
+    Token(Token),
+    /// Let nodes join without the cluster's secret, and shut them out.
+    #[command(subcommand)]
+    Ca(Authority),
+    /// Show and switch the protocols of membership and consensus.
+    Mode {
+        #[command(subcommand)]
+        command: Option<Mode>,
+    },
 }
 
 /// Look at this machine.

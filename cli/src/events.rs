@@ -78,6 +78,7 @@ pub(crate) fn sentence(event: &Event) -> String {
             None => text.push_str(&format!(" {name}={value}")),
         }
     }
+    text.extend(event.by.iter().map(|by| format!(" by={by}")));
     text
 }
 
@@ -95,9 +96,13 @@ mod tests {
             time: 1.25,
             kind: "item_died".to_owned(),
             version: 1,
+            by: Some("anna".to_owned()),
             data: json!({ "work_id": "w3", "attempts": 2, "dependency": null }),
         };
-        assert_eq!(sentence(&event), "7 1970-01-01 00:00:01 UTC item_died attempts=2 work_id=w3");
+        assert_eq!(
+            sentence(&event),
+            "7 1970-01-01 00:00:01 UTC item_died attempts=2 work_id=w3 by=anna"
+        );
     }
 
     #[test]

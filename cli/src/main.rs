@@ -1,5 +1,6 @@
 //! `ringrift`: submit, watch and cancel work on a RingRift cluster.
 
+mod access;
 mod activated;
 mod args;
 mod cancel;
@@ -20,6 +21,7 @@ mod get;
 mod last;
 mod logs;
 mod ls;
+mod mode;
 mod nodes;
 mod openings;
 mod output;
@@ -104,6 +106,9 @@ async fn carry_out(
             completions::print(shell);
             Ok(ExitCode::SUCCESS)
         }
+        args::Command::Mode { command } => mode::run(connection, command, json).await,
+        args::Command::Token(token) => access::token(connection, token, json).await,
+        args::Command::Ca(authority) => access::authority(connection, authority, json).await,
         args::Command::Cluster(cluster) => cluster::run(connection, cluster, json).await,
         args::Command::Gauntlet(args::Gauntlet::Run(run)) => {
             gauntlet::run(connection, *run, json).await

@@ -11,10 +11,12 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::format::{FORMAT, FORMAT_WITH_TASKS, in_first_format};
+pub use self::format::{FORMAT, FORMAT_WITH_MODES, FORMAT_WITH_TASKS, in_first_format};
 pub use self::reply::{Refusal, Reply};
+use crate::access::AccessChange;
 use crate::event::Incident;
-use crate::id::{LockName, NodeId, Owner, QueueName, RunId, SessionId, Token, WorkId};
+use crate::id::{CallerName, LockName, NodeId, Owner, QueueName, RunId, SessionId, Token, WorkId};
+use crate::mode::ModeChange;
 use crate::queue::drain::DrainRequest;
 use crate::queue::item::NewItem;
 use crate::queue::lock::RequestId;
@@ -344,6 +346,17 @@ pub enum Command {
         /// Its report.
         incident: Incident,
     },
+    /// Changes the modes of membership and consensus. Returns [`Reply::Done`], also for a repeat.
+    ChangeMode(ModeChange),
+    /// Changes the tokens, the identities or the gossip key. Returns [`Reply::Done`].
+    ChangeAccess(AccessChange),
+    /// Carries out a command, and records the caller as the author of its events and runs. Returns the reply of `command`.
+    By {
+        /// The caller.
+        caller: CallerName,
+        /// The command.
+        command: Box<Command>,
+    },
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -373,6 +386,24 @@ impl CommandClass {
 }
 
 impl Command {
+    /// Returns the command with its caller, if it is rare and may cause events. The thousands of commands a second that move
+    /// items stay as they are.
+    #[must_use]
+    pub fn by(self, caller: &CallerName) -> Self {
+        let inner = if let Self::InSession { command, .. } = &self { command } else { &self };
+        match inner {
+            Self::Enqueue(_)
+            | Self::Claim(_)
+            | Self::ClaimItem { .. }
+            | Self::Start { .. }
+            | Self::Heartbeat { .. }
+            | Self::Complete { .. }
+            | Self::Fail { .. }
+            | Self::Release { .. } => self,
+            _ => Self::By { caller: caller.clone(), command: Box::new(self) },
+        }
+    }
+
     /// Its effect on the work in the cluster. Follow-up items of a completion do not count as new: they
     /// come in the place of the item that ends.
     #[must_use]
@@ -386,7 +417,7 @@ impl Command {
             Self::AdvanceRun { advance, .. } if advance.enqueue.is_empty() => CommandClass::Upkeep,
             Self::StepJob { most: 0, .. } => CommandClass::Upkeep,
             Self::AdvanceRun { .. } | Self::StepJob { .. } => CommandClass::Brings,
-            Self::InSession { command, .. } => command.class(),
+            Self::InSession { command, .. } | Self::By { command, .. } => command.class(),
             Self::Claim(_)
             | Self::ClaimItem { .. }
             | Self::Redrive { .. }
@@ -418,6 +449,8 @@ impl Command {
             | Self::Tick
             | Self::InitCluster { .. }
             | Self::ChangeMembers { .. }
+            | Self::ChangeMode(_)
+            | Self::ChangeAccess(_)
             | Self::RaiseFormat { .. } => CommandClass::Upkeep,
         }
     }

@@ -10,7 +10,9 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::access::AccessChange;
 use crate::id::{NodeId, QueueName, RunId, WorkId};
+use crate::mode::{ModeChange, ModeState};
 use crate::queue::item::{Cause, Status};
 use crate::queue::tenant::QueueSettings;
 use crate::run::RunOutcome;
@@ -144,6 +146,15 @@ pub enum Event {
         /// Its report.
         incident: Incident,
     },
+    /// The cluster switched its modes, or its fallback.
+    ModeChanged {
+        /// The state from now on.
+        state: ModeState,
+        /// The cause.
+        change: ModeChange,
+    },
+    /// A token was made or withdrawn, a node got or lost its identity, or the gossip key rotates.
+    AccessChanged(AccessChange),
 }
 
 /// A change on one node, outside of the replicated state.
@@ -160,6 +171,13 @@ pub enum Incident {
         from: String,
         /// The new commit.
         to: String,
+    },
+    /// It leads, and an operator has asked for a new election.
+    ElectionReset,
+    /// It leads, and an operator has named its successor.
+    LeaderForced {
+        /// The successor.
+        to: NodeId,
     },
 }
 
@@ -200,11 +218,19 @@ pub enum EventKind {
     SwimRecovered,
     /// [`Incident::CheckoutUpdateBegan`].
     CheckoutUpdateBegan,
+    /// [`Event::ModeChanged`].
+    ModeChanged,
+    /// [`Incident::ElectionReset`].
+    ElectionReset,
+    /// [`Incident::LeaderForced`].
+    LeaderForced,
+    /// [`Event::AccessChanged`].
+    AccessChanged,
 }
 
 impl EventKind {
     /// All kinds.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 21] = [
         Self::ItemDied,
         Self::ItemEnded,
         Self::RunSubmitted,
@@ -222,6 +248,10 @@ impl EventKind {
         Self::RunChanged,
         Self::SwimRecovered,
         Self::CheckoutUpdateBegan,
+        Self::ModeChanged,
+        Self::ElectionReset,
+        Self::LeaderForced,
+        Self::AccessChanged,
     ];
 
     /// The kind in lower-case words.
@@ -245,6 +275,10 @@ impl EventKind {
             Self::RunChanged => "run_changed",
             Self::SwimRecovered => "swim_recovered",
             Self::CheckoutUpdateBegan => "checkout_update_began",
+            Self::ModeChanged => "mode_changed",
+            Self::ElectionReset => "election_reset",
+            Self::LeaderForced => "leader_forced",
+            Self::AccessChanged => "access_changed",
         }
     }
 
@@ -281,7 +315,11 @@ impl Event {
             Self::NodeDrained { .. } => EventKind::NodeDrained,
             Self::NodeResumed { .. } => EventKind::NodeResumed,
             Self::RunChanged { .. } => EventKind::RunChanged,
+            Self::ModeChanged { .. } => EventKind::ModeChanged,
+            Self::AccessChanged(_) => EventKind::AccessChanged,
             Self::OnNode { incident, node: _ } => match incident {
+                Incident::ElectionReset => EventKind::ElectionReset,
+                Incident::LeaderForced { .. } => EventKind::LeaderForced,
                 Incident::SwimRecovered { .. } => EventKind::SwimRecovered,
                 Incident::CheckoutUpdateBegan { .. } => EventKind::CheckoutUpdateBegan,
             },

@@ -119,6 +119,10 @@ name! {
     Owner
 }
 name! {
+    /// A person, a program or a node that makes requests: the name of its token, or of the node.
+    CallerName
+}
+name! {
     /// A distributed lock.
     LockName
 }

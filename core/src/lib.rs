@@ -5,7 +5,8 @@
 //! arguments. The agent and the simulator run the same code.
 //!
 //! Reading order: [`time`], [`id`], [`limits`], [`queue`] (work items, claims, locks), [`run`]
-//! (what a Job, Gauntlet or Tournament is inside the agents), [`command`] (what may be asked of the
+//! (what a Job, Gauntlet or Tournament is inside the agents), [`mode`] (the protocols), [`access`] (tokens and
+//! identities), [`command`] (what may be asked of the
 //! machine), [`event`] (what others react to), [`machine`] (the one replicated state machine over
 //! them), [`plan`] (planners). Each of them uses only those before it.
 //!
@@ -15,6 +16,7 @@
 
 extern crate alloc;
 
+pub mod access;
 mod by_name;
 pub mod check;
 pub mod command;
@@ -24,6 +26,7 @@ mod fnv;
 pub mod id;
 pub mod limits;
 pub mod machine;
+pub mod mode;
 pub mod plan;
 pub mod queue;
 pub mod run;

@@ -246,6 +246,15 @@ pub const DEADLINE_MAX: Span = Span::seconds(366 * 24 * 3_600);
 /// The longest delay of a new item.
 pub const DELAY_MAX: Span = Span::seconds(366 * 24 * 3_600);
 
+/// Tokens at once: a few for each person of a large team, and the join tokens of an hour.
+pub const TOKENS_MAX: usize = 4_096;
+/// The time for which a join token is valid, unless its maker names another. A rented machine takes minutes to start.
+pub const JOIN_TOKEN_LIFE: Span = Span::seconds(3_600);
+/// Identities of nodes at once: twice the largest cluster, since that of a lost node stays for a day.
+pub const IDENTITIES_MAX: usize = 20_000;
+/// The time for which the certificate of a node is valid, so a stolen key of a lost node ends by itself.
+pub const IDENTITY_LIFE: Span = Span::seconds(24 * 3_600);
+
 const _: () = assert!(LEASE_MIN.0 < LEASE_DEFAULT.0 && LEASE_DEFAULT.0 < LEASE_MAX.0);
 const _: () = assert!(CLAIM_ITEMS_MAX <= HEARTBEAT_CLAIMS_MAX);
 const _: () = assert!(PRIORITY_MAX.is_multiple_of(BAND_WIDTH));

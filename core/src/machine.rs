@@ -8,6 +8,7 @@
 //! rebuilt when a snapshot is read: a snapshot cannot smuggle in an index that disagrees. Every
 //! command costs O(log n) for each item that it touches, and touches a bounded number of them.
 
+mod callers;
 mod door;
 mod events;
 mod items;
@@ -201,6 +202,9 @@ impl Machine {
             Command::ChangeMembers { retired, automatic } => {
                 self.change_members(*retired, *automatic)
             }
+            Command::ChangeMode(change) => Ok(self.change_mode(*change)),
+            Command::ChangeAccess(change) => self.change_access(change),
+            Command::By { caller, command } => self.carry_out_for(caller, command, expired, grants),
             Command::RaiseFormat { format } => Ok(self.raise_format(*format)),
         }
     }

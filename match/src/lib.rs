@@ -33,3 +33,7 @@ mod clock;
 #[cfg(test)]
 #[path = "../../tests/specs.rs"]
 mod specs;
+
+#[cfg(test)]
+#[path = "../../tests/fuzz.rs"]
+mod fuzz;

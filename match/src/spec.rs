@@ -127,4 +127,9 @@ mod tests {
         let trailing = format!("{} x", valid());
         assert!(matches!(read(trailing.as_bytes()), Err(SpecError::Shape { .. })));
     }
+
+    #[test]
+    fn fuzzed_pairs_are_read_or_refused() {
+        crate::fuzz::check(&[valid().to_string()], 20_000, |bytes| read(bytes).is_ok());
+    }
 }

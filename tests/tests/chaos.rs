@@ -1,4 +1,4 @@
-//! Half a minute of chaos with three agents: enough to see that the run, the faults and the checker
+//! Half a minute of chaos with three agents and a switch of their modes: enough to see that the run, the faults and the checker
 //! work, and that nothing obvious breaks. `make chaos` is the long one.
 
 use std::process::Command;
@@ -10,7 +10,18 @@ fn nothing_is_lost_or_doubled_in_half_a_minute_of_chaos() {
     let program = Binaries::locate(None).unwrap().agent().with_file_name("ringrift-chaos");
     let dir = tempfile::tempdir().unwrap();
     let run = Command::new(&program)
-        .args(["--agents", "3", "--minutes", "0.5", "--seed", "7", "--json", "--dir"])
+        .args([
+            "--agents",
+            "3",
+            "--minutes",
+            "0.5",
+            "--seed",
+            "7",
+            "--switches",
+            "1",
+            "--json",
+            "--dir",
+        ])
         .arg(dir.path())
         .output()
         .unwrap();

@@ -22,6 +22,8 @@ const DOCUMENTS: &[&str] = &[
     "docs/events.md",
     "clients/python/README.md",
     "docs/operations.md",
+    "docs/security.md",
+    "docs/migration.md",
 ];
 /// Texts that no command of a document may print.
 const MISTAKES: &[&str] = &[

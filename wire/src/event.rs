@@ -58,6 +58,10 @@ pub struct Event {
     pub kind: String,
     /// Version of this kind's `data`. New fields do not raise it; removed or changed fields do.
     pub version: u32,
+    /// The name of the token or node whose request caused it, or `secret` for a person with the cluster's secret. Absent if
+    /// the cluster acted by itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
     /// Details of the event.
     #[schema(value_type = Object)]
     pub data: Value,

@@ -4,12 +4,14 @@
 //! These types can stay the same when the core's types change. Unknown fields are refused, so that a typing
 //! error is never ignored.
 
+pub mod access;
 pub mod admin;
 pub mod backup;
 pub mod event;
 pub mod job;
 pub mod lock;
 pub mod manifest;
+pub mod mode;
 pub mod network;
 pub mod pair;
 pub mod problem;
@@ -43,6 +45,9 @@ pub const MIN_POSITION_HEADER: &str = "x-ringrift-min-position";
 pub const NODE_HEADER: &str = "x-node-id";
 /// Header of a forwarded request: how many agents it has passed through.
 pub const HOPS_HEADER: &str = "x-ringrift-hops";
+/// Header of a forwarded request: the caller whose token the first agent has checked. It counts only from an agent with
+/// the secret.
+pub const CALLER_HEADER: &str = "x-ringrift-caller";
 /// Header that carries the cluster token, as an alternative to `Authorization: Bearer`.
 pub const TOKEN_HEADER: &str = "x-ringrift-auth";
 /// Header of a request in a session: the session's id. A repeated request in a session gets its first reply
@@ -52,3 +57,7 @@ pub const SESSION_HEADER: &str = "x-ringrift-session";
 pub const SEQ_HEADER: &str = "x-ringrift-seq";
 /// Header of a request in a session: the client has received all replies to requests with a smaller number.
 pub const ACKNOWLEDGED_HEADER: &str = "x-ringrift-acknowledged";
+
+#[cfg(test)]
+#[path = "../../tests/fuzz.rs"]
+mod fuzz;

@@ -102,6 +102,8 @@ pub enum Code {
     Unsupported,
     /// The request names another cluster than the one that received it.
     OtherCluster,
+    /// The token or the identity is valid, but its role or its queue does not allow the request.
+    Forbidden,
     /// A code of a later version. Agents never send this word.
     #[serde(other)]
     Unknown,
@@ -161,6 +163,7 @@ impl Code {
             Self::Internal => "INTERNAL",
             Self::Unsupported => "UNSUPPORTED",
             Self::OtherCluster => "OTHER_CLUSTER",
+            Self::Forbidden => "FORBIDDEN",
             Self::Unknown => "UNKNOWN",
         }
     }
@@ -175,7 +178,7 @@ impl Code {
             | Self::WrongType
             | Self::InvalidValue => 400,
             Self::Unauthorized => 401,
-            Self::ForeignHost => 403,
+            Self::ForeignHost | Self::Forbidden => 403,
             Self::NotFound
             | Self::WorkUnknown
             | Self::QueueUnknown
@@ -250,6 +253,7 @@ impl Code {
             | Self::RunChanged
             | Self::MemberRetired
             | Self::Unsupported
+            | Self::Forbidden
             | Self::OtherCluster => Retry::Never,
         }
     }

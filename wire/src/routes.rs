@@ -122,6 +122,18 @@ pub const ROUTES: &[Route] = &[
     route("DELETE", "/cluster/members/{node_id}", Repeat::Never),
     route("POST", "/cluster/transfer", Repeat::Harmless),
     route("POST", "/cluster/snapshot", Repeat::Harmless),
+    route("POST", "/tokens", Repeat::Never),
+    route("DELETE", "/tokens/{name}", Repeat::Never),
+    route("POST", "/tokens/check", Repeat::Harmless),
+    route("POST", "/ca/identities", Repeat::Harmless),
+    route("DELETE", "/ca/identities/{node_id}", Repeat::Harmless),
+    route("POST", "/ca/renew", Repeat::Harmless),
+    route("POST", "/ca/rotate", Repeat::Harmless),
+    route("PUT", "/cluster/mode", Repeat::Harmless),
+    route("POST", "/election", Repeat::Harmless),
+    route("POST", "/election/lease", Repeat::Harmless),
+    route("POST", "/election/reset", Repeat::Never),
+    route("POST", "/election/force_leader", Repeat::Harmless),
 ];
 
 /// The rules of a route, by its path as a client writes it or as [`ROUTES`] does. A request that only reads

@@ -86,6 +86,9 @@ pub struct RunStatus {
     pub run_id: String,
     /// The queue of the run's items.
     pub queue: String,
+    /// The name of the token that submitted it, or `secret` for a person with the cluster's secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub submitted_by: Option<String>,
     /// Resources that each item of the run reserves on its node.
     #[serde(default)]
     pub resources: Resources,

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::mode::ModeWish;
+pub use crate::mode::{ConsensusMode, MembershipMode};
 use crate::word::words;
 
 /// Reply of `GET /status`.
@@ -123,36 +125,18 @@ pub struct SwimRaft {
     pub membership_mode: MembershipMode,
     /// `bully`, `raft` or `hybrid`.
     pub consensus_mode: ConsensusMode,
+    /// The phase of the cluster, 1 to 5; null for another combination of the modes.
+    #[serde(default)]
+    pub phase: Option<u8>,
+    /// Agents whose settings ask for other modes than the cluster's.
+    #[serde(default)]
+    pub differing: Vec<String>,
     /// Membership.
     pub swim: SwimSection,
     /// Consensus.
     pub raft: RaftSection,
     /// Whether a fallback is in use.
     pub hybrid_status: HybridStatus,
-}
-
-words! {
-    /// How agents find out which agents are alive.
-    pub enum MembershipMode {
-        /// By heartbeats over HTTP.
-        Http = "http",
-        /// By gossip.
-        Swim = "swim",
-        /// By gossip, and by heartbeats where it does not work.
-        Hybrid = "hybrid",
-    }
-}
-
-words! {
-    /// How the agents agree on a leader and on the queue.
-    pub enum ConsensusMode {
-        /// By the bully algorithm.
-        Bully = "bully",
-        /// By Raft.
-        Raft = "raft",
-        /// By Raft, and by the bully algorithm where it does not work.
-        Hybrid = "hybrid",
-    }
 }
 
 /// Membership in `GET /status`.
@@ -728,6 +712,9 @@ pub struct NodeFacts {
     pub version: String,
     /// A hash of the settings that should be the same on all agents.
     pub settings_hash: String,
+    /// The modes that its settings ask for.
+    #[serde(default)]
+    pub wish: ModeWish,
     /// Its role in Raft.
     pub role: Role,
     /// Number of tasks that it runs at the same time.

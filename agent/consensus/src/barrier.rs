@@ -103,8 +103,8 @@ struct LeaderState {
     committed: Option<LogId>,
     /// The voters; two sets during a change.
     voters: Vec<BTreeSet<u64>>,
-    /// The Raft address of each voter.
-    addresses: BTreeMap<u64, String>,
+    /// The addresses of each voter.
+    addresses: BTreeMap<u64, Member>,
 }
 
 impl LeaderState {
@@ -116,7 +116,7 @@ impl LeaderState {
 
     /// Whether `some` are a majority.
     fn is_majority(&self, some: &BTreeSet<u64>) -> bool {
-        self.voters.iter().all(|set| set.intersection(some).count() > set.len() / 2)
+        ringrift_cluster::bully::is_majority(some, &self.voters)
     }
 }
 
@@ -128,8 +128,8 @@ struct Voter {
 }
 
 impl Voter {
-    fn new(caller: &Arc<Caller>, id: u64, address: &str) -> Self {
-        let link = Link::new(Arc::clone(caller), id, address.to_owned(), Purpose::Barrier);
+    fn new(caller: &Arc<Caller>, id: u64, member: &Member) -> Self {
+        let link = Link::new(Arc::clone(caller), id, member.clone(), Purpose::Barrier);
         Self { link: Arc::new(link), unanswered: 0 }
     }
 }
@@ -201,7 +201,7 @@ impl Rounds {
         let look = self.raft.with_raft_state(move |state| {
             let vote = *state.vote_ref();
             let members = state.membership_state.effective();
-            let address = |(id, member): (&u64, &Member)| (*id, member.raft_address.clone());
+            let address = |(id, member): (&u64, &Member)| (*id, member.clone());
             let leads = state.server_state.is_leader() && vote.leader_id.node_id == this;
             (leads && vote.committed).then(|| LeaderState {
                 vote,
@@ -256,13 +256,13 @@ impl Rounds {
 
     /// Asks a voter, unless it has too many open questions. Returns whether the question was sent.
     fn ask(&mut self, id: u64, leader: &LeaderState) -> bool {
-        let Some(address) = leader.addresses.get(&id) else {
+        let Some(member) = leader.addresses.get(&id) else {
             return false;
         };
-        let fresh = || Voter::new(&self.caller, id, address);
+        let fresh = || Voter::new(&self.caller, id, member);
         let voter = self.voters.entry(id).or_insert_with(fresh);
-        if voter.link.address() != address {
-            *voter = Voter::new(&self.caller, id, address);
+        if voter.link.member() != member {
+            *voter = Voter::new(&self.caller, id, member);
         }
         if voter.unanswered >= QUESTIONS_MAX {
             return false;

@@ -44,10 +44,11 @@ fn is_due(log: LogSize, snapshot_bytes: u64, rank: u64) -> bool {
         || log.entries >= staggered(LOG_ENTRIES_MIN.max(snapshot_bytes / SNAPSHOT_BYTES_PER_ENTRY))
 }
 
-/// Requests snapshots when they are due, until consensus has stopped.
-pub(super) async fn watch(inner: Weak<Inner>) {
+/// Requests snapshots when they are due, until consensus has stopped. `pause` is the least time between two requests.
+pub(super) async fn watch(inner: Weak<Inner>, pause: Duration) {
+    let mut rest = LOOK_INTERVAL;
     loop {
-        tokio::time::sleep(LOOK_INTERVAL).await;
+        tokio::time::sleep(std::mem::replace(&mut rest, LOOK_INTERVAL)).await;
         let Some(inner) = inner.upgrade() else {
             return;
         };
@@ -66,6 +67,7 @@ pub(super) async fn watch(inner: Weak<Inner>) {
         if !is_due(log, inner.snapshots.current_bytes(), rank) {
             continue;
         }
+        rest = rest.max(pause);
         tracing::debug!(log.bytes, log.entries, "requesting a snapshot");
         // This does nothing while another snapshot is written, or if there is no space for one. Then the
         // snapshot stays due.

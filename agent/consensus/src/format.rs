@@ -47,7 +47,7 @@ impl Consensus {
         let membership = self.membership();
         let others = membership.nodes().filter(|(raft_id, _)| **raft_id != self.inner.raft_id);
         for (_, member) in others {
-            match self.inner.caller.identify(&member.raft_address).await {
+            match self.inner.caller.identify(member).await {
                 Ok(identity) if identity.format <= present => {
                     return NextFormat::Old(member.node_id.clone());
                 }

@@ -23,8 +23,9 @@ use serde::{Deserialize, Serialize};
 use crate::Member;
 use crate::blob::Blob;
 use crate::entry::{Encoded, Proposal};
+use crate::fuzz;
 use crate::log::wal::Wal;
-use crate::log::{self, Done, Log as _};
+use crate::log::{self, Done, Log as _, OwnedLog as _};
 use crate::machine::snapshot::SnapshotDirectory;
 use crate::machine::{Replica, position_of};
 use crate::promise::Promise;
@@ -364,4 +365,54 @@ fn every_released_frame_of_the_raft_port_is_read() {
         files::variants::<AppendEntriesResponse<TypeConfig>>(),
     ];
     files::check("raft", write_raft, read_raft, &words.concat());
+}
+
+#[test]
+fn fuzzed_frames_of_the_raft_port_are_read_or_refused() {
+    fn each<T: Serialize + serde::de::DeserializeOwned>(frames: &[T]) {
+        let samples: Vec<_> = frames.iter().map(|frame| wire::encode(frame).unwrap()).collect();
+        fuzz::check(&samples, 50_000, |bytes| wire::decode::<T>(bytes).is_ok());
+    }
+    let Frames { hello, welcome, requests, responses } = wire::decode(&write_raft()).unwrap();
+    each(&hello);
+    each(&welcome);
+    each(&requests);
+    each(&responses);
+}
+
+#[test]
+fn fuzzed_entries_are_read_or_refused() {
+    let samples: Vec<_> = entries().iter().map(|entry| log::encode(entry).unwrap().1).collect();
+    fuzz::check(&samples, 100_000, |bytes| {
+        match log::decode(log_id(Position::default()), &bytes.to_vec().into()).map(|it| it.payload)
+        {
+            Ok(Payload::Normal(proposal)) => proposal.batch().is_ok(),
+            other => other.is_ok(),
+        }
+    });
+}
+
+/// Behind its checksum, which would refuse nearly all inputs.
+#[test]
+fn fuzzed_snapshots_are_read_or_refused() {
+    let sample = wire::encode(&story::tell().machine.freeze()).unwrap();
+    fuzz::check(&[sample], 5_000, |bytes| wire::decode::<Machine>(bytes).is_ok());
+}
+
+#[test]
+fn fuzzed_files_are_read_or_refused() {
+    fuzz::check(&[write_backup()], 2_000, |bytes| {
+        backup::Reader::open(bytes).and_then(backup::Reader::verify).is_ok()
+    });
+    let directory = tempfile::tempdir().unwrap();
+    fuzz::check(&[write_snapshot()], 300, |bytes| {
+        fs::write(directory.path().join("current.snapshot"), bytes).unwrap();
+        SnapshotDirectory::open(directory.path().to_owned(), FORMAT)
+            .and_then(|it| it.load())
+            .is_ok()
+    });
+    fuzz::check(&[write_log()], 300, |bytes| {
+        fs::write(segment(directory.path()), bytes).unwrap();
+        Wal::open(directory.path()).is_ok()
+    });
 }

@@ -132,8 +132,7 @@ impl Consensus {
         let Ok(last) = in_time(CORE_PATIENCE, last).await else {
             return false;
         };
-        let address = member.raft_address.clone();
-        let link = Link::new(Arc::clone(&self.inner.caller), heir, address, Purpose::Log);
+        let link = Link::new(Arc::clone(&self.inner.caller), heir, member.clone(), Purpose::Log);
         let request = TransferLeaderRequest::new(metrics.vote, heir, last);
         let request = Request::TransferLeader(request);
         Arc::new(link).call(&request, HEIR_PATIENCE).await.is_ok()
@@ -151,6 +150,23 @@ impl Consensus {
         metrics.membership_config.get_node(&leader).cloned()
     }
 
+    /// Ends the leadership of this agent by a vote for another voter in the next term. Returns that vote, or `None` if this
+    /// agent has voted for another one already.
+    pub(super) async fn yield_to(&self, heir: u64) -> Result<Option<Vote>, ProposeError> {
+        let raft = &self.inner.raft;
+        let state =
+            raft.with_raft_state(|state| (*state.vote_ref(), state.log_ids.last().copied()));
+        let (vote, last_log_id) = in_time(CORE_PATIENCE, state).await?;
+        if vote.leader_id.node_id != self.inner.raft_id {
+            return Ok(None);
+        }
+        let term = vote.leader_id.term.saturating_add(1);
+        let next = Vote { leader_id: LeaderId::new(term, heir), committed: false };
+        let yielding = VoteRequest { vote: next, last_log_id, leadership_transfer: true };
+        in_time(REELECTION_PATIENCE, raft.vote(yielding)).await?;
+        Ok(Some(next))
+    }
+
     /// After a leader has begun to hand over, it accepts no proposals, and openraft cannot cancel this. So
     /// this agent votes for the successor, although that did not ask for a vote. This ends its own
     /// leadership, and it stands for election in the next term. If the successor asks for the vote later,
@@ -158,16 +174,10 @@ impl Consensus {
     pub(super) async fn stand_again(&self, heir: u64) -> Result<(), ProposeError> {
         let raft = &self.inner.raft;
         let this = self.inner.raft_id;
-        let state =
-            raft.with_raft_state(|state| (*state.vote_ref(), state.log_ids.last().copied()));
-        let (vote, last_log_id) = in_time(CORE_PATIENCE, state).await?;
-        if vote.leader_id.node_id != this {
+        let Some(next) = self.yield_to(heir).await? else {
             return Ok(());
-        }
-        let term = vote.leader_id.term.saturating_add(1);
-        let next = Vote { leader_id: LeaderId::new(term, heir), committed: false };
-        let yielding = VoteRequest { vote: next, last_log_id, leadership_transfer: true };
-        in_time(REELECTION_PATIENCE, raft.vote(yielding)).await?;
+        };
+        let term = next.leader_id.term;
         let campaign = TransferLeaderRequest::new(next, this, None);
         let stood = in_time(REELECTION_PATIENCE, raft.handle_transfer_leader(campaign)).await?;
         if let Err(error) = stood {

@@ -8,11 +8,12 @@
 //! A voter whose disk has gone back gives its raft id up and keeps its log: see [`super::promise`].
 
 use std::fs;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::Path;
 
 use crate::ConsensusError;
-use crate::log::wal::Wal;
+use crate::durable::{sync_directory, write_durably};
+use crate::log::{OwnedLog, files};
 use crate::runtime;
 
 const FILE_NAME: &str = "raft-id";
@@ -41,7 +42,7 @@ pub(super) fn former(data_dir: &Path, raft_id: u64) -> Result<Option<u64>, Conse
 
 /// Replaces `raft_id` by a new one and keeps the log, which must be closed. A repeat changes nothing.
 pub(super) fn renounce(data_dir: &Path, raft_id: u64) -> Result<(), ConsensusError> {
-    let mut log = Wal::open(&data_dir.join("log")).map_err(disk("open the log in", data_dir))?;
+    let mut log = files::open(data_dir).map_err(disk("open the log in", data_dir))?;
     if log.owner() != Some(raft_id) {
         return Ok(());
     }
@@ -85,7 +86,7 @@ fn write(data_dir: &Path, name: &str, raft_id: u64) -> Result<(), ConsensusError
 }
 
 /// The raft id of `data_dir`, which must be that of its log.
-pub(super) fn of_log(data_dir: &Path, log: &mut Wal) -> Result<u64, ConsensusError> {
+pub(super) fn of_log(data_dir: &Path, log: &mut dyn OwnedLog) -> Result<u64, ConsensusError> {
     let raft_id = load_or_create(data_dir, || match log.owner() {
         // The first start ended in between, or the file was lost.
         Some(owner) => Ok(owner),
@@ -100,21 +101,7 @@ pub(super) fn of_log(data_dir: &Path, log: &mut Wal) -> Result<u64, ConsensusErr
         Some(owner) => format!("is the log of raft id {owner:016x}, not of {raft_id:016x}"),
         None => format!("is empty, and raft id {raft_id:016x} has had a log there"),
     };
-    Err(ConsensusError::Log { path: data_dir.join("log"), problem })
-}
-
-/// Writes a small file so that after a crash it is there as a whole or not at all.
-fn write_durably(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {
-    let partial = directory.join(format!("{name}.partial"));
-    let mut file = fs::File::create(&partial)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&partial, directory.join(name))?;
-    sync_directory(directory)
-}
-
-fn sync_directory(path: &Path) -> io::Result<()> {
-    fs::File::open(path)?.sync_all()
+    Err(ConsensusError::Log { path: files::folder(data_dir), problem })
 }
 
 #[cfg(test)]
@@ -149,7 +136,7 @@ mod tests {
     fn a_raft_id_that_was_given_up_is_remembered_and_does_not_return() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path();
-        let start = || of_log(path, &mut Wal::open(&path.join("log")).unwrap()).unwrap();
+        let start = || of_log(path, &mut *files::open(path).unwrap()).unwrap();
         let first = start();
         assert_eq!(former(path, first).unwrap(), None);
         renounce(path, first).unwrap();

@@ -7,12 +7,15 @@
 //! Reading order: [`Consensus`] here, `start` and `stop`, `type_config`, `propose`, `entry`, `stamp` and
 //! `barrier` (the way in), `log`, `machine` and `room` (the disk), `wire`, `network`, `plausible` and `server`
 //! (the raft port), `promise`, `own_word` and `identity` (a disk that went back), `members` and `electorate` (who takes
-//! part, and who votes), `format` (what an old version can still read), `backup` and `restore`.
+//! part, and who votes), `format` (what an old version can still read), `backup` and `restore`, `switch` and `bully` (the other
+//! protocol).
 
 mod backup;
 mod barrier;
 mod blob;
+mod bully;
 mod compaction;
+mod durable;
 mod electorate;
 mod entry;
 mod errors;
@@ -42,6 +45,7 @@ mod stamp;
 mod start;
 mod status;
 mod stop;
+mod switch;
 mod ticks;
 mod timing;
 #[cfg_attr(not(feature = "simulation"), expect(unreachable_pub, reason = "simulations use them"))]
@@ -57,12 +61,16 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use openraft::metrics::WaitError;
+use ringrift_cluster::bully::BullyTimes;
 use ringrift_core::command::{Command, Refusal, Reply};
 use ringrift_core::id::{NodeId, Position, ZoneName};
 use ringrift_core::machine::Machine;
+use ringrift_core::mode::{ModeWish, Protocol};
 use ringrift_core::time::Moment;
 use serde::{Deserialize, Serialize};
-use tokio::sync::watch;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 pub use self::backup::{Backup, BackupError};
@@ -85,6 +93,7 @@ use self::room::voters::Words;
 pub use self::runtime::aside;
 pub use self::runtime::instant::lost as standstill;
 pub use self::status::{CONTACT_LOST, ConsensusStatus, Leadership, Role};
+pub use self::switch::ProtocolStatus;
 pub use self::timing::{Profile, Timing};
 use self::watchdog::Flushes;
 
@@ -107,6 +116,17 @@ pub struct Member {
     pub http_address: String,
     /// Its zone: machines in one zone can fail together. `None` if it has none configured.
     pub zone: Option<ZoneName>,
+}
+
+impl Member {
+    /// Host and port at which a protocol calls the member.
+    #[must_use]
+    pub const fn address(&self, protocol: Protocol) -> &String {
+        match protocol {
+            Protocol::Raft => &self.raft_address,
+            Protocol::Bully => &self.http_address,
+        }
+    }
 }
 
 /// The role of an agent in the log.
@@ -141,6 +161,19 @@ pub struct ConsensusConfig {
     pub voters: VoterPolicy,
     /// The newest format that this agent knows: [`ringrift_core::command::FORMAT`], except in tests of upgrades.
     pub format: u16,
+    /// The settings of the protocols.
+    pub modes: ModeSettings,
+}
+
+/// The settings of the protocols.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ModeSettings {
+    /// The modes that this agent asks for.
+    pub wish: ModeWish,
+    /// The times of Bully.
+    pub bully: BullyTimes,
+    /// The least time between two snapshots that the length of the log causes.
+    pub snapshot_pause: Duration,
 }
 
 /// A proposal that was committed and applied.
@@ -179,6 +212,10 @@ struct Inner {
     barrier: Barrier,
     leadership: watch::Receiver<Leadership>,
     voters: VoterPolicy,
+    modes: ModeSettings,
+    /// The result of the last switch.
+    switched: watch::Sender<ProtocolStatus>,
+    from_http: mpsc::Sender<server::HandedOver>,
     membership_turn: tokio::sync::Mutex<()>,
     /// The leader's last conclusion about the members; `None` on other agents.
     outlook: Mutex<Option<Outlook>>,
@@ -194,6 +231,18 @@ impl Consensus {
     #[must_use]
     pub fn raft_listen_address(&self) -> SocketAddr {
         self.inner.listen
+    }
+
+    /// Takes over a connection to the HTTP port on which an agent of the cluster calls by Bully. The caller must have shown
+    /// its certificate. The connection ends when `withdrawn` is cancelled, or at once if too many wait.
+    pub fn take_connection(
+        &self,
+        connection: impl AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static,
+        from: SocketAddr,
+        withdrawn: &CancellationToken,
+    ) {
+        let stream = transport::Stream::of(connection).until(withdrawn);
+        let _closed_if_refused = self.inner.from_http.try_send((stream, from));
     }
 
     /// This agent as other members see it.
@@ -326,3 +375,7 @@ impl Consensus {
         tokio::time::timeout(patience, written).await.map_err(late)?
     }
 }
+
+#[cfg(test)]
+#[path = "../../../tests/fuzz.rs"]
+mod fuzz;

@@ -3,12 +3,17 @@
 //! The order of writes is the order of calls, votes included; an append returns at once and reports
 //! when it is durable, so that one flush serves every append that came meanwhile.
 
+pub(super) mod files;
+mod index;
+mod journal;
 pub(super) mod wal;
 
 use std::fmt::Debug;
+use std::fs::{File, TryLockError};
 use std::io;
 use std::ops::{Bound, RangeBounds};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockWriteGuard, mpsc};
 
 use bytes::Bytes;
 use futures::stream::{self, Stream, TryStreamExt as _};
@@ -43,6 +48,13 @@ impl Done {
     pub(super) fn call(self, outcome: io::Result<()>) {
         (self.0)(outcome);
     }
+
+    /// Begins a write, and returns when it is durable.
+    pub(super) fn wait_for(write: impl FnOnce(Self) -> io::Result<()>) -> io::Result<()> {
+        let (durable, wait) = mpsc::sync_channel(1);
+        write(Self::new(move |outcome| drop(durable.send(outcome))))?;
+        wait.recv().map_err(io::Error::other)?
+    }
 }
 
 /// The durable part of a log, as it was when it was opened or last changed.
@@ -54,8 +66,7 @@ pub(super) struct LogEnds {
     pub(super) committed: Option<LogId>,
 }
 
-/// The interface of a log on disk. Its owner's Raft id is not part of it: `identity` and `restore` use `Wal` itself.
-/// Readers see writes at once, and the disk gets them in the order of the calls.
+/// The interface of a log on disk. Readers see writes at once, and the disk gets them in the order of the calls.
 pub(super) trait Log: Send + Sync + 'static {
     /// Vote and ends.
     fn ends(&self) -> LogEnds;
@@ -77,11 +88,34 @@ pub(super) trait Log: Send + Sync + 'static {
     fn save_committed(&mut self, committed: LogId) -> io::Result<()>;
 }
 
+/// A log that knows the Raft id of its owner. The logs of simulations do not.
+pub(super) trait OwnedLog: Log {
+    /// The Raft id of the owner; `None` if the log is new.
+    fn owner(&self) -> Option<u64>;
+    /// Stores the Raft id of the owner, and returns when it is on the disk.
+    fn belong_to(&mut self, raft_id: u64) -> io::Result<()>;
+}
+
+/// Locks the directory of a log for as long as the returned file is open.
+fn lock_directory(path: &Path) -> io::Result<File> {
+    let lock = File::create(path.join("lock"))?;
+    match lock.try_lock() {
+        Ok(()) => Ok(lock),
+        Err(TryLockError::WouldBlock) => {
+            let text = format!("the raft log {} is in use by another process", path.display());
+            Err(io::Error::new(io::ErrorKind::ResourceBusy, text))
+        }
+        Err(TryLockError::Error(error)) => Err(error),
+    }
+}
+
 /// A shared log: openraft's writer and its readers hold the same one.
 #[derive(Clone)]
 pub(super) struct LogStore {
     /// Empty once closed, so that the directory is free while stray readers still hold the store.
     log: Arc<RwLock<Option<Box<dyn Log>>>>,
+    /// Held during a move to other files.
+    moving: Arc<Mutex<()>>,
     flushes: Flushes,
     /// Bytes that may be appended before any of those on their way is durable.
     room: Arc<Semaphore>,
@@ -90,7 +124,7 @@ pub(super) struct LogStore {
 impl LogStore {
     pub(super) fn new(log: Box<dyn Log>, flushes: Flushes) -> Self {
         let room = Arc::new(Semaphore::new(UNFLUSHED_BYTES_MAX));
-        Self { log: Arc::new(RwLock::new(Some(log))), flushes, room }
+        Self { log: Arc::new(RwLock::new(Some(log))), moving: Arc::default(), flushes, room }
     }
 
     /// Bytes of the entries with an index of `from` or above; none when the log is closed.
@@ -105,8 +139,18 @@ impl LogStore {
 
     /// Waits for writes in progress and gives the files back.
     pub(super) fn close(&self) {
-        let log = self.log.write().unwrap_or_else(PoisonError::into_inner).take();
+        let _turn = self.moving();
+        let log = self.frozen().take();
         drop(log);
+    }
+
+    fn moving(&self) -> MutexGuard<'_, ()> {
+        self.moving.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The log, while all other users wait.
+    fn frozen(&self) -> RwLockWriteGuard<'_, Option<Box<dyn Log>>> {
+        self.log.write().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn with_log<T>(&self, use_log: impl FnOnce(&dyn Log) -> io::Result<T>) -> io::Result<T> {
@@ -118,8 +162,7 @@ impl LogStore {
         &self,
         use_log: impl FnOnce(&mut dyn Log) -> io::Result<T>,
     ) -> io::Result<T> {
-        let mut log = self.log.write().unwrap_or_else(PoisonError::into_inner);
-        use_log(log.as_deref_mut().ok_or_else(closed)?)
+        use_log(self.frozen().as_deref_mut().ok_or_else(closed)?)
     }
 
     fn read(&self, from: u64, to: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
@@ -294,5 +337,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 }
 
+#[cfg(test)]
+mod conformance;
 #[cfg(test)]
 mod tests;

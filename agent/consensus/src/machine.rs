@@ -11,6 +11,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, Raf
 use ringrift_core::command::{Batch, FORMAT};
 use ringrift_core::id::Position;
 use ringrift_core::machine::{self, Machine};
+use ringrift_core::mode::ModeState;
 use ringrift_system::clock::Clock;
 use ringrift_system::exhaustion;
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,7 @@ pub(super) struct Shared {
     /// arrive each second, so not every entry may wake them.
     lines_moved: watch::Sender<u64>,
     last_event: watch::Sender<u64>,
+    mode: watch::Sender<ModeState>,
     /// The last snapshot that could not be written, until one can.
     unwritten: Mutex<Option<Unwritten>>,
     presence: Mutex<Presence>,
@@ -96,6 +98,7 @@ impl Shared {
             applied: watch::Sender::new(signs.applied),
             lines_moved: watch::Sender::new(signs.lines_moved),
             last_event: watch::Sender::new(signs.last_event),
+            mode: watch::Sender::new(signs.mode),
             unwritten: Mutex::default(),
             presence: Mutex::new(presence),
             clock,
@@ -141,9 +144,20 @@ impl Shared {
         self.last_event.subscribe()
     }
 
+    /// The modes, as they change.
+    pub(super) fn mode(&self) -> watch::Receiver<ModeState> {
+        self.mode.subscribe()
+    }
+
+    /// The time by this agent's monotonic clock.
+    pub(super) fn monotonic(&self) -> Duration {
+        self.clock.monotonic()
+    }
+
     /// Publishes the new state to watchers.
     fn show(&self, signs: &Signs) {
-        let Signs { applied, lines_moved, last_event } = *signs;
+        let Signs { applied, lines_moved, last_event, mode } = *signs;
+        self.mode.send_if_modified(|before| std::mem::replace(before, mode) != mode);
         self.applied.send_replace(applied);
         for (sign, now) in [(&self.lines_moved, lines_moved), (&self.last_event, last_event)] {
             sign.send_if_modified(|before| std::mem::replace(before, now) != now);
@@ -236,13 +250,19 @@ struct Signs {
     applied: u64,
     lines_moved: u64,
     last_event: u64,
+    mode: ModeState,
 }
 
 impl Signs {
     fn of(replica: &Replica) -> Self {
         let (lines_moved, last_event) =
             (replica.machine.lines_moved(), replica.machine.last_event());
-        Self { applied: index_of(replica.applied), lines_moved, last_event }
+        Self {
+            applied: index_of(replica.applied),
+            lines_moved,
+            last_event,
+            mode: replica.machine.mode(),
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use openraft::errors::{ClientWriteError, InitializeError, RaftError};
 use ringrift_core::command::Command;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
+use ringrift_core::mode::{ModeChange, ModeWish};
 
 use crate::type_config::{Membership, RaftMetrics, TypeConfig};
 use crate::wire::Identity;
@@ -60,7 +61,11 @@ impl Consensus {
             }
         }
         let format = Command::RaiseFormat { format: self.inner.caller.format() };
-        let committed = self.propose(vec![Command::InitCluster { cluster_id }, format]).await?;
+        let mut commands = vec![Command::InitCluster { cluster_id }, format];
+        // The only voter's wish is that of all voters. A newcomer may have another one a moment later.
+        let wish = Some(self.inner.modes.wish).filter(|wish| *wish != ModeWish::default());
+        commands.extend(wish.map(ModeChange::Wish).map(Command::ChangeMode));
+        let committed = self.propose(commands).await?;
         match committed.replies.into_iter().next() {
             Some(Ok(_)) => Ok(()),
             Some(Err(refusal)) => Err(MembershipError::Raft { cause: refusal.to_string() }),
@@ -227,8 +232,8 @@ impl Consensus {
 
     /// Asks the new agent for its identity, which also proves that it can be reached.
     async fn identify(&self, member: &Member) -> Result<Identity, MembershipError> {
-        let address = &member.raft_address;
-        let identity = self.inner.caller.identify(address).await;
+        let address = member.address(self.inner.caller.protocol());
+        let identity = self.inner.caller.identify(member).await;
         let identity = identity.map_err(|error| MembershipError::Unreachable {
             address: address.clone(),
             cause: error.to_string(),

@@ -68,11 +68,10 @@ impl Network {
 
     fn peer(&self, target: u64, member: &Member, purpose: Purpose) -> Peer {
         let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
-        let known =
-            links.get(&(target, purpose)).filter(|link| link.address() == member.raft_address);
+        let known = links.get(&(target, purpose)).filter(|link| link.member() == member);
         let link = known.cloned().unwrap_or_else(|| {
-            let address = member.raft_address.clone();
-            let link = Arc::new(Link::new(Arc::clone(&self.caller), target, address, purpose));
+            let link =
+                Arc::new(Link::new(Arc::clone(&self.caller), target, member.clone(), purpose));
             links.insert((target, purpose), Arc::clone(&link));
             link
         });

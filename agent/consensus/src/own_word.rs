@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use ringrift_core::id::NodeId;
+use ringrift_core::mode::Protocol;
 use tokio_util::sync::CancellationToken;
 
 use crate::log::LogStore;
@@ -98,12 +99,12 @@ impl OwnWord {
         let others = raft.with_raft_state(move |state| {
             let members = state.membership_state.effective().nodes();
             let others = members.filter(|(id, _)| **id != this);
-            others.map(|(_, member)| member.raft_address.clone()).collect::<Vec<_>>()
+            others.map(|(_, member)| member.clone()).collect::<Vec<_>>()
         });
         // An error means that the Raft core has stopped, which is reported elsewhere.
         let others = others.await.unwrap_or_default();
-        let asked = others.iter().map(|address| async {
-            let identity = tokio::time::timeout(ASK_PATIENCE, caller.identify(address));
+        let asked = others.iter().map(|member| async {
+            let identity = tokio::time::timeout(ASK_PATIENCE, caller.identify(member));
             let identity = identity.await.ok()?.ok()?;
             Forgotten::between(&identity.node_id, identity.promised, held)
         });
@@ -113,7 +114,7 @@ impl OwnWord {
         if let Some(forgotten) = forgotten.max_by_key(|it| it.promised()) {
             return Err(forgotten);
         }
-        raft.runtime_config().elect(true);
+        raft.runtime_config().elect(caller.protocol() == Protocol::Raft);
         self.asked.cancel();
         Ok(())
     }

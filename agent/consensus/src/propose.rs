@@ -266,7 +266,7 @@ fn items_of(command: &Command) -> usize {
         Command::Enqueue(items) => items.len().max(1),
         Command::AdvanceRun { advance, .. } => advance.enqueue.len().max(1),
         Command::Complete { then, .. } => then.len().max(1),
-        Command::InSession { command, .. } => items_of(command),
+        Command::InSession { command, .. } | Command::By { command, .. } => items_of(command),
         Command::EnqueueArray { .. }
         | Command::Release { .. }
         | Command::CancelArray { .. }
@@ -300,6 +300,8 @@ fn items_of(command: &Command) -> usize {
         | Command::ForgetRun { .. }
         | Command::InitCluster { .. }
         | Command::ChangeMembers { .. }
+        | Command::ChangeMode(_)
+        | Command::ChangeAccess(_)
         | Command::RaiseFormat { .. }
         | Command::Tick => 1,
     }

@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
 
 use openraft::vote::RaftLeaderId as _;
 use ringrift_core::command::{FORMAT, Refusal};
@@ -17,6 +16,8 @@ use ringrift_core::id::{NodeId, Position};
 use ringrift_core::time::Moment;
 use ringrift_wire::backup::{BackupError, Head, Reader};
 
+use crate::durable::sync_directory;
+use crate::log::OwnedLog as _;
 use crate::log::wal::Wal;
 use crate::log::{self, APPEND_BYTES_MAX, Done, Log as _};
 use crate::machine::snapshot::{SNAPSHOT_BYTES_MAX, SnapshotDirectory};
@@ -175,7 +176,7 @@ pub fn go_on_alone(
 /// The state after the last entry of a stopped agent's log.
 fn newest(raft: &Path) -> io::Result<Replica> {
     let mut replica = SnapshotDirectory::open(raft.join("snapshots"), FORMAT)?.load()?;
-    let wal = Wal::open(&raft.join("log"))?;
+    let wal = log::files::open(raft)?;
     loop {
         let next = replica.applied.map_or(0, |applied| applied.index.saturating_add(1));
         let entries = wal.read(next, u64::MAX, APPEND_BYTES_MAX)?;
@@ -253,11 +254,5 @@ fn unpack(from: File, to: &Path) -> Result<Head, RestoreError> {
 fn save_vote(log: &Path, vote: Vote) -> io::Result<()> {
     let mut wal = Wal::open(log)?;
     wal.belong_to(vote.leader_id.node_id)?;
-    let (done, saved) = mpsc::sync_channel(1);
-    wal.save_vote(vote, Done::new(move |outcome| drop(done.send(outcome))))?;
-    saved.recv().map_err(io::Error::other)?
-}
-
-fn sync_directory(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
+    Done::wait_for(|done| wal.save_vote(vote, done))
 }

@@ -1,6 +1,7 @@
 //! The Raft port: greets callers, gives their requests to the Raft core, and replies.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +24,7 @@ use crate::plausible::Plausible;
 use crate::promise::Promise;
 use crate::room::Room;
 use crate::server::receive::Arrivals;
-use crate::transport::{Handshake, Listener};
+use crate::transport::{Handshake, Listener, Stream};
 use crate::wire::{
     self, Appended, Hello, Identity, Incoming, MAGIC, Numbered, Outgoing, Purpose, Request,
     Response, Welcome,
@@ -34,7 +35,7 @@ pub(super) mod receive;
 /// Connections at once: five purposes for each of a hundred agents that stay learners, and strangers.
 const CONNECTIONS_MAX: usize = 576;
 /// Of these, callers that have not greeted yet. Each may hold a greeting of 4 KiB and a file descriptor.
-const STRANGERS_MAX: usize = 64;
+pub(super) const STRANGERS_MAX: usize = 64;
 /// Timeout for the greeting of a caller. An agent greets faster.
 const GREETING_PATIENCE: Duration = Duration::from_secs(2);
 /// Requests of one connection that are being carried out; the caller waits beyond.
@@ -67,14 +68,29 @@ pub(super) struct Service {
     pub(super) own_word: Arc<OwnWord>,
 }
 
-/// Serves until it is dropped; its connections end with it.
-pub(super) async fn serve(listener: Box<dyn Listener>, service: Service) {
+/// A connection that the HTTP port has handed over, and the address of its caller.
+pub(super) type HandedOver = (Stream, SocketAddr);
+
+/// Serves the Raft port and the connections from the HTTP port until it is dropped. Its connections end with it.
+pub(super) async fn serve(
+    listener: Box<dyn Listener>,
+    mut from_http: mpsc::Receiver<HandedOver>,
+    service: Service,
+) {
     let places = Places::new(CONNECTIONS_MAX, STRANGERS_MAX);
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
         let place = places.enter().await;
-        match listener.accept().await {
+        let accepted = tokio::select! {
+            biased;
+            Some((stream, from)) = from_http.recv() => {
+                let shaken: Handshake = Box::pin(async { Ok(stream) });
+                Ok((shaken, from))
+            }
+            accepted = listener.accept() => accepted,
+        };
+        match accepted {
             Ok((handshake, from)) => {
                 let service = service.clone();
                 connections.spawn(async move {

@@ -6,13 +6,14 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use ringrift_core::mode::Protocol;
 use ringrift_guard::Guard;
 use ringrift_system::clock::Clock;
+use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::barrier::Barrier;
-use crate::log::wal::Wal;
-use crate::log::{Log, LogStore};
+use crate::log::{Log, LogStore, files};
 use crate::machine::snapshot::SnapshotDirectory;
 use crate::machine::{Raft, Shared, StateMachine};
 use crate::network::Network;
@@ -25,8 +26,8 @@ use crate::round_trips::HeartbeatTimer;
 use crate::timing::Timing;
 use crate::transport::{Listener, Tls, Transport};
 use crate::watchdog::{self, Flushes};
-use crate::{Consensus, ConsensusConfig, ConsensusError, Inner, Member};
-use crate::{compaction, hint, identity, restore, runtime, server, status, ticks};
+use crate::{Consensus, ConsensusConfig, ConsensusError, Inner, Member, ProtocolStatus};
+use crate::{bully, compaction, hint, identity, restore, runtime, server, status, switch, ticks};
 
 impl Consensus {
     /// Opens the log and the snapshots, starts the Raft core and serves the Raft port. If the disk has lost
@@ -39,13 +40,13 @@ impl Consensus {
         guard: Guard,
         clock: Clock,
     ) -> Result<Self, ConsensusError> {
-        let opened = Self::open_on(config.clone(), guard.clone(), clock, |log| Box::new(log)).await;
+        let opened = Self::open_on(config.clone(), guard.clone(), clock, |log| log).await;
         let Err(ConsensusError::Forgotten { path, raft_id, forgotten }) = opened else {
             return opened;
         };
         tracing::warn!(%forgotten, "this disk has an older state than before; joining again under a new raft id");
         identity::renounce(&path, raft_id)?;
-        Self::open_on(config, guard, clock, |log| Box::new(log)).await
+        Self::open_on(config, guard, clock, |log| log).await
     }
 
     /// Like [`Consensus::open`], but tests may wrap the log.
@@ -53,7 +54,7 @@ impl Consensus {
         config: ConsensusConfig,
         guard: Guard,
         clock: Clock,
-        wrap: impl FnOnce(Wal) -> Box<dyn Log>,
+        wrap: impl FnOnce(Box<dyn Log>) -> Box<dyn Log>,
     ) -> Result<Self, ConsensusError> {
         // Settings that contradict each other must not touch the disk.
         let settings = config.timing.raft_config()?;
@@ -66,15 +67,20 @@ impl Consensus {
         std::fs::create_dir_all(&directory).map_err(failed("create"))?;
         room::prepare(&directory).map_err(failed("look at the disk under"))?;
         // The log locks its directory, so it is opened before anything else is touched.
-        let mut log = Wal::open(&directory.join("log")).map_err(failed("open the log in"))?;
-        let raft_id = identity::of_log(&directory, &mut log)?;
+        let mut log = files::open(&directory).map_err(failed("open the log in"))?;
+        let raft_id = identity::of_log(&directory, &mut *log)?;
         let disk = Storage::open(&directory, clock, (raft_id, config.format), wrap(log))?;
         let tls = Tls::new(guard);
         let tls = tls.map_err(|error| ConsensusError::Start { cause: error.to_string() })?;
         let transport = Arc::new(tls);
+        let (times, wish) = (config.modes.bully, config.modes.wish.consensus);
         let consensus = Self::start(config, clock, Ground { settings, disk, transport }).await?;
-        let watch = room::watch(Arc::downgrade(&consensus.inner), directory);
-        consensus.inner.watch_over([AbortOnDropHandle::new(tokio::spawn(watch))]);
+        let inner = || Arc::downgrade(&consensus.inner);
+        consensus.inner.watch_over([
+            task(room::watch(inner(), directory.clone())),
+            task(switch::follow(inner(), directory)),
+            task(bully::watch(inner(), times, wish)),
+        ]);
         Ok(consensus)
     }
 
@@ -84,15 +90,15 @@ impl Consensus {
         clock: Clock,
         Ground { settings, disk, transport }: Ground,
     ) -> Result<Self, ConsensusError> {
-        let Storage { raft_id, log, snapshots, shared } = disk;
+        let Storage { raft_id, protocol, log, snapshots, shared } = disk;
         let flushes = Flushes::new(clock);
         let log = LogStore::new(log, flushes.clone());
         let (listener, listen) = bind(&*transport, config.listen).await?;
         let this = config.member(listen);
-        let ConsensusConfig { node_id, zone, timing, voters, data_dir, format, .. } = config;
+        let ConsensusConfig { node_id, zone, timing, voters, data_dir, format, modes, .. } = config;
 
-        let caller = Caller::new(node_id, raft_id, format, Arc::clone(&shared), transport);
-        let caller = Arc::new(caller);
+        let caller = Arc::new(Caller::new(node_id, raft_id, format, shared.clone(), transport));
+        caller.set_protocol(protocol);
         let own_word = OwnWord::new(&data_dir, raft_id, log.clone(), Arc::clone(&shared))?;
         let machine = StateMachine::new(Arc::clone(&shared), snapshots.clone());
         let words = Arc::new(Words::new(clock));
@@ -102,14 +108,11 @@ impl Consensus {
 
         let (proposer, proposals) = Proposer::new(raft.clone(), Arc::clone(&shared), clock);
         let (leadership, observer) = status::observe(&raft, Arc::clone(&shared)).await?;
-        let (barrier, rounds) = Barrier::new(
-            raft.clone(),
-            Arc::clone(&shared),
-            Arc::clone(&caller),
-            leadership.clone(),
-        );
+        let (barrier, rounds) =
+            Barrier::new(raft.clone(), shared.clone(), caller.clone(), leadership.clone());
         let (ends, hinting) = hint::watch::hints(raft.clone(), Arc::clone(&caller));
         let room = Arc::<Room>::default();
+        let switched = ProtocolStatus::at_start(protocol, &shared);
         let service = server::Service {
             raft: raft.clone(),
             room: Arc::clone(&room),
@@ -121,17 +124,13 @@ impl Consensus {
             ends,
             own_word: Arc::clone(&own_word),
         };
-        let tasks = vec![
-            serve(listener, service).await?,
-            AbortOnDropHandle::new(tokio::spawn(proposals)),
-            AbortOnDropHandle::new(tokio::spawn(observer)),
-            AbortOnDropHandle::new(tokio::spawn(rounds)),
-            AbortOnDropHandle::new(tokio::spawn(hinting)),
-        ];
+        let (from_http, handed_over) = mpsc::channel(server::STRANGERS_MAX);
+        let tasks = vec![serve(listener, handed_over, service).await?];
         tracing::info!(raft_id = format!("{raft_id:016x}"), %listen, "consensus started");
         let inner = Arc::new(Inner {
             raft,
             raft_id,
+            switched,
             own_word,
             this,
             listen,
@@ -147,12 +146,15 @@ impl Consensus {
             barrier,
             leadership,
             voters,
+            modes,
+            from_http,
             membership_turn: tokio::sync::Mutex::new(()),
             outlook: Mutex::new(None),
             backup_turn: Arc::new(tokio::sync::Semaphore::new(1)),
             tasks: Mutex::new(tasks),
         });
-        inner.look_after_itself(timing);
+        inner.watch_over([task(proposals), task(observer), task(rounds), task(hinting)]);
+        inner.look_after_itself(timing, modes.snapshot_pause);
         Ok(Self { inner })
     }
 }
@@ -171,16 +173,16 @@ impl ConsensusConfig {
 
 impl Inner {
     /// Begins to wake openraft when it is due, and to watch the disks and the length of the log.
-    fn look_after_itself(self: &Arc<Self>, timing: Timing) {
+    fn look_after_itself(self: &Arc<Self>, timing: Timing, snapshot_pause: Duration) {
         let (raft, shared) = (self.raft.clone(), Arc::clone(&self.shared));
         let ticking = ticks::steer(raft, shared, timing, Arc::clone(&self.is_silenced));
         self.watch_over([
-            AbortOnDropHandle::new(tokio::spawn(ticking)),
-            AbortOnDropHandle::new(tokio::spawn(watchdog::watch(Arc::downgrade(self)))),
-            AbortOnDropHandle::new(tokio::spawn(compaction::watch(Arc::downgrade(self)))),
-            AbortOnDropHandle::new(tokio::spawn(voters::watch(Arc::downgrade(self)))),
-            AbortOnDropHandle::new(tokio::spawn(own_word::watch(Arc::downgrade(self)))),
-            AbortOnDropHandle::new(tokio::spawn(own_word::fill_up(Arc::downgrade(self)))),
+            task(ticking),
+            task(watchdog::watch(Arc::downgrade(self))),
+            task(compaction::watch(Arc::downgrade(self), snapshot_pause)),
+            task(voters::watch(Arc::downgrade(self))),
+            task(own_word::watch(Arc::downgrade(self))),
+            task(own_word::fill_up(Arc::downgrade(self))),
         ]);
     }
 
@@ -190,12 +192,18 @@ impl Inner {
     }
 }
 
+/// Starts a task that ends with its handle.
+fn task(work: impl Future<Output = ()> + Send + 'static) -> AbortOnDropHandle<()> {
+    AbortOnDropHandle::new(tokio::spawn(work))
+}
+
 /// Replies to greetings, and starts to serve requests when the disk is known to hold this agent's promises.
 async fn serve(
     listener: Box<dyn Listener>,
+    from_http: mpsc::Receiver<server::HandedOver>,
     service: server::Service,
 ) -> Result<AbortOnDropHandle<()>, ConsensusError> {
-    let serving = AbortOnDropHandle::new(tokio::spawn(server::serve(listener, service.clone())));
+    let serving = task(server::serve(listener, from_http, service.clone()));
     let server::Service { raft, this, own_word, .. } = &service;
     let Err(forgotten) = own_word.ask(raft, this).await else {
         return Ok(serving);
@@ -216,6 +224,8 @@ pub(super) struct Ground {
 /// This agent's state on the disk.
 pub(super) struct Storage {
     pub(super) raft_id: u64,
+    /// The protocol whose files hold the log.
+    pub(super) protocol: Protocol,
     pub(super) log: Box<dyn Log>,
     pub(super) snapshots: SnapshotDirectory,
     pub(super) shared: Arc<Shared>,
@@ -246,10 +256,11 @@ impl Storage {
                 "begins behind entry {}, and no snapshot holds what was before",
                 purged.index
             );
-            return Err(ConsensusError::Log { path: directory.join("log"), problem });
+            return Err(ConsensusError::Log { path: files::folder(directory), problem });
         }
         let shared = Arc::new(Shared::new(replica, clock));
-        Ok(Self { raft_id, log, snapshots, shared })
+        let protocol = files::protocol(directory).map_err(failed("open the log in"))?;
+        Ok(Self { raft_id, protocol, log, snapshots, shared })
     }
 }
 
@@ -306,6 +317,7 @@ mod tests {
             timing: Timing::safe(),
             voters: VoterPolicy::default(),
             format: FORMAT,
+            modes: crate::ModeSettings::default(),
         };
         Consensus::open(config, guard_of_a_test(), Clock::start()).await
     }

@@ -23,6 +23,11 @@ pub trait Transport: Send + Sync + 'static {
     /// Connects to the agent at a host and port.
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>>;
 
+    /// Connects to the HTTP port of the agent at a host and port, which hands the connection to its consensus.
+    fn connect_to_http<'a>(&'a self, _address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+        Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+    }
+
     /// Connects and closes the connection without sending data. Succeeds if a process has the port open,
     /// even if that process is stopped.
     fn knock<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<()>> {
@@ -69,22 +74,28 @@ impl Tls {
     /// # Errors
     /// [`TrustError`] when the TLS library refuses the settings.
     pub(super) fn new(guard: Guard) -> Result<Self, TrustError> {
-        let connector = guard.trust().client()?.into();
+        let connector = guard.trust().client_of_log()?.into();
         let acceptor = guard.trust().server(Callers::Agents)?.into();
         Ok(Self { connector, acceptor, guard })
+    }
+
+    async fn call(&self, address: &str, door: Door) -> io::Result<Stream> {
+        let withdrawn = self.guard.withdrawal();
+        let stream = open(address).await?;
+        let peer = stream.peer_addr()?;
+        let greeted = self.connector.connect(agent_name(), buffered(stream)).await;
+        let greeted = greeted.inspect_err(|error| note(&self.guard, error, peer, door))?;
+        Ok(Stream::of(greeted).until(&withdrawn))
     }
 }
 
 impl Transport for Tls {
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
-        Box::pin(async move {
-            let withdrawn = self.guard.withdrawal();
-            let stream = open(address).await?;
-            let peer = stream.peer_addr()?;
-            let greeted = self.connector.connect(agent_name(), buffered(stream)).await;
-            let greeted = greeted.inspect_err(|error| note(&self.guard, error, peer))?;
-            Ok(Stream::of(greeted).until(&withdrawn))
-        })
+        Box::pin(self.call(address, Door::Raft))
+    }
+
+    fn connect_to_http<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+        Box::pin(self.call(address, Door::Http))
     }
 
     fn knock<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<()>> {
@@ -120,7 +131,7 @@ impl Listener for TlsListener {
                 be_prompt(&stream);
                 let withdrawn = guard.withdrawal();
                 let greeted = acceptor.accept(buffered(stream)).await;
-                let greeted = greeted.inspect_err(|error| note(&guard, error, from))?;
+                let greeted = greeted.inspect_err(|error| note(&guard, error, from, Door::Raft))?;
                 Ok(Stream::of(greeted).until(&withdrawn))
             });
             Ok((handshake, from))
@@ -144,9 +155,9 @@ fn be_prompt(stream: &TcpStream) {
     let _ = stream.set_nodelay(true);
 }
 
-fn note(guard: &Guard, error: &io::Error, peer: SocketAddr) {
+fn note(guard: &Guard, error: &io::Error, peer: SocketAddr, door: Door) {
     if is_other_secret(error) {
-        guard.turn_away(peer.ip(), Door::Raft);
+        guard.turn_away(peer.ip(), door);
     }
 }
 
@@ -158,7 +169,7 @@ impl Stream {
     }
 
     /// Reading and writing fail as soon as `withdrawn` is cancelled.
-    fn until(self, withdrawn: &CancellationToken) -> Self {
+    pub(super) fn until(self, withdrawn: &CancellationToken) -> Self {
         Self {
             incoming: Box::new(Until::new(self.incoming, withdrawn)),
             outgoing: Box::new(Until::new(self.outgoing, withdrawn)),

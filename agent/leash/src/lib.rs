@@ -387,6 +387,26 @@ mod tests {
     }
 
     #[test]
+    fn fuzzed_messages_are_read_or_refused() {
+        let tail = || Tail { bytes: b"text".into(), was_cut: false };
+        let ended = Report::Ended {
+            end: End::Exited { code: 3 },
+            stdout: tail(),
+            stderr: tail(),
+            usage: None,
+        };
+        let samples = [pack(&ended).unwrap(), pack(&Order::KeepUntil(Duration::MAX)).unwrap()];
+        fuzz::check(&samples, 50_000, |bytes| {
+            let inbox = || {
+                let mut inbox = Inbox::default();
+                inbox.bytes().extend(bytes);
+                inbox
+            };
+            inbox().take::<Report>().is_ok() | inbox().take::<Order>().is_ok()
+        });
+    }
+
+    #[test]
     fn the_end_of_an_output_is_kept() {
         let mut tail = Tail::default();
         tail.push(&[b'x'; TAIL_BYTES]);
@@ -406,3 +426,7 @@ mod tests {
         assert!(inbox.take::<Report>().is_err());
     }
 }
+
+#[cfg(test)]
+#[path = "../../../tests/fuzz.rs"]
+mod fuzz;

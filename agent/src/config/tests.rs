@@ -196,7 +196,7 @@ fn the_mode_of_membership_follows_its_three_settings() {
     assert_eq!(mode("--swim-enabled true --membership-mode hybrid"), Mode::Hybrid);
     assert_eq!(mode("--swim-enabled false --membership-mode hybrid"), Mode::Http);
     assert_eq!(mode("--behind-nat --join a:1 --membership-mode swim"), Mode::BehindNat);
-    assert!(refusal("--swim-enabled false --membership-mode swim").contains("contradicts"));
+    assert_eq!(mode("--swim-enabled false --membership-mode swim"), Mode::Http);
     assert!(refusal("--behind-nat").contains("--join"));
     assert!(
         refusal("--peer-timeout 20").starts_with("--peer-timeout is 20s; it must be at least 30s")

@@ -3,6 +3,7 @@
 use ringrift_core::event::{Event, Incident, Recorded};
 use ringrift_core::id::WorkId;
 use ringrift_core::machine::{EventPage, Machine};
+use ringrift_core::mode::{ModeChange, ModeState};
 use ringrift_core::queue::item::{Cause, Origin};
 use ringrift_core::queue::tenant::QueueSettings;
 use ringrift_core::run::{RunOutcome, RunSpec, report};
@@ -39,6 +40,7 @@ fn one(machine: &Machine, recorded: &Recorded) -> event::Event {
         time: unix_seconds(*at),
         kind: event.kind().to_string(),
         version: VERSION,
+        by: machine.author_of_event(*seq).map(ToString::to_string),
         data: data(machine, event),
     }
 }
@@ -115,6 +117,8 @@ fn data(machine: &Machine, event: &Event) -> Value {
             "priority": change.priority,
         }),
         Event::OnNode { node, incident } => on_node(node.as_str(), incident),
+        Event::ModeChanged { state, change } => mode_changed(*state, *change),
+        Event::AccessChanged(change) => super::access::event(change),
         Event::RunRetried { run, tasks } => json!({ "run_id": run.to_string(), "tasks": tasks }),
     }
 }
@@ -134,11 +138,30 @@ fn run_ended(run: &str, outcome: &RunOutcome) -> Value {
     })
 }
 
+fn mode_changed(state: ModeState, change: ModeChange) -> Value {
+    let modes = super::mode::modes(state.modes);
+    let cause = match change {
+        ModeChange::Set(_) => "operator",
+        ModeChange::Wish(_) => "voters",
+        ModeChange::Fallback(_) => "fallback",
+    };
+    json!({
+        "phase": modes.phase,
+        "membership": modes.membership,
+        "consensus": modes.consensus,
+        "fallback": state.is_fallback,
+        "epoch": state.epoch,
+        "cause": cause,
+    })
+}
+
 fn on_node(node: &str, incident: &Incident) -> Value {
     match incident {
         Incident::SwimRecovered { recoveries } => {
             json!({ "node_id": node, "recoveries": recoveries })
         }
+        Incident::ElectionReset => json!({ "node_id": node }),
+        Incident::LeaderForced { to } => json!({ "node_id": node, "leader_id": to.to_string() }),
         Incident::CheckoutUpdateBegan { from, to } => {
             json!({ "node_id": node, "old_commit": from, "new_commit": to })
         }

@@ -235,6 +235,7 @@ pub(crate) fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::Ru
     wire::RunStatus {
         run_id: run.id.to_string(),
         queue: run.queue.to_string(),
+        submitted_by: machine.author_of_run(&run.id).map(ToString::to_string),
         resources: resources(&run.spec.needs().demand),
         kind: kind.into(),
         command: command(&run.spec),

@@ -37,3 +37,19 @@ async fn sockets() -> Result<(transport::UdpSocket, UdpSocket)> {
     let any_port = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     Ok((transport::UdpSocket::open(any_port).await?, UdpSocket::bind(any_port).await?))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// chitchat drops a malformed message in silence, so the test does not wait long for it.
+    #[tokio::test]
+    async fn fuzzed_messages_are_read_or_refused() {
+        let exchange = crate::facts::Exchange::start(&"a".parse().unwrap(), 1).await.unwrap();
+        let opening = exchange.opening().await.unwrap();
+        let samples = [exchange.reply_to(&opening).await.unwrap(), opening];
+        for bytes in crate::fuzz::inputs(&samples, 500) {
+            let _refused = timeout(Duration::from_millis(2), decode(&bytes)).await;
+        }
+    }
+}

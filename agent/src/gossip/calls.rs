@@ -26,7 +26,7 @@ pub(crate) struct SealedCalls {
 
 impl SealedCalls {
     pub(super) fn new(peers: Peers, envelope: Envelope) -> Self {
-        Self { peers, envelope: Arc::new(Mutex::new(envelope)) }
+        Self { peers: peers.any_node(), envelope: Arc::new(Mutex::new(envelope)) }
     }
 
     pub(super) fn envelope(&self) -> MutexGuard<'_, Envelope> {

@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use ringrift_cluster::membership::{
-    Effects, Event, Fault, Health, Input, Member, Membership, PACKET_BYTES_MAX, TICK, Timers,
+    Effects, Event, Fault, Health, Input, Member, Membership, Mode, PACKET_BYTES_MAX, TICK, Timers,
 };
 use ringrift_guard::{Door, Guard};
 use tokio::sync::{mpsc, watch};
@@ -113,6 +113,7 @@ impl Detector {
                         }
                     }
                     Request::Cluster(name) => self.envelope.set_cluster(&name),
+                    Request::Switch(mode) => self.switch(mode),
                     Request::Meet(address) => drop(self.step(Input::Meet(&address))),
                     Request::Called(message, reply) => {
                         drop(reply.send(self.step(Input::Called(&message))))
@@ -168,6 +169,20 @@ impl Detector {
         self.publish
             .generation
             .send_if_modified(|held| std::mem::replace(held, generation) != generation);
+    }
+
+    fn switch(&mut self, mode: Mode) {
+        let before = self.machine.health().mode;
+        let effects = self.machine.step(self.now(), Input::Switch(mode));
+        self.carry_out(effects);
+        if self.machine.health().mode == before {
+            return;
+        }
+        tracing::info!(?mode, "the mode of membership has changed");
+        if mode == Mode::Http {
+            (self.socket, self.timers, self.problem) = (None, Timers::default(), None);
+        }
+        self.tick();
     }
 
     fn note_problem(&mut self, problem: String) {

@@ -7,6 +7,7 @@ use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ringrift_cluster::membership::Mode;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::sync::{mpsc, oneshot};
 
@@ -21,6 +22,7 @@ pub(super) enum Request {
     /// The addresses of the seeds.
     Found(Vec<SocketAddr>),
     Cluster(String),
+    Switch(Mode),
     /// The HTTP address of an agent of the cluster.
     Meet(String),
     /// A call of another agent, and the way for the reply.

@@ -1,4 +1,4 @@
-//! Decides which callers are let in: other agents of the cluster, and people who send its secret.
+//! Decides which callers are let in: other agents of the cluster, and people who send its secret or a token.
 //!
 //! Open to everyone are health, metrics, the index, the OpenAPI document, and the status views of the
 //! cluster, which show counts and addresses. Guarded are all changes, and every view that shows payloads,
@@ -11,30 +11,47 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
+use axum::extract::{FromRequestParts as _, MatchedPath, RawPathParams, Request, State};
+use axum::http::request::Parts;
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
+use ringrift_core::access::{Digest, Principal, Role};
 use ringrift_guard::places::Place;
-use ringrift_wire::TOKEN_HEADER;
+use ringrift_trust::pin::{Pin, digest_of, fixed_from_hex};
+use ringrift_wire::access::{CheckedToken, TokenCheck};
 use ringrift_wire::problem::Code;
+use ringrift_wire::{CALLER_HEADER, TOKEN_HEADER};
 use tokio_util::sync::CancellationToken;
 
-use super::Doors;
+use super::{Doors, rights};
+use crate::convert;
+use crate::keys::REVOKED_FIELD;
+use crate::requests::caller;
 use crate::requests::failure::Failure;
 
 /// The connection that a request came by.
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {
-    /// Whether an agent of this cluster calls: its certificate says so. From anybody else the token tells
-    /// whether the secret is known.
-    pub(crate) is_agent: bool,
+    /// The certificate that the caller has shown.
+    pub(crate) certificate: Certificate,
     /// Whether the connection uses TLS.
     pub(crate) is_encrypted: bool,
     /// Cancelled when a secret is withdrawn that the caller may have shown.
     pub(crate) withdrawn: CancellationToken,
     pub(crate) place: Arc<Place>,
+}
+
+/// The certificate of a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Certificate {
+    /// People and programs have none.
+    None,
+    /// That of an agent with the cluster's secret.
+    OfSecret,
+    /// That of a node with an identity, with the digest of its key.
+    OfNode(Digest),
 }
 
 /// The names by which this agent may be called.
@@ -86,12 +103,172 @@ impl Hosts {
     }
 }
 
-/// Lets a request of a guarded route pass when its caller holds the cluster's secret.
-pub(crate) async fn demand(State(doors): State<Doors>, request: Request, next: Next) -> Response {
-    if holds_secret(&doors, &request) {
-        return next.run(request).await;
+/// Lets a request of a guarded route pass when its caller may use the route, and serves it on behalf of that caller.
+pub(crate) async fn demand(
+    State(doors): State<Doors>,
+    path: MatchedPath,
+    request: Request,
+    next: Next,
+) -> Result<Response, Failure> {
+    let (mut parts, body) = request.into_parts();
+    let Some(shown) = authenticate(&doors, &parts).await? else {
+        return Ok(next.run(Request::from_parts(parts, body)).await);
+    };
+    let method = if parts.method == Method::HEAD { &Method::GET } else { &parts.method };
+    let route = format!("{method} {}", path.as_str());
+    let caller = named(&doors, shown.clone())?;
+    if !rights::allows(&caller, &route) {
+        let (name, role) = (&caller.name, convert::access::role(caller.role));
+        let queue = caller.queue.map(|queue| format!(" in the queue {queue}")).unwrap_or_default();
+        let text = format!("{name} has the role {role}{queue}, which does not allow {route}");
+        return Err(Failure::problem(Code::Forbidden, text));
     }
-    Failure::problem(Code::Unauthorized, "unauthorized").into_response()
+    // Only the first agent writes the line.
+    let is_first =
+        parts.extensions.get::<Caller>().is_none_or(|it| it.certificate == Certificate::None);
+    let audit = (is_first && rights::is_audited(&route))
+        .then(|| (caller.name.clone(), parts.method.clone(), parts.uri.path().to_owned()));
+    parts.extensions.insert(shown);
+    let response = caller::on_behalf_of(caller, next.run(Request::from_parts(parts, body))).await;
+    if let Some((by, method, path)) = audit {
+        tracing::info!(%by, %method, path, status = response.status().as_u16(), "request");
+    }
+    Ok(response)
+}
+
+/// Runs on the agent that carries a request out. It checks the node, the run or the item in the path against the caller.
+pub(crate) async fn confine(
+    State(doors): State<Doors>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Failure> {
+    let Some(caller) = caller::current().filter(|it| it.role == Role::Node || it.queue.is_some())
+    else {
+        return Ok(next.run(request).await);
+    };
+    let (mut parts, body) = request.into_parts();
+    let params = RawPathParams::from_request_parts(&mut parts, &()).await;
+    for (name, text) in &params.map_err(|error| Failure::invalid("path", error.body_text()))? {
+        match (name, &caller.queue) {
+            ("node_id", _) => caller::must_be(text)?,
+            ("run_id" | "work_id", Some(queue)) => {
+                let run = text.split('/').next().and_then(|run| run.parse().ok());
+                let is_own = doors.requests.view(|machine| match text.parse() {
+                    Ok(item) if name == "work_id" => machine.has_item_in(queue, item),
+                    Ok(_) | Err(_) => run.is_some_and(|run| machine.has_run_in(queue, &run)),
+                });
+                if !is_own.await? {
+                    let code = if name == "run_id" { Code::RunUnknown } else { Code::WorkUnknown };
+                    return Err(
+                        Failure::problem(code, format!("the queue {queue} has no {text}")).at(name)
+                    );
+                }
+            }
+            _ => {}
+        }
+    }
+    Ok(next.run(Request::from_parts(parts, body)).await)
+}
+
+/// The header that tells the next agent the caller of a request.
+pub(super) fn caller_header(parts: &Parts) -> Option<(HeaderName, HeaderValue)> {
+    let text = convert::access::header(parts.extensions.get::<Principal>()?);
+    // Names have letters, digits and a few signs. An empty value would be refused, and never count as an agent.
+    let value = HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static(""));
+    Some((HeaderName::from_static(CALLER_HEADER), value))
+}
+
+/// Finds out who calls. `None` for an agent with the secret that calls for itself, and in a cluster without a secret. The name
+/// of a node is the digest of its key here.
+async fn authenticate(doors: &Doors, parts: &Parts) -> Result<Option<Principal>, Failure> {
+    let (guard, connection) = (&doors.port.guard, parts.extensions.get::<Caller>());
+    let caller = match connection.map_or(Certificate::None, |it| it.certificate) {
+        Certificate::OfSecret => {
+            let passed_on = parts.headers.get(CALLER_HEADER);
+            passed_on.map(|value| convert::access::of_header(value.as_bytes())).transpose()?
+        }
+        // The worker of a node with an identity calls its own agent.
+        Certificate::OfNode(key) if guard.trust().own_node_key() == Some(key) => None,
+        Certificate::OfNode(key) if guard.trust().is_revoked(&key) => return Err(revoked()),
+        Certificate::OfNode(key) => Some(Principal {
+            name: convert::id("key", &hex::encode(key))?,
+            role: Role::Node,
+            queue: None,
+        }),
+        Certificate::None if guard.lets_in(None) => None,
+        Certificate::None if tokens(&parts.headers).any(|token| guard.lets_in(Some(token))) => {
+            Principal::secret_holder()
+        }
+        Certificate::None => Some(holder_of_token(doors, &parts.headers).await?),
+    };
+    connection.inspect(|connection| connection.place.keep());
+    Ok(caller)
+}
+
+/// Gives a node its name, on an agent that has the log.
+pub(super) fn named(doors: &Doors, caller: Principal) -> Result<Principal, Failure> {
+    let Some(replica) = doors.requests.consensus.as_ref().filter(|_| caller.role == Role::Node)
+    else {
+        return Ok(caller);
+    };
+    let key = fixed_from_hex(caller.name.as_str()).ok_or_else(unauthorized)?;
+    let identity = replica.read(|machine| machine.access().identities().get(&key).cloned());
+    let identity =
+        identity.filter(|it| replica.next_moment() < it.expires).ok_or_else(unauthorized)?;
+    if identity.is_revoked {
+        return Err(revoked());
+    }
+    Ok(Principal { name: convert::id("node_id", identity.node.as_str())?, ..caller })
+}
+
+fn revoked() -> Failure {
+    Failure::problem(Code::Unauthorized, "the identity of this node was revoked").at(REVOKED_FIELD)
+}
+
+/// A replica that hears its leader knows the tokens itself. Other agents ask the leader, and so does a replica for a token
+/// that may just have been made.
+async fn holder_of_token(doors: &Doors, headers: &HeaderMap) -> Result<Principal, Failure> {
+    let trust = doors.port.guard.trust();
+    if trust.own_node_key().is_some() {
+        let text =
+            "this agent does not hold the cluster's secret, and serves no people; ask a voter";
+        return Err(Failure::problem(Code::Unauthorized, text));
+    }
+    // A new secret ends the tokens of the old one.
+    let is_ours = |token: &&[u8]| {
+        str::from_utf8(token)
+            .ok()
+            .and_then(Pin::of_token)
+            .is_some_and(|pin| trust.pins().contains(&pin))
+    };
+    let digest = digest_of(tokens(headers).find(is_ours).ok_or_else(unauthorized)?);
+    if let Some(replica) =
+        doors.requests.consensus.as_ref().filter(|it| it.out_of_touch().is_none())
+    {
+        let now = replica.next_moment();
+        if let Some(known) =
+            replica.read(|machine| machine.access().principal(&digest, now).cloned())
+        {
+            return Ok(known);
+        }
+    }
+    let check = TokenCheck { digest: hex::encode(digest) };
+    let checked = doors.port.own_client.post::<_, CheckedToken>("/tokens/check", &check).await;
+    let unchecked = |error| {
+        Failure::problem(Code::Unavailable, format!("cannot check the token: {error}"))
+            .retry_after(1)
+    };
+    let ended = || {
+        Failure::problem(
+            Code::Unauthorized,
+            "the token has expired or was revoked; ask for a new one",
+        )
+    };
+    convert::access::of_header(checked.map_err(unchecked)?.caller.ok_or_else(ended)?.as_bytes())
+}
+
+fn unauthorized() -> Failure {
+    Failure::problem(Code::Unauthorized, "unauthorized")
 }
 
 /// Refuses what a web page of another site sends through somebody's browser.
@@ -109,8 +286,9 @@ pub(crate) async fn check_host(
     // A URI may name a host too, and counts more than the header.
     let in_uri = request.uri().authority().is_none_or(|host| doors.port.hosts.knows(host.as_str()));
     let is_own = in_uri && doors.port.hosts.allow(request.headers());
-    if is_own || (!is_open && holds_secret(&doors, &request)) {
-        return next.run(request).await;
+    let (parts, body) = request.into_parts();
+    if is_own || (!is_open && authenticate(&doors, &parts).await.is_ok()) {
+        return next.run(Request::from_parts(parts, body)).await;
     }
     let text = "this agent is not called by that Host, or the request comes from a web page of another \
                 site; call it by its address, or start it with --allow-host NAME";
@@ -123,10 +301,10 @@ fn leads_elsewhere(path: &str) -> bool {
     path.contains('\\') || path.split('/').any(|part| part == "." || part == "..")
 }
 
-/// Whether the caller is an agent of the cluster, or sends its secret.
+/// Whether the caller is an agent with the cluster's secret, or a person who sends the secret.
 pub(super) fn holds_secret(doors: &Doors, request: &Request) -> bool {
     let connection = request.extensions().get::<Caller>();
-    let holds = connection.is_some_and(|connection| connection.is_agent)
+    let holds = connection.is_some_and(|it| it.certificate == Certificate::OfSecret)
         || doors.port.guard.lets_in(None)
         || tokens(request.headers()).any(|token| doors.port.guard.lets_in(Some(token)));
     if holds && let Some(connection) = connection {

@@ -6,6 +6,7 @@ use axum::Json;
 use axum::extract::{Path, State};
 use ringrift_cluster::membership::{Link, State as MemberState};
 use ringrift_consensus::{Member, MembershipError, Part, TransferError};
+use ringrift_core::access::Role;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
 use ringrift_wire::problem::{Code, Problem};
@@ -18,6 +19,7 @@ use super::reply::Answer;
 use super::{Doors, forward};
 use crate::config::is_host_and_port;
 use crate::convert;
+use crate::requests::caller;
 use crate::requests::failure::Failure;
 
 /// Seeds that a newcomer is told: any one would do.
@@ -33,6 +35,7 @@ pub(crate) async fn join(
     State(doors): State<Doors>,
     JsonBody(Join { node_id, http_address, swim_address, raft_address }): JsonBody<Join>,
 ) -> Answer<Joined> {
+    caller::must_be(&node_id)?;
     let node_id = convert::id("node_id", &node_id)?;
     host_and_port("http_address", &http_address)?;
     let swim: SocketAddr = convert::id("swim_address", &swim_address)?;
@@ -40,7 +43,9 @@ pub(crate) async fn join(
     let cluster_id =
         doors.requests.view(|machine: &Machine| machine.cluster_id().to_owned()).await?;
     must_be_free(&doors, &node_id, &http_address).await?;
-    let taken_as = match raft_address {
+    // A node with an identity never gets the log.
+    let is_node = caller::current().is_some_and(|caller| caller.role == Role::Node);
+    let taken_as = match raft_address.filter(|_| !is_node) {
         None => part(Part::Client),
         Some(raft_address) => {
             host_and_port("raft_address", &raft_address)?;
@@ -155,7 +160,7 @@ pub(super) const fn part(part: Part) -> status::Part {
     }
 }
 
-fn not_transferred(error: TransferError) -> Failure {
+pub(super) fn not_transferred(error: TransferError) -> Failure {
     let text = error.to_string();
     match error {
         TransferError::Propose(error) => error.into(),

@@ -26,9 +26,9 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
 use super::reply::Untouched;
-use super::{Doors, body, observe};
+use super::{Doors, auth, body, observe};
 use crate::gossip::Link;
-use crate::peers::{Lost, collect_reply};
+use crate::peers::{ASK_PATIENCE, Lost, Peers, collect_reply};
 use crate::requests::failure::Failure;
 
 /// Header of a forwarded reply: the agent that passed it on.
@@ -42,8 +42,6 @@ const LEADER_PATIENCE: Duration = Duration::from_secs(2);
 const LOOK_PAUSE: Duration = Duration::from_millis(25);
 /// Looks for a leader by one request: its patience in pauses.
 const LOOKS_MAX: u32 = 80;
-/// A question that this agent asks for itself, for a status view.
-const ASK_PATIENCE: Duration = Duration::from_secs(1);
 
 const _: () = assert!(LOOK_PAUSE.as_millis() * LOOKS_MAX as u128 >= LEADER_PATIENCE.as_millis());
 
@@ -139,7 +137,7 @@ async fn lead_to_answer(
                 let waits = observe::asks_to_wait(&parts, &body);
                 let _place = waits.then(|| doors.requests.place_to_wait()).transpose()?;
                 let passed = tokio::select! {
-                    passed = pass_on(doors, &address, &parts, &body) => passed,
+                    passed = pass_on(doors, &doors.port.peers, &address, &parts, &body) => passed,
                     () = another_leads(leadership.clone(), &address) => {
                         Err(Lost::Unanswered("another agent leads now".to_owned()))
                     }
@@ -267,34 +265,31 @@ const REPLY_HEADERS: [HeaderName; 7] = [
     HeaderName::from_static(AGE_HEADER),
 ];
 
+/// The headers that have one of these names.
+fn among(headers: &HeaderMap, names: impl IntoIterator<Item = HeaderName>) -> HeaderMap {
+    names.into_iter().filter_map(|name| Some((name.clone(), headers.get(name)?.clone()))).collect()
+}
+
 async fn pass_on(
     doors: &Doors,
+    peers: &Peers,
     address: &str,
     parts: &Parts,
     body: &Bytes,
 ) -> Result<Response, Lost> {
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-    let mut headers = HeaderMap::new();
-    for name in REQUEST_HEADERS {
-        if let Some(value) = parts.headers.get(&name) {
-            headers.insert(name, value.clone());
-        }
-    }
+    let mut headers = among(&parts.headers, REQUEST_HEADERS);
     // The agent at the other end of a connection over SSH only passes requests on.
     let counts = u16::from(doors.requests.upstream.is_none());
     let hops = hops(&parts.headers).saturating_add(counts);
     headers.insert(HOPS_HEADER, hops.into());
-    let peers = &doors.port.peers;
+    headers.extend(auth::caller_header(parts));
     let reply = peers
         .send(parts.method.clone(), address, path, |it| it.headers(headers).body(body.clone()))
         .await?;
     let mut response = Response::new(Body::empty());
     *response.status_mut() = reply.status();
-    for name in REPLY_HEADERS {
-        if let Some(value) = reply.headers().get(&name) {
-            response.headers_mut().insert(name, value.clone());
-        }
-    }
+    *response.headers_mut() = among(reply.headers(), REPLY_HEADERS);
     if let Ok(value) = HeaderValue::from_str(doors.requests.node_id.as_str()) {
         response.headers_mut().insert(HeaderName::from_static(PROXIED_BY_HEADER), value);
     }
@@ -310,7 +305,7 @@ pub(crate) async fn ask_leader(doors: &Doors, parts: &Parts) -> Option<Response>
     match whereabouts {
         Whereabouts::There(address) if hops(&parts.headers) < HOPS_MAX => {
             let body = Bytes::new();
-            let reply = pass_on(doors, &address, parts, &body);
+            let reply = pass_on(doors, &doors.port.peers, &address, parts, &body);
             tokio::time::timeout(ASK_PATIENCE, reply).await.ok()?.ok()
         }
         Whereabouts::There(_) | Whereabouts::Here | Whereabouts::Unknown => None,
@@ -322,16 +317,7 @@ pub(crate) async fn ask_replica<T: DeserializeOwned>(doors: &Doors, path: &str) 
     let Whereabouts::There(address) = any_voter(doors, 0) else {
         return None;
     };
-    let reply = doors
-        .port
-        .peers
-        .send(Method::GET, &address, path, |it| it.timeout(ASK_PATIENCE))
-        .await
-        .ok()?;
-    if !reply.status().is_success() {
-        return None;
-    }
-    serde_json::from_slice(&collect_reply(reply).await.ok()?).ok()
+    doors.port.peers.ask(&address, path).await
 }
 
 /// Whether the agent of this name answers at this address now.
@@ -339,6 +325,7 @@ pub(crate) async fn answers_at(doors: &Doors, node_id: &NodeId, http_address: &s
     let reply = doors
         .port
         .peers
+        .any_node()
         .send_ignoring_breaker(Method::GET, http_address, "/health", |it| it.timeout(ASK_PATIENCE))
         .await;
     reply.is_ok_and(|reply| answerer(reply.headers()).as_ref() == Some(node_id))
@@ -367,13 +354,18 @@ pub(crate) async fn ask_node(
     *request.method_mut() = method;
     let reply = match member {
         Some(member) if member.link != Link::Relay => {
-            pass_on(doors, &member.http_address, &request.into_parts().0, &Bytes::new()).await
+            let (peers, parts) = (doors.port.peers.any_node(), request.into_parts().0);
+            pass_on(doors, &peers, &member.http_address, &parts, &Bytes::new()).await
         }
         // After a restart of this agent, the stream of a node comes before its next heartbeat.
         None if !doors.port.relay.has_stream(node_id) => {
             return Err(unreachable("it is not a member now"));
         }
-        Some(_) | None => doors.port.relay.send(node_id, request).await,
+        Some(_) | None => doors.port.relay.send(node_id, request).await.map(|mut reply| {
+            let all = std::mem::take(reply.headers_mut());
+            *reply.headers_mut() = among(&all, REPLY_HEADERS);
+            reply
+        }),
     };
     reply.map_err(|cause| unreachable(&format!("it does not answer: {cause}")))
 }

@@ -6,12 +6,12 @@ use axum::Json;
 use axum::extract::State;
 use ringrift_consensus::{Consensus, ConsensusStatus, Member, Role};
 use ringrift_core::machine::{Counts, Machine, OTHER_TYPES};
+use ringrift_core::mode::ConsensusMode;
 use ringrift_core::queue::waits::Waits;
 use ringrift_core::time::Span;
 use ringrift_wire::problem::Problem;
 use ringrift_wire::status::{
-    ClusterHealth, ConsensusMode, JobStats, NodeJobs, RaftStats, RaftStatus, Readiness, WaitStats,
-    WorkStats,
+    ClusterHealth, JobStats, NodeJobs, RaftStats, RaftStatus, Readiness, WaitStats, WorkStats,
 };
 
 use super::members;
@@ -41,6 +41,7 @@ pub(crate) async fn status(State(requests): State<Arc<Requests>>) -> Answer<Raft
     let replica = requests.replica()?;
     let (status, outlook) = (replica.status(), replica.outlook());
     let readiness = readiness(replica, &status);
+    let mode = requests.mode().modes.consensus;
     let health = match (status.initialized, &status.stopped, readiness.is_ready) {
         (false, _, _) => ClusterHealth::Disabled,
         (true, Some(_), _) | (true, None, false) => ClusterHealth::Unavailable,
@@ -48,10 +49,10 @@ pub(crate) async fn status(State(requests): State<Arc<Requests>>) -> Answer<Raft
     };
     Ok(Json(RaftStatus {
         node_id: requests.node_id.to_string(),
-        raft_enabled: true,
+        raft_enabled: mode != ConsensusMode::Bully,
         pysyncobj_available: true,
         raft_initialized: status.initialized,
-        consensus_mode: ConsensusMode::Raft,
+        consensus_mode: convert::mode::consensus(mode),
         work_queue: readiness.clone(),
         job_assignments: readiness,
         cluster_health: health,

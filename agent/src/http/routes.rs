@@ -1,7 +1,7 @@
 //! The routes: the router and the OpenAPI document both come from this list.
 //!
 //! Each line says who may call and where the request is carried out. Most take every caller, `guarded` only
-//! those who send the token. A plain line is served by this agent, `replica` by any agent that holds the log,
+//! those whose [role](super::rights) allows it. A plain line is served by this agent, `replica` by any agent that holds the log,
 //! `leader` by the leader. Which requests may be sent again, and which may wait, stands in
 //! [`ringrift_wire::routes`], which the clients read too.
 
@@ -13,9 +13,9 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter, UtoipaMethodRouterE
 use utoipa_axum::routes;
 
 use super::{
-    Doors, admin, auth, backup, claims, cluster, events, forward, gauntlet, gossip, health, jobs,
-    locks, login, logs, members, metrics, pages, queue, raft, relay, runs, sessions, status,
-    stream, swim, tasks, tenancy, tournament, work,
+    Doors, access, admin, auth, backup, claims, cluster, election, events, forward, gauntlet,
+    gossip, health, jobs, locks, login, logs, members, metrics, modes, pages, queue, raft, relay,
+    runs, sessions, status, stream, swim, tasks, tenancy, tournament, work,
 };
 
 type Methods = UtoipaMethodRouter<Doors>;
@@ -36,12 +36,19 @@ struct RouteTable {
 impl RouteTable {
     fn replica(&self, methods: Methods) -> Methods {
         let doors = self.doors.clone();
-        methods.map(|it| it.route_layer(from_fn_with_state(doors, forward::to_replica)))
+        self.confined(methods)
+            .map(|it| it.route_layer(from_fn_with_state(doors, forward::to_replica)))
     }
 
     fn leader(&self, methods: Methods) -> Methods {
         let doors = self.doors.clone();
-        methods.map(|it| it.route_layer(from_fn_with_state(doors, forward::to_leader)))
+        self.confined(methods)
+            .map(|it| it.route_layer(from_fn_with_state(doors, forward::to_leader)))
+    }
+
+    fn confined(&self, methods: Methods) -> Methods {
+        let doors = self.doors.clone();
+        methods.map(|it| it.route_layer(from_fn_with_state(doors, auth::confine)))
     }
 
     /// Goes around the others, so that a token is asked for before anything else.
@@ -122,6 +129,33 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .merge(files_of_attempts(&t))
         .merge(views_of_runs(&t))
         .merge(between_agents(&t))
+        .merge(modes_and_elections(&t))
+        .merge(tokens_and_identities(&t))
+}
+
+fn modes_and_elections(t: &RouteTable) -> OpenApiRouter<Doors> {
+    OpenApiRouter::new()
+        .routes(t.guarded(routes!(modes::own)))
+        .routes(t.guarded(t.leader(routes!(modes::show, modes::set))))
+        .routes(t.guarded(t.leader(routes!(modes::plan))))
+        .routes(t.guarded(routes!(election::challenge)))
+        .routes(t.guarded(routes!(election::grant)))
+        .routes(t.guarded(routes!(election::lease)))
+        .routes(t.guarded(t.leader(routes!(election::reset))))
+        .routes(t.guarded(t.leader(routes!(election::force_leader))))
+}
+
+fn tokens_and_identities(t: &RouteTable) -> OpenApiRouter<Doors> {
+    OpenApiRouter::new()
+        .routes(t.guarded(t.leader(routes!(access::tokens, access::create_token))))
+        .routes(t.guarded(t.leader(routes!(access::revoke_token))))
+        .routes(t.guarded(t.leader(routes!(access::check_token))))
+        .routes(t.guarded(t.leader(routes!(access::authority))))
+        .routes(t.guarded(t.leader(routes!(access::rotate))))
+        .routes(t.guarded(t.leader(routes!(access::admit))))
+        .routes(t.guarded(t.leader(routes!(access::revoke))))
+        .routes(t.guarded(t.leader(routes!(access::renew))))
+        .routes(t.guarded(t.replica(routes!(access::keys_in_force))))
 }
 
 /// Gossip, the relay, and commands for one agent.
@@ -131,7 +165,7 @@ fn between_agents(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.guarded(routes!(gossip::facts)))
         .routes(t.guarded(routes!(gossip::known)))
         .routes(t.guarded(routes!(gossip::refresh)))
-        .routes(t.guarded(routes!(relay::open)))
+        .routes(t.guarded(t.confined(routes!(relay::open))))
         .routes(t.guarded(t.replica(routes!(relay::peers))))
         .routes(t.guarded(t.leader(routes!(relay::status))))
         .routes(t.guarded(t.leader(routes!(relay::enqueue))))

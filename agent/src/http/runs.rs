@@ -19,9 +19,9 @@ use ringrift_wire::run::{
 use super::body::{JsonBody, UrlQuery};
 use super::reply::Answer;
 use crate::convert;
-use crate::requests::Requests;
 use crate::requests::failure::Failure;
 use crate::requests::session::SessionSlot;
+use crate::requests::{Requests, caller};
 
 /// Runs of one list: each needs its figures computed.
 const LIST_MAX: u32 = 1_000;
@@ -126,8 +126,10 @@ pub(crate) async fn list(
     UrlQuery(RunsQuery { limit, active }): UrlQuery<RunsQuery>,
 ) -> Answer<RunList> {
     let lines = convert::page("limit", limit, LIST_MAX)?;
+    let queue = caller::current().and_then(|caller| caller.queue);
     let runs = requests.view(|machine| {
         let wanted = machine.runs().filter(|run| !active || run.ended.is_none());
+        let wanted = wanted.filter(|run| queue.as_ref().is_none_or(|queue| run.queue == *queue));
         statuses(&requests, machine, wanted.take(lines))
     });
     let runs = runs.await?;

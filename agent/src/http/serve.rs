@@ -1,7 +1,9 @@
 //! The HTTP port: plain HTTP and TLS on the same number, told apart by the first byte.
 //!
 //! Agents call each other by TLS and show a certificate of their cluster. People and programs may use
-//! either, and send the token. A caller that says nothing, or half a request, is cut off after
+//! either, and send the token. With Bully, the connections of the log come here too, and say so in the handshake.
+//!
+//! A caller that says nothing, or half a request, is cut off after
 //! [`REQUEST_PATIENCE`]. One that never shows the secret loses its place when others need it ([`Places`]).
 
 use std::io;
@@ -16,9 +18,11 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use ringrift_consensus::Consensus;
 use ringrift_guard::places::{Place, Places};
 use ringrift_guard::{Door, Guard};
-use ringrift_trust::tls::{Callers, is_other_secret, is_own_client};
+use ringrift_trust::identity::key_of_node;
+use ringrift_trust::tls::{Callers, is_for_log, is_other_secret, is_own_client};
 use rustix::process::{Resource, getrlimit};
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -32,7 +36,7 @@ use tokio_util::task::TaskTracker;
 use tower::ServiceExt as _;
 
 use super::Doors;
-use super::auth::Caller;
+use super::auth::{Caller, Certificate};
 use crate::gossip::Mode;
 use crate::relay;
 
@@ -69,6 +73,7 @@ pub(crate) async fn serve(
         service: super::service(&doors),
         tls,
         guard: doors.port.guard.clone(),
+        consensus: doors.requests.consensus.clone(),
         stop: stop.clone(),
     };
     // Strangers may have them all, as long as nobody else needs one.
@@ -122,6 +127,7 @@ struct Port {
     service: Router,
     tls: Arc<ServerConfig>,
     guard: Guard,
+    consensus: Option<Consensus>,
     stop: CancellationToken,
 }
 
@@ -137,8 +143,8 @@ impl Port {
         SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
         // Taken before the secret is shown, so that no change of it is missed.
         let withdrawn = self.guard.withdrawal();
-        let (is_agent, is_encrypted) = (false, false);
-        let person = Caller { is_agent, is_encrypted, withdrawn, place: Arc::clone(place) };
+        let (certificate, is_encrypted) = (Certificate::None, false);
+        let person = Caller { certificate, is_encrypted, withdrawn, place: Arc::clone(place) };
         let mut first = [0];
         let read = tokio::time::timeout(REQUEST_PATIENCE, stream.peek(&mut first)).await??;
         if read == 0 {
@@ -147,31 +153,49 @@ impl Port {
         if first != [TLS_HANDSHAKE] {
             return self.requests(stream, person).await;
         }
-        let stream =
+        let (stream, is_for_log) =
             tokio::time::timeout(REQUEST_PATIENCE, self.shake_hands(stream, from)).await??;
         // A certificate that was shown was checked by the handshake.
-        let is_agent = stream.get_ref().1.peer_certificates().is_some();
-        if is_agent {
+        let certificate = match stream.get_ref().1.peer_certificates().and_then(<[_]>::first) {
+            None => Certificate::None,
+            Some(shown) => key_of_node(shown).map_or(Certificate::OfSecret, Certificate::OfNode),
+        };
+        if certificate != Certificate::None {
             place.keep();
         }
-        self.requests(stream, Caller { is_agent, is_encrypted: true, ..person }).await
+        if is_for_log {
+            if let Some(consensus) =
+                self.consensus.as_ref().filter(|_| certificate == Certificate::OfSecret)
+            {
+                consensus.take_connection(stream, from, &person.withdrawn);
+            }
+            return Ok(());
+        }
+        self.requests(stream, Caller { certificate, is_encrypted: true, ..person }).await
     }
 
     /// Serves a stream that this agent has opened itself. The replica has shown its certificate then.
     async fn serve_replica(self, stream: reqwest::Upgraded, places: &Places) -> io::Result<()> {
         let (place, withdrawn) = (Arc::new(places.enter().await), self.guard.withdrawal());
         place.keep();
-        self.requests(stream, Caller { is_agent: true, is_encrypted: true, withdrawn, place }).await
+        self.requests(
+            stream,
+            Caller { certificate: Certificate::OfSecret, is_encrypted: true, withdrawn, place },
+        )
+        .await
     }
 
+    /// Also returns whether the caller wants the log and not HTTP.
     async fn shake_hands(
         &self,
         stream: TcpStream,
         from: SocketAddr,
-    ) -> io::Result<TlsStream<TcpStream>> {
+    ) -> io::Result<(TlsStream<TcpStream>, bool)> {
         let greeted = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
         let is_own_client = is_own_client(&greeted.client_hello());
-        greeted.into_stream(Arc::clone(&self.tls)).await.inspect_err(|error| {
+        let is_for_log = is_for_log(&greeted.client_hello());
+        let stream = greeted.into_stream(Arc::clone(&self.tls)).await;
+        stream.map(|stream| (stream, is_for_log)).inspect_err(|error| {
             // A browser that does not know the certificate refuses it too, and holds no secret.
             if is_own_client && is_other_secret(error) {
                 self.guard.turn_away(from.ip(), Door::Http);
@@ -184,7 +208,7 @@ impl Port {
         io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         caller: Caller,
     ) -> io::Result<()> {
-        let Self { service, tls: _, guard: _, stop } = self;
+        let Self { service, tls: _, guard: _, consensus: _, stop } = self;
         let withdrawn = caller.withdrawn.clone();
         let service = service_fn(move |request: hyper::Request<Incoming>| {
             let mut request = request.map(Body::new);

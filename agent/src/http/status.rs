@@ -6,12 +6,13 @@ use ringrift_cluster::membership::State as MemberState;
 use ringrift_consensus::Consensus;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
+use ringrift_core::mode::ConsensusMode;
 use ringrift_wire::status::{
-    ConsensusMode, HybridStatus, LowDisk, RaftSection, RaftStats, RaftStatus, Role, Status,
-    SwimRaft, SwimSection, SwimSummary, WorkStats,
+    HybridStatus, LowDisk, RaftSection, RaftStats, RaftStatus, Role, Status, SwimRaft, SwimSection,
+    SwimSummary, WorkStats,
 };
 
-use super::{Doors, VERSION, forward, swim};
+use super::{Doors, VERSION, forward, modes, swim};
 use crate::convert;
 
 /// The part of `/status` about consensus, from this replica or, on a client, from a voter.
@@ -46,6 +47,7 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
     let voters_alive = count(picture.voters.iter().filter(is_alive).count());
     let quorum = count(picture.voters.len() / 2 + 1);
     let (profile, health) = (doors.requests.gossip.profile(), doors.requests.gossip.health());
+    let mode = doors.requests.mode();
     Json(Status {
         node_id: doors.requests.node_id.to_string(),
         role: picture.role,
@@ -59,7 +61,9 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
         http: swim::http_section(&doors),
         swim_raft: SwimRaft {
             membership_mode: swim::mode(profile.mode),
-            consensus_mode: ConsensusMode::Raft,
+            consensus_mode: convert::mode::consensus(mode.modes.consensus),
+            phase: mode.modes.phase(),
+            differing: modes::differing(&doors).await,
             swim: SwimSection {
                 enabled: profile.has_swim(),
                 available: true,
@@ -69,7 +73,8 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
                 failed_count: failed,
             },
             raft: RaftSection {
-                enabled: doors.requests.consensus.is_some(),
+                enabled: doors.requests.consensus.is_some()
+                    && mode.modes.consensus != ConsensusMode::Bully,
                 available: true,
                 initialized: picture.initialized,
                 is_leader: picture.is_leader,
@@ -79,7 +84,7 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
             },
             hybrid_status: HybridStatus {
                 swim_fallback_active: health.is_fallback,
-                raft_fallback_active: false,
+                raft_fallback_active: mode.is_fallback,
             },
         },
         local_jobs: u32::try_from(picture.local_jobs).unwrap_or(u32::MAX),

@@ -260,7 +260,7 @@ impl Requests {
         claim: Claim,
         wait: Duration,
     ) -> Result<Vec<Item>, Failure> {
-        self.claims.note(&claim, self.clock.monotonic());
+        self.admit_claimer(slot, &claim)?;
         let replica = self.replica()?;
         let has_reply = |machine: &Machine| machine.claimable(&claim) || slot.is_answered(machine);
         // Idle workers must not fill the log with claims that can only bring nothing. But what was
@@ -308,13 +308,22 @@ impl Requests {
         queue: &QueueName,
         key: &str,
     ) -> Result<Vec<Item>, Failure> {
-        self.claims.note(&claim, self.clock.monotonic());
+        self.admit_claimer(slot, &claim)?;
         let work_id = self.view(|machine| machine.keyed(queue, key).map(|item| item.id)).await?;
         let work_id = work_id.ok_or_else(|| {
             let text = format!("queue {queue} knows no item with the key {key:?}");
             Failure::problem(Code::WorkUnknown, text).at("key")
         })?;
         self.claim_now(slot, Command::ClaimItem { work_id, claim }).await
+    }
+
+    /// Checks the rights of the caller now, since another task proposes a claim that waits. Then it remembers the node.
+    fn admit_claimer(&self, slot: SessionSlot, claim: &Claim) -> Result<(), Failure> {
+        if let Some(caller) = super::caller::current() {
+            self.check_rights(&caller, &[slot.wrap(Command::Claim(claim.clone()))])?;
+        }
+        self.claims.note(claim, self.clock.monotonic());
+        Ok(())
     }
 
     async fn claim_now(&self, slot: SessionSlot, command: Command) -> Result<Vec<Item>, Failure> {

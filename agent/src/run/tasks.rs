@@ -13,7 +13,10 @@ use tokio_util::sync::CancellationToken;
 use super::RunError;
 use crate::gossip::{Link, State};
 use crate::http::Doors;
+use crate::identity::OwnIdentity;
 use crate::incidents::report_recoveries;
+use crate::keys;
+use crate::modes;
 
 /// The worker ends within 15 s by its own promise; a hung one must not keep the agent.
 const WORKER_STOP_PATIENCE: Duration = Duration::from_secs(20);
@@ -159,10 +162,11 @@ impl Tasks {
 }
 
 /// Tells gossip the cluster's name once it is known, keeps gossip's generation and the addresses of other agents on
-/// disk, follows changes of the secret, shares the facts of this node, and reports recoveries of SWIM.
+/// disk, follows changes of the secret, the keys and the modes, shares the facts of this node, and reports recoveries of SWIM.
 pub(super) async fn keep(
     doors: Doors,
     data_dir: Arc<DataDir>,
+    (known, identity): (Vec<String>, Option<OwnIdentity>),
     stop: CancellationToken,
 ) -> Result<(), RunError> {
     let name_cluster = async {
@@ -210,14 +214,25 @@ pub(super) async fn keep(
     let facts = doors.port.facts.share();
     let recoveries =
         report_recoveries(&doors.port.own_client, &doors.requests.node_id, &doors.requests.gossip);
+    let modes = modes::follow(&doors.requests, &doors.port.peers);
+    let keys = keys::follow(&doors.requests, &doors.port.peers, &known, identity);
     let keep_secret = doors.port.guard.keep(data_dir.path());
+    let others = async {
+        tokio::join!(
+            name_cluster,
+            keep_generation,
+            keep_peers,
+            keep_secret,
+            facts,
+            recoveries,
+            modes
+        )
+    };
     tokio::select! {
-        () = stop.cancelled() => {}
-        _ = async {
-            tokio::join!(name_cluster, keep_generation, keep_peers, keep_secret, facts, recoveries)
-        } => {}
+        () = stop.cancelled() => Ok(()),
+        _ = others => Ok(()),
+        Err(revoked) = keys => Err(revoked.into()),
     }
-    Ok(())
 }
 
 /// An agent whose consensus has stopped serves nobody; its supervisor must know.

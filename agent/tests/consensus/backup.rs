@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use ringrift_consensus::restore::{RestoreError, go_on_alone, restore};
@@ -13,6 +12,7 @@ use ringrift_core::queue::item::State;
 use ringrift_core::time::{Moment, Span};
 use ringrift_wire::backup::{self, BLOCK_BYTES_MAX, Head};
 
+use super::cluster;
 use crate::harness::{open as open_agent, *};
 
 fn write(mut backup: Backup, to: &Path, node_id: &str) {
@@ -86,7 +86,7 @@ async fn a_cluster_begins_from_a_backup_with_greater_tokens_and_without_strays()
     let restored = restore(open(), directory.path(), &name, "another", Moment(0)).unwrap();
     assert_eq!((restored.position, restored.unfinished), (position, 20));
 
-    let anywhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+    let anywhere = anywhere();
     let mut begun = Agent {
         name: "r".to_owned(),
         consensus: open_agent("r", directory.path(), anywhere).await,
@@ -144,7 +144,7 @@ async fn the_only_agent_that_is_left_goes_on_with_all_that_its_log_has() {
     assert_eq!((again.former_cluster_id.as_str(), again.position), ("another", alone.position));
     assert!(!making.exists() && !path.join("raft/former").exists());
 
-    let anywhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+    let anywhere = anywhere();
     let consensus = open_agent("a", path, anywhere).await;
     let begun = Agent { name, consensus, directory };
     leader_of(std::slice::from_ref(&begun)).await;

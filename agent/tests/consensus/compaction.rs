@@ -1,5 +1,7 @@
 //! When a snapshot comes: by the bytes of the log, whichever life of the agent wrote them.
 
+use std::time::Duration;
+
 use ringrift_core::command::Command;
 use ringrift_core::queue::item::Payload;
 
@@ -33,4 +35,21 @@ async fn a_log_that_grew_in_two_lives_gets_its_snapshot() {
     let agents = [agent];
     write_log(&agents, 1).await;
     eventually("there is a snapshot", || agents[0].consensus.status().snapshot.is_some()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_snapshot_waits_for_the_least_time_between_two() {
+    let agents = [alone_with_pause(Duration::from_secs(3_600)).await];
+    let snapshot = || agents[0].consensus.status().snapshot;
+    for life in 0..2 {
+        write_log(&agents, life).await;
+    }
+    eventually("there is a snapshot", || snapshot().is_some()).await;
+    let first = snapshot();
+    for life in 2..5 {
+        write_log(&agents, life).await;
+    }
+    // An absence has no condition to wait for. The agent looks each second.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(snapshot(), first);
 }

@@ -1,12 +1,10 @@
 //! A cluster goes over to a new format when all of its members know it.
 
-use std::net::{Ipv4Addr, SocketAddr};
-
 use ringrift_consensus::{MembershipError, NextFormat};
 use ringrift_core::command::FORMAT;
 use ringrift_core::machine::Machine;
 
-use super::harness::{Agent, PATIENCE, POLL, cluster, eventually, leader_of, try_open};
+use super::harness::{Agent, PATIENCE, POLL, anywhere, cluster, eventually, leader_of, try_open};
 
 const NEXT: u16 = FORMAT + 1;
 
@@ -47,7 +45,7 @@ async fn the_format_rises_with_the_last_upgrade_and_the_old_version_stays_out_fr
     let Agent { name, directory, consensus } = agents.remove(0);
     consensus.compact().await.unwrap();
     consensus.halt().await;
-    let anywhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+    let anywhere = anywhere();
     let refused = try_open(&name, directory.path(), anywhere, FORMAT).await.err().unwrap();
     assert!(refused.to_string().contains("written by another version"), "{refused}");
 }

@@ -1,11 +1,14 @@
-//! Agents for the tests: each with a directory of its own and a port that the system chose.
+//! Agents for the tests: each with a directory of its own and a loopback address of its own.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
+use ringrift_cluster::bully::BullyTimes;
 use ringrift_consensus::{
-    Committed, Consensus, ConsensusConfig, ConsensusError, Member, Part, Timing, VoterPolicy,
+    Committed, Consensus, ConsensusConfig, ConsensusError, Member, ModeSettings, Part, Timing,
+    VoterPolicy,
 };
 use ringrift_core::command::{Command, FORMAT, Reply};
 use ringrift_core::id::{NodeId, Position, QueueName, WorkId};
@@ -13,18 +16,69 @@ use ringrift_core::queue::item::{Needs, NewItem, Payload};
 use ringrift_core::time::Span;
 use ringrift_guard::Guard;
 use ringrift_system::clock::Clock;
+use ringrift_trust::tls::Callers;
 use ringrift_trust::{Secrets, Trust};
 use tempfile::TempDir;
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
 
 /// Far more than anything here takes on a machine with other work; a hang still ends.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 pub(crate) const POLL: Duration = Duration::from_millis(5);
+/// Below the ports that the system hands out.
+const HTTP_PORT: u16 = 17_770;
+const BULLY: BullyTimes = BullyTimes {
+    election_timeout: Duration::from_secs(2),
+    lease: Duration::from_secs(8),
+    fallback_after: Duration::from_secs(30),
+};
 
 /// An agent's consensus and the directory that outlives it.
 pub(crate) struct Agent {
     pub(crate) name: String,
     pub(crate) directory: TempDir,
     pub(crate) consensus: Consensus,
+}
+
+/// Any port at an address that no other agent has. Outgoing connections and other tests use 127.0.0.1, so they cannot take
+/// the port while its agent is down.
+pub(crate) fn anywhere() -> SocketAddr {
+    static NEXT: AtomicU16 = AtomicU16::new(1);
+    let [high, low] = NEXT.fetch_add(1, Ordering::Relaxed).to_be_bytes();
+    let process = u8::try_from(std::process::id() % 250).unwrap() + 1;
+    SocketAddr::from((Ipv4Addr::new(127, process, high, low), 0))
+}
+
+/// Opens consensus, and an HTTP port that does no more than hand connections over.
+async fn started(config: ConsensusConfig) -> Result<Consensus, ConsensusError> {
+    let (clock, address) = (Clock::start(), config.http_address.clone());
+    let consensus = Consensus::open(config, guard(clock), clock).await?;
+    let mut bound = None;
+    eventually("the HTTP port of the agent before is free", || {
+        bound = std::net::TcpListener::bind(&address).ok();
+        bound.is_some()
+    })
+    .await;
+    let listener = bound.inspect(|it| it.set_nonblocking(true).unwrap()).unwrap();
+    let listener = tokio::net::TcpListener::from_std(listener).unwrap();
+    let tls = TlsAcceptor::from(guard(clock).trust().server(Callers::Agents).unwrap());
+    let (taker, mut leadership) = (consensus.clone(), consensus.leadership());
+    tokio::spawn(async move {
+        loop {
+            let (stream, from) = tokio::select! {
+                accepted = listener.accept() => accepted.unwrap(),
+                _halted = async { leadership.wait_for(|_| false).await.is_err() } => return,
+            };
+            stream.set_nodelay(true).unwrap();
+            let (taker, shaken) = (taker.clone(), tls.accept(stream));
+            tokio::spawn(async move {
+                shaken
+                    .await
+                    .map(|stream| taker.take_connection(stream, from, &CancellationToken::new()))
+            });
+        }
+    });
+    Ok(consensus)
 }
 
 pub(crate) async fn open(name: &str, directory: &Path, listen: SocketAddr) -> Consensus {
@@ -60,8 +114,7 @@ async fn open_in(
 ) -> Consensus {
     let zone = zone.map(|zone| zone.parse().unwrap());
     let config = ConsensusConfig { zone, timing, voters, ..config(name, directory, listen) };
-    let clock = Clock::start();
-    Consensus::open(config, guard(clock), clock).await.unwrap()
+    started(config).await.unwrap()
 }
 
 fn config(name: &str, directory: &Path, listen: SocketAddr) -> ConsensusConfig {
@@ -69,12 +122,13 @@ fn config(name: &str, directory: &Path, listen: SocketAddr) -> ConsensusConfig {
         node_id: name.parse().unwrap(),
         data_dir: directory.to_owned(),
         listen,
-        raft_address: "127.0.0.1:0".to_owned(),
-        http_address: format!("{name}.invalid:8770"),
+        raft_address: format!("{}:0", listen.ip()),
+        http_address: format!("{}:{HTTP_PORT}", listen.ip()),
         zone: None,
         timing: Timing::safe(),
         voters: VoterPolicy::default(),
         format: FORMAT,
+        modes: ModeSettings { bully: BULLY, ..ModeSettings::default() },
     }
 }
 
@@ -85,9 +139,17 @@ pub(crate) async fn try_open(
     listen: SocketAddr,
     format: u16,
 ) -> Result<Consensus, ConsensusError> {
-    let config = ConsensusConfig { format, ..config(name, directory, listen) };
-    let clock = Clock::start();
-    Consensus::open(config, guard(clock), clock).await
+    started(ConsensusConfig { format, ..config(name, directory, listen) }).await
+}
+
+/// The only voter of a new cluster, with a least time between its snapshots.
+pub(crate) async fn alone_with_pause(snapshot_pause: Duration) -> Agent {
+    let directory = tempfile::tempdir().unwrap();
+    let mut config = config("a", directory.path(), anywhere());
+    config.modes.snapshot_pause = snapshot_pause;
+    let consensus = started(config).await.unwrap();
+    consensus.initialize("test".to_owned()).await.unwrap();
+    Agent { name: "a".to_owned(), directory, consensus }
 }
 
 /// All agents of these tests hold one secret.
@@ -107,7 +169,7 @@ impl Agent {
 
     pub(crate) async fn fresh_as(name: &str, timing: Timing, voters: VoterPolicy) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let listen = anywhere();
         let consensus = open_as(name, directory.path(), listen, timing, voters).await;
         Self { name: name.to_owned(), directory, consensus }
     }
@@ -115,7 +177,7 @@ impl Agent {
     /// One that says a zone.
     pub(crate) async fn fresh_in(zone: &str, name: &str, voters: VoterPolicy) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let listen = anywhere();
         let timing = Timing::safe();
         let path = directory.path();
         let consensus = open_in(Some(zone), name, path, listen, timing, voters).await;
@@ -140,8 +202,7 @@ impl Agent {
     pub(crate) async fn moved(self) -> Self {
         let Self { name, directory, consensus } = self;
         consensus.halt().await;
-        let anywhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-        let consensus = open(&name, directory.path(), anywhere).await;
+        let consensus = open(&name, directory.path(), anywhere()).await;
         Self { name, directory, consensus }
     }
 

@@ -6,6 +6,7 @@ use ringrift_consensus::{
 };
 use ringrift_core::time::Span;
 
+use super::cluster;
 use crate::harness::*;
 
 #[tokio::test(flavor = "multi_thread")]

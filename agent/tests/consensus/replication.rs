@@ -4,6 +4,7 @@ use ringrift_consensus::{ProposeError, Role};
 use ringrift_core::command::Command;
 use ringrift_core::queue::item::{NewItem, Payload};
 
+use super::cluster;
 use crate::harness::*;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -94,7 +94,7 @@ pub(crate) async fn launch_set(
         }
     }
     // Most tests are about something else than who may call.
-    if !flags.contains("--token") {
+    if !flags.contains("--token") && !flags.contains("--join-token") {
         line.push_str(" --insecure-no-token");
     }
     let args = Args::try_parse_from(line.split_whitespace()).unwrap();
@@ -173,6 +173,12 @@ impl Running {
         let ended = tokio::time::timeout(Duration::from_secs(40), &mut self.task).await;
         ended.expect("an agent must stop").unwrap().unwrap();
         self.directory.take().unwrap()
+    }
+
+    /// Waits until the agent stops by itself, and returns its error.
+    pub(crate) async fn failure(mut self) -> String {
+        let ended = tokio::time::timeout(Duration::from_secs(60), &mut self.task).await;
+        ended.expect("the agent must stop by itself").unwrap().unwrap_err().to_string()
     }
 }
 

@@ -21,7 +21,7 @@
 //! To add a request, write its lines. `RINGRIFT_RECORD=1` then writes all replies anew, and `git diff`
 //! shows what is different.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use reqwest::Method;
@@ -85,6 +85,43 @@ async fn every_route_is_in_the_record() {
         }
     }
     assert!(routes.is_empty(), "no file in recorded/ asks for {routes:?}");
+    agent.stop().await;
+}
+
+#[tokio::test]
+async fn fuzzed_bodies_cause_no_internal_error() {
+    let agent = start("--slots 0 --match-program /bin/true").await;
+    let scripts: String =
+        files().into_iter().map(|file| std::fs::read_to_string(file).unwrap() + "\n").collect();
+    let mut samples = BTreeMap::<_, Vec<String>>::new();
+    for part in scripts.split("\n\n") {
+        let mut lines = part.lines().filter_map(|line| line.strip_prefix("> "));
+        let Some((method, path)) = lines.next().and_then(|line| line.split_once(' ')) else {
+            continue;
+        };
+        let body: String = lines.skip_while(|line| !line.starts_with('{')).collect();
+        // These would call other machines.
+        if !body.is_empty() && !path.starts_with("/cluster/join") {
+            samples.entry((method, path)).or_default().push(body);
+        }
+    }
+    assert!(samples.len() > 30, "{samples:?}");
+    for ((method, path), samples) in samples {
+        for body in crate::fuzz::inputs(&samples, 60) {
+            let request = agent
+                .request(method.parse().unwrap(), path)
+                .header("content-type", "application/json");
+            // A request may ask to wait.
+            let sent = request
+                .body(body.clone())
+                .timeout(std::time::Duration::from_millis(100))
+                .send()
+                .await;
+            let status = sent.map(|reply| reply.status().as_u16()).ok();
+            assert_ne!(status, Some(500), "{method} {path} {}", body.escape_ascii());
+        }
+    }
+    agent.until_healthy().await;
     agent.stop().await;
 }
 
@@ -220,12 +257,15 @@ impl Words {
 fn kind(path: &str, field: &str) -> Option<&'static str> {
     let kind = match field {
         "acquired_at" | "created_at" | "deadline" | "ended_at" | "expires_at" | "retry_at"
-        | "measured_at" | "since" | "submitted_at" | "time" | "until" => "time",
+        | "lease_expires" | "now" | "measured_at" | "since" | "submitted_at" | "time" | "until" => {
+            "time"
+        }
         "age_seconds"
         | "contact_age_seconds"
         | "last_change_seconds"
         | "last_contact_seconds"
         | "last_replacement_seconds"
+        | "lease_ttl_seconds"
         | "longest_seconds"
         | "p50_seconds"
         | "p99_seconds"
@@ -236,6 +276,8 @@ fn kind(path: &str, field: &str) -> Option<&'static str> {
         "address" | "http_address" | "leader_address" | "raft_address" | "swim_address"
         | "swim_seeds" => "address",
         "bind_port" => "port",
+        "certificates" => "certificate",
+        "lease_id" => "lease",
         "cluster_id" => "cluster",
         "cpu_count" | "disk_percent" | "load" | "memory_percent" => "number",
         "error" | "joining" | "message" | "notice" | "problem" | "voters_outlook" => "sentence",

@@ -36,7 +36,15 @@ async fn status_views_have_the_seeds_shapes() {
     assert_eq!(body["voter_quorum_ok"], true);
     assert_eq!(body["role"], "leader");
     let section = &body["swim_raft"];
-    let expected = ["consensus_mode", "hybrid_status", "membership_mode", "raft", "swim"];
+    let expected = [
+        "consensus_mode",
+        "differing",
+        "hybrid_status",
+        "membership_mode",
+        "phase",
+        "raft",
+        "swim",
+    ];
     assert_eq!(keys(section), expected);
     let expected =
         ["alive_count", "available", "enabled", "failed_count", "started", "suspected_count"];

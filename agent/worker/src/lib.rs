@@ -589,3 +589,7 @@ mod tests {
         assert_eq!(pauses, [10, 20, 160, 250, 250].map(Duration::from_millis));
     }
 }
+
+#[cfg(test)]
+#[path = "../../../tests/fuzz.rs"]
+mod fuzz;

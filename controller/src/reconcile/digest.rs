@@ -248,6 +248,7 @@ fn figures(run: &RunStatus) -> Status {
     let RunStatus {
         run_id: _,
         queue: _,
+        submitted_by: _,
         resources: _,
         command: _,
         cwd: _,

@@ -95,7 +95,7 @@ const fn verdict_on(code: Code) -> Result<Reason, Reason> {
 
 const fn reason_of(code: Code) -> Reason {
     match code {
-        Code::Unauthorized | Code::ForeignHost => Reason::AgentsUnauthorized,
+        Code::Unauthorized | Code::Forbidden | Code::ForeignHost => Reason::AgentsUnauthorized,
         Code::Backpressure | Code::StorageFull => Reason::QueueFull,
         Code::QueueUnknown => Reason::QueueUnknown,
         Code::LeaderUnknown

@@ -44,6 +44,7 @@ fn seen(phase: Phase) -> RunStatus {
     RunStatus {
         run_id: format!("gauntlet-{UID}"),
         queue: "team".to_owned(),
+        submitted_by: None,
         resources: Resources::default(),
         kind: RunKind::Gauntlet,
         command: None,

@@ -2,6 +2,7 @@
 //!
 //! - [`membership`]: which nodes are in the cluster, and which of them have failed.
 //! - [`voters`]: which members of the replicated log vote.
+//! - [`bully`]: which voter stands first in an election by priority.
 //! - [`breaker`]: which agents are not worth a call now.
 //! - [`devices`]: which GPUs fail tasks that others do.
 //! - [`room`]: whether the disks of the voters have room for new work.
@@ -13,7 +14,12 @@
 extern crate alloc;
 
 pub mod breaker;
+pub mod bully;
 pub mod devices;
 pub mod membership;
 pub mod room;
 pub mod voters;
+
+#[cfg(test)]
+#[path = "../../../tests/fuzz.rs"]
+mod fuzz;

@@ -62,6 +62,8 @@ const FALLBACK_HOLD: Duration = Duration::from_secs(30);
 /// The state of the detectors.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Health {
+    /// The detectors that this member uses now.
+    pub mode: Mode,
     /// `None` while SWIM does not run.
     pub swim: Option<SwimFigures>,
     /// How often SWIM was broken and started again.
@@ -183,6 +185,7 @@ impl Membership {
     #[must_use]
     pub fn health(&self) -> Health {
         Health {
+            mode: self.profile.mode,
             swim: self.swim.as_ref().map(Swim::figures),
             is_fallback: self.is_swim_broken || self.awake < self.fallback_until,
             sends_heartbeats: self.sends_heartbeats(),
@@ -231,6 +234,7 @@ impl Membership {
         match (input, &mut self.swim) {
             (Input::StartSwim(members), _) => self.start_swim(now, members, out)?,
             (Input::StopSwim, _) => self.stop_swim(),
+            (Input::Switch(mode), _) => self.switch(mode),
             (Input::Tick, _) => self.tick(now, out)?,
             (Input::Called(message), _) => self.called(now, Call::decode(message)?, out)?,
             (Input::Replied(_, []), _) => {}
@@ -279,9 +283,28 @@ impl Membership {
     /// Heartbeats take over the members, so that the roster has no gap.
     fn stop_swim(&mut self) {
         for sighting in self.swim.take().iter().flat_map(Swim::sightings) {
-            self.heartbeats.hear(self.awake, heartbeats::entry(sighting), false);
+            self.heartbeats.take_over(self.awake, sighting);
         }
         self.is_swim_broken = self.profile.has_swim();
+    }
+
+    /// A member behind NAT keeps its mode. SWIM ends without a farewell, since this member goes on.
+    fn switch(&mut self, mode: Mode) {
+        if self.profile.mode == Mode::BehindNat || self.profile.mode == mode {
+            return;
+        }
+        let had_swim = self.profile.has_swim();
+        self.profile.mode = mode;
+        self.remember_members();
+        self.heartbeat_at = self.awake;
+        if !self.profile.has_swim() {
+            self.stop_swim();
+            (self.lacks_replica, self.fallback_until) = (false, Duration::ZERO);
+        } else if !had_swim {
+            // Others may remember that the SWIM of this generation has failed.
+            self.own = self.own.next_generation();
+            (self.restart_at, self.lonely_call_at) = (self.awake, self.awake);
+        }
     }
 
     /// Adds some living members to the contacts, the replicas first.
@@ -481,5 +504,46 @@ impl Membership {
             | (Call::Packet(_) | Call::Difference(..), None) => {}
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn member(number: u8) -> Membership {
+        let (name, swim) =
+            (format!("n{number}").parse().unwrap(), ([10, 0, 0, number], 7947).into());
+        let own =
+            Identity::new(name, 1, swim, format!("h{number}:1"), Some(format!("h{number}:2")))
+                .unwrap();
+        let mut member = Membership::new(
+            own,
+            Profile::new(Wishes { mode: Mode::Hybrid, ..Wishes::default() }).unwrap(),
+            1,
+        );
+        member.step(Duration::ZERO, Input::StartSwim(&[]));
+        member
+    }
+
+    #[test]
+    fn fuzzed_packets_and_calls_leave_a_member_running() {
+        let (mut one, mut other, now) = (member(1), member(2), Duration::ZERO);
+        let mut packets = one.step(now, Input::Join(other.identity().swim_address())).datagrams;
+        packets.extend(other.step(now, Input::Datagram(&packets[0].1)).datagrams);
+        let packets: Vec<_> = packets.into_iter().map(|(_, packet)| packet).collect();
+        let mut calls: Vec<_> =
+            one.step(now, Input::Meet("h2:1")).calls.into_iter().map(|it| it.1).collect();
+        calls.extend(calls.clone().iter().map(|call| other.step(now, Input::Called(call)).reply));
+        calls.retain(|call| !call.is_empty());
+        crate::fuzz::check(&packets, 20_000, |bytes| {
+            other.step(now, Input::Datagram(bytes));
+            member(3).step(now, Input::Datagram(bytes)).fault.is_none()
+        });
+        crate::fuzz::check(&calls, 20_000, |bytes| {
+            let mut fresh = member(3);
+            fresh.step(now, Input::Replied("h1:1", bytes));
+            fresh.step(now, Input::Called(bytes)).fault.is_none()
+        });
     }
 }

@@ -1,6 +1,7 @@
 //! The formats of log entries: which one an agent must know to read a command.
 
 use crate::command::Command;
+use crate::event::Incident;
 use crate::queue::capability;
 use crate::queue::item::{NewItem, Payload};
 use crate::queue::resources::{Capacity, Demand};
@@ -12,18 +13,28 @@ use crate::run::{Contestant, Limit, RunSpec};
 /// A version that adds a command, or a field to what is in an entry, raises this number. Its agents write the new
 /// format only when [`crate::machine::Machine::format`] has reached it: until then, agents of the version before can
 /// be members too.
-pub const FORMAT: u16 = 2;
+pub const FORMAT: u16 = 3;
 
 /// The first format in which Jobs keep how each task ended, failed tasks can be retried, tasks run in folders, a
 /// lost node costs a task no attempt, a claim can name its item, nodes name their GPUs, nodes can be drained or go away
 /// at a known time, and runs can be changed and wait for others.
 pub const FORMAT_WITH_TASKS: u16 = 2;
 
+/// The first format in which the log names the modes of membership and consensus, tokens, identities, and callers.
+pub const FORMAT_WITH_MODES: u16 = 3;
+
 impl Command {
     /// The first format that has the command. An older agent cannot read it.
     #[must_use]
     pub fn format(&self) -> u16 {
         match self {
+            Self::ChangeMode(_)
+            | Self::ChangeAccess(_)
+            | Self::By { .. }
+            | Self::RecordIncident {
+                incident: Incident::ElectionReset | Incident::LeaderForced { .. },
+                node: _,
+            } => FORMAT_WITH_MODES,
             Self::RetryRun { .. }
             | Self::ForgetRun { .. }
             | Self::ClaimItem { .. }

@@ -189,7 +189,7 @@ pub enum Refusal {
         problem: String,
     },
     /// Another owner holds the lock.
-    #[error("lock {name} is held by {owner} until {expires:?}")]
+    #[error("lock {name} is held by {owner} until the Unix time {}", .expires.0 / 1_000)]
     LockHeld {
         /// The lock.
         name: LockName,

@@ -3,5 +3,6 @@
 
 mod drains;
 pub(super) mod members;
+mod modes;
 pub(super) mod nodes;
 pub(super) mod tenants;

@@ -261,6 +261,7 @@ impl Machine {
         if let Some(run) = self.facts.runs.remove(id) {
             self.index.remove_run(&run);
             self.facts.changed_runs.remove(id);
+            self.facts.authors.runs.remove(id);
             self.facts.awaited_runs.remove(id);
             let freed = run.ledger.tasks.bytes;
             self.index.task_bytes = self.index.task_bytes.saturating_sub(freed);

@@ -68,7 +68,11 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         | Event::NodeResumed { node } => node.to_string(),
         Event::QueueSet { queue, .. } | Event::QueueRemoved { queue } => queue.to_string(),
         Event::ArrayCancelled { array, items } => format!("{array}, {items} items"),
-        Event::MembersChanged { .. } | Event::ClusterNamed { .. } | Event::TermBegan { .. } => {
+        Event::MembersChanged { .. }
+        | Event::ClusterNamed { .. }
+        | Event::TermBegan { .. }
+        | Event::ModeChanged { .. }
+        | Event::AccessChanged(_) => {
             return None;
         }
     };

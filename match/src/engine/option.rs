@@ -133,4 +133,17 @@ mod tests {
         let option = Announced::parse("option name Hash type spin default 1").unwrap();
         assert!(option.is_named("hash") && !option.is_named("has"));
     }
+
+    #[test]
+    fn fuzzed_lines_are_read_or_refused() {
+        let samples = [
+            "option name Hash type spin default 16 min 1 max 1024",
+            "option name Style type combo default A var A var B",
+        ];
+        crate::fuzz::check(&samples, 20_000, |bytes| {
+            Announced::parse(&String::from_utf8_lossy(bytes))
+                .map(|option| option.set("5"))
+                .is_some()
+        });
+    }
 }

@@ -47,6 +47,7 @@ pub(crate) async fn enter(args: &Args, agents: u8, seed: u64) -> Result<bool, Fa
     if let Some(bin_dir) = &args.bin_dir {
         command.arg("--bin-dir").arg(bin_dir);
     }
+    command.args(["--switches", &args.switches.to_string()]);
     if args.json {
         command.arg("--json");
     }

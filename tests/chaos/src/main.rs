@@ -13,6 +13,7 @@ mod nemesis;
 mod network;
 mod report;
 mod run;
+mod switches;
 
 use std::process::ExitCode;
 

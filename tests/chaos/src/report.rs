@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::ops::Range;
 
 use serde::Serialize;
 
@@ -42,6 +43,8 @@ pub(crate) struct Report {
     pub(crate) agreed_ms: u64,
     /// Milliseconds from the last mending to the first answer to what was asked for after it.
     pub(crate) first_answer_ms: Option<u64>,
+    /// `None` if the modes stayed as they were.
+    pub(crate) switches: Option<Switches>,
     /// All agents hold the same bytes at this index.
     pub(crate) same_state_at: Option<u64>,
     /// Parts that did not recover, or not in time.
@@ -53,6 +56,39 @@ pub(crate) struct Report {
     pub(crate) linearizable: bool,
     pub(crate) holds: bool,
     pub(crate) verdict: Verdict,
+}
+
+/// The switches of a run.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Switches {
+    /// Rounds from phase 1 to phase 5 and back during the faults.
+    pub(crate) rounds: u32,
+    /// The longest time without an answer in the round before the faults.
+    pub(crate) longest_pause_ms: u64,
+    /// The operations a second in that round.
+    pub(crate) calm_rate: u64,
+}
+
+impl Switches {
+    pub(crate) fn of(rounds: u32, history: &[Call], calm: &Range<Micros>) -> Self {
+        let (answers, longest_pause_ms) = answers_and_gap(history, calm);
+        Self {
+            rounds,
+            longest_pause_ms,
+            calm_rate: answers * 1_000_000 / (calm.end - calm.start).max(1),
+        }
+    }
+}
+
+/// The number of answers in a time, and the longest time in milliseconds from one of them to the next or to its end.
+fn answers_and_gap(history: &[Call], time: &Range<Micros>) -> (u64, u64) {
+    let done = history.iter().filter(|call| matches!(call.outcome, Outcome::Done(..)));
+    let mut answers: Vec<Micros> =
+        done.map(|call| call.answered).filter(|at| time.contains(at)).collect();
+    let count = answers.len() as u64;
+    answers.sort_unstable();
+    answers.push(time.end);
+    (count, answers.windows(2).map(|two| two[1] - two[0]).max().unwrap_or(0) / 1_000)
 }
 
 impl Report {
@@ -75,12 +111,7 @@ impl Report {
     /// Figures of a history whose last fault was mended at `healed`.
     pub(crate) fn history(&mut self, history: &[Call], healed: Micros) {
         let done = |call: &&Call| matches!(call.outcome, Outcome::Done(..));
-        let mut answers: Vec<Micros> = history.iter().filter(done).map(|it| it.answered).collect();
-        answers.sort_unstable();
-        answers.retain(|answered| *answered <= healed);
-        answers.push(healed);
-        let gap = answers.windows(2).map(|two| two[1] - two[0]).max().unwrap_or(0);
-        self.longest_without_answer_ms = gap / 1_000;
+        (_, self.longest_without_answer_ms) = answers_and_gap(history, &(0..healed));
         let after = history.iter().filter(done).filter(|call| call.sent >= healed);
         let first = after.map(|call| call.answered).min();
         self.first_answer_ms = first.map(|answered| (answered - healed) / 1_000);
@@ -182,6 +213,13 @@ pub(crate) fn sentences(report: &Report) -> String {
          one leader and all voters for everyone after {} ms",
         report.longest_without_answer_ms, report.agreed_ms
     );
+    if let Some(Switches { rounds, longest_pause_ms, calm_rate }) = &report.switches {
+        let _ = writeln!(
+            text,
+            "{rounds} rounds from phase 1 to 5 and back during the faults; in a round without a fault, at {calm_rate} \
+             operations a second, the longest pause was {longest_pause_ms} ms"
+        );
+    }
     let state = report
         .same_state_at
         .map_or("no".to_owned(), |index| format!("yes, byte for byte at index {index}"));

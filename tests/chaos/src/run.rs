@@ -15,7 +15,8 @@ use crate::load::{self, Load};
 use crate::nemesis::Nemesis;
 use crate::nemesis::schedule::Schedule;
 use crate::network::Network;
-use crate::report::{self, Report};
+use crate::report::{self, Report, Switches};
+use crate::switches;
 
 /// The agents find each other in this time.
 const SETTLE_LIMIT: Duration = Duration::from_secs(30);
@@ -33,7 +34,7 @@ const VOTERS_FIXED: usize = 3;
 /// # Errors
 /// When the run cannot be made.
 pub(crate) async fn inside(args: Args, seed: u64) -> Result<bool, Failure> {
-    let Args { agents, voters, minutes, rate, json, dir, bin_dir, .. } = args;
+    let Args { agents, voters, minutes, rate, switches, json, dir, bin_dir, .. } = args;
     let count = agents.first().copied().map_or(VOTERS_FIXED, usize::from);
     let voters = voters.map_or(count, usize::from).min(count);
     let say: fn(&str) = if json { crate::complain } else { crate::say };
@@ -41,7 +42,7 @@ pub(crate) async fn inside(args: Args, seed: u64) -> Result<bool, Failure> {
     let length = Duration::try_from_secs_f64(minutes * 60.0).unwrap_or(Duration::from_secs(600));
     say(&format!("{count} agents, seed {seed}, {minutes} minutes of faults; the same again:"));
     say(&format!(
-        "  make chaos CHAOS=\"--agents {count} --seed {seed} --minutes {minutes} --rate {rate}\""
+        "  make chaos CHAOS=\"--agents {count} --seed {seed} --minutes {minutes} --rate {rate} --switches {switches}\""
     ));
 
     let network = Network::make(count).await?;
@@ -49,9 +50,18 @@ pub(crate) async fn inside(args: Args, seed: u64) -> Result<bool, Failure> {
     let voters = settle(&agents, voters, say).await?;
     let load = Load::start(&agents.addresses(), rate, seed).map_err(Failure::Agents)?;
     let schedule = Schedule::draw(seed, count, length);
-    let deeds = Nemesis::new(agents.clone(), network, say).play(&schedule).await?;
+    let (addresses, loaded) = (agents.addresses(), clock::micros());
+    if switches > 0 {
+        switches::calm_round(&addresses).await?;
+    }
+    let calm = loaded..clock::micros();
+    let nemesis = Nemesis::new(agents.clone(), network, say);
+    let (deeds, switched) =
+        tokio::join!(nemesis.play(&schedule), switches::rounds(&addresses, switches, length));
+    let deeds = deeds?;
 
     let mut report = Report::new(count, voters, seed, minutes);
+    report.note(switched.map_err(|error| error.to_string()));
     let healed = clock::micros();
     report.note(agents.agree(voters, HEAL_LIMIT).await.map_err(|error| error.to_string()));
     report.agreed_ms = (clock::micros() - healed) / 1_000;
@@ -69,6 +79,7 @@ pub(crate) async fn inside(args: Args, seed: u64) -> Result<bool, Failure> {
     history.extend(recorder.take());
     report.faults(deeds);
     report.history(&history, healed);
+    report.switches = (switches > 0).then(|| Switches::of(switches, &history, &calm));
     report.verdict = checker::check(&history);
     agents.end().await;
     conclude(&report, &history, &dir, say)?;

@@ -220,7 +220,7 @@ impl Model {
         answer
     }
 
-    fn carry_out(&mut self, command: &Command, expired: u32) -> Answer {
+    fn hear_holder(&mut self, command: &Command) {
         if let Command::Start { work_id, token }
         | Command::Complete { work_id, token, .. }
         | Command::Fail { work_id, token, .. }
@@ -228,6 +228,10 @@ impl Model {
         {
             self.hear(work_id.0, *token);
         }
+    }
+
+    fn carry_out(&mut self, command: &Command, expired: u32) -> Answer {
+        self.hear_holder(command);
         match command {
             Command::Enqueue(requests) => self.enqueue(requests, By::Submitter),
             Command::EnqueueArray { request, count } => self.enqueue_array(request, *count),
@@ -277,10 +281,12 @@ impl Model {
             Command::SubmitOwnedRun { run, queue, spec, owner: _ } => {
                 self.submit(run, queue.as_str(), spec, true)
             }
-            // No history has incidents, runs that wait for others, or Jobs that the machine steps itself.
+            // No history has incidents, callers, runs that wait for others, or Jobs that the machine steps itself.
             Command::SubmitRunAfter { .. }
             | Command::StepJob { .. }
             | Command::RecordIncident { .. }
+            | Command::ChangeAccess(_)
+            | Command::By { .. }
             | Command::CancelTask { .. } => Answer::Refused("Invalid"),
             Command::DisownRun { run } => self.disown(run),
             Command::AdvanceRun { run, version, advance } => self.advance(run, *version, advance),
@@ -290,6 +296,7 @@ impl Model {
             Command::Tick => Answer::Ticked(expired),
             Command::InitCluster { .. }
             | Command::ChangeMembers { .. }
+            | Command::ChangeMode(_)
             | Command::RaiseFormat { .. } => Answer::Done,
         }
     }

@@ -20,12 +20,24 @@ pub const OTHER_SECRET: &str = "it has another secret";
 /// # Errors
 /// [`TrustError`] when the TLS library refuses the settings.
 pub fn http(trust: Option<&Trust>) -> Result<reqwest::ClientBuilder, TrustError> {
-    let tls = match trust {
+    Ok(with_tls(match trust {
         Some(trust) => (*trust.client()?).clone(),
         None => ringrift_trust::tls::trusts_nobody()?,
-    };
+    }))
+}
+
+/// As [`http`], and the clients accept nodes with an identity too.
+///
+/// # Errors
+/// As [`http`].
+pub fn http_to_any_node(trust: &Trust) -> Result<reqwest::ClientBuilder, TrustError> {
+    Ok(with_tls((*trust.client_of_any_node()?).clone()))
+}
+
+fn with_tls(tls: impl std::any::Any) -> reqwest::ClientBuilder {
     let builder = reqwest::Client::builder().tls_backend_preconfigured(tls);
-    Ok(builder.no_proxy().pool_idle_timeout(IDLE_MAX))
+    // No agent redirects. A node that did could have the caller ask another agent with its certificate.
+    builder.redirect(reqwest::redirect::Policy::none()).no_proxy().pool_idle_timeout(IDLE_MAX)
 }
 
 /// Derives a client's certificates from the content of a token file; `None` without a token.

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-pub use connect::{OTHER_SECRET, http, root_cause};
+pub use connect::{OTHER_SECRET, http, http_to_any_node, root_cause};
 pub use error::ClientError;
 use reqwest::Method;
 use ringrift_trust::Trust;

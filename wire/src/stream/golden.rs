@@ -11,6 +11,7 @@ use super::message::{
     SessionStamp, Terms, Welcome, WorkClaim, WorkDependency,
 };
 use super::{MAGIC, PROTOCOL};
+use crate::stream::frame;
 
 #[path = "../../../tests/golden.rs"]
 mod files;
@@ -159,4 +160,26 @@ fn every_released_frame_of_the_stream_is_read() {
         files::variants::<Answer>(),
     ];
     files::check("stream", write, read, &words.concat());
+}
+
+#[test]
+fn fuzzed_frames_are_read_or_refused() {
+    fn each<T: Serialize + serde::de::DeserializeOwned>(messages: &[T]) {
+        let framed = |message| {
+            let mut bytes = Vec::new();
+            frame::push(&mut bytes, message, usize::MAX).unwrap();
+            bytes
+        };
+        crate::fuzz::check(&messages.iter().map(framed).collect::<Vec<_>>(), 50_000, |bytes| {
+            // Also behind a wrong length.
+            let is_read =
+                frame::decode::<T>("a message", bytes.get(4..).unwrap_or_default()).is_ok();
+            frame::split(bytes, 1 << 20).is_ok() && is_read
+        });
+    }
+    let Frames { hello, welcome, requests, messages } = postcard::from_bytes(&write()).unwrap();
+    each(&[hello]);
+    each(&welcome);
+    each(&requests);
+    each(&messages);
 }

@@ -10,14 +10,23 @@
 //!   as a peer only an agent with a certificate of the same authority ([`tls`]).
 //!
 //! While a secret is changed, two are valid at once: the first is used, both are accepted.
+//!
+//! People with a token ([`pin`]) and nodes with an [`identity`] do not hold the secret. They know only the public half of
+//! the authority.
 
+pub mod identity;
 mod material;
+pub mod pin;
 pub mod secret;
 pub mod tls;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
 
-use material::Material;
+use identity::{Credentials, NodePublicKey};
+use material::{Basis, Material};
+use pin::Pin;
 pub use secret::{SecretError, Secrets};
 use subtle::ConstantTimeEq as _;
 
@@ -35,6 +44,21 @@ impl TrustError {
     /// Wraps the error of a library that was to make `what`.
     pub fn of<E: ToString>(what: &'static str) -> impl FnOnce(E) -> Self {
         move |cause| Self { what, cause: cause.to_string() }
+    }
+}
+
+/// The part of trust that the cluster's log decides.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Standing {
+    /// The generations of the gossip key. The first seals, and all open.
+    pub generations: Vec<u32>,
+    /// The digests of the keys of revoked identities.
+    pub revoked: BTreeSet<[u8; 32]>,
+}
+
+impl Default for Standing {
+    fn default() -> Self {
+        Self { generations: vec![0], revoked: BTreeSet::new() }
     }
 }
 
@@ -59,9 +83,21 @@ impl Trust {
     /// # Errors
     /// [`TrustError`] when the cryptographic library refuses, for example for want of randomness.
     pub fn new(secrets: Secrets, names: &[String]) -> Result<Self, TrustError> {
-        let names: Arc<[String]> = names.into();
-        let material = Material::of(secrets, &names)?;
-        Ok(Self { names, now: Arc::new(RwLock::new(Arc::new(material))) })
+        Self::of(Basis { secrets, credentials: None, standing: Standing::default() }, names)
+    }
+
+    /// The trust of a node with an identity. `chance` is random; it stands in for the secret, so that no caller has that.
+    ///
+    /// # Errors
+    /// [`TrustError`] when the key or the certificate cannot be used.
+    pub fn of_node(credentials: Credentials, chance: &[u8; 32]) -> Result<Self, TrustError> {
+        let (secrets, credentials) = (Secrets::of_chance(chance), Some(credentials));
+        Self::of(Basis { secrets, credentials, standing: Standing::default() }, &[])
+    }
+
+    fn of(basis: Basis, names: &[String]) -> Result<Self, TrustError> {
+        let material = Material::of(basis, names)?;
+        Ok(Self { names: names.into(), now: Arc::new(RwLock::new(Arc::new(material))) })
     }
 
     /// Puts other secrets in force. They count for new connections; open ones are left to their owners.
@@ -70,31 +106,86 @@ impl Trust {
     /// # Errors
     /// As [`Trust::new`]. In that case the old secrets stay valid.
     pub fn replace(&self, secrets: Secrets) -> Result<bool, TrustError> {
-        if self.now().secrets == secrets {
+        self.change(|basis| basis.secrets = secrets)
+    }
+
+    /// As [`Trust::replace`], for the gossip keys and the revoked identities.
+    ///
+    /// # Errors
+    /// As [`Trust::replace`].
+    pub fn set_standing(&self, standing: Standing) -> Result<bool, TrustError> {
+        self.change(|basis| basis.standing = standing)
+    }
+
+    /// As [`Trust::replace`], for the credentials of a node with an identity.
+    ///
+    /// # Errors
+    /// As [`Trust::replace`].
+    pub fn set_credentials(&self, credentials: Credentials) -> Result<bool, TrustError> {
+        self.change(|basis| basis.credentials = Some(credentials))
+    }
+
+    fn change(&self, edit: impl FnOnce(&mut Basis)) -> Result<bool, TrustError> {
+        let mut now = self.now.write().unwrap_or_else(PoisonError::into_inner);
+        let mut basis = now.basis.clone();
+        edit(&mut basis);
+        if basis == now.basis {
             return Ok(false);
         }
-        let material = Arc::new(Material::of(secrets, &self.names)?);
-        *self.now.write().unwrap_or_else(PoisonError::into_inner) = material;
+        *now = Arc::new(Material::of(basis, &self.names)?);
         Ok(true)
+    }
+
+    /// The authorities in force. The first one signs.
+    #[must_use]
+    pub fn pins(&self) -> Vec<Pin> {
+        self.now().pins.clone()
+    }
+
+    /// The digest of this agent's key if it is a node with an identity.
+    #[must_use]
+    pub fn own_node_key(&self) -> Option<[u8; 32]> {
+        self.now().own_node_key
+    }
+
+    /// Whether the identity with this digest of its key is revoked.
+    #[must_use]
+    pub fn is_revoked(&self, key: &[u8; 32]) -> bool {
+        self.now().basis.standing.revoked.contains(key)
+    }
+
+    /// Signs the certificate of a node's identity, which ends at the Unix time `until`. Returns it in DER, and its authority.
+    ///
+    /// # Errors
+    /// [`TrustError`] when this agent does not hold the secret.
+    pub fn certify_node(
+        &self,
+        key: &NodePublicKey,
+        until: Duration,
+    ) -> Result<(Vec<u8>, Pin), TrustError> {
+        let now = self.now();
+        let authority = now.authorities.first().ok_or("this agent does not hold it");
+        let authority = authority.map_err(TrustError::of("a certificate"))?;
+        Ok((authority.certify_node(key, until)?, authority.pin))
     }
 
     /// The secrets in force.
     #[must_use]
     pub fn secrets(&self) -> Secrets {
-        self.now().secrets.clone()
+        self.now().basis.secrets.clone()
     }
 
     /// Whether `token` is one of the secrets in force. Every guarded request asks this, so no secret is
     /// copied for it.
     #[must_use]
     pub fn accepts(&self, token: &[u8]) -> bool {
-        self.now().secrets.accept(token)
+        self.now().basis.secrets.accept(token)
     }
 
     /// Keys for sealing gossip: the first seals, all open. They change when the secrets change.
     #[must_use]
     pub fn gossip_keys(&self) -> Vec<[u8; 32]> {
-        self.now().authorities.iter().map(|authority| authority.gossip_key).collect()
+        self.now().gossip_keys.clone()
     }
 
     /// Signs a text for a browser, which brings it back. Returns 64 hexadecimal digits.
@@ -125,3 +216,7 @@ impl Trust {
 
 #[cfg(test)]
 mod tests;
+
+#[cfg(test)]
+#[path = "../../../tests/fuzz.rs"]
+mod fuzz;

@@ -1,10 +1,12 @@
 //! Everything that is derived from the secrets, made once for each change of them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ED25519,
+    Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ED25519, PublicKeyData as _,
+    date_time_ymd,
 };
 use ring::{hkdf, hmac};
 use rustls::RootCertStore;
@@ -16,7 +18,9 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::CertifiedKey;
 
-use super::{Secrets, TrustError};
+use super::identity::{BareKey, Credentials, NODE_NAME, NodePublicKey, key_of_node};
+use super::pin::Pin;
+use super::{Secrets, Standing, TrustError};
 
 /// The name in the certificate of every agent. Agents have changing addresses, so peers check this name and
 /// the authority, not the address.
@@ -28,11 +32,23 @@ const PKCS8_OF_ED25519: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
 
+/// Everything from which the material is made.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Basis {
+    pub(super) secrets: Secrets,
+    /// Those of a node with an identity.
+    pub(super) credentials: Option<Credentials>,
+    pub(super) standing: Standing,
+}
+
 /// The secrets and their derivatives.
 pub(super) struct Material {
-    pub(super) secrets: Secrets,
-    /// One for each secret, in the same order.
+    pub(super) basis: Basis,
+    /// One for each secret, in the same order; none for a token or an identity.
     pub(super) authorities: Vec<Authority>,
+    pub(super) pins: Vec<Pin>,
+    pub(super) gossip_keys: Vec<[u8; 32]>,
+    pub(super) own_node_key: Option<[u8; 32]>,
     /// Accepts agents that call, and people without a certificate.
     pub(super) callers: Arc<dyn ClientCertVerifier>,
     /// Accepts agents that are called.
@@ -43,22 +59,20 @@ pub(super) struct Material {
 
 /// The keys and certificates that are derived from one secret.
 pub(super) struct Authority {
-    pub(super) gossip_key: [u8; 32],
+    pub(super) pin: Pin,
+    derived: hkdf::Prk,
     /// Signs texts for browsers.
     login_key: hmac::Key,
     pub(super) pem: String,
-    certificate: CertificateDer<'static>,
     issuer: Issuer<'static, KeyPair>,
 }
 
 impl Material {
-    pub(super) fn of(secrets: Secrets, names: &[String]) -> Result<Self, TrustError> {
-        let authorities = secrets.all().map(Authority::of).collect::<Result<Vec<_>, _>>()?;
+    pub(super) fn of(basis: Basis, names: &[String]) -> Result<Self, TrustError> {
+        let (authorities, pins) = authorities(&basis, names)?;
         let mut roots = RootCertStore::empty();
-        for authority in &authorities {
-            roots
-                .add(authority.certificate.clone())
-                .map_err(TrustError::of("a certificate authority"))?;
+        for pin in &pins {
+            roots.add(anchor(pin)?).map_err(TrustError::of("a certificate authority"))?;
         }
         let (roots, provider) = (Arc::new(roots), provider());
         let builder =
@@ -70,43 +84,134 @@ impl Material {
         let called = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider))
             .build()
             .map_err(TrustError::of("a check of certificates"))?;
-        let own = match authorities.first() {
-            Some(authority) if !names.is_empty() => Some(authority.certify(names, &provider)?),
-            Some(_) | None => None,
+        let own = match (&basis.credentials, authorities.first()) {
+            (Some(node), _) => {
+                Some(certified(node.certificate.clone().into(), node.key.clone(), &provider)?)
+            }
+            (None, Some(authority)) if !names.is_empty() => {
+                Some(authority.certify(names, &provider)?)
+            }
+            (None, Some(_) | None) => None,
         };
-        Ok(Self { secrets, authorities, callers, called, own })
+        let own_node_key = own.as_ref().and_then(|own| key_of_node(own.cert.first()?));
+        let mut gossip_keys =
+            basis.credentials.as_ref().map_or_else(Vec::new, |node| node.gossip_keys.clone());
+        for generation in &basis.standing.generations {
+            for authority in &authorities {
+                gossip_keys.push(authority.gossip_key(*generation)?);
+            }
+        }
+        Ok(Self { basis, authorities, pins, gossip_keys, own_node_key, callers, called, own })
     }
+}
+
+/// The authorities whose secrets are known, and the public halves of all that are accepted.
+fn authorities(basis: &Basis, names: &[String]) -> Result<(Vec<Authority>, Vec<Pin>), TrustError> {
+    match (&basis.credentials, Pin::of_token(basis.secrets.token())) {
+        (Some(node), _) => Ok((Vec::new(), node.authorities.clone())),
+        (None, Some(pin)) if names.is_empty() => Ok((Vec::new(), vec![pin])),
+        (None, Some(_)) => {
+            let cause = "this is a token, and not the secret; give a join token with --join-token";
+            Err(TrustError { what: "keys", cause: cause.to_owned() })
+        }
+        (None, None) => {
+            let authorities =
+                basis.secrets.all().map(Authority::of).collect::<Result<Vec<_>, _>>()?;
+            let pins = authorities.iter().map(|authority| authority.pin).collect();
+            Ok((authorities, pins))
+        }
+    }
+}
+
+fn authority_params(mark: &[u8; 8]) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name = common_name(&format!("RingRift cluster {}", hex::encode(mark)));
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    params
+}
+
+/// A certificate with the name and the key of an authority. TLS reads only these two from it, so any key may sign it.
+fn anchor(pin: &Pin) -> Result<CertificateDer<'static>, TrustError> {
+    let (params, any_key) = (authority_params(&pin.mark), ed25519(&[0; 32])?);
+    let signed =
+        params.signed_by(&BareKey(&pin.key, &PKCS_ED25519), &Issuer::from_params(&params, any_key));
+    Ok(signed.map_err(TrustError::of("a certificate authority"))?.into())
+}
+
+fn ed25519(seed: &[u8; 32]) -> Result<KeyPair, TrustError> {
+    let pkcs8 = PrivatePkcs8KeyDer::from([&PKCS8_OF_ED25519[..], &seed[..]].concat());
+    KeyPair::from_pkcs8_der_and_sign_algo(&pkcs8, &PKCS_ED25519)
+        .map_err(TrustError::of("a certificate authority"))
+}
+
+fn agent_params(names: &[String]) -> Result<CertificateParams, rcgen::Error> {
+    let others = names.iter().filter(|name| name.as_str() != AGENT_NAME).cloned();
+    let mut params = CertificateParams::new(
+        std::iter::once(AGENT_NAME.to_owned()).chain(others).collect::<Vec<_>>(),
+    )?;
+    params.distinguished_name = common_name("RingRift agent");
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages =
+        vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    params.use_authority_key_identifier_extension = true;
+    Ok(params)
+}
+
+fn certified(
+    certificate: CertificateDer<'static>,
+    key: Vec<u8>,
+    provider: &CryptoProvider,
+) -> Result<Arc<CertifiedKey>, TrustError> {
+    let key = provider.key_provider.load_private_key(PrivateKeyDer::Pkcs8(key.into()));
+    Ok(Arc::new(CertifiedKey::new(
+        vec![certificate],
+        key.map_err(TrustError::of("this agent's key"))?,
+    )))
 }
 
 impl Authority {
     fn of(secret: &str) -> Result<Self, TrustError> {
         let failed = "a certificate authority";
         let derived = hkdf::Salt::new(hkdf::HKDF_SHA256, SALT).extract(secret.as_bytes());
-        let seed = derive(&derived, b"certificate authority")?;
-        let pkcs8 = PrivatePkcs8KeyDer::from([&PKCS8_OF_ED25519[..], &seed[..]].concat());
-        let key = KeyPair::from_pkcs8_der_and_sign_algo(&pkcs8, &PKCS_ED25519)
-            .map_err(TrustError::of(failed))?;
+        let key = ed25519(&derive(&derived, b"certificate authority")?)?;
         // A peer with another secret is then told apart by its issuer's name, before any signature.
-        let mark = derive(&derived, b"name")?;
-        let mark: String = mark.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-        let mut params = CertificateParams::default();
-        params.distinguished_name = common_name(&format!("RingRift cluster {mark}"));
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        let mark = derive(&derived, b"name")?.first_chunk().copied().unwrap_or_default();
+        let pin = Pin { mark, key: key.der_bytes().try_into().map_err(TrustError::of(failed))? };
+        let params = authority_params(&mark);
         let certificate = params.self_signed(&key).map_err(TrustError::of(failed))?;
         Ok(Self {
-            gossip_key: derive(&derived, b"gossip")?,
+            pin,
             login_key: hmac::Key::new(hmac::HMAC_SHA256, &derive(&derived, b"login")?),
+            derived,
             pem: certificate.pem(),
-            certificate: certificate.der().clone(),
             issuer: Issuer::new(params, key),
         })
     }
 
+    fn gossip_key(&self, generation: u32) -> Result<[u8; 32], TrustError> {
+        match generation {
+            0 => derive(&self.derived, b"gossip"),
+            _ => derive(&self.derived, format!("gossip {generation}").as_bytes()),
+        }
+    }
+
+    /// The certificate names no host, so `curl` and Python never take the node for one that may get the secret.
+    pub(super) fn certify_node(
+        &self,
+        key: &NodePublicKey,
+        until: Duration,
+    ) -> Result<Vec<u8>, TrustError> {
+        let signed = agent_params(&[NODE_NAME.to_owned()]).and_then(|mut params| {
+            params.not_after = date_time_ymd(1970, 1, 1) + until;
+            params.signed_by(&BareKey(key, &PKCS_ECDSA_P256_SHA256), &self.issuer)
+        });
+        Ok(signed.map_err(TrustError::of("the certificate of a node"))?.der().to_vec())
+    }
+
     /// The signature of a text, 64 hexadecimal digits.
     pub(super) fn sign(&self, text: &str) -> String {
-        let tag = hmac::sign(&self.login_key, text.as_bytes());
-        tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(hmac::sign(&self.login_key, text.as_bytes()))
     }
 
     /// A certificate for a new key of this agent.
@@ -117,20 +222,8 @@ impl Authority {
     ) -> Result<Arc<CertifiedKey>, TrustError> {
         let failed = "this agent's certificate";
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(TrustError::of(failed))?;
-        let names: Vec<String> = std::iter::once(AGENT_NAME.to_owned())
-            .chain(names.iter().filter(|name| name.as_str() != AGENT_NAME).cloned())
-            .collect();
-        let mut params = CertificateParams::new(names).map_err(TrustError::of(failed))?;
-        params.distinguished_name = common_name("RingRift agent");
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages =
-            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        params.use_authority_key_identifier_extension = true;
-        let certificate = params.signed_by(&key, &self.issuer).map_err(TrustError::of(failed))?;
-        let der = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
-        let signing =
-            provider.key_provider.load_private_key(der).map_err(TrustError::of(failed))?;
-        Ok(Arc::new(CertifiedKey::new(vec![certificate.der().clone()], signing)))
+        let signed = agent_params(names).and_then(|params| params.signed_by(&key, &self.issuer));
+        certified(signed.map_err(TrustError::of(failed))?.into(), key.serialize_der(), provider)
     }
 }
 

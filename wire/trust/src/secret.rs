@@ -76,8 +76,7 @@ impl Secrets {
     /// A new secret from 32 random bytes.
     #[must_use]
     pub fn of_chance(chance: &[u8; 32]) -> Self {
-        let first = chance.iter().map(|byte| format!("{byte:02x}")).collect();
-        Self { first, second: None }
+        Self { first: hex::encode(chance), second: None }
     }
 
     /// The public secret, which agents without a secret use.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
+use super::identity::{digest_of_key, new_key, public_key};
 use super::tls::{Callers, agent_name, is_other_secret};
 use super::*;
 
@@ -130,4 +131,69 @@ fn clones_see_a_change() {
     let clone = trust.clone();
     assert!(trust.replace(secrets("new")).unwrap());
     assert!(Arc::ptr_eq(&trust.now(), &clone.now()));
+}
+
+/// A node whose certificate ends at this Unix time, and the digest of its key.
+fn node(of: &Trust, until: u64) -> (Trust, [u8; 32]) {
+    let key = new_key().unwrap();
+    let public = public_key(&key).unwrap();
+    let (certificate, pin) = of.certify_node(&public, Duration::from_secs(until)).unwrap();
+    let credentials =
+        Credentials { key, certificate, authorities: vec![pin], gossip_keys: Vec::new() };
+    (Trust::of_node(credentials, &[1; 32]).unwrap(), digest_of_key(&public))
+}
+
+async fn gets_in(called: &Trust, caller: &Trust) -> bool {
+    talk(called, caller, Callers::Anybody).await.iter().all(io::Result::is_ok)
+}
+
+const YEAR_2100: u64 = 4_102_444_800;
+
+#[tokio::test]
+async fn a_node_calls_agents_but_not_their_log_and_stands_in_for_none() {
+    let holder = agent("blue");
+    let (node, key) = node(&holder, YEAR_2100);
+    assert_eq!(node.own_node_key(), Some(key));
+    assert!(gets_in(&holder, &node).await && gets_in(&node, &node).await);
+    assert!(talk(&holder, &node, Callers::Agents).await[0].is_err(), "the Raft port refuses it");
+    assert!(!gets_in(&node, &holder).await, "a request for the leader does not go there");
+    assert!(!gets_in(&agent("green"), &node).await);
+}
+
+#[tokio::test]
+async fn an_identity_ends_with_its_certificate_or_its_revocation() {
+    let holder = agent("blue");
+    assert!(!gets_in(&holder, &node(&holder, 1_700_000_000).0).await);
+    let ((revoked, key), (other, _)) = (node(&holder, YEAR_2100), node(&holder, YEAR_2100));
+    holder.set_standing(Standing { revoked: [key].into(), ..Standing::default() }).unwrap();
+    assert!(!gets_in(&holder, &revoked).await && gets_in(&holder, &other).await);
+}
+
+#[tokio::test]
+async fn a_token_knows_the_agents_of_its_cluster_and_is_no_secret() {
+    let token = agent("blue").pins()[0].token(&[7; 24]);
+    let person = Trust::new(secrets(&token), &[]).unwrap();
+    assert!(gets_in(&agent("blue"), &person).await && !gets_in(&agent("green"), &person).await);
+    assert!(person.gossip_keys().is_empty());
+    assert!(Trust::new(secrets(&token), &["gpu-7".to_owned()]).is_err());
+}
+
+#[test]
+fn each_generation_has_another_gossip_key() {
+    let (trust, first) = (agent("blue"), agent("blue").gossip_keys()[0]);
+    trust.set_standing(Standing { generations: vec![1, 0, 2], ..Standing::default() }).unwrap();
+    let keys = trust.gossip_keys();
+    assert_eq!((keys[1], BTreeSet::from_iter(&keys).len()), (first, 3));
+}
+
+#[test]
+fn fuzzed_tokens_and_certificates_are_read_or_refused() {
+    let holder = agent("blue");
+    fuzz::check(&[holder.pins()[0].token(&[7; 24])], 50_000, |bytes| {
+        let text = String::from_utf8_lossy(bytes);
+        Pin::of_token(&text).is_some() & Secrets::parse(&text).is_ok()
+    });
+    let key = public_key(&new_key().unwrap()).unwrap();
+    let (certificate, _) = holder.certify_node(&key, Duration::from_secs(YEAR_2100)).unwrap();
+    fuzz::check(&[certificate], 50_000, |bytes| identity::key_of_node(&bytes.into()).is_some());
 }

@@ -12,22 +12,26 @@ use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::version::TLS13;
 use rustls::{
-    AlertDescription, ClientConfig, DigitallySignedStruct, DistinguishedName, RootCertStore,
-    ServerConfig, SignatureScheme,
+    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName,
+    RootCertStore, ServerConfig, SignatureScheme,
 };
 
+use super::identity::key_of_node;
 use super::material::{AGENT_NAME, provider};
 use super::{Trust, TrustError};
 
 /// The protocol that our own clients offer in the handshake.
 const OWN_PROTOCOL: &[u8] = b"ringrift";
 
+/// The protocol that an agent offers when it calls the HTTP port for the log.
+const LOG_PROTOCOL: &[u8] = b"ringrift-log";
+
 /// The callers that a port accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Callers {
-    /// Agents of the cluster alone.
+    /// Agents with the cluster's secret alone.
     Agents,
-    /// Everybody: people have no certificate and send the token.
+    /// Everybody: nodes with an identity too, and people, who have no certificate and send a token.
     Anybody,
 }
 
@@ -49,12 +53,24 @@ impl Trust {
         Ok(Arc::new(config))
     }
 
-    /// Settings for calling agents of the cluster.
+    /// Settings for calling agents that hold the cluster's secret. A node with an identity accepts itself too.
     ///
     /// # Errors
     /// [`TrustError`] when the TLS library refuses them.
     pub fn client(&self) -> Result<Arc<ClientConfig>, TrustError> {
-        let verifier = Arc::new(Verifier { trust: self.clone(), callers: Callers::Agents });
+        self.client_of(Callers::Agents)
+    }
+
+    /// As [`Trust::client`], and it accepts nodes with an identity. No decision may rest on their replies.
+    ///
+    /// # Errors
+    /// As [`Trust::client`].
+    pub fn client_of_any_node(&self) -> Result<Arc<ClientConfig>, TrustError> {
+        self.client_of(Callers::Anybody)
+    }
+
+    fn client_of(&self, callers: Callers) -> Result<Arc<ClientConfig>, TrustError> {
+        let verifier = Arc::new(Verifier { trust: self.clone(), callers });
         let mut config = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])
             .map_err(TrustError::of("settings for TLS"))?
@@ -63,6 +79,16 @@ impl Trust {
             .with_client_cert_resolver(Arc::new(Own(self.clone())));
         config.resumption = Resumption::disabled();
         config.alpn_protocols = vec![OWN_PROTOCOL.to_vec()];
+        Ok(Arc::new(config))
+    }
+
+    /// As [`Trust::client`], for the messages of the log. The HTTP port knows such a connection by its handshake.
+    ///
+    /// # Errors
+    /// As [`Trust::client`].
+    pub fn client_of_log(&self) -> Result<Arc<ClientConfig>, TrustError> {
+        let mut config = ClientConfig::clone(&*self.client()?);
+        config.alpn_protocols.push(LOG_PROTOCOL.to_vec());
         Ok(Arc::new(config))
     }
 }
@@ -89,7 +115,17 @@ pub fn agent_name() -> ServerName<'static> {
 /// know them by a file of certificates.
 #[must_use]
 pub fn is_own_client(hello: &ClientHello<'_>) -> bool {
-    hello.alpn().is_some_and(|mut offered| offered.any(|protocol| protocol == OWN_PROTOCOL))
+    offers(hello, OWN_PROTOCOL)
+}
+
+/// Whether the caller uses the settings of [`Trust::client_of_log`].
+#[must_use]
+pub fn is_for_log(hello: &ClientHello<'_>) -> bool {
+    offers(hello, LOG_PROTOCOL)
+}
+
+fn offers(hello: &ClientHello<'_>, protocol: &[u8]) -> bool {
+    hello.alpn().is_some_and(|mut offered| offered.any(|it| it == protocol))
 }
 
 /// Whether a connection failed because the two sides hold different secrets.
@@ -143,6 +179,19 @@ struct Verifier {
     callers: Callers,
 }
 
+impl Verifier {
+    /// Refuses the certificate of an identity that is revoked, or where only holders of the secret are accepted.
+    fn check_identity(&self, certificate: &CertificateDer<'_>) -> Result<(), rustls::Error> {
+        match key_of_node(certificate).filter(|key| self.trust.own_node_key() != Some(*key)) {
+            Some(key) if self.trust.is_revoked(&key) => Err(CertificateError::Revoked.into()),
+            Some(_) if self.callers == Callers::Agents => {
+                Err(CertificateError::InvalidPurpose.into())
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
 impl ClientCertVerifier for Verifier {
     fn client_auth_mandatory(&self) -> bool {
         self.callers == Callers::Agents
@@ -159,6 +208,7 @@ impl ClientCertVerifier for Verifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
+        self.check_identity(end_entity)?;
         self.trust.now().callers.verify_client_cert(end_entity, intermediates, now)
     }
 
@@ -194,6 +244,7 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
+        self.check_identity(end_entity)?;
         let called = &self.trust.now().called;
         called.verify_server_cert(end_entity, intermediates, &agent_name(), ocsp, now)
     }

@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ringrift_core::access::{AccessChange, Principal, Role};
 use ringrift_core::command::{Batch, Claim, Command, FORMAT, PairResult, Reply, WorkResult};
 use ringrift_core::event::Incident;
 use ringrift_core::id::{NodeId, Position, RunId, Token, WorkId};
 use ringrift_core::machine::{Bounds, Machine};
+use ringrift_core::mode::{ModeChange, ModeWish, Modes, PHASES};
 use ringrift_core::plan;
 use ringrift_core::queue::drain::DrainRequest;
 use ringrift_core::queue::failure::FailureKind;
@@ -42,6 +44,8 @@ pub(super) fn tell() -> Story {
     story.arrays();
     story.sessions_and_locks();
     story.runs();
+    story.modes();
+    story.access();
     story.act(Command::ExpireNode { node: name("node-b") });
     story.act(Command::Tick);
     let work_id = story.add(NewItem { key: Some("named".to_owned()), ..item("named") });
@@ -118,6 +122,43 @@ impl Story {
             self.act(Command::SetQueue { queue: queue.parse().unwrap(), settings });
         }
         self.act(Command::RemoveQueue { queue: "gone".parse().unwrap() });
+    }
+
+    fn modes(&mut self) {
+        let wish = |Modes { membership, consensus }| ModeWish {
+            membership: Some(membership),
+            consensus: Some(consensus),
+        };
+        self.act(Command::ChangeMode(ModeChange::Wish(wish(PHASES[0]))));
+        for phase in [1, 4, 3] {
+            self.act(Command::ChangeMode(ModeChange::Set(wish(PHASES[phase]))));
+        }
+        self.act(Command::ChangeMode(ModeChange::Fallback(true)));
+    }
+
+    fn access(&mut self) {
+        let token = |name: &str, role, queue| AccessChange::CreateToken {
+            principal: Principal { name: name.parse().unwrap(), role, queue },
+            digest: [u8::try_from(name.len()).unwrap(); 32],
+            life: Some(Span::seconds(3_600)),
+        };
+        let (invite, anna) = ("invite".parse().unwrap(), "anna".parse().unwrap());
+        for change in [
+            token("anna", Role::Submit, "tenant".parse().ok()),
+            token("r", Role::Read, None),
+            token("wk", Role::Work, None),
+            token("ops", Role::Operate, None),
+            token("invite", Role::Join, None),
+            AccessChange::RevokeToken("r".parse().unwrap()),
+            AccessChange::Admit { token: invite, node: name("node-e"), key: [7; 32] },
+            AccessChange::Renew([7; 32]),
+            AccessChange::Revoke(name("node-e")),
+            AccessChange::RotateGossipKey,
+        ] {
+            self.act(Command::ChangeAccess(change));
+        }
+        let (run, queue) = ("by-anna".parse().unwrap(), "tenant".parse().unwrap());
+        self.act(Command::SubmitRun { run, queue, spec: job() }.by(&anna));
     }
 
     fn items(&mut self) {
@@ -307,9 +348,12 @@ impl Story {
         self.step(&run);
 
         let (from, to) = ("917c398".to_owned(), "eb7caa8".to_owned());
-        for incident in
-            [Incident::SwimRecovered { recoveries: 1 }, Incident::CheckoutUpdateBegan { from, to }]
-        {
+        for incident in [
+            Incident::SwimRecovered { recoveries: 1 },
+            Incident::CheckoutUpdateBegan { from, to },
+            Incident::ElectionReset,
+            Incident::LeaderForced { to: name("node-b") },
+        ] {
             self.act(Command::RecordIncident { node: name("node-a"), incident });
         }
     }

@@ -8,9 +8,11 @@ use futures::FutureExt as _;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use openraft::vote::RaftLeaderId as _;
+use ringrift_core::mode::Protocol;
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::mpsc;
 
+use crate::Member;
 use crate::hint::{Campaign, Hints, Probe, TermView, Verdict, verdict};
 use crate::machine::Raft;
 use crate::network::link::{Caller, Link};
@@ -50,7 +52,9 @@ pub(crate) fn hints(
         let mut hints = Hints::default();
         while let Some(peer) = ended.recv().await {
             let (now, _, address) = look(&raft, peer);
-            let Some(address) = address.filter(|_| hints.suspects(peer, &now)) else {
+            // Bully elects by priority, and its leader need not reply on the Raft port.
+            let is_raft = caller.protocol() == Protocol::Raft;
+            let Some(address) = address.filter(|_| is_raft && hints.suspects(peer, &now)) else {
                 continue;
             };
             if probe_repeatedly(&caller, &address).await != Verdict::Gone {
@@ -136,20 +140,20 @@ async fn ask_for_logs(
     campaign: Campaign,
     own: Option<LogId>,
 ) -> Vec<(u64, Option<Option<LogId>>)> {
-    let others: Vec<(u64, String)> = {
+    let others: Vec<(u64, Member)> = {
         let metrics = raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let members = &metrics.membership_config;
         let left = |id: &u64| *id != campaign.leader && *id != metrics.id;
-        let address = |id| members.get_node(&id).map(|member| (id, member.raft_address.clone()));
-        members.voter_ids().filter(left).filter_map(address).collect()
+        let member = |id| members.get_node(&id).map(|member| (id, member.clone()));
+        members.voter_ids().filter(left).filter_map(member).collect()
     };
     let vote = Vote {
         leader_id: LeaderId::new(campaign.term.saturating_add(1), caller.raft_id()),
         committed: false,
     };
-    let asked = others.into_iter().map(|(id, address)| async move {
-        let link = Link::new(Arc::clone(caller), id, address, Purpose::Log);
+    let asked = others.into_iter().map(|(id, member)| async move {
+        let link = Link::new(Arc::clone(caller), id, member, Purpose::Log);
         let request = Request::PreVote(VoteRequest::new(vote, own));
         match Arc::new(link).call(&request, LOG_PATIENCE).await {
             Ok(Response::PreVote(answer)) => (id, Some(answer.last_log_id)),

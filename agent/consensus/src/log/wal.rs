@@ -2,7 +2,6 @@
 //! everything that came while the disk was busy.
 
 mod flush;
-mod index;
 mod record;
 mod recover;
 mod segments;
@@ -11,17 +10,16 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{self, SyncSender};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
 
+use crate::log::index::{Index, LogEntry, LogSummary, PayloadPlace, Record};
 use crate::log::wal::flush::{Frame, Queue, Tail};
-use crate::log::wal::index::{Index, LogEntry, PayloadPlace};
-use crate::log::wal::record::{LogSummary, Record, SegmentHead};
+use crate::log::wal::record::SegmentHead;
 use crate::log::wal::recover::Recovered;
 use crate::log::wal::segments::Segments;
-use crate::log::{Done, Log, LogEnds};
+use crate::log::{Done, Log, LogEnds, OwnedLog};
 use crate::runtime;
 use crate::type_config::{LogId, Vote};
 
@@ -67,20 +65,6 @@ impl Wal {
         Ok(Self { index, queue, segments, flusher: Some(flusher), committed: None })
     }
 
-    /// The Raft id of the log's owner; `None` if the log is new.
-    pub(crate) fn owner(&self) -> Option<u64> {
-        Some(self.index.summary().owner).filter(|owner| *owner != 0)
-    }
-
-    /// Stores the Raft id of the log's owner, and returns when it is on the disk.
-    pub(crate) fn belong_to(&mut self, raft_id: u64) -> io::Result<()> {
-        let (durable, wait) = mpsc::sync_channel(1);
-        // It is waited for below.
-        let done = Done::new(move |outcome| drop(SyncSender::send(&durable, outcome)));
-        self.put(&Record::Owner(raft_id), |frame| frame.done.push(done))?;
-        wait.recv().map_err(io::Error::other)?
-    }
-
     /// Adds a record to the next flush and to the index.
     fn put(&mut self, record: &Record, with: impl FnOnce(&mut Frame)) -> io::Result<()> {
         self.queue.write(self.index.summary(), |frame| {
@@ -90,16 +74,6 @@ impl Wal {
         })?;
         self.index.note(record);
         Ok(())
-    }
-
-    /// How far entries are committed, if that is to be written down now.
-    fn take_committed(&mut self) -> Option<Record> {
-        let committed = self.committed.take()?;
-        let ends = self.index.summary().ends;
-        // A snapshot can be committed beyond the end of the log until the purge that follows it, and
-        // a log that was cut back must not claim more than it holds.
-        (Some(committed) > ends.committed && Some(committed) <= ends.last)
-            .then_some(Record::Committed(committed))
     }
 
     fn payload(&self, slot: &LogEntry) -> io::Result<Bytes> {
@@ -141,16 +115,7 @@ impl Log for Wal {
     }
 
     fn read(&self, from: u64, to: u64, bytes_max: usize) -> io::Result<Vec<(LogId, Bytes)>> {
-        let mut entries = Vec::new();
-        let mut bytes: usize = 0;
-        for slot in self.index.range(from, to) {
-            bytes = bytes.saturating_add(slot.bytes);
-            if bytes > bytes_max && !entries.is_empty() {
-                break;
-            }
-            entries.push((slot.log_id, self.payload(slot)?));
-        }
-        Ok(entries)
+        self.index.read(from, to, bytes_max, |entry| self.payload(entry))
     }
 
     fn bytes_from(&self, from: u64) -> u64 {
@@ -162,7 +127,7 @@ impl Log for Wal {
     }
 
     fn append(&mut self, entries: Vec<(LogId, Bytes)>, done: Done) -> io::Result<()> {
-        if let Some(committed) = self.take_committed() {
+        if let Some(committed) = self.index.mark(self.committed.take()) {
             self.put(&committed, |_| ())?;
         }
         let index = &mut self.index;
@@ -198,6 +163,16 @@ impl Log for Wal {
         // The mark is a lower bound and may be lost in a crash, so it may wait.
         self.committed = Some(committed);
         Ok(())
+    }
+}
+
+impl OwnedLog for Wal {
+    fn owner(&self) -> Option<u64> {
+        self.index.owner()
+    }
+
+    fn belong_to(&mut self, raft_id: u64) -> io::Result<()> {
+        Done::wait_for(|done| self.put(&Record::Owner(raft_id), |frame| frame.done.push(done)))
     }
 }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{SinkExt as _, StreamExt as _};
 use ringrift_core::id::NodeId;
+use ringrift_core::mode::Protocol;
 use tokio::sync::{Notify, OwnedMutexGuard, mpsc, oneshot};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -53,6 +54,8 @@ pub(crate) struct Caller {
     format: u16,
     shared: Arc<Shared>,
     transport: Arc<dyn Transport>,
+    /// Whether it calls by Bully, on the HTTP port.
+    is_bully: AtomicBool,
     promises: Promises,
     /// The last member that greeted with lost promises and cannot be replaced; zero if there is none.
     to_fill_up: AtomicU64,
@@ -74,6 +77,7 @@ impl Caller {
             format,
             shared,
             transport,
+            is_bully: AtomicBool::new(false),
             promises,
             to_fill_up,
             noted: Notify::new(),
@@ -83,6 +87,17 @@ impl Caller {
     /// Checks whether a process listens, without sending it any data.
     pub(crate) async fn knock(&self, address: &str) -> io::Result<()> {
         self.transport.knock(address).await
+    }
+
+    /// The protocol by which it calls and elects.
+    pub(crate) fn protocol(&self) -> Protocol {
+        if self.is_bully.load(Ordering::Relaxed) { Protocol::Bully } else { Protocol::Raft }
+    }
+
+    /// Returns whether the protocol has changed. Each link opens a new connection then.
+    pub(crate) fn set_protocol(&self, protocol: Protocol) -> bool {
+        let is_bully = protocol == Protocol::Bully;
+        self.is_bully.swap(is_bully, Ordering::Relaxed) != is_bully
     }
 
     pub(crate) fn raft_id(&self) -> u64 {
@@ -101,10 +116,9 @@ impl Caller {
         self.shared.read(|replica| replica.machine.cluster_id().to_owned())
     }
 
-    /// The address of a peer in the last applied membership.
-    fn address_of(&self, raft_id: u64) -> Option<String> {
-        let address = |member: &Member| member.raft_address.clone();
-        self.shared.read(|replica| replica.membership.get_node(&raft_id).map(address))
+    /// A peer as the last applied membership has it.
+    fn member(&self, raft_id: u64) -> Option<Member> {
+        self.shared.read(|replica| replica.membership.get_node(&raft_id).cloned())
     }
 
     /// Stores the promise of a member.
@@ -152,12 +166,21 @@ impl Caller {
         }
     }
 
-    /// Asks for the identity of the agent at `address`.
+    /// Asks for the identity of the agent at a member's address.
     ///
     /// # Errors
     /// When there is no reply, or the agent refuses this cluster.
-    pub(crate) async fn identify(&self, address: &str) -> io::Result<Identity> {
-        let greeted = self.greet(address, Purpose::Identify, None);
+    pub(crate) async fn identify(&self, member: &Member) -> io::Result<Identity> {
+        self.identify_by(self.protocol(), member).await
+    }
+
+    /// As [`Caller::identify`], on the port of the given protocol.
+    pub(crate) async fn identify_by(
+        &self,
+        protocol: Protocol,
+        member: &Member,
+    ) -> io::Result<Identity> {
+        let greeted = self.greet(protocol, member, Purpose::Identify, None);
         let (_, _, identity) = tokio::time::timeout(GREETING_PATIENCE, greeted).await??;
         Ok(identity)
     }
@@ -165,12 +188,16 @@ impl Caller {
     /// Connects and greets. `called` is the expected Raft id, if it is known.
     async fn greet(
         &self,
-        address: &str,
+        protocol: Protocol,
+        member: &Member,
         purpose: Purpose,
         called: Option<u64>,
     ) -> io::Result<(Incoming, Outgoing, Identity)> {
         let hello = self.hello(purpose, called);
-        let (mut incoming, mut outgoing) = wire::channel(self.transport.connect(address).await?);
+        let (mut incoming, mut outgoing) = wire::channel(match protocol {
+            Protocol::Raft => self.transport.connect(member.address(protocol)).await?,
+            Protocol::Bully => self.transport.connect_to_http(member.address(protocol)).await?,
+        });
         outgoing.send(wire::encode(&hello)?).await?;
         let answer = incoming.next().await.ok_or(io::ErrorKind::UnexpectedEof)??;
         match wire::decode(&answer)? {
@@ -190,7 +217,7 @@ type SendTurn = OwnedMutexGuard<Option<Arc<Connection>>>;
 pub(crate) struct Link {
     caller: Arc<Caller>,
     target: u64,
-    address: String,
+    member: Member,
     purpose: Purpose,
     connection: Arc<tokio::sync::Mutex<Option<Arc<Connection>>>>,
     /// Whether opening one has just failed.
@@ -201,11 +228,11 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    pub(crate) fn new(caller: Arc<Caller>, target: u64, address: String, purpose: Purpose) -> Self {
+    pub(crate) fn new(caller: Arc<Caller>, target: u64, member: Member, purpose: Purpose) -> Self {
         Self {
             caller,
             target,
-            address,
+            member,
             purpose,
             connection: Arc::default(),
             pauses: AtomicBool::new(false),
@@ -214,8 +241,12 @@ impl Link {
         }
     }
 
-    pub(crate) fn address(&self) -> &str {
-        &self.address
+    pub(crate) fn member(&self) -> &Member {
+        &self.member
+    }
+
+    fn address(&self) -> &str {
+        self.member.address(self.caller.protocol())
     }
 
     /// Sends a request and waits for its reply. Requests are sent in the order of the calls, even over a
@@ -241,7 +272,11 @@ impl Link {
             if late >= LATE_ANSWERS_MAX
                 && let Some(connection) = used.get()
             {
-                tracing::debug!(address = %self.address, late, "closing a raft connection that is too slow");
+                tracing::debug!(
+                    address = self.address(),
+                    late,
+                    "closing a raft connection that is too slow"
+                );
                 connection.give_up();
                 self.late_answers.store(0, Ordering::Relaxed);
             }
@@ -256,12 +291,14 @@ impl Link {
     /// than the timeout of a heartbeat. Only one connection is opened at a time.
     async fn connection(self: &Arc<Self>) -> Result<(SendTurn, Arc<Connection>), CallError> {
         let slot = Arc::clone(&self.connection).lock_owned().await;
+        // Requests on the old connection fail, so that openraft does not take a later one as the next.
+        slot.iter().filter(|it| it.protocol != self.caller.protocol()).for_each(|it| it.give_up());
         if let Some(connection) = slot.as_ref().filter(|connection| connection.is_open()) {
             let connection = Arc::clone(connection);
             return Ok((slot, connection));
         }
         if self.pauses.load(Ordering::Relaxed) {
-            let text = format!("{}: opening a connection has just failed", self.address);
+            let text = format!("{}: opening a connection has just failed", self.address());
             return Err(CallError::Unreachable(text));
         }
         let (tell, told) = oneshot::channel();
@@ -279,7 +316,7 @@ impl Link {
         let connected = tokio::time::timeout(GREETING_PATIENCE, self.connect()).await;
         let opened = connected
             .unwrap_or_else(|_elapsed| Err(io::ErrorKind::TimedOut.into()))
-            .map_err(|error| CallError::Unreachable(format!("{}: {error}", self.address)))
+            .map_err(|error| CallError::Unreachable(format!("{}: {error}", self.address())))
             .map(Arc::new);
         *slot = opened.as_ref().ok().cloned();
         let failed = opened.is_err();
@@ -295,18 +332,20 @@ impl Link {
     /// openraft keeps its links when a member only moves, so the membership is asked first. It may
     /// also be behind, when the move is what this link shall replicate.
     async fn connect(&self) -> io::Result<Connection> {
-        match self.caller.address_of(self.target) {
-            Some(moved) if moved != self.address => match self.connect_to(&moved).await {
+        let protocol = self.caller.protocol();
+        let moved = self.caller.member(self.target);
+        match moved.filter(|moved| moved.address(protocol) != self.member.address(protocol)) {
+            Some(moved) => match self.connect_to(protocol, &moved).await {
                 Ok(connection) => Ok(connection),
-                Err(_there) => self.connect_to(&self.address).await,
+                Err(_there) => self.connect_to(protocol, &self.member).await,
             },
-            Some(_) | None => self.connect_to(&self.address).await,
+            None => self.connect_to(protocol, &self.member).await,
         }
     }
 
-    async fn connect_to(&self, address: &str) -> io::Result<Connection> {
+    async fn connect_to(&self, protocol: Protocol, member: &Member) -> io::Result<Connection> {
         let promised = self.caller.promises.of(self.target);
-        let greeted = self.caller.greet(address, self.purpose, Some(self.target));
+        let greeted = self.caller.greet(protocol, member, self.purpose, Some(self.target));
         let (incoming, outgoing, identity) = greeted.await?;
         if identity.raft_id != self.target {
             let text = format!(
@@ -316,7 +355,7 @@ impl Link {
             );
             if !self.stranger_reported.swap(true, Ordering::Relaxed) {
                 tracing::warn!(
-                    address,
+                    address = member.address(protocol),
                     expected = format!("{:016x}", self.target),
                     found = format!("{:016x}", identity.raft_id),
                     "another agent replies at a member's raft address"
@@ -325,7 +364,7 @@ impl Link {
             return Err(io::Error::other(text));
         }
         self.caller.look_at_disk(self.target, promised, identity.held);
-        Ok(Connection::start(incoming, outgoing))
+        Ok(Connection::start(protocol, incoming, outgoing))
     }
 }
 
@@ -333,6 +372,7 @@ impl Link {
 type PendingAnswers = Mutex<Option<BTreeMap<u64, oneshot::Sender<Response>>>>;
 
 struct Connection {
+    protocol: Protocol,
     requests: mpsc::Sender<Bytes>,
     pending: Arc<PendingAnswers>,
     next_number: AtomicU64,
@@ -340,13 +380,13 @@ struct Connection {
 }
 
 impl Connection {
-    fn start(incoming: Incoming, outgoing: Outgoing) -> Self {
+    fn start(protocol: Protocol, incoming: Incoming, outgoing: Outgoing) -> Self {
         let (requests, queued) = mpsc::channel(REQUESTS_QUEUED_MAX);
         let pending: Arc<PendingAnswers> = Arc::new(Mutex::new(Some(BTreeMap::new())));
         let writer = tokio::spawn(write_requests(outgoing, queued, Arc::clone(&pending)));
         let reader = tokio::spawn(read_responses(incoming, Arc::clone(&pending)));
         let tasks = [AbortOnDropHandle::new(writer), AbortOnDropHandle::new(reader)];
-        Self { requests, pending, next_number: AtomicU64::new(0), _tasks: tasks }
+        Self { protocol, requests, pending, next_number: AtomicU64::new(0), _tasks: tasks }
     }
 
     fn is_open(&self) -> bool {
@@ -457,7 +497,9 @@ mod tests {
     fn link(address: String) -> Arc<Link> {
         let shared = Arc::new(Shared::new(Replica::default(), Clock::start()));
         let caller = Caller::new("a".parse().unwrap(), 1, 1, shared, transport::of_a_test());
-        Arc::new(Link::new(Arc::new(caller), 2, address, Purpose::Barrier))
+        let (node_id, http_address) = ("b".parse().unwrap(), String::new());
+        let member = Member { node_id, raft_address: address, http_address, zone: None };
+        Arc::new(Link::new(Arc::new(caller), 2, member, Purpose::Barrier))
     }
 
     async fn ask(link: &Arc<Link>) -> CallError {

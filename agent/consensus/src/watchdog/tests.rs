@@ -93,12 +93,12 @@ impl Fault {
 }
 
 /// A log whose disk has a fault.
-struct Faulty<L> {
-    log: L,
+struct Faulty {
+    log: Box<dyn Log>,
     fault: Arc<Fault>,
 }
 
-impl<L: Log> Log for Faulty<L> {
+impl Log for Faulty {
     fn ends(&self) -> LogEnds {
         self.log.ends()
     }
@@ -149,6 +149,7 @@ fn config(name: &str, directory: &TempDir) -> ConsensusConfig {
         timing: Timing::safe(),
         voters: VoterPolicy::default(),
         format: FORMAT,
+        modes: crate::ModeSettings::default(),
     }
 }
 

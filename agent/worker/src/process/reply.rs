@@ -66,4 +66,16 @@ mod tests {
             assert!(error.starts_with(expected), "{error}");
         }
     }
+
+    #[test]
+    fn fuzzed_replies_of_programs_are_read() {
+        let samples = [
+            r#"{"id":"w1","result":{"loss":NaN,"n":[1,-2e9]}}"#,
+            r#"{"error":"no","retry":false,"id":"w1"}"#,
+        ];
+        crate::fuzz::check(&samples, 50_000, |bytes| {
+            read(bytes);
+            crate::process::object::read(bytes).is_some()
+        });
+    }
 }

@@ -10,6 +10,7 @@ from __future__ import annotations
 import hashlib
 import hmac
 import os
+import re
 import ssl
 from pathlib import Path
 from typing import List, Optional, Tuple, Union
@@ -90,11 +91,19 @@ def tls(secrets: List[str]) -> ssl.SSLContext:
     return context
 
 
+def pin(secret: str) -> Tuple[bytes, bytes]:
+    """The mark in the authority's name, and its public key. A token of `ringrift token create` carries both."""
+    token = re.fullmatch("rrt_([0-9a-f]{16})([0-9a-f]{64})_.*", secret)
+    if token:
+        return bytes.fromhex(token[1]), bytes.fromhex(token[2])
+    derived = hmac.digest(SALT, secret.encode(), "sha256")
+    return expand(derived, b"name")[:8], public_key(expand(derived, b"certificate authority"))
+
+
 def authority(secret: str) -> bytes:
     """The certificate of the authority that this secret stands for, in DER."""
-    derived = hmac.digest(SALT, secret.encode(), "sha256")
-    key = public_key(expand(derived, b"certificate authority"))
-    name = f"RingRift cluster {expand(derived, b'name')[:8].hex()}"
+    mark, key = pin(secret)
+    name = f"RingRift cluster {mark.hex()}"
     common_name = der(0x30, der(0x06, b"\x55\x04\x03"), der(0x0C, name.encode()))
     subject = der(0x30, der(0x31, common_name))
     ed25519 = der(0x30, der(0x06, b"\x2b\x65\x70"))

@@ -108,6 +108,7 @@ class RunStatusView(Dict[str, Any]):
         self.running = fields["running"]
         self.standings = [StandingView(entry) for entry in fields.get("standings", [])]
         self.submitted_at = fields["submitted_at"]
+        self.submitted_by = fields.get("submitted_by")
         self.suspended = fields.get("suspended")
         self.total = fields["total"]
         self.verdict = fields.get("verdict")
@@ -116,7 +117,7 @@ class RunStatusView(Dict[str, Any]):
 
     if TYPE_CHECKING:
         @overload
-        def __getitem__(self, key: Literal["command", "cwd"]) -> Optional[str]: ...
+        def __getitem__(self, key: Literal["command", "cwd", "submitted_by"]) -> Optional[str]: ...
         @overload
         def __getitem__(self, key: Literal["done", "failed", "log_index", "parallelism", "priority", "running", "total", "version"]) -> int: ...
         @overload

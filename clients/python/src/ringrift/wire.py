@@ -189,6 +189,7 @@ class RunStatus(_RunStatus, total=False):
     reason: Optional[RunFailure]
     resources: Resources
     standings: List[Standing]
+    submitted_by: Optional[str]
     suspended: bool
     verdict: Optional[Verdict]
     waits: List[Pending]
@@ -224,6 +225,17 @@ class LowDisk(TypedDict):
 Role = Literal["leader", "follower", "candidate", "learner", "stopped", "client"]
 
 
+ConsensusMode = Literal["bully", "raft", "hybrid"]
+
+
+MembershipMode = Literal["http", "swim", "hybrid"]
+
+
+class ModeWish(TypedDict, total=False):
+    consensus: Optional[ConsensusMode]
+    membership: Optional[MembershipMode]
+
+
 class _NodeFacts(TypedDict):
     age_seconds: float
     measured_at: float
@@ -238,6 +250,7 @@ class NodeFacts(_NodeFacts, total=False):
     gpus: Optional[Dict[str, int]]
     load: Optional[float]
     memory_percent: Optional[int]
+    wish: ModeWish
 
 
 PeerLink = Literal["udp", "tcp", "heartbeats", "relay"]
@@ -258,15 +271,9 @@ class Peer(_Peer, total=False):
     raft_address: Optional[str]
 
 
-ConsensusMode = Literal["bully", "raft", "hybrid"]
-
-
 class HybridStatus(TypedDict):
     raft_fallback_active: bool
     swim_fallback_active: bool
-
-
-MembershipMode = Literal["http", "swim", "hybrid"]
 
 
 class _RaftSection(TypedDict):
@@ -291,12 +298,17 @@ class SwimSection(TypedDict):
     suspected_count: int
 
 
-class SwimRaft(TypedDict):
+class _SwimRaft(TypedDict):
     consensus_mode: ConsensusMode
     hybrid_status: HybridStatus
     membership_mode: MembershipMode
     raft: RaftSection
     swim: SwimSection
+
+
+class SwimRaft(_SwimRaft, total=False):
+    differing: List[str]
+    phase: Optional[int]
 
 
 class _Status(TypedDict):

@@ -94,6 +94,16 @@ impl Heartbeats {
         })
     }
 
+    /// SWIM ends, and has seen this member last. Its word replaces a failure that heartbeats found while none were sent.
+    pub(super) fn take_over(&mut self, at: Duration, sighting: Sighting<'_>) {
+        if self.members.get(sighting.0.node_id()).is_some_and(|heard| !heard.is_alive)
+            && sighting.1 != State::Failed
+        {
+            self.members.remove(sighting.0.node_id());
+        }
+        self.hear(at, entry(sighting), false);
+    }
+
     /// SWIM has found a failure. The member counts as failed here too, until its next heartbeat.
     pub(super) fn fail(&mut self, member: &Identity) {
         if let Some(heard) =

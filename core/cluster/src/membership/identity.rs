@@ -35,8 +35,10 @@ struct Details {
 /// Why something is not an identity.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
-    /// An address is empty or too long.
-    #[error("{which} address {address:?} must have 1 to {ADDRESS_BYTES_MAX} bytes")]
+    /// An address is empty, too long, or more than a host and a port.
+    #[error(
+        "{which} address {address:?} must be a host and a port of 1 to {ADDRESS_BYTES_MAX} bytes"
+    )]
     Address {
         /// `http` or `raft`.
         which: &'static str,
@@ -173,7 +175,10 @@ fn mix(hash: u64, number: u64) -> u64 {
 }
 
 fn check(which: &'static str, address: &str) -> Result<(), IdentityError> {
-    if address.is_empty() || address.len() > ADDRESS_BYTES_MAX {
+    // An address becomes part of URLs, so it must not bring a path or a user along.
+    let is_plain =
+        address.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
+    if address.is_empty() || address.len() > ADDRESS_BYTES_MAX || !is_plain {
         let address = address.chars().take(ADDRESS_BYTES_MAX).collect();
         return Err(IdentityError::Address { which, address });
     }

@@ -8,6 +8,8 @@ use alloc::string::String;
 use core::num::{NonZeroU8, NonZeroUsize};
 use core::time::Duration;
 
+use ringrift_core::mode::MembershipMode;
+
 use super::codec::PACKET_BYTES_MAX;
 
 /// Members asked to probe on our behalf: with 1 % loss three make a false suspicion a one in a
@@ -47,6 +49,16 @@ pub enum Mode {
     Http,
     /// Heartbeats alone, which say that this member takes no connections.
     BehindNat,
+}
+
+impl From<MembershipMode> for Mode {
+    fn from(mode: MembershipMode) -> Self {
+        match mode {
+            MembershipMode::Http => Self::Http,
+            MembershipMode::Swim => Self::Swim,
+            MembershipMode::Hybrid => Self::Hybrid,
+        }
+    }
 }
 
 /// The settings that a person gave. The others are derived.

@@ -6,6 +6,7 @@ use core::net::SocketAddr;
 
 use super::codec::{CodecError, MEMBERS_MAX};
 use super::identity::Identity;
+use super::profile::Mode;
 use super::timers::Timer;
 
 /// Something that happened to this member.
@@ -15,6 +16,8 @@ pub enum Input<'a> {
     StartSwim(&'a [Identity]),
     /// SWIM is broken, and must not be used again before the next start.
     StopSwim,
+    /// The cluster has switched to this mode.
+    Switch(Mode),
     /// About a second has passed.
     Tick,
     /// A packet came by UDP.

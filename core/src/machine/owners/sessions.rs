@@ -33,6 +33,7 @@ impl Machine {
     pub(in crate::machine) fn drop_session(&mut self, id: SessionId) {
         if let Some(session) = self.facts.sessions.remove(&id) {
             self.index.heard.remove(&(session.heard, id));
+            self.facts.authors.sessions.remove(&id);
             self.forget_answers(session.answers.values());
         }
     }

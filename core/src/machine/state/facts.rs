@@ -7,13 +7,16 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::access::Access;
 use crate::command::session::Session;
 use crate::cow_map::CowMap;
 use crate::id::{
     GroupName, LockName, NodeId, Owner, Position, QueueName, RunId, SessionId, Token, WorkId,
 };
+use crate::machine::callers::Authors;
 use crate::machine::events::Events;
 use crate::machine::places::members::Members;
+use crate::mode::ModeState;
 use crate::queue::drain::Drain;
 use crate::queue::item::{Item, NewItem};
 use crate::queue::lock::Lock;
@@ -32,7 +35,7 @@ pub(in crate::machine) struct Facts {
     pub(in crate::machine) cluster_id: String,
     /// The format that all members know; 0 stands for the first.
     pub(in crate::machine) format: u16,
-    /// Raised by every change of the consensus mode, and when a cluster begins from a backup.
+    /// Raised when a cluster begins from a backup. A switch of the modes keeps it, since terms and indexes go on.
     pub(in crate::machine) mode_epoch: u32,
     /// How the members changed.
     pub(in crate::machine) members: Members,
@@ -79,6 +82,15 @@ pub(in crate::machine) struct Facts {
     /// For each run that has not begun, the runs that must end first. A cancelled run is here too, since it can be retried.
     #[serde(skip)]
     pub(in crate::machine) awaited_runs: BTreeMap<RunId, Vec<RunId>>,
+    /// The modes of membership and consensus. Format 3 added them and the next two.
+    #[serde(skip)]
+    pub(in crate::machine) mode: ModeState,
+    /// Tokens and identities.
+    #[serde(skip)]
+    pub(in crate::machine) access: Arc<Access>,
+    /// The callers that caused events and runs.
+    #[serde(skip)]
+    pub(in crate::machine) authors: Authors,
     /// Runs that are no longer kept, or that were disowned before they were submitted, in the order in
     /// which this happened.
     pub(in crate::machine) past_runs: CowMap<u64, RunId>,

@@ -2,7 +2,8 @@
 //!
 //! Example: format 2 added the ends of tasks. A snapshot of a cluster that uses format 1 ends with the facts, so an
 //! agent that knows only format 1 can read it. In format 2 the ends follow, by run, then the drained nodes, and
-//! the runs that were changed or wait for others.
+//! the runs that were changed or wait for others. Format 3 adds the modes, the tokens with the identities, and the
+//! authors of events and runs.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -11,13 +12,15 @@ use serde::de::{self, SeqAccess, Visitor};
 use serde::ser::SerializeTuple as _;
 use serde::{Deserializer, Serializer};
 
-use crate::command::FORMAT_WITH_TASKS;
+use crate::command::{FORMAT_WITH_MODES, FORMAT_WITH_TASKS};
 use crate::id::RunId;
 use crate::machine::state::facts::Facts;
 use crate::run::tasks::Tasks;
 
 /// The facts, and four things that format 2 added.
-const PARTS_MAX: usize = 5;
+const PARTS_WITH_TASKS: usize = 5;
+/// These, and the additions of format 3.
+const PARTS_MAX: usize = 6;
 
 /// Writes the facts in the format that the cluster uses.
 pub(in crate::machine) fn write<S: Serializer>(
@@ -25,7 +28,12 @@ pub(in crate::machine) fn write<S: Serializer>(
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     let has_tasks = facts.format >= FORMAT_WITH_TASKS;
-    let mut parts = serializer.serialize_tuple(if has_tasks { PARTS_MAX } else { 1 })?;
+    let has_modes = facts.format >= FORMAT_WITH_MODES;
+    let mut parts = serializer.serialize_tuple(match (has_tasks, has_modes) {
+        (_, true) => PARTS_MAX,
+        (true, false) => PARTS_WITH_TASKS,
+        (false, false) => 1,
+    })?;
     parts.serialize_element(facts)?;
     if has_tasks {
         let runs = facts.runs.iter().map(|(id, run)| (id, &run.ledger.tasks));
@@ -35,6 +43,9 @@ pub(in crate::machine) fn write<S: Serializer>(
         parts.serialize_element(&facts.drains)?;
         parts.serialize_element(&facts.changed_runs)?;
         parts.serialize_element(&facts.awaited_runs)?;
+    }
+    if has_modes {
+        parts.serialize_element(&(&facts.mode, &facts.access, &facts.authors))?;
     }
     parts.end()
 }
@@ -68,6 +79,10 @@ impl<'de> Visitor<'de> for Parts {
             facts.drains = parts.next_element()?.ok_or_else(|| missing(2))?;
             facts.changed_runs = parts.next_element()?.ok_or_else(|| missing(3))?;
             facts.awaited_runs = parts.next_element()?.ok_or_else(|| missing(4))?;
+        }
+        if facts.format >= FORMAT_WITH_MODES {
+            (facts.mode, facts.access, facts.authors) =
+                parts.next_element()?.ok_or_else(|| missing(5))?;
         }
         Ok(facts)
     }

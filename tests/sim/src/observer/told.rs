@@ -66,6 +66,8 @@ impl Told {
             }
             Event::NodeGone { .. }
             | Event::OnNode { .. }
+            | Event::ModeChanged { .. }
+            | Event::AccessChanged(_)
             | Event::NodeDrained { .. }
             | Event::NodeResumed { .. }
             | Event::RunChanged { .. }

@@ -168,6 +168,7 @@ impl Host {
             timing: self.settings.timing,
             voters: VoterPolicy::default(),
             format: FORMAT,
+            modes: ringrift_consensus::ModeSettings::default(),
         };
         let seat = Seat {
             disk: self.disk.clone(),

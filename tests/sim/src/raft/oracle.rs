@@ -326,6 +326,9 @@ impl Oracle {
             | Command::StepJob { .. }
             | Command::InitCluster { .. }
             | Command::ChangeMembers { .. }
+            | Command::ChangeMode(_)
+            | Command::ChangeAccess(_)
+            | Command::By { .. }
             | Command::RaiseFormat { .. } => Ok(()),
             command => {
                 let which = digest_of(command);

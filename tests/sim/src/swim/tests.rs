@@ -323,6 +323,26 @@ fn a_cluster_moves_from_heartbeats_to_swim_and_back_one_member_after_the_other()
 }
 
 #[test]
+fn no_member_counts_as_failed_while_all_switch_their_mode_at_once() {
+    let mut network = Network::of(1, &[Mode::Http; 3]);
+    for mode in [Mode::Hybrid, Mode::Swim, Mode::Http, Mode::Swim, Mode::Hybrid, Mode::Http] {
+        for number in 0..3 {
+            network.step(number, Input::Switch(mode));
+        }
+        for second in 0..70 {
+            let mut views = (0..3).flat_map(|one| (0..3).map(move |other| (one, other)));
+            assert!(
+                views.all(|(one, other)| network.view(one, other).unwrap().state != State::Failed),
+                "{mode:?} {second}"
+            );
+            network.run(seconds(1));
+        }
+        let link = if mode == Mode::Http { Link::Heartbeats } else { Link::Udp };
+        assert!((0..3).all(|number| network.view(1, number).unwrap().link == link), "{mode:?}");
+    }
+}
+
+#[test]
 fn the_fallback_ends_half_a_minute_after_it_was_needed() {
     let mut network = Network::of(1, &[Mode::Hybrid, Mode::Hybrid, Mode::Http]);
     assert!(network.health(0).is_fallback);

@@ -8,7 +8,8 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::log::Done;
-use crate::log::wal::record::{FRAME_ALIGN, FRAME_HEAD_BYTES, LogSummary, Seal, SegmentHead};
+use crate::log::index::LogSummary;
+use crate::log::wal::record::{FRAME_ALIGN, FRAME_HEAD_BYTES, Seal, SegmentHead};
 use crate::log::wal::segments::Segments;
 
 /// Bytes that wait for the disk before appends block: a hung disk must not become unbounded memory.

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use openraft::vote::RaftLeaderId as _;
 
 use crate::log::LogEnds;
+use crate::log::index::{LogSummary, Record};
 use crate::type_config::{LeaderId, LogId, Vote};
 
 /// Checksum of the head, length of the records, checksum of the records.
@@ -28,20 +29,6 @@ const TRUNCATE: u8 = 3;
 const PURGE: u8 = 4;
 const COMMITTED: u8 = 5;
 const OWNER: u8 = 6;
-
-/// One change of a log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Record {
-    Entry(LogId, Bytes),
-    Vote(Vote),
-    /// All entries after this one were removed.
-    Truncate(Option<LogId>),
-    /// All entries up to this one, which is included, may be deleted.
-    Purge(LogId),
-    Committed(LogId),
-    /// The Raft id of the log's owner.
-    Owner(u64),
-}
 
 /// The place of a frame, which is part of its checksums.
 #[derive(Debug, Clone, Copy)]
@@ -92,14 +79,6 @@ impl Seal {
 /// The first four bytes, as a number.
 fn number(bytes: &[u8]) -> Option<u32> {
     bytes.first_chunk().map(|bytes| u32::from_le_bytes(*bytes))
-}
-
-/// The state of a log besides its entries.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct LogSummary {
-    /// The Raft id of the log's owner; zero if it has none.
-    pub(super) owner: u64,
-    pub(super) ends: LogEnds,
 }
 
 /// How a segment begins: what is known without the segments before it.

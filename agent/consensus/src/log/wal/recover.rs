@@ -10,9 +10,9 @@ use std::io;
 use bytes::Bytes;
 
 use crate::format::of_another_version;
+use crate::log::index::{Index, PayloadPlace, Record};
 use crate::log::wal::flush::Tail;
-use crate::log::wal::index::{Index, PayloadPlace};
-use crate::log::wal::record::{self, FRAME_ALIGN, FRAME_HEAD_BYTES, MAGIC, Record};
+use crate::log::wal::record::{self, FRAME_ALIGN, FRAME_HEAD_BYTES, MAGIC};
 use crate::log::wal::record::{Seal, SegmentHead};
 use crate::log::wal::segments::Segments;
 

@@ -3,7 +3,7 @@
 //! are kept for what comes, and while there is none one is filled with zeros beforehand.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -13,6 +13,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use rustix::fs::statvfs;
+
+use crate::log::lock_directory;
 
 /// Files kept for what comes. A purge frees a few at once, and they last until the next one: what is worth
 /// a snapshot, with what the last replica waits longer, is six of them.
@@ -25,7 +27,6 @@ const FILL_PAUSE: Duration = Duration::from_millis(10);
 const SEGMENT_EXTENSION: &str = "segment";
 const SPARE_EXTENSION: &str = "spare";
 const PARTIAL: &str = "partial";
-const LOCK: &str = "lock";
 
 /// The directory of one log, locked.
 #[derive(Debug)]
@@ -54,15 +55,7 @@ impl Segments {
     /// When it cannot be created or read, or another process has it.
     pub(super) fn open(path: &Path, segment_bytes: u64) -> io::Result<Self> {
         fs::create_dir_all(path)?;
-        let lock = File::create(path.join(LOCK))?;
-        match lock.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => {
-                let text = format!("the raft log {} is in use by another process", path.display());
-                return Err(io::Error::new(io::ErrorKind::ResourceBusy, text));
-            }
-            Err(TryLockError::Error(error)) => return Err(error),
-        }
+        let lock = lock_directory(path)?;
         let segments = Self {
             path: path.to_owned(),
             segment_bytes,

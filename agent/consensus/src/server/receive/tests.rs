@@ -27,6 +27,7 @@ pub(in crate::server) async fn agent(name: &str, directory: &TempDir) -> Consens
         timing: Timing::safe(),
         voters: VoterPolicy::default(),
         format: FORMAT,
+        modes: crate::ModeSettings::default(),
         zone: None,
     };
     Consensus::open(config, guard_of_a_test(), Clock::start()).await.unwrap()
@@ -34,8 +35,8 @@ pub(in crate::server) async fn agent(name: &str, directory: &TempDir) -> Consens
 
 /// A connection of its own, for snapshots.
 fn link(source: &Consensus, target: &Consensus) -> Arc<Link> {
-    let (caller, address) = (Arc::clone(&source.inner.caller), target.raft_listen_address());
-    Arc::new(Link::new(caller, target.inner.raft_id, address.to_string(), Purpose::Snapshot))
+    let (caller, member) = (Arc::clone(&source.inner.caller), target.this_member().clone());
+    Arc::new(Link::new(caller, target.inner.raft_id, member, Purpose::Snapshot))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -134,6 +134,17 @@ fn a_packet_names_its_sender_and_its_members() {
     assert!(addresses_in(&packet).is_err());
 }
 
+#[test]
+fn an_address_with_a_path_is_no_identity() {
+    for address in ["voter:8770/cluster/backup?", "a@voter:8770", "voter:8770#"] {
+        let swim = "127.0.0.1:1".parse().unwrap();
+        assert!(
+            Identity::new("a".parse().unwrap(), 1, swim, address.into(), None).is_err(),
+            "{address}"
+        );
+    }
+}
+
 proptest! {
     #[test]
     fn garbage_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..PACKET_BYTES_MAX)) {

@@ -6,14 +6,36 @@ use std::io;
 
 use bytes::Bytes;
 
-use crate::log::wal::record::{LogSummary, Record};
-use crate::type_config::LogId;
+use crate::log::LogEnds;
+use crate::type_config::{LogId, Vote};
 
 /// Recent entries kept in memory, so that feeding followers does not read the disk: some seconds of
 /// full load.
 const CACHE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The most entries in that cache. Entries of a light load are small: without this bound, an agent would grow for an hour.
 const CACHE_ENTRIES_MAX: usize = 1_024;
+
+/// One change of a log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Record {
+    Entry(LogId, Bytes),
+    Vote(Vote),
+    /// All entries after this one were removed.
+    Truncate(Option<LogId>),
+    /// All entries up to this one, which is included, may be deleted.
+    Purge(LogId),
+    Committed(LogId),
+    /// The Raft id of the log's owner.
+    Owner(u64),
+}
+
+/// The state of a log besides its entries.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct LogSummary {
+    /// The Raft id of the log's owner; zero if it has none.
+    pub(super) owner: u64,
+    pub(super) ends: LogEnds,
+}
 
 /// The place of an entry's payload.
 #[derive(Debug, Clone, Copy)]
@@ -23,6 +45,13 @@ pub(super) struct PayloadPlace {
     pub(super) offset: u64,
     /// The flush that writes it.
     pub(super) flush: u64,
+}
+
+impl PayloadPlace {
+    /// The place in a log that finds a payload by the index of its entry.
+    pub(super) const fn of_flush(flush: u64) -> Self {
+        Self { segment: 0, offset: 0, flush }
+    }
 }
 
 /// An entry of the log.
@@ -68,6 +97,41 @@ impl Index {
         };
         let (begin, end) = (place(from), place(to));
         self.slots.range(begin..end.max(begin))
+    }
+
+    /// As [`Log::read`](super::Log::read). `payload` fetches the payload of an entry.
+    pub(super) fn read(
+        &self,
+        from: u64,
+        to: u64,
+        bytes_max: usize,
+        payload: impl Fn(&LogEntry) -> io::Result<Bytes>,
+    ) -> io::Result<Vec<(LogId, Bytes)>> {
+        let mut entries = Vec::new();
+        let mut bytes: usize = 0;
+        for slot in self.range(from, to) {
+            bytes = bytes.saturating_add(slot.bytes);
+            if bytes > bytes_max && !entries.is_empty() {
+                break;
+            }
+            entries.push((slot.log_id, payload(slot)?));
+        }
+        Ok(entries)
+    }
+
+    /// The Raft id of the log's owner; `None` if the log is new.
+    pub(super) fn owner(&self) -> Option<u64> {
+        Some(self.summary.owner).filter(|owner| *owner != 0)
+    }
+
+    /// The record of how far entries are committed, if that is to be written down now.
+    pub(super) fn mark(&self, committed: Option<LogId>) -> Option<Record> {
+        let ends = self.summary.ends;
+        // A snapshot can be committed beyond the end of the log until the purge that follows it, and
+        // a log that was cut back must not claim more than it holds.
+        committed
+            .filter(|_| committed > ends.committed && committed <= ends.last)
+            .map(Record::Committed)
     }
 
     /// Bytes of the entries with an index of `from` or above.

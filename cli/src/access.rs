@@ -1,0 +1,105 @@
+//! `ringrift token` and `ringrift ca`.
+
+use std::process::ExitCode;
+
+use ringrift_client::Client;
+use ringrift_wire::access::{AuthorityStatus, MadeToken, NewToken, TokenRole, Tokens};
+
+use crate::args;
+use crate::output::{self, Failure};
+
+pub(crate) async fn token(
+    client: &Client,
+    command: args::Token,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let tokens: Tokens = match command {
+        args::Token::Create(args::NewToken { name, role, queue, ttl }) => {
+            let ttl_seconds = ttl.map(|ttl| ttl.as_secs_f64());
+            let usage = "Its holder gives it with --token-file, or as `Authorization: Bearer`.";
+            return create(
+                client,
+                &NewToken { name: Some(name), role: role.into(), queue, ttl_seconds },
+                usage,
+                json,
+            )
+            .await;
+        }
+        args::Token::Ls => client.get("/tokens").await?,
+        args::Token::Revoke { name } => {
+            let left = client.delete(&format!("/tokens/{name}"), &()).await?;
+            output::note(&format!("the token {name} is revoked"));
+            left
+        }
+    };
+    if json {
+        return output::json(&tokens).map(|()| ExitCode::SUCCESS);
+    }
+    let mut table = output::table(&["token", "role", "queue", "ends"]);
+    for token in tokens.tokens {
+        let role =
+            if token.used { format!("{} (used)", token.role) } else { token.role.to_string() };
+        let ends = token.expires_at.map_or_else(|| "never".to_owned(), output::moment);
+        table.add_row([token.name, role, token.queue.unwrap_or_else(|| "all".to_owned()), ends]);
+    }
+    output::print_table(&table);
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Prints the token alone on standard output, so that it can go into a file.
+async fn create(
+    client: &Client,
+    wanted: &NewToken,
+    usage: &str,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let made: MadeToken = client.post("/tokens", wanted).await?;
+    if json {
+        return output::json(&made).map(|()| ExitCode::SUCCESS);
+    }
+    output::line(&made.token);
+    output::note(&format!("This is the token {}. No command shows it again. {usage}", made.name));
+    Ok(ExitCode::SUCCESS)
+}
+
+pub(crate) async fn authority(
+    client: &Client,
+    command: args::Authority,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let status: AuthorityStatus = match &command {
+        args::Authority::Invite { ttl } => {
+            let wanted = NewToken {
+                name: None,
+                role: TokenRole::Join,
+                queue: None,
+                ttl_seconds: Some(ttl.as_secs_f64()),
+            };
+            let usage =
+                "One agent joins with it: ringrift-agent --join HOST:PORT --join-token TOKEN";
+            return create(client, &wanted, usage, json).await;
+        }
+        args::Authority::Ls | args::Authority::Certificate => client.get("/ca").await?,
+        args::Authority::Revoke(node) => {
+            client.delete(&format!("/ca/identities/{}", node.node_id), &()).await?
+        }
+        args::Authority::Rotate => client.post("/ca/rotate", &()).await?,
+    };
+    if json {
+        return output::json(&status).map(|()| ExitCode::SUCCESS);
+    }
+    if matches!(command, args::Authority::Certificate) {
+        output::line(status.certificates.trim_end());
+        return Ok(ExitCode::SUCCESS);
+    }
+    let rotating =
+        if status.rotating { "; a new key replaces it within three minutes" } else { "" };
+    output::line(&format!("gossip key: generation {}{rotating}", status.gossip_generation));
+    let mut table = output::table(&["node", "identity", "certificate ends"]);
+    for identity in status.identities {
+        let state = if identity.revoked { "revoked" } else { "valid" };
+        table.add_row([identity.node_id, state.to_owned(), output::moment(identity.expires_at)]);
+    }
+    output::print_table(&table);
+    Ok(ExitCode::SUCCESS)
+}

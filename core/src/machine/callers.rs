@@ -1,0 +1,175 @@
+//! Tokens and identities, the rights of their callers, and the record of which caller did what.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::access::{Access, AccessChange, Principal, Role};
+use crate::command::{Command, Refusal, Reply};
+use crate::event::Event;
+use crate::id::{CallerName, QueueName, RunId, SessionId, WorkId};
+use crate::machine::{Grants, Machine, invalid};
+use crate::queue::item::{NewItem, Predecessor};
+use crate::queue::resources::ReportedBy;
+
+/// The callers that caused events, runs and sessions.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Authors {
+    /// By the number of the event; at most as many as events are kept.
+    events: BTreeMap<u64, CallerName>,
+    /// For runs that are kept.
+    pub(super) runs: BTreeMap<RunId, CallerName>,
+    /// For open sessions.
+    pub(super) sessions: BTreeMap<SessionId, CallerName>,
+}
+
+impl Machine {
+    /// The tokens, the identities, and the rotations of the gossip key.
+    #[must_use]
+    pub fn access(&self) -> &Access {
+        &self.facts.access
+    }
+
+    /// The caller whose request caused an event; `None` if the cluster acted by itself.
+    #[must_use]
+    pub fn author_of_event(&self, seq: u64) -> Option<&CallerName> {
+        self.facts.authors.events.get(&seq)
+    }
+
+    /// The caller that submitted a run.
+    #[must_use]
+    pub fn author_of_run(&self, run: &RunId) -> Option<&CallerName> {
+        self.facts.authors.runs.get(run)
+    }
+
+    /// Whether an item is known and in this queue.
+    #[must_use]
+    pub fn has_item_in(&self, queue: &QueueName, id: WorkId) -> bool {
+        self.find(id).is_some_and(|item| item.request.queue == *queue)
+    }
+
+    /// Whether a run is known and in this queue.
+    #[must_use]
+    pub fn has_run_in(&self, queue: &QueueName, id: &RunId) -> bool {
+        self.run(id).is_some_and(|run| run.queue == *queue)
+    }
+
+    /// Checks the limits of a caller that its route does not show: its sessions, its queue, and its node. The leader calls
+    /// this before it proposes, so a change of these rules cannot make replicas differ.
+    ///
+    /// # Errors
+    /// A sentence for the caller.
+    pub fn check_rights(&self, caller: &Principal, command: &Command) -> Result<(), String> {
+        let Principal { name, role, queue } = caller;
+        match (command, queue) {
+            _ if *role == Role::Operate => Ok(()),
+            (Command::InSession { session, .. } | Command::CloseSession { session }, _)
+                if self.facts.sessions.get(session).is_some()
+                    && self.facts.authors.sessions.get(session) != Some(name) =>
+            {
+                Err(format!("{name} has not opened the session {session}"))
+            }
+            (Command::InSession { command, .. }, _) => self.check_rights(caller, command),
+            (Command::Complete { then, .. }, _) if !then.is_empty() => {
+                Err(format!("{name} may complete items, but not add others"))
+            }
+            (command, _)
+                if *role == Role::Node && !self.is_own_business(name.as_str(), command) =>
+            {
+                Err(format!("the node {name} may not speak for another node, or for an operator"))
+            }
+            (command, Some(queue)) if !self.stays_in(queue, command) => Err(format!(
+                "{name} may use the queue {queue} only; name that queue, or a run or item of it"
+            )),
+            (_, Some(_) | None) => Ok(()),
+        }
+    }
+
+    fn is_own_business(&self, own: &str, command: &Command) -> bool {
+        match command {
+            Command::Claim(claim) | Command::ClaimItem { claim, .. } => claim.node.as_str() == own,
+            Command::Heartbeat { node, .. } => node.as_str() == own,
+            Command::SetCapacity { by, .. } | Command::DrainNode { by, .. } => {
+                *by == ReportedBy::Agent
+            }
+            // With an old token it is refused as fenced, so that its worker stops the task.
+            Command::Start { work_id, token }
+            | Command::Complete { work_id, token, .. }
+            | Command::Fail { work_id, token, .. }
+            | Command::Release { work_id, token, .. } => {
+                let lease = self.item(*work_id).and_then(|item| item.state.lease());
+                lease.is_none_or(|lease| lease.token != *token || lease.node.as_str() == own)
+            }
+            // The routes check the node in these.
+            Command::RecordIncident { .. } | Command::ChangeAccess(AccessChange::Renew(_)) => true,
+            Command::OpenSession | Command::CloseSession { .. } => true,
+            _ => false,
+        }
+    }
+
+    fn stays_in(&self, own: &QueueName, command: &Command) -> bool {
+        let has_run = |run| self.has_run_in(own, run);
+        let is_own = |item: &NewItem| {
+            item.queue == *own
+                && item.after.iter().all(|first| match first.on {
+                    Predecessor::Item(id) => self.has_item_in(own, id),
+                    Predecessor::Earlier(_) => true,
+                })
+        };
+        match command {
+            Command::OpenSession | Command::CloseSession { .. } => true,
+            Command::Enqueue(items) => items.iter().all(is_own),
+            Command::EnqueueArray { request, count: _ } => is_own(request),
+            Command::SubmitRun { queue, .. } => queue == own,
+            Command::SubmitRunAfter { queue, owner: None, after, .. } => {
+                queue == own && after.iter().all(has_run)
+            }
+            Command::CancelRun { run }
+            | Command::CancelTask { run, .. }
+            | Command::ChangeRun { run, .. }
+            | Command::RetryRun { run, .. }
+            | Command::ForgetRun { run } => has_run(run),
+            Command::Cancel { work_id } | Command::Redrive { work_id } => {
+                self.has_item_in(own, *work_id)
+            }
+            _ => false,
+        }
+    }
+
+    pub(super) fn change_access(&mut self, change: &AccessChange) -> Result<Reply, Refusal> {
+        let access = Arc::make_mut(&mut self.facts.access);
+        let is_new = access.apply(change, self.facts.now);
+        if is_new.map_err(|(field, problem)| invalid(field, problem))? {
+            self.record(Event::AccessChanged(change.clone()));
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Carries out a command, and records `caller` as the author of its events and of the runs that they submit.
+    pub(super) fn carry_out_for(
+        &mut self,
+        caller: &CallerName,
+        command: &Command,
+        expired: u32,
+        grants: &mut Grants,
+    ) -> Result<Reply, Refusal> {
+        let before = self.facts.events.last;
+        let reply = self.carry_out(command, expired, grants);
+        let (events, authors) = (&self.facts.events, &mut self.facts.authors);
+        if let Ok(Reply::SessionOpened(session)) = &reply {
+            authors.sessions.insert(*session, caller.clone());
+        }
+        for seq in before.saturating_add(1)..=events.last {
+            authors.events.insert(seq, caller.clone());
+            if let Some(Event::RunSubmitted { run, .. }) = events.kept.get(&seq).map(|it| &it.event)
+            {
+                authors.runs.insert(run.clone(), caller.clone());
+            }
+        }
+        authors.events = authors.events.split_off(&events.first_kept());
+        reply
+    }
+}
