@@ -9,16 +9,13 @@ use ringrift_trust::{Standing, Trust};
 use ringrift_wire::access::KeysInForce;
 
 use crate::identity::{IdentityError, OwnIdentity};
-use crate::peers::Peers;
+use crate::peers::{Peers, Revoked};
 use crate::requests::Requests;
 
 /// Time between two questions of a client. A step of a rotation takes a minute, so two questions in a row may fail.
 const CLIENT_PAUSE: Duration = Duration::from_secs(20);
 /// Time until a client asks the next agent, and until a replica looks again during a rotation.
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
-
-/// The field of the problem that refuses a revoked node, and no other caller.
-pub(crate) const REVOKED_FIELD: &str = "certificate";
 
 /// The standing by a replica's log.
 fn standing(replica: &Consensus) -> Standing {
@@ -104,12 +101,9 @@ async fn follow_replicas(
             requests.any_replica().or(in_turn)
         };
         let Some(address) = address else { break };
-        let keys = match peers.ask_or_refusal::<KeysInForce>(&address, "/ca/keys").await {
-            Some(Err(problem)) if problem.field.as_deref() == Some(REVOKED_FIELD) => {
-                return Err(IdentityError::Revoked);
-            }
-            reply => reply.and_then(Result::ok).filter(|keys| keys.log_index >= log_index),
-        };
+        let keys = peers.ask_or_revoked::<KeysInForce>(&address, "/ca/keys").await;
+        let keys = keys.map_err(|Revoked| IdentityError::Revoked)?;
+        let keys = keys.filter(|keys| keys.log_index >= log_index);
         has_failed = keys.is_none();
         let Some(keys) = keys else {
             tokio::time::sleep(SHORT_PAUSE).await;

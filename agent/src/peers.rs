@@ -25,6 +25,15 @@ pub(crate) const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// A question that this agent asks for itself, such as for a status view.
 pub(crate) const ASK_PATIENCE: Duration = Duration::from_secs(1);
 
+/// The name of the TLS alert that refuses a new connection of a revoked node.
+const REVOKED_ALERT: &str = "CertificateRevoked";
+/// The field of the problem that refuses a revoked node on a connection that is open already.
+pub(crate) const REVOKED_FIELD: &str = "certificate";
+
+/// The cluster has revoked the identity of this agent.
+#[derive(Debug)]
+pub(crate) struct Revoked;
+
 /// The way to other agents; cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Peers {
@@ -67,23 +76,29 @@ impl From<reqwest::Error> for Lost {
 impl Peers {
     /// The JSON reply of an agent to a `GET`; `None` if it refuses, or does not reply soon.
     pub(crate) async fn ask<T: DeserializeOwned>(&self, address: &str, path: &str) -> Option<T> {
-        self.ask_or_refusal(address, path).await?.ok()
+        self.ask_or_revoked(address, path).await.ok()?
     }
 
-    /// As [`Peers::ask`], but a refusal returns its problem.
-    pub(crate) async fn ask_or_refusal<T: DeserializeOwned>(
+    /// As [`Peers::ask`], but it tells a refusal of this agent's identity from other failures.
+    pub(crate) async fn ask_or_revoked<T: DeserializeOwned>(
         &self,
         address: &str,
         path: &str,
-    ) -> Option<Result<T, Problem>> {
-        let reply =
-            self.send(Method::GET, address, path, |it| it.timeout(ASK_PATIENCE)).await.ok()?;
-        let (is_success, body) = (reply.status().is_success(), collect_reply(reply).await.ok()?);
+    ) -> Result<Option<T>, Revoked> {
+        let reply = match self.send(Method::GET, address, path, |it| it.timeout(ASK_PATIENCE)).await
+        {
+            Ok(reply) => reply,
+            // The other agent has proved itself by then. Anybody could send an alert during the handshake.
+            Err(Lost::Unanswered(cause)) if cause.ends_with(REVOKED_ALERT) => return Err(Revoked),
+            Err(_) => return Ok(None),
+        };
+        let is_success = reply.status().is_success();
+        let body = collect_reply(reply).await.unwrap_or_default();
         if is_success {
-            serde_json::from_slice(&body).ok().map(Ok)
-        } else {
-            serde_json::from_slice(&body).ok().map(Err)
+            return Ok(serde_json::from_slice(&body).ok());
         }
+        let field = serde_json::from_slice::<Problem>(&body).ok().and_then(|it| it.field);
+        if field.as_deref() == Some(REVOKED_FIELD) { Err(Revoked) } else { Ok(None) }
     }
 
     /// Calls with the certificate that comes from the guard's secret.

@@ -58,7 +58,10 @@ impl From<ClientError> for Failure {
                 Self { message: error.to_string(), exit: EXIT_UNREACHABLE }
             }
             ClientError::Refused(problem) => {
-                let hint = if problem.status == 401 { NAME_THE_SECRET } else { "" };
+                // The holder of a token that has ended needs a new token, and not the secret.
+                let lacks_secret =
+                    problem.status == 401 && !problem.error.contains("ask for a new");
+                let hint = if lacks_secret { NAME_THE_SECRET } else { "" };
                 Self { message: format!("{problem}.{hint}"), exit: EXIT_FAILED }
             }
             ClientError::Foreign { .. } => Self { message: error.to_string(), exit: EXIT_FAILED },

@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Doors, rights};
 use crate::convert;
-use crate::keys::REVOKED_FIELD;
+use crate::peers::REVOKED_FIELD;
 use crate::requests::caller;
 use crate::requests::failure::Failure;
 

@@ -242,7 +242,10 @@ async fn a_node_joins_once_without_the_secret_works_and_is_shut_out() {
         (&json!(true), &json!(true))
     );
     thief.get::<Value>("/nodes").await.unwrap_err();
-    assert!(node.failure().await.contains("has revoked the identity of this agent"));
+    let (error, directory) = node.failure().await;
+    assert!(error.contains("has revoked the identity of this agent"), "{error}");
+    let again = launch(&format!("--slots 0 {flags}"), directory).await;
+    assert_eq!(again.failure().await.0, error, "a new connection is refused by TLS");
     b.stop().await;
     a.stop().await;
 }

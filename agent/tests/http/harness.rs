@@ -175,10 +175,11 @@ impl Running {
         self.directory.take().unwrap()
     }
 
-    /// Waits until the agent stops by itself, and returns its error.
-    pub(crate) async fn failure(mut self) -> String {
+    /// Waits until the agent stops by itself, and returns its error and its directory.
+    pub(crate) async fn failure(mut self) -> (String, TempDir) {
         let ended = tokio::time::timeout(Duration::from_secs(60), &mut self.task).await;
-        ended.expect("the agent must stop by itself").unwrap().unwrap_err().to_string()
+        let error = ended.expect("the agent must stop by itself").unwrap().unwrap_err();
+        (error.to_string(), self.directory.take().unwrap())
     }
 }
 

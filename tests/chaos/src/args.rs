@@ -26,7 +26,7 @@ pub(crate) struct Args {
     /// Draws the faults and the load [default: another one each time]
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<u64>,
-    /// Requests a second of all clients together, at most
+    /// Requests a second of all clients together, at most. Clients also sleep, so they reach about half of it
     #[arg(long, value_name = "N", default_value_t = 400,
           value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) rate: u32,

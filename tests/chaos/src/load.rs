@@ -22,8 +22,10 @@ use self::worker::Worker;
 use crate::clock;
 use crate::history::{Answer, Ask, Outcome, Recorder};
 
-/// Workers: enough that some are always on their way while others wait for an election.
-const WORKERS: u32 = 24;
+/// The fewest workers: enough that some are always on their way while others wait for an election.
+const WORKERS_MIN: u32 = 24;
+/// A worker sleeps with many of its claims, so it makes about this many calls a second at most.
+const CALLS_OF_WORKER: u32 = 17;
 /// Tasks that take locks.
 const LOCKERS: u32 = 4;
 /// Connections to the leader that the workers share.
@@ -76,20 +78,21 @@ impl Load {
         let mut seeds = StdRng::seed_from_u64(seed);
         let doors = (0..DOORS).map(|number| Door::open(addresses, &format!("chaos-{number}")));
         let doors: Vec<_> = doors.map(|door| door.map(Arc::new)).collect::<Result<_, _>>()?;
-        let pace = Duration::from_secs(1) * (WORKERS + LOCKERS) / rate.max(1);
+        let workers = WORKERS_MIN.max(rate / CALLS_OF_WORKER);
+        let pace = Duration::from_secs(1) * (workers + LOCKERS) / rate.max(1);
         let (doubts, doubted) = mpsc::channel(DOUBTS_MAX);
         let door = |number: u32| Arc::clone(&doors[number as usize % doors.len()]);
         let mut caller = |number: u32| {
             let random = StdRng::seed_from_u64(seeds.random());
             Caller::new(number, door(number), Arc::clone(&recorder), watched.clone(), pace, random)
         };
-        for number in 0..WORKERS {
+        for number in 0..workers {
             tasks.spawn(Worker::new(caller(number), doubts.clone()).run());
         }
-        for number in WORKERS..WORKERS + LOCKERS {
+        for number in workers..workers + LOCKERS {
             tasks.spawn(lockers::run(caller(number)));
         }
-        tasks.spawn(resolve(caller(WORKERS + LOCKERS), doubted));
+        tasks.spawn(resolve(caller(workers + LOCKERS), doubted));
         Ok(Self { recorder, addresses: addresses.to_vec(), phase, tasks })
     }
 
@@ -150,7 +153,8 @@ pub(crate) async fn look_at(
     let ids = open.iter().chain(ended.iter().rev().step_by(step).take(SAMPLE_MAX));
     let (_phase, watched) = watch::channel(Phase::Drain);
     let random = StdRng::seed_from_u64(0);
-    let number = WORKERS + LOCKERS + 1;
+    // No client of the load has this number.
+    let number = u32::MAX;
     let mut caller =
         Caller::new(number, door, Arc::clone(recorder), watched, Duration::ZERO, random);
     for id in ids {
