@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo test verify fix e2e chaos bench bench-queue bench-tasks kills gossip systemd bench-docs wheel empty-root crds image tools sim clean-tools help
+.PHONY: demo test verify fix e2e e2e-long static chaos bench bench-queue bench-tasks kills gossip systemd bench-docs wheel empty-root crds image tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -33,9 +33,15 @@ fix: ## rewrite what can be rewritten: format, lints, generated files
 	cargo xtask crds
 	cargo xtask modules
 
-e2e: tools ## a real three-node Kubernetes, the chart, three examples, an outage of the API server
+e2e: tools image ## a real three-node Kubernetes: the chart, the examples, tenants, the rate of a pool, drains and kills
 	cargo build --release --workspace --bins
-	cargo test --release --workspace --test e2e -- --nocapture
+	RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) cargo test --release --workspace --test e2e -- --nocapture beyond_ci::pools
+
+e2e-long: tools image ## 10,000 objects; then Kueue, an upgrade and back, a new secret, five minutes without the API server
+	@tests/cluster/build-kubernetes neighbours >/dev/null
+	cargo build --release --workspace --bins
+	RINGRIFT_BIN_DIR=$(abspath $(STATIC)) cargo test --release --workspace --test api -- --nocapture beyond_ci
+	RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) cargo test --release --workspace --test e2e -- --nocapture --test-threads 1 beyond_ci::day_two
 
 sim: ## the core, and consensus under it, in seeded worlds; SEEDS=200
 	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)
@@ -72,8 +78,10 @@ systemd: wheel ## the agent under a real systemd with cgroup v2, in an emulated 
 	@tests/packages qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs util-linux binutils
 	@tests/systemd/run $(STATIC)
 
-wheel: ## a Python package with the three static programs inside, in target/wheel
+static:
 	packaging/build-static $(MACHINE) --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
+
+wheel: static ## a Python package with the three static programs inside, in target/wheel
 	@rm -f $(TARGET)/wheel/ringrift-*.whl
 	@clients/python/wheel $(STATIC) $(TARGET)/wheel
 
@@ -85,15 +93,16 @@ bench-docs: ## docs/benchmarks.md and its plots, from the figures of the last be
 	cargo build --release -p ringrift-bench
 	@$(RELEASE)/ringrift-bench --docs docs
 
-crds: ## write the custom resources' YAML from their Rust types
+crds: ## write the custom resources' YAML from their Rust types, and the chart's README from its values
 	cargo xtask crds
 
-image: ## target/image/ringrift.tar, without a container engine (with one: tests/image/Dockerfile)
-	cargo build --release --workspace --bins
-	@tests/image/build $(TARGET)/image
+image: static ## target/image/ringrift.tar, without a container engine (with one: tests/image/Dockerfile)
+	packaging/build-static $(MACHINE) --bins -p ringrift-controller
+	@mkdir -p $(TARGET)/image
+	@tests/image/build $(TARGET)/image/ringrift.tar docker.io/local/ringrift:dev $(STATIC)
 
 tools: ## what the tests need and this machine lacks; the cache is outside of the repository
-	@tests/packages stockfish containerd runc containernetworking-plugins iproute2 nftables openssl curl
+	@tests/packages stockfish containerd runc containernetworking-plugins iproute2 nftables openssl curl prometheus python3
 	@tests/cluster/build-kubernetes >/dev/null
 	@tests/cargo-deny install
 

@@ -1,12 +1,12 @@
 # Is the candidate better than both baselines? The engine is the game runner's own small one, so that
-# nothing but RingRift's image is needed; with an engine of yours, `command` names its program.
+# nothing but RingRift's image is needed; for an engine of yours, see kubernetes/engines.yaml.
 #
 #   ringrift submit --wait -f examples/gauntlet.yaml
 #
 # With Kubernetes:
 #
 #   kubectl apply -f examples/gauntlet.yaml
-#   kubectl wait --for=condition=Complete gauntlets.ringrift.dev/nodes-2000 --timeout=10m
+#   kubectl wait --for=condition=Finished gauntlets.ringrift.dev/nodes-2000 --timeout=10m
 #   kubectl get rrg nodes-2000
 apiVersion: ringrift.dev/v1alpha1
 kind: Gauntlet
@@ -16,22 +16,22 @@ spec:
   candidate:
     name: nodes-2000
     command: ["own"]
-    nodes: 2000
+    limit: {nodes: 2000}
   baselines:
     - name: nodes-600
       command: ["own"]
-      nodes: 600
+      limit: {nodes: 600}
     - name: nodes-250
       command: ["own"]
-      nodes: 250
+      limit: {nodes: 250}
   play:
     seed: 7
     openingPlies: 8
     pliesMax: 200
-    window: 12
-  stop:
+  parallelism: 12
+  test:
     pairsMin: 12
     pairsMax: 120
     model: Normalized
-    elo0Milli: 0
-    elo1Milli: 150000
+    elo0: 0
+    elo1: 150

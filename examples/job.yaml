@@ -1,5 +1,5 @@
 # The same task twenty times, four at once. A task finds its number in RINGRIFT_INDEX; this one does
-# not look. The program must be on the agents' machines or in their image. No shell reads the command; for one
+# not look. For a program of your own image, see kubernetes/pool.yaml. No shell reads the command; for one
 # write ["sh", "-c", "..."], if the machine or image has one.
 #
 #   ringrift submit --wait -f examples/job.yaml
@@ -7,19 +7,18 @@
 # With Kubernetes:
 #
 #   kubectl apply -f examples/job.yaml
-#   kubectl wait --for=condition=Complete jobs.ringrift.dev/versions --timeout=5m
+#   kubectl wait --for=condition=Finished jobs.ringrift.dev/versions --timeout=5m
 #   kubectl get rrj versions
 apiVersion: ringrift.dev/v1alpha1
 kind: Job
 metadata:
   name: versions
 spec:
-  command: ["ringrift", "--version"]
+  template:
+    command: ["ringrift", "--version"]
   completions: 20
   parallelism: 4
   maxAttempts: 3
-  timeoutSeconds: 60
-  # A tenant's queue, which somebody has to make first (docs/operations.md); `default` is always there.
-  queue: default
-  # What each task reserves on its node. A whole GPU device would be `gpuMilli: 1000`.
-  # resources: {cpuMilli: 500, memoryMib: 256}
+  taskTimeoutSeconds: 60
+  # What each task reserves. A quarter of a GPU would be `gpu: 250m`.
+  # resources: {cpu: 500m, memory: 256Mi}

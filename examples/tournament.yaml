@@ -6,7 +6,7 @@
 # With Kubernetes:
 #
 #   kubectl apply -f examples/tournament.yaml
-#   kubectl wait --for=condition=Complete tournaments.ringrift.dev/three-depths --timeout=10m
+#   kubectl wait --for=condition=Finished tournaments.ringrift.dev/three-depths --timeout=10m
 #   kubectl get rrt three-depths
 apiVersion: ringrift.dev/v1alpha1
 kind: Tournament
@@ -16,13 +16,13 @@ spec:
   contestants:
     - name: depth-1
       command: ["own"]
-      depth: 1
+      limit: {depth: 1}
     - name: depth-2
       command: ["own"]
-      depth: 2
+      limit: {depth: 2}
     - name: nodes-500
       command: ["own"]
-      nodes: 500
+      limit: {nodes: 500}
   play:
     seed: 11
     pliesMax: 160

@@ -25,7 +25,12 @@ pub(crate) enum Part {
 pub(crate) type Case = (Part, [Value; 2], Option<[&'static str; 2]>);
 
 pub(crate) fn cases() -> Vec<Case> {
-    [contestants(), games(), processes(), jobs(), gauntlets(), tournaments()].concat()
+    let in_template = |(part, [object, agents], refusal): Case| {
+        (part, [json!({ "template": with(json!({ "command": ["x"] }), &object) }), agents], refusal)
+    };
+    let processes = processes().into_iter().map(in_template).collect();
+    [contestants(), limits(), games(), processes, jobs(), gauntlets(), rates(), tournaments()]
+        .concat()
 }
 
 /// `whole` with the fields of a case.
@@ -54,7 +59,6 @@ fn accepted(part: Part, object: Value, agents: Value) -> Case {
 }
 
 fn contestants() -> Vec<Case> {
-    let bad = |object, said, agents, field| refused(Part::Contestant, object, said, agents, field);
     let good = |object, agents| accepted(Part::Contestant, object, agents);
     let command = |words: Value| {
         let agents = json!({ "argv": words });
@@ -92,33 +96,45 @@ fn contestants() -> Vec<Case> {
         options(many(65)),
         good(json!({ "options": many(64) }), json!({ "options": many(64) })),
         good(named(128), named(128)),
-        bad(json!({ "nodes": 0 }), "nodes", json!({ "limit": { "nodes": 0 } }), "limit"),
+    ]
+}
+
+fn limits() -> Vec<Case> {
+    let bad = |object, said, agents, field| refused(Part::Contestant, object, said, agents, field);
+    let good = |object, agents| accepted(Part::Contestant, object, agents);
+    vec![
         bad(
-            json!({ "nodes": null, "depth": 246 }),
+            json!({ "limit": { "nodes": 0 } }),
+            "nodes",
+            json!({ "limit": { "nodes": 0 } }),
+            "limit",
+        ),
+        bad(
+            json!({ "limit": { "depth": 246 } }),
             "depth",
             json!({ "limit": { "depth": 246 } }),
             "limit",
         ),
-        good(json!({ "nodes": null, "depth": 245 }), json!({ "limit": { "depth": 245 } })),
+        good(json!({ "limit": { "depth": 245 } }), json!({ "limit": { "depth": 245 } })),
         // An engine is silent for 10 s at most.
         bad(
-            json!({ "nodes": null, "moveTimeMilliseconds": 10_000 }),
+            json!({ "limit": { "moveTimeMilliseconds": 10_000 } }),
             "moveTimeMilliseconds",
             json!({ "limit": { "movetime_ms": 10_000 } }),
             "limit",
         ),
         bad(
-            json!({ "nodes": null, "clock": { "baseMilliseconds": 0 } }),
-            "baseMilliseconds",
-            json!({ "limit": { "clock": { "base_ms": 0 } } }),
+            json!({ "limit": { "clock": "0+1" } }),
+            "clock",
+            json!({ "limit": { "clock": { "base_ms": 0, "increment_ms": 1_000 } } }),
             "limit",
         ),
         good(
-            json!({ "nodes": null, "clock": { "baseMilliseconds": 10_000, "incrementMilliseconds": 100 } }),
+            json!({ "limit": { "clock": "10+0.1" } }),
             json!({ "limit": { "clock": { "base_ms": 10_000, "increment_ms": 100 } } }),
         ),
         good(
-            json!({ "nodes": null, "moveTimeMilliseconds": 9_999 }),
+            json!({ "limit": { "moveTimeMilliseconds": 9_999 } }),
             json!({ "limit": { "movetime_ms": 9_999 } }),
         ),
     ]
@@ -203,17 +219,17 @@ fn jobs() -> Vec<Case> {
     let command = |bytes: usize| {
         let arguments = ["a".repeat(32_768), "a".repeat(32_767)];
         let words = json!(["x".repeat(bytes - 65_535), arguments[0], arguments[1]]);
-        [json!({ "command": words }), json!({ "argv": words })]
+        [json!({ "template": { "command": words } }), json!({ "argv": words })]
     };
     let labels = |bytes: usize| {
         let labels = json!({ "pool": "\u{e9}".repeat(bytes / 2) });
-        [json!({ "nodeLabels": labels }), json!({ "labels": labels })]
+        [json!({ "placement": { "nodeLabels": labels } }), json!({ "labels": labels })]
     };
     let numbers = [
         number("completions", "completions", 1_000_000),
         number("parallelism", "parallelism", 20_000),
         number("maxAttempts", "max_attempts", 100),
-        number("timeoutSeconds", "timeout_seconds", 2_678_400),
+        number("taskTimeoutSeconds", "timeout_seconds", 2_678_400),
         number("priority", "priority", 100),
     ];
     let table = json!([{ "lr": 0.1, "big": true }, { "lr": "low", "big": false }]);
@@ -221,7 +237,7 @@ fn jobs() -> Vec<Case> {
     let others = vec![
         accepted(
             Part::Job,
-            json!({ "command": words, "each": table }),
+            json!({ "template": { "command": words, "each": table } }),
             json!({ "argv": words, "each": table }),
         ),
         (Part::Job, command(65_537), Some(["command", "argv"])),
@@ -230,17 +246,29 @@ fn jobs() -> Vec<Case> {
         (Part::Job, labels(128), None),
         refused(
             Part::Job,
-            json!({ "env": [{ "name": "RINGRIFT_RUN", "value": "" }] }),
+            json!({ "template": { "command": ["x"], "env": [{ "name": "RINGRIFT_RUN", "value": "" }] } }),
             "RINGRIFT_",
             json!({ "env": { "RINGRIFT_RUN": "" } }),
             "env",
         ),
         refused(
             Part::Job,
-            json!({ "resources": { "gpuMilli": 1_500 } }),
-            "gpuMilli",
+            json!({ "resources": { "gpu": "1500m" } }),
+            "resources.gpu",
             json!({ "resources": { "gpus": 1.5 } }),
             "resources.gpus",
+        ),
+        accepted(
+            Part::Job,
+            json!({ "resources": { "cpu": "500m", "memory": "1.5Gi", "gpu": 2, "disk": "1G" }, "retryOn": ["exit:75", "memory"] }),
+            json!({ "resources": { "cpu": 0.5, "memory_mib": 1_536, "gpus": 2.0, "disk_free_mib": 954 }, "retry_on": ["exit:75", "memory"] }),
+        ),
+        refused(
+            Part::Job,
+            json!({ "retryOn": ["rain"] }),
+            "retryOn",
+            json!({ "retry_on": ["rain"] }),
+            "retry_on",
         ),
     ];
     [numbers.concat(), others].concat()
@@ -249,7 +277,7 @@ fn jobs() -> Vec<Case> {
 /// Contestants in both spellings.
 fn players(count: usize) -> [Value; 2] {
     let names = || (0..count).map(|at| format!("p{at}"));
-    let object = |name| json!({ "name": name, "command": ["own"], "nodes": 9 });
+    let object = |name| json!({ "name": name, "command": ["own"], "limit": { "nodes": 9 } });
     let agents = |name| json!({ "name": name, "argv": ["own"], "limit": { "nodes": 9 } });
     [names().map(object).collect(), names().map(agents).collect()]
 }
@@ -258,7 +286,7 @@ fn gauntlets() -> Vec<Case> {
     let against = |count: usize, pairs_max: u32| {
         let [object, agents] = players(count);
         [
-            json!({ "baselines": object, "stop": { "pairsMax": pairs_max }, "play": { "window": 20_000 } }),
+            json!({ "baselines": object, "test": { "pairsMax": pairs_max }, "parallelism": 20_000 }),
             json!({ "baselines": agents, "stop": { "pairs_max": pairs_max }, "play": { "window": 20_000 } }),
         ]
     };
@@ -268,7 +296,7 @@ fn gauntlets() -> Vec<Case> {
     };
     let hypotheses = |name: &str, elo1: i32| {
         [
-            json!({ "stop": { "baselines": { name: { "elo0Milli": 0, "elo1Milli": elo1 } } } }),
+            json!({ "test": { "baselines": { name: { "elo0": 0, "elo1": format!("0.{elo1:03}") } } } }),
             json!({ "stop": { "baselines": { name: { "elo0_milli": 0, "elo1_milli": elo1 } } } }),
         ]
     };
@@ -277,18 +305,28 @@ fn gauntlets() -> Vec<Case> {
         (Part::Gauntlet, against(64, 100), Some(["baselines", "baselines"])),
         (Part::Gauntlet, against(63, 15_874), Some(["pairsMax", "stop.pairs_max"])),
         (Part::Gauntlet, against(63, 15_873), None),
-        (Part::Gauntlet, hypotheses("nobody", 1), Some(["stop.baselines", "stop.baselines"])),
+        (Part::Gauntlet, hypotheses("nobody", 1), Some(["test.baselines", "stop.baselines"])),
         (Part::Gauntlet, hypotheses("old", 0), Some(["baselines", "stop.baselines.old"])),
         (Part::Gauntlet, hypotheses("old", 1), None),
         bad(
-            json!({ "stop": { "pairsMin": 11, "pairsMax": 10 } }),
+            json!({ "test": { "pairsMin": 11, "pairsMax": 10 } }),
             "pairsMin",
             json!({ "stop": { "pairs_min": 11, "pairs_max": 10 } }),
             "stop.pairs_min",
         ),
-        play(json!({ "window": 0 }), "window", json!({ "window": 0 }), "play.window"),
+        bad(
+            json!({ "parallelism": 0 }),
+            "parallelism",
+            json!({ "play": { "window": 0 } }),
+            "play.window",
+        ),
         play(json!({ "workingDir": "exp" }), "workingDir", json!({ "cwd": "exp" }), "play.cwd"),
-        play(json!({ "window": 20_001 }), "window", json!({ "window": 20_001 }), "play.window"),
+        bad(
+            json!({ "parallelism": 20_001 }),
+            "parallelism",
+            json!({ "play": { "window": 20_001 } }),
+            "play.window",
+        ),
         play(
             json!({ "replyTimeoutSeconds": 3_601 }),
             "replyTimeoutSeconds",
@@ -301,6 +339,29 @@ fn gauntlets() -> Vec<Case> {
             "openingPlies",
             json!({ "opening_plies": 2 }),
             "play.opening_plies",
+        ),
+    ]
+}
+
+fn rates() -> Vec<Case> {
+    let bad = |object, said, agents, field| refused(Part::Gauntlet, object, said, agents, field);
+    vec![
+        bad(
+            json!({ "test": { "falsePromotion": "0.0%" } }),
+            "falsePromotion",
+            json!({ "stop": { "alpha_ppm": 0 } }),
+            "stop",
+        ),
+        bad(
+            json!({ "test": { "falseRejection": "50%" } }),
+            "falseRejection",
+            json!({ "stop": { "beta_ppm": 500_000 } }),
+            "stop",
+        ),
+        accepted(
+            Part::Gauntlet,
+            json!({ "test": { "elo0": "-1.5", "elo1": 5, "falsePromotion": "0.1%" } }),
+            json!({ "stop": { "elo0_milli": -1_500, "elo1_milli": 5_000, "alpha_ppm": 1_000 } }),
         ),
     ]
 }

@@ -13,7 +13,7 @@ use ringrift_wire::{HTTP_PORT, RAFT_PORT, SWIM_PORT};
 ///
 /// Without flags it starts a new cluster on this machine. With --join it joins an existing cluster.
 /// `ringrift-agent restore` starts a new cluster from a backup, or from the copy of the only agent that is left.
-/// `ringrift-agent probe` shows the GPUs of this machine.
+/// `ringrift-agent probe` shows the GPUs of this machine. `ringrift-agent runner` serves a pool in a pod.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "ringrift-agent", version)]
 pub struct Args {

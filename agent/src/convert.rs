@@ -24,6 +24,7 @@ use ringrift_core::queue::item::{
 use ringrift_core::queue::resources::Demand;
 use ringrift_core::queue::why::Reason;
 use ringrift_core::run::RunSpec;
+use ringrift_core::run::trial;
 use ringrift_core::time::{Moment, Span};
 use ringrift_wire::problem::Code;
 use ringrift_wire::status::Role;
@@ -255,6 +256,7 @@ pub(crate) fn claim(claim: work::Claim) -> Result<(command::Claim, Wanted), Fail
     }
     let node = id("node_id", &node_id)?;
     let claim = command::Claim { node, capabilities, labels, work_types, limit: max_items, lease };
+    ringrift_core::machine::check_claim(&claim)?;
     Ok((claim, wanted))
 }
 
@@ -392,6 +394,7 @@ pub(crate) fn work_result(
     json::check_depth("result", &text)?;
     let pair = match pair_index {
         None => None,
+        Some(trial::INDEX) => pair::of_trial(&json::parse_field("result", result)?)?,
         Some(index) => Some(pair::result(&json::parse_field("result", result)?, index)?),
     };
     Ok(command::WorkResult { text, pair })

@@ -8,27 +8,32 @@
 mod format;
 mod missing;
 mod planner;
+mod runners;
 mod ticker;
 mod voters;
 
 use std::time::Duration;
 
 use ringrift_consensus::Consensus;
+use ringrift_core::id::NodeId;
 use tokio_util::sync::CancellationToken;
 
 use crate::gossip::Gossip;
 
 /// Does the leader's duties until `stop` is cancelled. `restarts_within` is how soon agents that ended are started again.
+/// `has_stream` says whether a node keeps a stream open to this agent.
 pub async fn run(
     consensus: Consensus,
     gossip: Gossip,
     restarts_within: Duration,
+    has_stream: impl Fn(&NodeId) -> bool,
     stop: CancellationToken,
 ) {
     let duties = async {
         tokio::join!(
             go_on(&consensus),
             missing::expire_missing(&consensus, &gossip, restarts_within),
+            runners::forget_gone(&consensus, has_stream),
             voters::keep_voters(&consensus, &gossip),
             format::raise_format(&consensus)
         );

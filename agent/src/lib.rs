@@ -26,6 +26,7 @@ mod relay;
 mod requests;
 pub mod restore;
 pub mod run;
+pub mod runner;
 mod ssh;
 mod stream;
 pub mod tethered;

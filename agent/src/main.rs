@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use ringrift_agent::args::Args;
 use ringrift_agent::config::Config;
 use ringrift_agent::run::{self, RunError, system};
-use ringrift_agent::{check_config, cluster_file, gpus, hidden_token, restore, tethered};
+use ringrift_agent::{check_config, cluster_file, gpus, hidden_token, restore, runner, tethered};
 use ringrift_system::own_process;
 use ringrift_telemetry::logging;
 
@@ -19,6 +19,7 @@ fn main() -> ExitCode {
     let mut words = std::env::args_os().skip(1);
     let started = match words.next() {
         Some(word) if word == "restore" => return restore::main(words),
+        Some(word) if word == "runner" => runner::main(std::env::args_os().skip(1)),
         Some(word) if word == "probe" => return gpus::main(),
         Some(word) if word == tethered::COMMAND => tethered::args()
             .map_err(|error| system("take its settings from the other agent", &error))

@@ -30,7 +30,7 @@ pub(crate) const RELAYED_MAX: usize = 2_048;
 /// without a request, and routers forget idle connections.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
 /// Pause before a stream that has ended is opened again.
-const REOPEN_PAUSE: Duration = Duration::from_secs(1);
+pub(crate) const REOPEN_PAUSE: Duration = Duration::from_secs(1);
 /// Requests to one node without a reply, and how long each waits for its turn.
 const PENDING_MAX: usize = 64;
 const TURN_PATIENCE: Duration = Duration::from_secs(10);

@@ -12,13 +12,17 @@ pub(crate) mod lock;
 pub(crate) mod seen;
 pub(crate) mod session;
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use ringrift_cluster::membership::{Member, State as MemberState};
 use ringrift_consensus::Consensus;
 use ringrift_core::access::Principal;
 use ringrift_core::command::{Command, CommandClass, FORMAT_WITH_MODES, Refusal, Reply};
 use ringrift_core::id::{NodeId, Position};
-use ringrift_core::machine::Machine;
+use ringrift_core::machine::{Claimer, Explainer, Machine};
 use ringrift_core::mode::{ModeState, ModeWish};
+use ringrift_core::queue::pool::Obstacle;
 use ringrift_system::clock::Clock;
 use ringrift_wire::problem::Code;
 use tokio::sync::{Semaphore, watch};
@@ -49,8 +53,14 @@ pub(crate) struct Requests {
     pub(crate) claims: ClaimQueue,
     /// Requests that wait for locks.
     pub(crate) locks: LockWaits,
+    /// The obstacles of pools by their names, as the controller has last told them to this agent.
+    pub(crate) obstacles: watch::Sender<Arc<BTreeMap<String, Obstacle>>>,
     /// Places for requests that wait.
     pub(crate) waits: Semaphore,
+    /// The shares of namespaces: of those places, of connections, and of the streams of runners.
+    pub(crate) wait_shares: admission::Shares,
+    pub(crate) connection_shares: admission::Shares,
+    pub(crate) stream_shares: admission::Shares,
     /// Why the agent is not part of a cluster yet; `None` once it is.
     pub(crate) joining: watch::Receiver<Option<String>>,
     /// Cancelled when the agent begins to stop. Requests that wait get their reply then.
@@ -138,6 +148,15 @@ impl Requests {
         let (view, position) = self.replica()?.read(|machine| (look(machine), machine.applied()));
         seen::note(position);
         Ok(view)
+    }
+
+    /// Explains why items wait. `claimers` come from [`Requests::claimers`].
+    pub(crate) fn explainer<'a>(
+        &self,
+        machine: &'a Machine,
+        claimers: &'a [Claimer],
+    ) -> Explainer<'a> {
+        machine.explain(claimers).with_obstacles(self.obstacles.borrow().clone())
     }
 
     /// The place in the log that replies reflect; zero on a client.

@@ -1,7 +1,7 @@
 //! The agent as a whole: its shells are built here, run as one set of tasks, and stopped in order.
 
 mod tasks;
-mod work;
+pub(crate) mod work;
 
 use std::future::Future;
 use std::io;
@@ -39,6 +39,7 @@ use crate::leader;
 use crate::metrics::Metrics;
 use crate::peers::Peers;
 use crate::requests::Requests;
+use crate::requests::admission::{NAMESPACE_CONNECTIONS_MAX, Shares};
 use crate::requests::claim::ClaimQueue;
 use crate::requests::lock::LockWaits;
 
@@ -136,6 +137,20 @@ pub fn system(what: &'static str, cause: &impl ToString) -> RunError {
 /// # Errors
 /// [`RunError`] when it cannot start, or when a part of it fails.
 pub fn blocking(config: Config) -> Result<(), RunError> {
+    until_signal(async |stop| {
+        let agent = Agent::start(config, Clock::start()).await?;
+        #[expect(clippy::print_stdout, reason = "the one line that says where the agent is")]
+        {
+            println!("{}", agent.greeting());
+        }
+        agent.run(stop.cancelled_owned()).await
+    })
+}
+
+/// Runs a program on a new runtime, and cancels its token at SIGTERM or SIGINT.
+pub(crate) fn until_signal(
+    program: impl AsyncFnOnce(CancellationToken) -> Result<(), RunError>,
+) -> Result<(), RunError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -145,18 +160,16 @@ pub fn blocking(config: Config) -> Result<(), RunError> {
             signal(SignalKind::terminate()).map_err(|error| system("wait for SIGTERM", &error))?;
         let mut interrupt =
             signal(SignalKind::interrupt()).map_err(|error| system("wait for SIGINT", &error))?;
-        let agent = Agent::start(config, Clock::start()).await?;
-        #[expect(clippy::print_stdout, reason = "the one line that says where the agent is")]
-        {
-            println!("{}", agent.greeting());
-        }
-        let shutdown = async move {
+        let stop = CancellationToken::new();
+        let signalled = stop.clone();
+        tokio::spawn(async move {
             tokio::select! {
                 _ = terminate.recv() => tracing::info!("stopping on SIGTERM"),
                 _ = interrupt.recv() => tracing::info!("stopping on SIGINT"),
             }
-        };
-        agent.run(shutdown).await
+            signalled.cancel();
+        });
+        program(stop).await
     })
 }
 
@@ -232,7 +245,11 @@ impl Agent {
             metrics: Metrics::new()?,
             claims,
             locks: LockWaits::new(chance),
+            obstacles: watch::Sender::default(),
             waits: Semaphore::new(config.waits_max),
+            wait_shares: Shares::new("waiting requests", config.waits_max / 2),
+            connection_shares: Shares::new("connections", NAMESPACE_CONNECTIONS_MAX),
+            stream_shares: Shares::new("streams", ringrift_core::limits::NAMESPACE_RUNNERS_MAX),
             joining: joining_seen,
             stopping: CancellationToken::new(),
         };
@@ -346,9 +363,16 @@ impl Agent {
         );
         if let Some(consensus) = doors.requests.consensus.clone() {
             let (duties, gossip) = (consensus.clone(), doors.requests.gossip.clone());
-            let stop = stops.duties.clone();
+            let (stop, relay) = (stops.duties.clone(), Arc::clone(&doors.port.relay));
             tasks.spawn(Part::Duties, async move {
-                leader::run(duties, gossip, config.restarts_within, stop).await;
+                leader::run(
+                    duties,
+                    gossip,
+                    config.restarts_within,
+                    |node| relay.has_stream(node),
+                    stop,
+                )
+                .await;
                 Ok(())
             });
             let rediscovery =

@@ -9,6 +9,8 @@
 #[expect(dead_code, reason = "requests are sent one by one, so `check` is of no use")]
 #[path = "../../tests/fuzz.rs"]
 mod fuzz;
+#[path = "../../tests/issuer.rs"]
+mod issuer;
 #[path = "../../tests/specs.rs"]
 mod specs;
 
@@ -30,6 +32,7 @@ mod http {
     mod own_worker;
     mod pages;
     mod pending;
+    mod pools;
     mod recorded;
     mod runs;
     mod stream;

@@ -61,6 +61,7 @@ impl Bench {
             restarts_within,
             lease,
             task_user: None,
+            pod: None,
             gpu_tasks: tokio::sync::mpsc::channel(1).0,
         };
         let client = Client::new(&[address.to_string()], None, PATIENCE).unwrap();

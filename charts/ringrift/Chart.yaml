@@ -9,9 +9,12 @@ home: https://github.com/ringrift/ringrift
 sources:
   - https://github.com/ringrift/ringrift
 keywords: [batch, queue, gpu, chess, elo]
+maintainers:
+  - name: The RingRift developers
+    url: https://github.com/ringrift/ringrift
 annotations:
   artifacthub.io/category: ai-machine-learning
   artifacthub.io/license: Apache-2.0
   artifacthub.io/operator: "true"
-  artifacthub.io/operatorCapabilities: Basic Install
+  artifacthub.io/operatorCapabilities: Seamless Upgrades
   artifacthub.io/prerelease: "true"

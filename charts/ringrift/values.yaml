@@ -3,6 +3,9 @@ nameOverride: ""
 # fullnameOverride replaces the names' whole beginning.
 fullnameOverride: ""
 
+# clusterName names this installation. It serves the objects whose spec.clusterName is the same, so several
+# installations can share a Kubernetes cluster.
+clusterName: default
 # clusterDomain is the domain of the cluster's DNS. The voters know each other by full names in it.
 clusterDomain: cluster.local
 
@@ -13,9 +16,12 @@ image:
   repository: ghcr.io/ringrift/ringrift
   # image.tag is the version; empty for the chart's appVersion.
   tag: ""
+  # image.digest such as sha256:... pins the image, whatever the tag says.
+  digest: ""
   # image.pullPolicy is Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
-  # image.pullSecrets names Secrets of the release's namespace, such as [{name: registry}].
+  # image.pullSecrets names Secrets of the release's namespace, such as [{name: registry}]. Runner pods
+  # pull this image too, with the Secrets of their own namespace.
   pullSecrets: []
 
 # Everybody who has the secret may run programs on every node. Choose exactly one of token, existingSecret
@@ -36,11 +42,11 @@ auth:
 
 networkPolicy:
   # networkPolicy.enabled lets only pods of this release reach the ports on which agents talk to each other
-  # (gossip and raft). The HTTP port stays open to all pods and asks for the secret.
+  # (gossip and raft). The HTTP ports stay open to all pods, for runners and for Prometheus.
   enabled: true
 
-# log.level is a level, or directives such as info,ringrift_agent::http=debug.
 log:
+  # log.level is a level, or directives such as info,ringrift_agent::http=debug.
   level: info
   # log.format is text or json.
   format: json
@@ -58,14 +64,25 @@ voters:
   # voters.zone is what these voters say which machines fail with them (--zone), such as when each zone
   # has a release of its own; empty for none.
   zone: ""
-  # voters.slots is how many tasks a voter runs beside its duties; 0 leaves that to the agents.
+  # voters.zoneFromNode takes that word from the label topology.kubernetes.io/zone, which Kubernetes 1.35 and
+  # later copy from a node to its pods.
+  zoneFromNode: false
+  # voters.slots is how many tasks a voter runs beside its duties. These tasks can read the cluster's secret.
   slots: 0
   # voters.antiAffinity is required (one voter a node) or preferred.
   antiAffinity: required
   # voters.resources of a voter. No limit on processors: it would delay heartbeats.
-  resources:
-    requests: { cpu: 100m, memory: 128Mi }
-    limits: { memory: 2Gi }
+  resources: { requests: { cpu: 100m, memory: 128Mi }, limits: { memory: 2Gi } }
+  # voters.extraArgs are further flags of ringrift-agent.
+  extraArgs: []
+  # voters.extraEnv are further variables, written as in a pod.
+  extraEnv: []
+  # voters.extraVolumes are added to each pod.
+  extraVolumes: []
+  # voters.extraVolumeMounts mounts them.
+  extraVolumeMounts: []
+  # voters.podLabels are added to each pod.
+  podLabels: {}
   # voters.podAnnotations are added to each pod.
   podAnnotations: {}
   # voters.nodeSelector chooses the nodes.
@@ -86,32 +103,57 @@ persistence:
   # persistence.hostPath is the folder on each node. It must exist and belong to user 65532.
   hostPath: /var/lib/ringrift
 
-# An agent on every node runs the work.
+# The pools that the controller makes for objects with an image. For other settings, write a RunnerPool.
+runners:
+  # runners.defaultImage is for objects that name neither an image nor a pool. If it is empty, agents or voters
+  # with slots run such objects, and without those a pool of RingRift's own image.
+  defaultImage: ""
+  # runners.max is the most pods of one pool.
+  max: 64
+  # runners.idleSeconds is for how long a pool keeps pods that its work does not need.
+  idleSeconds: 300
+  # runners.gpuResource is the name by which pods ask for GPUs.
+  gpuResource: nvidia.com/gpu
+
+# For clusters of one tenant: an agent on every node runs objects without an image. Their tasks can read the
+# cluster's secret, and no quota or policy of their namespace applies to them.
 agents:
-  # agents.enabled installs the DaemonSet.
-  enabled: true
+  # agents.enabled installs a DaemonSet of agents. Use it only if you trust everyone who may create a Job.
+  enabled: false
   # agents.slots is how many tasks a node runs at once; null for the number of its processors.
   slots: null
   # agents.capabilities are what items of the queue may ask for, the same on all nodes.
   capabilities: []
-  # agents.labels are what a Job's nodeLabels may ask for, the same on all nodes.
+  # agents.labels are what a Job's placement.nodeLabels may ask for, the same on all nodes.
   labels: {}
-  # agents.resources of an agent together with all tasks that it runs.
-  resources:
-    requests: { cpu: 100m, memory: 128Mi }
+  # agents.resources of an agent together with all tasks that it runs. With `limits: {nvidia.com/gpu: 4}`
+  # it gets four GPUs, finds them, and offers them.
+  resources: { requests: { cpu: 100m, memory: 128Mi } }
+  # agents.extraArgs are further flags of ringrift-agent.
+  extraArgs: []
+  # agents.extraEnv are further variables, written as in a pod.
+  extraEnv: []
+  # agents.extraVolumes are added to each pod.
+  extraVolumes: []
+  # agents.extraVolumeMounts mounts them.
+  extraVolumeMounts: []
+  # agents.podLabels are added to each pod.
+  podLabels: {}
   # agents.podAnnotations are added to each pod.
   podAnnotations: {}
   # agents.nodeSelector chooses the nodes.
   nodeSelector: {}
   # agents.tolerations lets them onto tainted nodes, such as those with GPUs.
   tolerations: []
+  # agents.runtimeClassName is the RuntimeClass of the pods, such as nvidia.
+  runtimeClassName: ""
+  # agents.resourceClaims are those of the pods, for devices by Dynamic Resource Allocation. Name them in
+  # agents.resources.claims too.
+  resourceClaims: []
+  # agents.updateStrategy is RollingUpdate, or OnDelete to leave long tasks alone until you delete their pod.
+  updateStrategy: RollingUpdate
   # agents.maxUnavailable bounds how many nodes an upgrade restarts at once.
   maxUnavailable: 1
-  # agents.extraVolumes are added to each pod, such as a folder with engines and models, or one that is the
-  # workingDir of Jobs.
-  extraVolumes: []
-  # agents.extraVolumeMounts mounts them.
-  extraVolumeMounts: []
   # agents.terminationGracePeriodSeconds is the time to give tasks back.
   terminationGracePeriodSeconds: 60
 
@@ -120,16 +162,22 @@ controller:
   # controller.replicas is 2 for a successor within 15 s.
   replicas: 2
   # controller.watchNamespace restricts the controller to the objects of one namespace; empty for all.
-  # With several installations in one Kubernetes cluster, give each its own: an object is served by the
-  # installation that finds it first.
   watchNamespace: ""
   # controller.lostRuns is what becomes of an object when the agents have lost its run: hold waits for a
   # person or for the old agents, fail ends the object, restart begins the run again from nothing.
   lostRuns: hold
   # controller.resources of a replica.
-  resources:
-    requests: { cpu: 20m, memory: 48Mi }
-    limits: { memory: 512Mi }
+  resources: { requests: { cpu: 20m, memory: 48Mi }, limits: { memory: 512Mi } }
+  # controller.extraArgs are further flags of ringrift-controller.
+  extraArgs: []
+  # controller.extraEnv are further variables, written as in a pod.
+  extraEnv: []
+  # controller.extraVolumes are added to each pod.
+  extraVolumes: []
+  # controller.extraVolumeMounts mounts them.
+  extraVolumeMounts: []
+  # controller.podLabels are added to each pod.
+  podLabels: {}
   # controller.podAnnotations are added to each pod.
   podAnnotations: {}
   # controller.nodeSelector chooses the nodes.
@@ -140,6 +188,22 @@ controller:
 rbac:
   # rbac.create makes the roles that the controller needs, and nothing more.
   create: true
+  # rbac.aggregate adds our kinds to the roles admin, edit and view of Kubernetes. WorkQueues stay with the
+  # administrators of the cluster.
+  aggregate: true
+  # rbac.policies makes admission policies. They limit the controller to the Deployments and pods of pools, and
+  # keep tenants from using the PriorityClass of the release.
+  policies: true
+
+monitoring:
+  # monitoring.podMonitor makes a PodMonitor for voters, agents and controller. It needs the Prometheus operator.
+  podMonitor: false
+  # monitoring.alerts makes a PrometheusRule of files/alerts.yaml. It needs the Prometheus operator.
+  alerts: false
+  # monitoring.dashboard makes a ConfigMap of files/dashboard.json, which the sidecar of Grafana finds.
+  dashboard: false
+  # monitoring.labels are added to those three, such as the label by which your Prometheus selects them.
+  labels: {}
 
 serviceAccount:
   # serviceAccount.create makes the accounts; otherwise they must exist under the names that follow.
@@ -156,8 +220,8 @@ podDisruptionBudget:
   enabled: true
 
 priorityClass:
-  # priorityClass.create makes a class of the release's own, so that no task evicts the queue.
-  create: false
+  # priorityClass.create makes a class of the release's own, so that no runner pod preempts the queue.
+  create: true
   # priorityClass.value orders it among the cluster's.
   value: 1000000
   # priorityClass.existingName names a class of yours for voters, agents and controller.

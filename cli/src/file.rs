@@ -174,7 +174,7 @@ spec:
 apiVersion: ringrift.dev/v1alpha1
 kind: Job
 metadata: {name: sweep, namespace: lab, labels: {app: x}}
-spec: {command: [train], maxAttempts: 2, queue: research}
+spec: {template: {command: [train]}, maxAttempts: 2, queueName: research}
 ";
         let file = RunFile::parse(text).unwrap();
         assert_eq!(

@@ -176,9 +176,12 @@ fn needs(resources: Resources) -> String {
 
 fn show_run(status: &RunStatus) {
     output::line(&format!("run      {} ({})", status.run_id, status.kind));
-    for (title, text) in
-        [("command", &status.command), ("folder", &status.cwd), ("by", &status.submitted_by)]
-    {
+    for (title, text) in [
+        ("command", &status.command),
+        ("folder", &status.cwd),
+        ("pool", &status.pool),
+        ("by", &status.submitted_by),
+    ] {
         if let Some(text) = text {
             output::line(&format!("{title:<8} {text}"));
         }

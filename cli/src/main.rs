@@ -18,6 +18,7 @@ mod forget;
 mod games;
 mod gauntlet;
 mod get;
+mod kubectl;
 mod last;
 mod logs;
 mod ls;
@@ -46,7 +47,16 @@ use clap::Parser;
 use ringrift_client::Client;
 
 fn main() -> ExitCode {
-    let args = args::Args::parse();
+    let words: Vec<_> = std::env::args_os().collect();
+    let parsed = if kubectl::is_plugin(&words) {
+        kubectl::connect(words)
+    } else {
+        Ok((args::Args::parse_from(words), None))
+    };
+    let (args, _tunnel) = match parsed {
+        Ok(parsed) => parsed,
+        Err(failure) => return output::fail(&failure.message, failure.exit),
+    };
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return output::fail(&format!("cannot start: {error}"), 1),

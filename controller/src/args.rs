@@ -43,7 +43,7 @@ pub enum LostRuns {
 /// Settings of `run`.
 #[derive(Debug, Clone, Args)]
 pub struct Settings {
-    /// HTTP address of an agent of the cluster; repeat the flag or separate addresses with commas
+    /// HTTP addresses of all voters, separated by commas. Runners get them too, so they must work in all namespaces
     #[arg(
         long,
         env = "RINGRIFT_AGENTS",
@@ -74,6 +74,10 @@ pub struct Settings {
     #[arg(long, env = "RINGRIFT_WATCH_NAMESPACE", value_name = "NAME")]
     pub watch_namespace: Option<String>,
 
+    /// Handle only the objects whose spec.clusterName is this
+    #[arg(long, env = "RINGRIFT_CLUSTER_NAME", value_name = "NAME", default_value = ringrift_crds::control::DEFAULT)]
+    pub cluster_name: String,
+
     /// Action for an object whose run the agents have lost
     #[arg(
         long,
@@ -95,7 +99,7 @@ pub struct Settings {
     )]
     pub orphans_every: u32,
 
-    /// Name of this replica; it must be unique [default: made from the process id]
+    /// Name of this replica; it must be unique [default: a random one]
     #[arg(long, env = "POD_NAME", value_name = "NAME")]
     pub identity: Option<String>,
 
@@ -115,6 +119,40 @@ pub struct Settings {
     /// Log filter: a level, or directives such as info,ringrift_controller=debug
     #[arg(long, env = "RINGRIFT_LOG", value_name = "FILTER", default_value = "info")]
     pub log: String,
+
+    /// Settings of pools.
+    #[command(flatten, next_help_heading = "Pools")]
+    pub pools: PoolSettings,
+}
+
+/// Settings of the pods that run work.
+#[derive(Debug, Clone, Args)]
+pub struct PoolSettings {
+    /// RingRift's image, from which an init container copies the runner into each pod
+    #[arg(long, env = "RINGRIFT_RUNNER_IMAGE", value_name = "IMAGE",
+          default_value = concat!("ghcr.io/ringrift/ringrift:", env!("CARGO_PKG_VERSION")))]
+    pub runner_image: String,
+
+    /// Image for objects that name neither an image nor a pool [default: none, so the agents run them]
+    #[arg(long, env = "RINGRIFT_DEFAULT_IMAGE", value_name = "IMAGE")]
+    pub default_image: Option<String>,
+
+    /// The most pods of a pool that the controller makes
+    #[arg(long, env = "RINGRIFT_RUNNERS_MAX", value_name = "N", default_value_t = 64)]
+    pub runners_max: u16,
+
+    /// Seconds for which such a pool keeps pods that its work does not need
+    #[arg(long, env = "RINGRIFT_RUNNERS_IDLE", value_name = "SECONDS", default_value_t = 300)]
+    pub runners_idle: u16,
+
+    /// The resource by which the pods of such a pool ask for GPUs
+    #[arg(
+        long,
+        env = "RINGRIFT_GPU_RESOURCE",
+        value_name = "NAME",
+        default_value = "nvidia.com/gpu"
+    )]
+    pub gpu_resource: String,
 }
 
 #[cfg(test)]

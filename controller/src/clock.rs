@@ -21,12 +21,12 @@ impl Clock {
         Self { start: Instant::now() }
     }
 
-    /// Time since the controller started; never goes back. Everything that is decided rests on it.
+    /// Time since the controller started; never goes back.
     pub(crate) fn monotonic(self) -> Duration {
         self.start.elapsed()
     }
 
-    /// Wall-clock time, for people: it is written into objects and never compared.
+    /// Wall-clock time. It is written into objects, and only their deadlines and TTLs are compared with it.
     #[expect(clippy::unused_self, reason = "a method, so that time has one door")]
     pub(crate) fn wall(self) -> Timestamp {
         Timestamp::now()

@@ -1,5 +1,6 @@
 //! RingRift's Kubernetes controller: turns `Job`, `Gauntlet` and `Tournament` objects into runs on the
-//! agents' queue, and mirrors the runs' progress into the objects' status.
+//! agents' queue, and mirrors the runs' progress into the objects' status. It keeps the pods of each `RunnerPool`, and gives
+//! the agents the queue of each `WorkQueue`.
 //!
 //! It has no state of its own. The specs are in the objects, and the results are with the agents. The id of
 //! a run follows from its object's uid, so any replica can continue the work of another one. Tasks of a run
@@ -7,8 +8,13 @@
 
 pub mod args;
 mod clock;
+mod context;
 mod http;
 mod leadership;
 mod metrics;
+mod pools;
+mod queues;
 mod reconcile;
 pub mod run;
+mod server;
+mod summary;

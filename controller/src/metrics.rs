@@ -3,7 +3,10 @@
 
 use std::time::Duration;
 
-use prometheus::{HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts};
+use prometheus::{
+    Gauge, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts,
+};
+use ringrift_crds::condition::Reason;
 use ringrift_telemetry::metrics::{Metrics as Registry, MetricsError};
 
 /// A reconcile asks the agents and the API server once or twice each.
@@ -41,6 +44,9 @@ pub(crate) struct Metrics {
     abandoned: IntCounterVec,
     orphans: IntCounter,
     leader: IntGauge,
+    active: IntGauge,
+    away: Gauge,
+    troubled: IntGaugeVec,
 }
 
 impl Metrics {
@@ -83,10 +89,37 @@ impl Metrics {
         let leader = registry.register("ringrift_controller_leader", |name| {
             IntGauge::new(name, "1 on the active replica, 0 on the others.")
         })?;
-        Ok(Self { registry, reconciles, durations, status_writes, abandoned, orphans, leader })
+        let active = registry.register("ringrift_controller_active_objects", |name| {
+            IntGauge::new(name, "Jobs, Gauntlets and Tournaments that have not ended.")
+        })?;
+        let away = registry.register("ringrift_controller_agents_away_seconds", |name| {
+            Gauge::new(
+                name,
+                "Time since the agents last had a leader that replied; 0 while they have one.",
+            )
+        })?;
+        let troubled = registry.register("ringrift_controller_pools_lacking_runners", |name| {
+            IntGaugeVec::new(
+                Opts::new(name, "Pools with fewer runners than their work needs, by reason."),
+                &["reason"],
+            )
+        })?;
+        Ok(Self {
+            registry,
+            reconciles,
+            durations,
+            status_writes,
+            abandoned,
+            orphans,
+            leader,
+            active,
+            away,
+            troubled,
+        })
     }
 
-    pub(crate) fn reconciled(&self, kind: &str, outcome: Outcome, took: Duration) {
+    pub(crate) fn reconciled(&self, kind: &str, outcome: Outcome, took: Duration, active: usize) {
+        self.active.set(i64::try_from(active).unwrap_or(i64::MAX));
         self.reconciles.with_label_values(&[kind, outcome.as_str()]).inc();
         self.durations.with_label_values(&[kind]).observe(took.as_secs_f64());
     }
@@ -105,6 +138,21 @@ impl Metrics {
 
     pub(crate) fn leads(&self, leads: bool) {
         self.leader.set(i64::from(leads));
+        if !leads {
+            self.active.set(0);
+            self.away.set(0.0);
+            self.troubled.reset();
+        }
+    }
+
+    pub(crate) fn agents_away(&self, length: Duration) {
+        self.away.set(length.as_secs_f64());
+    }
+
+    /// Sets the reasons of all pools that lack runners.
+    pub(crate) fn pools_seen(&self, reasons: impl Iterator<Item = Reason>) {
+        self.troubled.reset();
+        reasons.for_each(|reason| self.troubled.with_label_values(&[reason.as_str()]).inc());
     }
 
     /// All metrics in Prometheus' text form.

@@ -8,17 +8,20 @@ use kube::api::Api;
 use ringrift_client::{Client as Agents, ClientError};
 use ringrift_crds::{Gauntlet, Job, Tournament};
 use ringrift_telemetry::logging;
+use ringrift_trust::{Secrets, Trust};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use tracing::{error, info};
 
 use crate::args::{Arguments, Command, Settings};
 use crate::clock::Clock;
+use crate::context::{Context, Installation, Outage};
 use crate::http::{Probes, Pulse, serve};
 use crate::leadership::{Elector, Term};
 use crate::metrics::Metrics;
-use crate::reconcile::{Context, Installation, cancel_orphans, look_after};
+use crate::reconcile::{Runs, cancel_orphans, look_after};
+use crate::{pools, queues};
 
 /// Timeout of a call to an agent. A commit takes milliseconds, and a new leader a second or two.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,10 +30,12 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// This comes before the requested filter. The Kubernetes client logs each refusal as an error, but all of
 /// them are logged or handled here.
 const LOG_FILTER_BASE: &str = "kube_client::client::builder=off";
+/// Time between two readings of the token file.
+const TOKEN_PERIOD: Duration = Duration::from_secs(5);
 /// A token is a line of text.
 const TOKEN_BYTES_MAX: u64 = 4_096;
 
-/// Why the controller cannot start.
+/// Why the controller cannot start, or ends by itself.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     /// The definitions cannot be printed.
@@ -67,6 +72,12 @@ pub enum RunError {
         /// Why not.
         cause: String,
     },
+    /// A part of the controller has ended, which should not happen.
+    #[error("{0} has ended unexpectedly; this replica ends, so that another one leads")]
+    Ended(&'static str),
+    /// The system has no random numbers.
+    #[error("cannot draw a name for this replica: {0}; give one with --identity")]
+    Chance(getrandom::Error),
     /// The process cannot listen to signals.
     #[error("signals cannot be awaited: {0}")]
     Signal(#[source] std::io::Error),
@@ -92,26 +103,28 @@ pub async fn execute(arguments: Arguments) -> Result<(), RunError> {
 }
 
 async fn run(settings: Settings) -> Result<(), RunError> {
-    let Settings {
-        agents,
-        token_file,
-        namespace,
-        lease,
-        watch_namespace,
-        lost_runs,
-        orphans_every,
-        identity,
-        listen,
-        log_format,
-        log,
-    } = settings;
-    logging::start(log_format, &format!("{LOG_FILTER_BASE},{log}"))?;
-    let identity =
-        identity.unwrap_or_else(|| format!("ringrift-controller-{}", std::process::id()));
+    logging::start(settings.log_format, &format!("{LOG_FILTER_BASE},{}", settings.log))?;
+    let identity = identity(settings.identity.clone())?;
+    while run_with_token(&settings, identity.clone()).await? == End::TokenChanged {
+        info!("the token file has changed; beginning again with its new content");
+    }
+    Ok(())
+}
+
+/// Why the parts were stopped.
+#[derive(PartialEq, Eq)]
+enum End {
+    Signal,
+    TokenChanged,
+}
+
+async fn run_with_token(settings: &Settings, identity: String) -> Result<End, RunError> {
+    let Settings { namespace, lease, listen, .. } = settings.clone();
     let clock = Clock::start();
     let metrics = Metrics::new()?;
-    let token = token_file.as_deref().map(read_token).transpose()?;
-    let agents = Agents::new(&agents, token, AGENT_TIMEOUT)?;
+    let token = settings.token_file.as_deref().map(read_token).transpose()?;
+    let authorities = token.as_deref().map(authorities).unwrap_or_default();
+    let agents = Agents::new(&settings.agents, token.clone(), AGENT_TIMEOUT)?;
     let kube_config = kube_config().await?;
 
     let refused = |cause: std::io::Error| RunError::Listen {
@@ -142,24 +155,58 @@ async fn run(settings: Settings) -> Result<(), RunError> {
     info!(identity, listen = %listens_on, "controller started");
 
     let kube = kube::Client::try_from(kube_config)?;
-    let context = |uid| {
-        let installation = Installation { name: name.clone(), uid };
-        let (kube, agents, metrics) = (kube.clone(), agents.clone(), metrics.clone());
-        Context::new(kube, agents, &identity, installation, lost_runs, metrics, clock)
+    let context = |uid| Context {
+        kube: kube.clone(),
+        agents: agents.clone(),
+        identity: identity.clone(),
+        installation: Installation { name: name.clone(), uid },
+        settings: settings.clone(),
+        authorities: authorities.clone(),
+        metrics: metrics.clone(),
+        clock,
+        outage: Outage::default(),
+        pool_has_work: Notify::new(),
     };
-    let orphans_every = Duration::from_secs(orphans_every.into());
-    tokio::select! {
-        () = serve_terms(terms, context, watch_namespace, orphans_every) => {}
-        _ = terminate.recv() => info!("ending, since SIGTERM came"),
-        _ = interrupt.recv() => info!("ending, since SIGINT came"),
-    }
+    let outcome = tokio::select! {
+        part = serve_terms(terms, |uid| lead(Arc::new(context(uid)))) => Err(RunError::Ended(part)),
+        _ = terminate.recv() => Ok(End::Signal),
+        _ = interrupt.recv() => Ok(End::Signal),
+        () = changed(settings.token_file.as_deref(), token) => Ok(End::TokenChanged),
+    };
+    info!("ending");
     // The looks in progress were dropped with the select: each is idempotent, and the next leader
     // begins it again. Only now may the Lease go.
     stop_sender.send_replace(true);
     if tokio::time::timeout(SHUTDOWN_TIMEOUT, both_ended(elector, server)).await.is_err() {
         error!("some parts did not end in time");
     }
-    Ok(())
+    outcome
+}
+
+/// Returns when the token file can be read and holds another token.
+async fn changed(path: Option<&Path>, token: Option<String>) {
+    while path.and_then(|path| read_token(path).ok()).is_none_or(|now| Some(now) == token) {
+        tokio::time::sleep(TOKEN_PERIOD).await;
+    }
+}
+
+/// Two replicas with one name would both lead, and the process id is 1 in every container.
+fn identity(given: Option<String>) -> Result<String, RunError> {
+    match given {
+        Some(given) => Ok(given),
+        None => {
+            Ok(format!("ringrift-controller-{:016x}", getrandom::u64().map_err(RunError::Chance)?))
+        }
+    }
+}
+
+/// The public keys of the authorities of a token file, in an order that does not change when its two lines are swapped.
+fn authorities(token: &str) -> Vec<String> {
+    let trust = Secrets::parse(token).ok().and_then(|secrets| Trust::new(secrets, &[]).ok());
+    let mut keys: Vec<String> =
+        trust.iter().flat_map(Trust::pins).map(|pin| pin.to_string()).collect();
+    keys.sort();
+    keys
 }
 
 async fn both_ended(elector: JoinHandle<()>, server: JoinHandle<std::io::Result<()>>) {
@@ -171,31 +218,35 @@ async fn both_ended(elector: JoinHandle<()>, server: JoinHandle<std::io::Result<
     }
 }
 
-/// Looks after the objects while this replica leads. Each term begins anew: with fresh lists and no
-/// memory of the last one.
-async fn serve_terms(
+/// Calls `lead` while this replica leads. Each term begins anew: with fresh lists and no memory of the last one. Returns the name
+/// of a part that has ended, since a replica must not go on leading without it.
+async fn serve_terms<F: Future<Output = &'static str>>(
     mut terms: watch::Receiver<Term>,
-    context: impl Fn(Arc<str>) -> Context,
-    namespace: Option<String>,
-    orphans_every: Duration,
-) {
+    lead: impl Fn(Arc<str>) -> F,
+) -> &'static str {
     loop {
         let Ok(term) = terms.wait_for(Option::is_some).await.map(|term| term.clone()) else {
-            return;
+            return "the election";
         };
         let Some(uid) = term.clone() else { continue };
-        let context = Arc::new(context(uid));
         tokio::select! {
             _ = terms.wait_for(|now| *now != term) => info!("parked: another replica may lead"),
-            ((), (), (), ()) = async {
-                tokio::join!(
-                    cancel_orphans(context.clone(), namespace.clone(), orphans_every),
-                    look_after::<Gauntlet>(context.clone(), namespace.clone()),
-                    look_after::<Job>(context.clone(), namespace.clone()),
-                    look_after::<Tournament>(context.clone(), namespace.clone()),
-                )
-            } => {}
+            part = lead(uid) => return part,
         }
+    }
+}
+
+/// Does the work of the leading replica, until one of its parts ends.
+async fn lead(context: Arc<Context>) -> &'static str {
+    let runs = Arc::new(Runs::new(context.clone()));
+    tokio::select! {
+        () = context.probe() => "the probe of the agents",
+        () = cancel_orphans(&context) => "the search for orphans",
+        () = pools::keep(&context) => "the watch of RunnerPools",
+        () = queues::keep(&context) => "the watch of WorkQueues",
+        () = look_after::<Gauntlet>(runs.clone()) => "the watch of Gauntlets",
+        () = look_after::<Job>(runs.clone()) => "the watch of Jobs",
+        () = look_after::<Tournament>(runs.clone()) => "the watch of Tournaments",
     }
 }
 
@@ -222,5 +273,28 @@ fn read_token(path: &Path) -> Result<String, RunError> {
     match text.trim() {
         "" => Err(refused("it is empty".to_owned())),
         token => Ok(token.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_replicas_without_a_name_do_not_share_one() {
+        assert_ne!(identity(None).unwrap(), identity(None).unwrap());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_replica_does_not_go_on_leading_when_a_part_has_ended() {
+        let (_elector, terms) = watch::channel(Some("lease".into()));
+        let served = serve_terms(terms, async |_| {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            "the watch of Jobs"
+        });
+        assert_eq!(
+            tokio::time::timeout(Duration::from_secs(60), served).await,
+            Ok("the watch of Jobs")
+        );
     }
 }

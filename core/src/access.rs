@@ -12,7 +12,8 @@ use core::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{CallerName, NodeId, QueueName};
-use crate::limits::{IDENTITIES_MAX, IDENTITY_LIFE, TOKENS_MAX};
+use crate::limits::{IDENTITIES_MAX, IDENTITY_LIFE, POD_KEYS_BYTES_MAX, TOKENS_MAX};
+use crate::queue::pool;
 use crate::time::{Moment, Span};
 
 /// The name under which events show a person with the cluster's secret. No token has it.
@@ -38,6 +39,16 @@ pub enum Role {
     Join,
     /// An agent with an identity: it works, gossips, and reports about its own node.
     Node,
+    /// A pod of a [pool]: it claims the items of that pool, and reports about itself.
+    Runner,
+}
+
+impl Role {
+    /// Whether the caller is a node, which speaks for itself only.
+    #[must_use]
+    pub const fn is_node(self) -> bool {
+        matches!(self, Self::Node | Self::Runner)
+    }
 }
 
 /// A caller whose token or identity was checked.
@@ -118,6 +129,8 @@ pub enum AccessChange {
     Revoke(NodeId),
     /// Replaces the gossip key.
     RotateGossipKey,
+    /// Replaces the public keys with which Kubernetes signs the tokens of pods. They are a JSON Web Key Set.
+    TrustPods(String),
 }
 
 /// The generations of the gossip key that are in force.
@@ -139,6 +152,9 @@ pub struct Access {
     rotated: u32,
     /// The beginnings of the later ones, which are at least one step apart. So there are four at most.
     rotations: Vec<Moment>,
+    /// See [`AccessChange::TrustPods`]; empty before the first. Format 4 added them, so a snapshot has them apart.
+    #[serde(skip)]
+    pub(crate) pod_keys: String,
 }
 
 /// Encodes the identities as a list of pairs, since a digest cannot be a key in JSON.
@@ -177,6 +193,12 @@ impl Access {
     #[must_use]
     pub const fn identities(&self) -> &BTreeMap<Digest, NodeIdentity> {
         &self.identities
+    }
+
+    /// The public keys with which Kubernetes signs the tokens of pods; empty if none are known.
+    #[must_use]
+    pub fn pod_keys(&self) -> &str {
+        &self.pod_keys
     }
 
     /// Agents accept a new key from the beginning of its rotation, seal with it after one step, and refuse the old key after
@@ -228,12 +250,19 @@ impl Access {
                 self.rotate(now);
                 Ok(true)
             }
+            AccessChange::TrustPods(keys) if keys.len() > POD_KEYS_BYTES_MAX => {
+                Err(("keys", format!("have {} of at most {POD_KEYS_BYTES_MAX} bytes", keys.len())))
+            }
+            AccessChange::TrustPods(keys) => {
+                Ok(core::mem::replace(&mut self.pod_keys, keys.clone()) != *keys)
+            }
         }
     }
 
     /// Sessions, runs and events know a caller by its name alone, so tokens and nodes share no name.
     fn is_taken(&self, name: &str) -> bool {
         name == SECRET_HOLDER
+            || pool::of_runner(name).is_some()
             || self.tokens.keys().any(|token| token.as_str() == name)
             || self.identities.values().any(|it| it.node.as_str() == name && !it.is_revoked)
     }

@@ -62,6 +62,10 @@ pub const QUEUES_MAX: usize = 1_024;
 pub const QUEUE_WEIGHT_MAX: u32 = 1_000;
 /// Nodes with a reported capacity.
 pub const NODES_MAX: usize = 10_000;
+/// Runners of one namespace. A tenant can invent runners, and must leave room for those of others.
+pub const NAMESPACE_RUNNERS_MAX: usize = 512;
+/// Sessions of those runners. The session of a runner that has gone stays for some minutes.
+pub const NAMESPACE_SESSIONS_MAX: usize = 4 * NAMESPACE_RUNNERS_MAX;
 /// GPU devices of one node: a claim looks at each of them.
 pub const NODE_GPUS_MAX: u16 = 64;
 /// Items of one array.
@@ -171,6 +175,10 @@ pub const PLIES_MAX: u16 = 2_000;
 /// Elo difference that a test may ask for, in thousandths. Beyond it the expected score is above
 /// 0.997.
 pub const ELO_MILLI_MAX: i32 = 1_000_000;
+/// Bytes of the public keys that sign the tokens of pods. An RSA key takes about 450, and a cluster has a few.
+pub const POD_KEYS_BYTES_MAX: usize = 32 * 1024;
+/// Bytes of a pool's name in its namespace. The names of its runners hold it beside the namespace and their own.
+pub const POOL_NAME_BYTES_MAX: usize = 40;
 /// Capabilities and labels of one item or claimer.
 pub const NEEDS_MAX: usize = 32;
 /// Folders that a node can say it lacks, beside its own capabilities. A node that meets tasks of still more folders

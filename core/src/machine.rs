@@ -29,6 +29,7 @@ use alloc::vec::Vec;
 
 pub use events::EventPage;
 pub use items::arrays::ArrayStatus;
+pub use items::claims::check_claim;
 pub use places::members::{Members, Replacement};
 pub use query::RunItems;
 pub use runs::tasks::{JobTask, PageBounds, TaskPage, TaskState};

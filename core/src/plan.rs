@@ -28,8 +28,9 @@ pub(crate) mod chance;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use crate::command::{Command, FORMAT_WITH_TASKS};
+use crate::command::{Command, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS};
 use crate::limits;
+use crate::run::trial::Trial;
 use crate::run::{Advance, Run, RunSpec};
 
 /// Pairs of a prefix that are tested again with every step until a step is made only to remember
@@ -39,7 +40,14 @@ const UNREMEMBERED_MAX: u64 = 64;
 /// Returns the command for the next step of a run, in a cluster with this format. See [`plan`].
 #[must_use]
 pub fn next_command(run: &Run, room: u64, format: u16) -> Option<Command> {
-    let (id, version, advance) = (run.id.clone(), run.version, plan(run, room)?);
+    let advance = match run.trial() {
+        Trial::Due if format >= FORMAT_WITH_POOLS && run.outcome.is_none() => {
+            pairs::trial(run).filter(|_| room > 0)
+        }
+        Trial::Added => None,
+        Trial::Due | Trial::Over => plan(run, room),
+    };
+    let (id, version, advance) = (run.id.clone(), run.version, advance?);
     if format < FORMAT_WITH_TASKS || !matches!(run.spec, RunSpec::Job(_)) {
         return Some(Command::AdvanceRun { run: id, version, advance });
     }

@@ -16,6 +16,7 @@ pub mod drain;
 pub mod failure;
 pub mod item;
 pub mod lock;
+pub mod pool;
 pub mod process;
 pub mod resources;
 pub mod tenant;

@@ -9,6 +9,7 @@ pub mod parameters;
 pub mod report;
 pub mod spec;
 pub mod tasks;
+pub mod trial;
 pub mod validate;
 
 use alloc::string::String;
@@ -69,7 +70,8 @@ pub struct Fallen {
 /// The state of a planner: the items that it has added, and its decisions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanState {
-    /// For each match-up (a Job has one), the next index that was not yet enqueued.
+    /// For each match-up (a Job has one), the next index that was not yet enqueued. Between the [trial] and the first pair
+    /// there is one more number.
     pub next: Vec<u32>,
     /// For each match-up, the decision once it has fallen.
     pub decided: Vec<Option<Decision>>,

@@ -6,6 +6,11 @@ use kube::KubeSchema;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
+use crate::control::NAME;
+
+/// A pool has its own image.
+pub(crate) const ONE_IMAGE: &str = "!has(self.image) || !has(self.runnerPoolName)";
+
 /// A command must begin with a program.
 pub(crate) const PROGRAM: &str = r"self[0].matches('\\S')";
 
@@ -29,8 +34,8 @@ pub(crate) fn openings_suffice(pairs: &str) -> String {
 /// contestant.
 pub(crate) fn is_in_time(one: &str) -> String {
     format!(
-        "(!has({one}.moveTimeMilliseconds) \
-         || {one}.moveTimeMilliseconds < self.play.replyTimeoutSeconds * 1000)"
+        "(!has({one}.limit.moveTimeMilliseconds) \
+         || {one}.limit.moveTimeMilliseconds < self.play.replyTimeoutSeconds * 1000)"
     )
 }
 
@@ -38,7 +43,7 @@ pub(crate) fn is_in_time(one: &str) -> String {
 /// log.
 pub(crate) fn text_bytes(one: &str) -> String {
     format!(
-        "size({one}.name) + {one}.command.map(word, size(bytes(word))).sum() + (has({one}.options) \
+        "size({one}.name) + (has({one}.command) ? {one}.command.map(word, size(bytes(word))).sum() : 0) + (has({one}.options) \
          ? {one}.options.map(name, size(bytes(name)) + size(bytes({one}.options[name]))).sum() : 0)"
     )
 }
@@ -47,9 +52,7 @@ pub(crate) fn text_bytes(one: &str) -> String {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new(
-    "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
-).message("exactly one of nodes, depth, moveTimeMilliseconds, clock must be set"))]
+#[x_kube(validation = Rule::new("has(self.command) || has(self.engineName)").message("command or engineName must be set"))]
 pub struct Contestant {
     /// Name; unique within the object.
     #[schemars(
@@ -57,25 +60,32 @@ pub struct Contestant {
         regex(pattern = r"^[A-Za-z0-9]([A-Za-z0-9._:-]*[A-Za-z0-9])?$")
     )]
     pub name: String,
+    /// An Engine of this namespace. It gives the image, the command, and the options that are not set here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253), regex(pattern = NAME))]
+    pub engine_name: Option<String>,
     /// Program and arguments; no shell. `own` alone is the game runner's built-in small engine.
-    #[schemars(
-        length(min = 1, max = 64),
-        inner(length(max = 4096), regex(pattern = r"^[^\x00]*$"))
-    )]
-    #[x_kube(merge_strategy = ListMerge::Atomic)]
-    #[x_kube(validation = Rule::new(PROGRAM).message("command must begin with a program"))]
-    #[x_kube(validation = Rule::new("self[0] != 'own' || size(self) == 1")
-        .message("command must be own alone: the runner's own engine takes no arguments"))]
-    #[x_kube(validation = Rule::new("self.all(word, size(bytes(word)) <= 4096)")
-        .message("command must have at most 4096 bytes in one word"))]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "command")]
     pub command: Vec<String>,
     /// Engine options, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "options")]
-    #[x_kube(validation = Rule::new(
-        r"self.all(name, name.matches('^\\P{Cc}{1,128}$') && name.matches('\\S') && !name.matches('(^|\\s)value(\\s|$)'))"
-    ).message("options must have plain names of at most 128 characters without the word value"))]
     pub options: BTreeMap<String, String>,
+    /// How long it thinks for a move.
+    pub limit: Limit,
+}
+
+/// How long an engine thinks for a move.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+#[x_kube(validation = Rule::new(
+    "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
+).message("exactly one of nodes, depth, moveTimeMilliseconds, clock must be set"))]
+#[x_kube(validation = Rule::new("!has(self.clock) || double(self.clock.split('+')[0]) > 0.0 && double(self.clock.split('+')[0]) <= 5400.0")
+    .field_path(".clock").message("clock must begin with more than 0 and at most 5400 seconds"))]
+pub struct Limit {
     /// Nodes searched for each move. Games can be repeated exactly, and machines of different speed play
     /// equally well.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -89,23 +99,14 @@ pub struct Contestant {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 3_600_000))]
     pub move_time_milliseconds: Option<i64>,
-    /// A clock for the whole game. Games cannot be repeated exactly.
+    /// A clock for the whole game, in seconds: `10+0.1` begins with 10, and each move adds 0.1. Games cannot be repeated
+    /// exactly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub clock: Option<ChessClock>,
-}
-
-/// A clock for the whole game.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(!deny_unknown_fields)]
-pub struct ChessClock {
-    /// Milliseconds at the beginning of the game.
-    #[schemars(range(min = 1, max = 5_400_000))]
-    pub base_milliseconds: i64,
-    /// Milliseconds that each move adds.
-    #[serde(default)]
-    #[schemars(range(min = 0, max = 3_600_000))]
-    pub increment_milliseconds: i64,
+    #[schemars(
+        length(max = 20),
+        regex(pattern = r"^[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$")
+    )]
+    pub clock: Option<String>,
 }
 
 /// How games are played.
@@ -136,15 +137,8 @@ pub struct Play {
     /// Milliseconds by which an engine may exceed its move time. Beyond that it loses the game.
     #[schemars(range(min = 0, max = 10_000))]
     pub time_margin_milliseconds: i64,
-    /// Largest number of pairs of one match-up that wait or run at the same time. All match-ups together
-    /// have at most 20,000; with 64 players that is 9 for each.
-    #[schemars(range(min = 1, max = 20_000))]
-    pub window: i32,
-    /// Priority; larger numbers run first.
-    #[schemars(range(min = 0, max = 100))]
-    pub priority: i32,
-    /// The folder that the engines run in. Only agents that have it play. Without it, each pair gets an empty
-    /// folder, which is deleted when the pair ends.
+    /// The folder that the engines run in. By default it is that of the image. If the image has none, each pair
+    /// gets an empty folder, which is deleted when the pair ends.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 4095), regex(pattern = r"^/[^\x00]*$"))]
     pub working_dir: Option<String>,
@@ -159,18 +153,45 @@ impl Default for Play {
             plies_max: 400,
             reply_timeout_seconds: 10,
             time_margin_milliseconds: 10,
-            window: 32,
-            priority: 50,
             working_dir: None,
         }
     }
 }
 
+pub(crate) fn command(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({
+        "type": "array",
+        "minItems": 1,
+        "maxItems": 64,
+        "items": { "type": "string", "maxLength": 4_096, "pattern": r"^[^\x00]*$" },
+        "x-kubernetes-list-type": "atomic",
+        "x-kubernetes-validations": [
+            { "rule": PROGRAM, "message": "command must begin with a program" },
+            {
+                "rule": "self[0] != 'own' || size(self) == 1",
+                "message": "command must be own alone: the runner's own engine takes no arguments",
+            },
+            {
+                "rule": "self.all(word, size(bytes(word)) <= 4096)",
+                "message": "command must have at most 4096 bytes in one word",
+            },
+        ],
+    })
+}
+
 /// The agents accept values of 4,096 bytes, and a character can take four.
-fn options(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn options(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "object",
         "maxProperties": 64,
         "additionalProperties": { "type": "string", "maxLength": 1_024, "pattern": r"^\P{Cc}*$" },
+        "x-kubernetes-validations": [{
+            "rule": r"self.all(name, name.matches('^\\P{Cc}{1,128}$') && name.matches('\\S') && !name.matches('(^|\\s)value(\\s|$)'))",
+            "message": "options must have plain names of at most 128 characters without the word value",
+        }],
     })
+}
+
+pub(crate) const fn parallelism() -> i32 {
+    32
 }

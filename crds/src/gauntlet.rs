@@ -3,13 +3,19 @@
 use std::collections::BTreeMap;
 
 use kube::{CustomResource, KubeSchema};
-use schemars::JsonSchema;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 
-use crate::contest::{Contestant, GAME_GOES_ON, Play, is_in_time, openings_suffice, text_bytes};
-use crate::queue;
-use crate::resources::Resources;
+use crate::contest::{
+    Contestant, GAME_GOES_ON, ONE_IMAGE, Play, is_in_time, openings_suffice, parallelism,
+    text_bytes,
+};
+use crate::control::{Control, IMAGE};
+use crate::resources::{Amount, amount};
 use crate::status::Status;
+
+/// More than 0 % and less than 50 %.
+const RATE: &str = r"^(([1-9]|[1-4][0-9])(\.[0-9]{1,4})?|0\.([1-9][0-9]{0,3}|0[1-9][0-9]{0,2}|00[1-9][0-9]?|000[1-9]))%$";
 
 /// One candidate against baselines.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, CustomResource, KubeSchema)]
@@ -24,27 +30,38 @@ use crate::status::Status;
     status = "Status",
     derive = "PartialEq",
     doc = "Tests a candidate against baselines: pairs of games, with a sequential test for each baseline.",
-    printcolumn(name = "Progress", type_ = "string", json_path = ".status.progress"),
+    scale(spec_replicas_path = ".spec.parallelism", status_replicas_path = ".status.active"),
+    selectable = ".spec.queueName",
+    selectable = ".status.state",
+    printcolumn(name = "State", type_ = "string", json_path = ".status.state"),
+    printcolumn(name = "Pairs", type_ = "string", json_path = ".status.progress"),
     printcolumn(name = "Verdict", type_ = "string", json_path = ".status.verdict"),
     printcolumn(name = "Elo", type_ = "string", json_path = ".status.elo"),
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.reason"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(name = "Running", type_ = "integer", json_path = ".status.running", priority = 1),
+    printcolumn(name = "Active", type_ = "integer", json_path = ".status.active", priority = 1),
     printcolumn(name = "Failed", type_ = "integer", json_path = ".status.failed", priority = 1),
+    printcolumn(name = "Queue", type_ = "string", json_path = ".spec.queueName", priority = 1),
+    printcolumn(
+        name = "Pool",
+        type_ = "string",
+        json_path = ".status.runnerPoolName",
+        priority = 1
+    ),
     printcolumn(name = "Run", type_ = "string", json_path = ".status.runId", priority = 1),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1)
 )]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new("self == oldSelf").message("spec must not change: create a new Gauntlet for other games"))]
+#[x_kube(validation = Rule::new(ONE_IMAGE).field_path(".runnerPoolName").message("the pool decides about the image: leave out one of the two"))]
 #[x_kube(validation = Rule::new("!self.baselines.exists(b, b.name == self.candidate.name)")
     .message("candidate.name must not be the name of a baseline"))]
-#[x_kube(validation = Rule::new("self.stop.pairsMax * size(self.baselines) <= 1000000")
-    .message("stop.pairsMax must be at most 1000000 against all baselines together"))]
-#[x_kube(validation = Rule::new(openings_suffice("self.stop.pairsMax"))
-    .message("stop.pairsMax must not be more than there are openings: raise play.openingPlies, or give more play.openings"))]
-#[x_kube(validation = Rule::new("!has(self.stop.baselines) || self.stop.baselines.all(name, self.baselines.exists(one, one.name == name))")
-    .message("stop.baselines must name baselines of this gauntlet"))]
+#[x_kube(validation = Rule::new("self.test.pairsMax * size(self.baselines) <= 1000000")
+    .message("test.pairsMax must be at most 1000000 against all baselines together"))]
+#[x_kube(validation = Rule::new(openings_suffice("self.test.pairsMax"))
+    .message("test.pairsMax must not be more than there are openings: raise play.openingPlies, or give more play.openings"))]
+#[x_kube(validation = Rule::new("!has(self.test.baselines) || self.test.baselines.all(name, self.baselines.exists(one, one.name == name))")
+    .message("test.baselines must name baselines of this gauntlet"))]
 #[x_kube(validation = Rule::new(format!(
     "{} && self.baselines.all(one, {})", is_in_time("self.candidate"), is_in_time("one")
 ))
@@ -67,25 +84,30 @@ pub struct GauntletSpec {
     /// When a match-up ends.
     #[serde(default)]
     #[x_kube(validation = Rule::new("!has(self.pairsMin) || self.pairsMin <= self.pairsMax").message("pairsMin must be less than or equal to pairsMax"))]
-    #[x_kube(validation = Rule::new("self.elo0Milli < self.elo1Milli").message("elo0Milli must be less than elo1Milli"))]
-    #[x_kube(validation = Rule::new("!has(self.baselines) || self.baselines.all(name, self.baselines[name].elo0Milli < self.baselines[name].elo1Milli)")
-        .message("baselines must each have elo0Milli less than elo1Milli"))]
-    pub stop: Stop,
-    /// The queue of the pairs. `default` always exists. If another queue does not exist yet, the object
-    /// waits for it.
-    #[serde(default = "queue")]
-    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$"))]
-    pub queue: String,
-    /// Resources that each pair reserves on its node.
-    #[serde(default)]
-    pub resources: Resources,
+    #[x_kube(validation = Rule::new("double(self.elo0) < double(self.elo1)").message("elo0 must be less than elo1"))]
+    #[x_kube(validation = Rule::new("!has(self.baselines) || self.baselines.all(name, double(self.baselines[name].elo0) < double(self.baselines[name].elo1))")
+        .message("baselines must each have elo0 less than elo1"))]
+    pub test: Test,
+    /// The image that has all engines. The pairs are played in long-lived pods of it, in this namespace. By default it is the
+    /// image of the Engines, or else RingRift's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512), regex(pattern = IMAGE))]
+    pub image: Option<String>,
+    /// Largest number of pairs of one match-up that wait or run at the same time. All match-ups together have at most 20,000;
+    /// with 64 players that is 9 for each. It may change, also by `kubectl scale`.
+    #[serde(default = "parallelism")]
+    #[schemars(range(min = 1, max = 20_000))]
+    pub parallelism: i32,
+    /// The fields of every run.
+    #[serde(flatten)]
+    pub control: Control,
 }
 
 /// When a match-up ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[schemars(!deny_unknown_fields)]
-pub struct Stop {
+pub struct Test {
     /// Smallest number of valid pairs before a verdict. The default is 20, or `pairsMax` if that is smaller.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_000_000))]
@@ -95,19 +117,19 @@ pub struct Stop {
     pub pairs_max: i32,
     /// The Elo scale of the two hypotheses.
     pub model: Model,
-    /// Lower hypothesis, in thousandths of an Elo.
-    #[schemars(range(min = -1_000_000, max = 1_000_000))]
-    pub elo0_milli: i32,
-    /// Upper hypothesis, in thousandths of an Elo.
-    #[schemars(range(min = -1_000_000, max = 1_000_000))]
-    pub elo1_milli: i32,
-    /// Probability of promoting a candidate that is no better, in millionths.
-    #[schemars(range(min = 1, max = 499_999))]
-    pub alpha_ppm: i32,
+    /// Lower hypothesis, in Elo: a whole number, or a text such as "2.5".
+    #[schemars(schema_with = "elo")]
+    pub elo0: Amount,
+    /// Upper hypothesis, in Elo: a whole number, or a text such as "2.5".
+    #[schemars(schema_with = "elo")]
+    pub elo1: Amount,
+    /// Probability of promoting a candidate that is no better, such as `5%`.
+    #[schemars(length(max = 8), regex(pattern = RATE))]
+    pub false_promotion: String,
     /// Probability of rejecting a candidate that is better than every baseline by the upper hypothesis,
-    /// in millionths.
-    #[schemars(range(min = 1, max = 499_999))]
-    pub beta_ppm: i32,
+    /// such as `5%`.
+    #[schemars(length(max = 8), regex(pattern = RATE))]
+    pub false_rejection: String,
     /// Other hypotheses for single baselines, by the baseline's name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 63))]
@@ -115,28 +137,28 @@ pub struct Stop {
 }
 
 /// The two hypotheses between which the test against one baseline decides.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
 pub struct Hypotheses {
-    /// Lower hypothesis, in thousandths of an Elo.
-    #[schemars(range(min = -1_000_000, max = 1_000_000))]
-    pub elo0_milli: i32,
-    /// Upper hypothesis, in thousandths of an Elo.
-    #[schemars(range(min = -1_000_000, max = 1_000_000))]
-    pub elo1_milli: i32,
+    /// Lower hypothesis, in Elo: a whole number, or a text such as "2.5".
+    #[schemars(schema_with = "elo")]
+    pub elo0: Amount,
+    /// Upper hypothesis, in Elo: a whole number, or a text such as "2.5".
+    #[schemars(schema_with = "elo")]
+    pub elo1: Amount,
 }
 
-impl Default for Stop {
+impl Default for Test {
     fn default() -> Self {
         Self {
             pairs_min: None,
             pairs_max: 2_000,
             model: Model::Normalized,
-            elo0_milli: 0,
-            elo1_milli: 30_000,
-            alpha_ppm: 50_000,
-            beta_ppm: 50_000,
+            elo0: Amount::Whole(0),
+            elo1: Amount::Whole(30),
+            false_promotion: "5%".to_owned(),
+            false_rejection: "5%".to_owned(),
             baselines: BTreeMap::new(),
         }
     }
@@ -150,4 +172,8 @@ pub enum Model {
     Normalized,
     #[expect(missing_docs, reason = "a doc comment would split the schema's enum in a oneOf")]
     Logistic,
+}
+
+fn elo(_: &mut SchemaGenerator) -> Schema {
+    amount(-1_000, 1_000, r"^-?[0-9]{1,3}(\.[0-9]{1,3})?$")
 }

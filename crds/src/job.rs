@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::contest::PROGRAM;
-use crate::queue;
-use crate::resources::Resources;
+use crate::control::{Control, IMAGE, NAME};
 use crate::status::Status;
 
 /// The run must fit into one entry of the agents' log.
 const TEXTS_FIT: &str = "self.command.map(word, size(bytes(word))).sum() + (has(self.env) \
-                         ? self.env.map(one, size(one.name) + size(bytes(one.value))).sum() : 0) <= 65536";
+                         ? self.env.map(one, size(one.name) + (has(one.value) ? size(bytes(one.value)) : 0)).sum() : 0) <= 65536";
+const FAILURE: &str = r"^(exit(:[1-9][0-9]{0,2})?|signal(:[1-9][0-9]?)?|memory|timeout|start)$";
 
 /// Runs one command, several times if asked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, CustomResource, KubeSchema)]
@@ -29,23 +29,84 @@ const TEXTS_FIT: &str = "self.command.map(word, size(bytes(word))).sum() + (has(
     namespaced,
     status = "Status",
     derive = "PartialEq",
-    doc = "Runs one command on the agents, several times if asked.",
+    doc = "Runs one command, several times if asked.",
+    scale(spec_replicas_path = ".spec.parallelism", status_replicas_path = ".status.active"),
+    selectable = ".spec.queueName",
+    selectable = ".status.state",
+    printcolumn(name = "State", type_ = "string", json_path = ".status.state"),
     printcolumn(name = "Progress", type_ = "string", json_path = ".status.progress"),
-    printcolumn(name = "Running", type_ = "integer", json_path = ".status.running"),
+    printcolumn(name = "Active", type_ = "integer", json_path = ".status.active"),
     printcolumn(name = "Failed", type_ = "integer", json_path = ".status.failed"),
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.reason"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(name = "Queue", type_ = "string", json_path = ".spec.queueName", priority = 1),
+    printcolumn(
+        name = "Pool",
+        type_ = "string",
+        json_path = ".status.runnerPoolName",
+        priority = 1
+    ),
     printcolumn(name = "Run", type_ = "string", json_path = ".status.runId", priority = 1),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1)
 )]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new("self == oldSelf").message("spec must not change: create a new Job for other tasks"))]
-#[x_kube(validation = Rule::new("!has(self.persistent) || !self.persistent || has(self.workingDir)")
-    .message("workingDir must be given: a persistent program has many tasks, so it gets no temporary folder"))]
-#[x_kube(validation = Rule::new(TEXTS_FIT).message("command and env must have at most 65536 bytes together"))]
+#[x_kube(validation = Rule::new("!has(self.runnerPoolName) || !has(self.template.image) && !has(self.placement) \
+    && (!has(self.template.env) || !self.template.env.exists(one, has(one.valueFrom)))")
+    .field_path(".runnerPoolName")
+    .message("the pool decides about image, placement and valueFrom: leave these out, or runnerPoolName"))]
 pub struct JobSpec {
-    /// Program and arguments; no shell unless you write one.
+    /// The program of the tasks.
+    pub template: Template,
+    /// Number of tasks. Each task reads its index from `RINGRIFT_INDEX`.
+    #[serde(default = "one")]
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub completions: i32,
+    /// Number of tasks that may run at the same time. By default the Job uses all free slots. It may change, also by
+    /// `kubectl scale`.
+    #[serde(default = "parallelism")]
+    #[schemars(range(min = 1, max = 20_000))]
+    pub parallelism: i32,
+    /// Attempts that each task has. One that is lost with its pod or node does not count.
+    #[serde(default = "one")]
+    #[schemars(range(min = 1, max = 100))]
+    pub max_attempts: i32,
+    /// The failures after which a task is tried again, if it has attempts left: `exit`, `exit:75`, `signal`, `signal:9`,
+    /// `memory`, `timeout`, `start`. By default all but `start`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(max = 16), regex(pattern = FAILURE)))]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub retry_on: Vec<String>,
+    /// The Job ends early when more tasks than this have failed. By default it goes on to the last task.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 1_000_000))]
+    pub max_failures: Option<i32>,
+    /// Seconds that one attempt may take. The default is 31 days, the most.
+    #[serde(default = "timeout_seconds")]
+    #[schemars(range(min = 1, max = 2_678_400))]
+    pub task_timeout_seconds: i64,
+    /// The nodes that may run the tasks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub placement: Option<Placement>,
+    /// The fields of every run.
+    #[serde(flatten)]
+    pub control: Control,
+}
+
+/// The program of the tasks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+#[x_kube(validation = Rule::new("self.mode != 'Stream' || has(self.workingDir)")
+    .message("workingDir must be given: a program in the mode Stream has many tasks, so it gets no temporary folder"))]
+#[x_kube(validation = Rule::new(TEXTS_FIT).message("command and env must have at most 65536 bytes together"))]
+pub struct Template {
+    /// The image that has the program. The tasks run in long-lived pods of it, in this namespace. Without it they get
+    /// RingRift's own image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512), regex(pattern = IMAGE))]
+    pub image: Option<String>,
+    /// Program and arguments; no shell unless you write one. The entry point of the image is not used.
     #[schemars(
         length(min = 1, max = 256),
         inner(length(max = 32_768), regex(pattern = r"^[^\x00]*$"))
@@ -53,15 +114,15 @@ pub struct JobSpec {
     #[x_kube(merge_strategy = ListMerge::Atomic)]
     #[x_kube(validation = Rule::new(PROGRAM).message("command must begin with a program"))]
     pub command: Vec<String>,
-    /// Environment variables. Each task also gets `RINGRIFT_RUN`, `RINGRIFT_INDEX`, `RINGRIFT_WORK_ID` and
-    /// `RINGRIFT_TOKEN`.
+    /// Environment variables beside those of the image. Each task also gets `RINGRIFT_RUN`, `RINGRIFT_INDEX`,
+    /// `RINGRIFT_WORK_ID` and `RINGRIFT_TOKEN`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     #[x_kube(validation = Rule::new("!self.exists(e, e.name.startsWith('RINGRIFT_'))").message("names that begin with RINGRIFT_ must not be set: the agents set them"))]
     pub env: Vec<EnvVar>,
-    /// The folder that the tasks run in. Only agents that have it run them. Without it, each attempt gets an
-    /// empty folder, which is deleted when the attempt ends.
+    /// The folder that the tasks run in. By default it is that of the image. If the image has none, each attempt gets an empty
+    /// folder, which is deleted when the attempt ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 4095), regex(pattern = r"^/[^\x00]*$"))]
     pub working_dir: Option<String>,
@@ -70,65 +131,79 @@ pub struct JobSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "rows")]
     pub each: Vec<BTreeMap<String, Value>>,
-    /// Number of tasks. Each task reads its index from `RINGRIFT_INDEX`.
-    #[serde(default = "one")]
-    #[schemars(range(min = 1, max = 1_000_000))]
-    pub completions: i32,
-    /// Number of tasks that may run at the same time. By default the Job uses all free slots.
-    #[serde(default = "parallelism")]
-    #[schemars(range(min = 1, max = 20_000))]
-    pub parallelism: i32,
-    /// Attempts that each task has. One that is lost with its node does not count.
-    #[serde(default = "attempts")]
-    #[schemars(range(min = 1, max = 100))]
-    pub max_attempts: i32,
-    /// The Job ends early when more tasks than this have failed. By default it goes on to the last task.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 0, max = 1_000_000))]
-    pub max_failures: Option<i32>,
-    /// The program stays, and takes one task after the other: a line of JSON for each on its standard input. It replies
-    /// with a line of JSON. It needs a `workingDir`.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub persistent: bool,
-    /// Seconds that one attempt may take. The default is 31 days, the most.
-    #[serde(default = "timeout_seconds")]
-    #[schemars(range(min = 1, max = 2_678_400))]
-    pub timeout_seconds: i64,
-    /// Priority; larger numbers run first.
-    #[serde(default = "priority")]
-    #[schemars(range(min = 0, max = 100))]
-    pub priority: i32,
-    /// Labels that an agent must have to run a task.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    /// `Process` starts the program for each task. With `Stream` the program stays, and takes one task after the other: a line
+    /// of JSON for each on its standard input. It replies with a line of JSON.
+    #[serde(default)]
+    pub mode: Mode,
+}
+
+/// How a program gets its tasks.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[expect(missing_docs, reason = "a doc comment would split the schema's enum in a oneOf")]
+pub enum Mode {
+    #[default]
+    Process,
+    Stream,
+}
+
+/// The nodes that may run the tasks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Placement {
+    /// Labels that a node must have: those of Kubernetes for pods, and those of `--label` for agents.
     #[schemars(schema_with = "labels")]
     #[x_kube(validation = Rule::new("self.all(label, size(bytes(label)) <= 128 && size(bytes(self[label])) <= 128)")
         .message("nodeLabels must have at most 128 bytes in one word"))]
     pub node_labels: BTreeMap<String, String>,
-    /// The queue of the tasks. `default` always exists. If another queue does not exist yet, the object
-    /// waits for it.
-    #[serde(default = "queue")]
-    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$"))]
-    pub queue: String,
-    /// Resources that each task reserves on its node.
-    #[serde(default)]
-    pub resources: Resources,
 }
 
 /// A variable of the environment.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
+#[x_kube(validation = Rule::new("!has(self.value) || !has(self.valueFrom)").message("value and valueFrom must not both be set"))]
 pub struct EnvVar {
     /// Its name.
     #[schemars(length(min = 1, max = 128), regex(pattern = r"^[A-Za-z_][A-Za-z0-9_]*$"))]
     pub name: String,
     /// Its value.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32_768), regex(pattern = r"^[^\x00]*$"))]
-    pub value: String,
+    pub value: Option<String>,
+    /// The source of its value. The kubelet reads it when a pod starts, and the agents never see it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value_from: Option<EnvSource>,
 }
 
-fn labels(_: &mut SchemaGenerator) -> Schema {
+/// The source of a value.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+#[x_kube(validation = Rule::new("has(self.secretKeyRef) != has(self.configMapKeyRef)").message("exactly one of secretKeyRef, configMapKeyRef must be set"))]
+pub struct EnvSource {
+    /// A key of a Secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_key_ref: Option<KeyRef>,
+    /// A key of a ConfigMap.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub config_map_key_ref: Option<KeyRef>,
+}
+
+/// A key of an object in this namespace.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct KeyRef {
+    /// The name of the object.
+    #[schemars(length(min = 1, max = 253), regex(pattern = NAME))]
+    pub name: String,
+    /// The key.
+    #[schemars(length(min = 1, max = 253), regex(pattern = r"^[-._a-zA-Z0-9]+$"))]
+    pub key: String,
+}
+
+pub(crate) fn labels(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "object",
         "maxProperties": 32,
@@ -154,12 +229,6 @@ const fn one() -> i32 {
 const fn parallelism() -> i32 {
     20_000
 }
-const fn attempts() -> i32 {
-    1
-}
 const fn timeout_seconds() -> i64 {
     2_678_400
-}
-const fn priority() -> i32 {
-    50
 }

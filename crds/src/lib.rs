@@ -1,7 +1,7 @@
 //! RingRift's custom resources: group `ringrift.dev`, version `v1alpha1`, category `ringrift`.
 //!
-//! The spec of an object cannot change, so that games or tasks of two specs are never mixed. The status is
-//! a digest of limited size; the full record (every pair, every log) stays with the agents.
+//! The work of a Job, Gauntlet or Tournament cannot change, so that games or tasks of two specs are never mixed. The
+//! status is a digest of limited size; the full record (every pair, every log) stays with the agents.
 //!
 //! The API server itself enforces every rule here: bounds by the schema, relations between fields by CEL.
 //! No webhook is needed that could be down when an object is written.
@@ -13,16 +13,25 @@
 
 pub mod condition;
 pub mod contest;
+pub mod control;
+pub mod engine;
 pub mod gauntlet;
 pub mod job;
+pub mod pool;
+pub mod queue;
 pub mod resources;
 pub mod status;
 pub mod tournament;
 
+pub use engine::Engine;
 pub use gauntlet::{Gauntlet, GauntletSpec};
 pub use job::{Job, JobSpec};
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
+    CustomResourceDefinition, ValidationRule,
+};
 use kube::CustomResourceExt as _;
+pub use pool::RunnerPool;
+pub use queue::WorkQueue;
 use serde_json::Value;
 pub use status::Status;
 pub use tournament::{Tournament, TournamentSpec};
@@ -32,23 +41,51 @@ pub const GROUP: &str = "ringrift.dev";
 /// The finalizer that keeps a deleted object until its run is cancelled.
 pub const FINALIZER: &str = "ringrift.dev/run";
 
-/// The queue of an object that names no queue.
-fn queue() -> String {
-    "default".to_owned()
-}
-
 /// The annotation that keeps Helm from deleting the definition, and with it every object.
 const KEEP: (&str, &str) = ("helm.sh/resource-policy", "keep");
 
 /// Every definition, in order of name.
 #[must_use]
 pub fn all() -> Vec<CustomResourceDefinition> {
-    let mut definitions = vec![Gauntlet::crd(), Job::crd(), Tournament::crd()];
+    let [gauntlet, job, tournament] = [Gauntlet::crd(), Job::crd(), Tournament::crd()]
+        .map(|kind| freeze(kind, |field| !control::CHANGING.contains(&field)));
+    let [pool, queue] = [RunnerPool::crd(), WorkQueue::crd()]
+        .map(|kind| freeze(kind, |field| field == "clusterName"));
+    let mut definitions = vec![Engine::crd(), gauntlet, job, pool, tournament, queue];
     for definition in &mut definitions {
         let annotations = definition.metadata.annotations.get_or_insert_default();
         annotations.insert(KEEP.0.to_owned(), KEEP.1.to_owned());
     }
     definitions
+}
+
+/// Adds a rule for each field of the spec that must not change.
+fn freeze(
+    mut definition: CustomResourceDefinition,
+    is_frozen: impl Fn(&str) -> bool,
+) -> CustomResourceDefinition {
+    let kind = &definition.spec.names.kind;
+    let schemas = definition
+        .spec
+        .versions
+        .iter_mut()
+        .filter_map(|it| it.schema.as_mut()?.open_api_v3_schema.as_mut());
+    for spec in schemas.filter_map(|schema| schema.properties.as_mut()?.get_mut("spec")) {
+        let frozen = spec
+            .properties
+            .iter()
+            .flatten()
+            .map(|(field, _)| field)
+            .filter(|field| is_frozen(field));
+        spec.x_kubernetes_validations.get_or_insert_default().extend(frozen.map(|field| ValidationRule {
+            rule: format!("has(self.{field}) ? has(oldSelf.{field}) && self.{field} == oldSelf.{field} : !has(oldSelf.{field})"),
+            message: Some(format!("{field} must not change: create a new {kind}")),
+            reason: Some("FieldValueForbidden".to_owned()),
+            field_path: Some(format!(".{field}")),
+            ..ValidationRule::default()
+        }));
+    }
+    definition
 }
 
 /// Why a definition could not be written as YAML.

@@ -16,10 +16,10 @@ pub const STANDINGS_MAX: usize = 64;
 /// Characters of a message or error in a status; the agents have the full text.
 pub const TEXT_LENGTH_MAX: usize = 1_024;
 
-/// The state of the run when the controller last looked.
+/// The fields that every status has.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Status {
+pub struct Summary {
     /// The generation of the object that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
@@ -28,6 +28,36 @@ pub struct Status {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub controller: Option<String>,
+    /// The state in one word, for people. Programs read the conditions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    pub state: Option<String>,
+    /// The cause of that state in one word.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 128))]
+    pub reason: Option<String>,
+    /// The state in one sentence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub message: Option<String>,
+    /// The conditions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 12))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
+    pub conditions: Vec<Condition>,
+}
+
+/// The state of the run when the controller last looked.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Status {
+    /// Its state is `Pending`, `Suspended`, `Running`, `Complete` or `Failed`.
+    #[serde(flatten)]
+    pub summary: Summary,
+    /// The RunnerPool that runs the items; absent if agents do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 40))]
+    pub runner_pool_name: Option<String>,
     /// The agents' cluster that has the run. It is written before the run is submitted, and no other
     /// cluster gets the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -52,13 +82,13 @@ pub struct Status {
     pub progress: Option<String>,
     /// Finished items: accepted pairs, or tasks that succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub done: Option<i64>,
+    pub succeeded: Option<i64>,
     /// Largest number of items that the run can need.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub total: Option<i64>,
+    pub desired: Option<i64>,
     /// Items that workers hold.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub running: Option<i64>,
+    pub active: Option<i64>,
     /// Items that failed for good.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<i64>,
@@ -70,14 +100,6 @@ pub struct Status {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub elo: Option<String>,
-    /// The reason of the most informative condition.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 128))]
-    pub reason: Option<String>,
-    /// The state of the run in one sentence.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 1024))]
-    pub message: Option<String>,
     /// The first match-ups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
@@ -97,11 +119,6 @@ pub struct Status {
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Atomic)]
     pub failures: Vec<Failure>,
-    /// `Complete`, `Failed` and `Running`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 8))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
-    pub conditions: Vec<Condition>,
 }
 
 /// One match-up, from the first contestant's side.

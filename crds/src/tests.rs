@@ -57,6 +57,12 @@ fn every_list_map_string_and_number_of_a_spec_has_its_bound() {
                     has("properties") || has("maxProperties"),
                     "{path} has neither fields nor a bound"
                 ),
+                None if node["x-kubernetes-int-or-string"] == true => {
+                    assert!(
+                        has("maximum") && has("maxLength") && has("pattern"),
+                        "{path} has no bound"
+                    );
+                }
                 // The values of a table of parameters. The agents bound the whole table.
                 None if node["x-kubernetes-preserve-unknown-fields"] == true => {}
                 other => panic!("{path} has no type: {other:?}"),
@@ -66,57 +72,25 @@ fn every_list_map_string_and_number_of_a_spec_has_its_bound() {
 }
 
 #[test]
-fn what_is_not_given_has_its_default() {
-    let engine = json!({ "name": "a", "command": ["own"], "nodes": 100 });
-    let gauntlet: GauntletSpec =
-        serde_json::from_value(json!({ "candidate": engine, "baselines": [engine] }))
-            .expect("a gauntlet");
-    assert_eq!(gauntlet.play, contest::Play::default());
-    assert_eq!(gauntlet.stop, gauntlet::Stop::default());
-    let job: JobSpec = serde_json::from_value(json!({ "command": ["/bin/true"] })).expect("a job");
-    assert_eq!((job.completions, job.parallelism, job.max_attempts), (1, 20_000, 1));
-    assert_eq!((gauntlet.queue.as_str(), job.queue.as_str()), ("default", "default"));
-    assert_eq!((gauntlet.resources, job.resources), Default::default());
-    let part = json!({ "command": ["/bin/true"], "resources": { "gpuMilli": 250 } });
-    let job: JobSpec = serde_json::from_value(part).expect("a job");
-    assert_eq!(job.resources, resources::Resources { gpu_milli: 250, ..Default::default() });
+fn what_is_not_given_has_its_default_and_a_typing_error_has_none() {
+    let job = |spec: Value| serde_json::from_value::<JobSpec>(spec);
+    let least = job(json!({ "template": { "command": ["/bin/true"] } })).expect("a job");
+    assert_eq!((least.completions, least.parallelism, least.max_attempts), (1, 20_000, 1));
+    assert_eq!((least.control.queue_name.as_str(), least.control.priority), ("default", 50));
+    assert!(job(json!({ "template": { "command": ["x"] }, "suspended": true })).is_err());
 }
 
 #[test]
-fn a_device_is_asked_for_in_part_or_whole() {
-    let job = |gpu_milli: i32| {
-        let spec = json!({ "command": ["/bin/true"], "resources": { "gpuMilli": gpu_milli } });
-        Job::new("j", serde_json::from_value(spec).expect("a job"))
-    };
-    for sound in [0, 1, 999, 1_000, 64_000] {
-        kube::core::cel::validate_cel(&job(sound)).expect("the rules hold");
-    }
-    for odd in [1_001, 1_500, 63_999] {
-        let refused = kube::core::cel::validate_cel(&job(odd)).expect_err("no node has that");
-        assert!(format!("{refused:?}").contains("gpuMilli must be"), "{refused:?}");
-    }
-}
-
-#[test]
-fn kubectl_shows_progress_verdict_and_reason() {
-    let columns = |definition: &CustomResourceDefinition| -> Vec<String> {
+fn kubectl_shows_state_progress_reason_and_age_in_at_most_seven_columns() {
+    for definition in all().iter().filter(|definition| definition.spec.names.kind != "Engine") {
         let columns = definition.spec.versions[0].additional_printer_columns.iter().flatten();
-        columns.filter(|c| c.priority.unwrap_or(0) == 0).map(|c| c.name.clone()).collect()
-    };
-    let [gauntlet, job, tournament] = &all()[..] else { panic!("three kinds") };
-    assert_eq!(columns(gauntlet), ["Progress", "Verdict", "Elo", "Reason", "Age"]);
-    assert_eq!(columns(job), ["Progress", "Running", "Failed", "Reason", "Age"]);
-    assert_eq!(columns(tournament), ["Progress", "Leader", "Points", "Elo", "Reason", "Age"]);
-}
-
-#[test]
-fn a_reason_is_a_word_of_its_own() {
-    let mut words: Vec<&str> =
-        condition::Reason::ALL.iter().map(|reason| reason.as_str()).collect();
-    words.sort_unstable();
-    words.dedup();
-    assert_eq!(words.len(), condition::Reason::ALL.len());
-    for word in words {
-        assert!(word.chars().all(|c| c.is_ascii_alphabetic()), "{word}");
+        let names: Vec<&str> =
+            columns.filter(|it| it.priority.unwrap_or(0) == 0).map(|it| it.name.as_str()).collect();
+        assert!(
+            matches!(names[..], ["State", .., "Age"])
+                && names.contains(&"Reason")
+                && names.len() <= 7,
+            "{names:?}"
+        );
     }
 }

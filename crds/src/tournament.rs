@@ -3,9 +3,11 @@
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-use crate::contest::{Contestant, GAME_GOES_ON, Play, is_in_time, openings_suffice, text_bytes};
-use crate::queue;
-use crate::resources::Resources;
+use crate::contest::{
+    Contestant, GAME_GOES_ON, ONE_IMAGE, Play, is_in_time, openings_suffice, parallelism,
+    text_bytes,
+};
+use crate::control::{Control, IMAGE};
 use crate::status::Status;
 
 /// Every player against every other.
@@ -21,20 +23,31 @@ use crate::status::Status;
     status = "Status",
     derive = "PartialEq",
     doc = "Every player against every other, with a fixed number of pairs of games.",
-    printcolumn(name = "Progress", type_ = "string", json_path = ".status.progress"),
+    scale(spec_replicas_path = ".spec.parallelism", status_replicas_path = ".status.active"),
+    selectable = ".spec.queueName",
+    selectable = ".status.state",
+    printcolumn(name = "State", type_ = "string", json_path = ".status.state"),
+    printcolumn(name = "Pairs", type_ = "string", json_path = ".status.progress"),
     printcolumn(name = "Leader", type_ = "string", json_path = ".status.standings[0].name"),
     printcolumn(name = "Points", type_ = "string", json_path = ".status.standings[0].points"),
-    printcolumn(name = "Elo", type_ = "string", json_path = ".status.elo"),
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.reason"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(name = "Running", type_ = "integer", json_path = ".status.running", priority = 1),
+    printcolumn(name = "Elo", type_ = "string", json_path = ".status.elo", priority = 1),
+    printcolumn(name = "Active", type_ = "integer", json_path = ".status.active", priority = 1),
     printcolumn(name = "Failed", type_ = "integer", json_path = ".status.failed", priority = 1),
+    printcolumn(name = "Queue", type_ = "string", json_path = ".spec.queueName", priority = 1),
+    printcolumn(
+        name = "Pool",
+        type_ = "string",
+        json_path = ".status.runnerPoolName",
+        priority = 1
+    ),
     printcolumn(name = "Run", type_ = "string", json_path = ".status.runId", priority = 1),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1)
 )]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new("self == oldSelf").message("spec must not change: create a new Tournament for other games"))]
+#[x_kube(validation = Rule::new(ONE_IMAGE).field_path(".runnerPoolName").message("the pool decides about the image: leave out one of the two"))]
 #[x_kube(validation = Rule::new("self.pairs * size(self.contestants) * (size(self.contestants) - 1) / 2 <= 1000000")
     .message("pairs must be at most 1000000 in all match-ups together"))]
 #[x_kube(validation = Rule::new(openings_suffice("self.pairs"))
@@ -56,14 +69,19 @@ pub struct TournamentSpec {
     #[serde(default = "pairs")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub pairs: i32,
-    /// The queue of the pairs. `default` always exists. If another queue does not exist yet, the object
-    /// waits for it.
-    #[serde(default = "queue")]
-    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$"))]
-    pub queue: String,
-    /// Resources that each pair reserves on its node.
-    #[serde(default)]
-    pub resources: Resources,
+    /// The image that has all engines. The pairs are played in long-lived pods of it, in this namespace. By default it is the
+    /// image of the Engines, or else RingRift's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512), regex(pattern = IMAGE))]
+    pub image: Option<String>,
+    /// Largest number of pairs of one match-up that wait or run at the same time. All match-ups together have at most 20,000;
+    /// with 64 players that is 9 for each. It may change, also by `kubectl scale`.
+    #[serde(default = "parallelism")]
+    #[schemars(range(min = 1, max = 20_000))]
+    pub parallelism: i32,
+    /// The fields of every run.
+    #[serde(flatten)]
+    pub control: Control,
 }
 
 const fn pairs() -> i32 {

@@ -18,11 +18,14 @@ spec:
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
+    - jsonPath: .status.state
+      name: State
+      type: string
     - jsonPath: .status.progress
       name: Progress
       type: string
-    - jsonPath: .status.running
-      name: Running
+    - jsonPath: .status.active
+      name: Active
       type: integer
     - jsonPath: .status.failed
       name: Failed
@@ -33,6 +36,14 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .spec.queueName
+      name: Queue
+      priority: 1
+      type: string
+    - jsonPath: .status.runnerPoolName
+      name: Pool
+      priority: 1
+      type: string
     - jsonPath: .status.runId
       name: Run
       priority: 1
@@ -44,24 +55,54 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: Runs one command on the agents, several times if asked.
+        description: Runs one command, several times if asked.
         properties:
           spec:
             description: Runs one command, several times if asked.
             properties:
-              command:
-                description: Program and arguments; no shell unless you write one.
+              activeDeadlineSeconds:
+                description: |-
+                  The object fails if it has not ended so many seconds after its `startTime`. They count anew after `suspend`. It may
+                  change.
+                format: int32
+                maximum: 315360000
+                minimum: 1
+                nullable: true
+                type: integer
+              after:
+                description: >-
+                  Objects of this namespace that must be complete first. If one of them fails,
+                  this one fails.
                 items:
-                  maxLength: 32768
-                  pattern: ^[^\x00]*$
-                  type: string
-                maxItems: 256
-                minItems: 1
+                  description: An object that must be complete first.
+                  properties:
+                    kind:
+                      description: Its kind.
+                      enum:
+                      - Job
+                      - Gauntlet
+                      - Tournament
+                      type: string
+                    name:
+                      description: Its name.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  type: object
+                maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
-                x-kubernetes-validations:
-                - message: command must begin with a program
-                  rule: self[0].matches('\\S')
+              clusterName:
+                default: default
+                description: "The installation of RingRift that serves the object: the value `clusterName` of its chart."
+                maxLength: 63
+                minLength: 1
+                pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+                type: string
               completions:
                 default: 1
                 description: Number of tasks. Each task reads its index from `RINGRIFT_INDEX`.
@@ -69,51 +110,11 @@ spec:
                 maximum: 1000000
                 minimum: 1
                 type: integer
-              each:
-                description: |-
-                  Parameters: one task for each entry. With `{lr: 0.1}` the text `{lr}` in `command` and `env` becomes `0.1` for
-                  that task, and its result has the field `lr`.
-                items:
-                  additionalProperties:
-                    x-kubernetes-preserve-unknown-fields: true
-                  maxProperties: 256
-                  type: object
-                maxItems: 100000
-                type: array
-                x-kubernetes-list-type: atomic
-              env:
-                description: |-
-                  Environment variables. Each task also gets `RINGRIFT_RUN`, `RINGRIFT_INDEX`, `RINGRIFT_WORK_ID` and
-                  `RINGRIFT_TOKEN`.
-                items:
-                  description: A variable of the environment.
-                  properties:
-                    name:
-                      description: Its name.
-                      maxLength: 128
-                      minLength: 1
-                      pattern: ^[A-Za-z_][A-Za-z0-9_]*$
-                      type: string
-                    value:
-                      default: ""
-                      description: Its value.
-                      maxLength: 32768
-                      pattern: ^[^\x00]*$
-                      type: string
-                  required:
-                  - name
-                  type: object
-                maxItems: 256
-                type: array
-                x-kubernetes-list-map-keys:
-                - name
-                x-kubernetes-list-type: map
-                x-kubernetes-validations:
-                - message: "names that begin with RINGRIFT_ must not be set: the agents set them"
-                  rule: "!self.exists(e, e.name.startsWith('RINGRIFT_'))"
               maxAttempts:
                 default: 1
-                description: Attempts that each task has. One that is lost with its node does not count.
+                description: >-
+                  Attempts that each task has. One that is lost with its pod or node does not
+                  count.
                 format: int32
                 maximum: 100
                 minimum: 1
@@ -127,140 +128,375 @@ spec:
                 minimum: 0
                 nullable: true
                 type: integer
-              nodeLabels:
-                additionalProperties:
-                  maxLength: 128
-                  type: string
-                description: Labels that an agent must have to run a task.
-                maxProperties: 32
-                type: object
-                x-kubernetes-validations:
-                - message: nodeLabels must have at most 128 bytes in one word
-                  rule: self.all(label, size(bytes(label)) <= 128 && size(bytes(self[label])) <= 128)
               parallelism:
                 default: 20000
-                description: >-
-                  Number of tasks that may run at the same time. By default the Job uses all free
-                  slots.
+                description: |-
+                  Number of tasks that may run at the same time. By default the Job uses all free slots. It may change, also by
+                  `kubectl scale`.
                 format: int32
                 maximum: 20000
                 minimum: 1
                 type: integer
-              persistent:
-                description: |-
-                  The program stays, and takes one task after the other: a line of JSON for each on its standard input. It replies
-                  with a line of JSON. It needs a `workingDir`.
-                type: boolean
+              pendingDeadlineSeconds:
+                description: >-
+                  The object fails if no work has begun after so many seconds. They count anew
+                  after `suspend`. It may change.
+                format: int32
+                maximum: 315360000
+                minimum: 1
+                nullable: true
+                type: integer
+              placement:
+                description: The nodes that may run the tasks.
+                nullable: true
+                properties:
+                  nodeLabels:
+                    additionalProperties:
+                      maxLength: 128
+                      type: string
+                    description: "Labels that a node must have: those of Kubernetes for pods, and those of `--label` for agents."
+                    maxProperties: 32
+                    type: object
+                    x-kubernetes-validations:
+                    - message: nodeLabels must have at most 128 bytes in one word
+                      rule: self.all(label, size(bytes(label)) <= 128 && size(bytes(self[label])) <= 128)
+                required:
+                - nodeLabels
+                type: object
               priority:
                 default: 50
-                description: Priority; larger numbers run first.
+                description: Priority; larger numbers run first. It may change.
                 format: int32
                 maximum: 100
                 minimum: 0
                 type: integer
-              queue:
+              queueName:
                 default: default
-                description: |-
-                  The queue of the tasks. `default` always exists. If another queue does not exist yet, the object
-                  waits for it.
+                description: A WorkQueue that admits this namespace. `default` needs none.
                 maxLength: 63
                 minLength: 1
                 pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                 type: string
               resources:
-                default:
-                  cpuMilli: 0
-                  diskFreeMib: 0
-                  gpuMemoryMib: 0
-                  gpuMilli: 0
-                  memoryMib: 0
-                  staySeconds: 0
-                description: Resources that each task reserves on its node.
+                default: {}
+                description: Resources that each task or pair reserves.
                 properties:
-                  cpuMilli:
-                    default: 0
-                    description: Thousandths of a processor.
-                    format: int32
-                    maximum: 10000000
+                  cpu:
+                    description: Processors, such as `2` or `500m`.
+                    maxLength: 20
+                    maximum: 9999
                     minimum: 0
-                    type: integer
-                  diskFreeMib:
-                    default: 0
-                    description: >-
-                      Mebibytes of disk that must be free when the item is claimed. This space is not
-                      reserved.
-                    format: int32
-                    maximum: 1000000000
+                    nullable: true
+                    pattern: ^([0-9]{1,4}(\.[0-9]{1,3})?|[0-9]{1,7}m)$
+                    x-kubernetes-int-or-string: true
+                  disk:
+                    description: Disk that must be free when the task begins. This space is not reserved.
+                    maxLength: 20
+                    maximum: 1125899906842624
                     minimum: 0
-                    type: integer
-                  gpuMemoryMib:
-                    default: 0
-                    description: >-
-                      Mebibytes of memory on each GPU device. Of a shared device at least that part
-                      is reserved.
-                    format: int32
-                    maximum: 1000000000
+                    nullable: true
+                    pattern: >-
+                      ^([0-9]{1,15}|[0-9]{1,6}(\.[0-9]{1,3})?(k|Ki|M|Mi|G|Gi)|[0-9]{1,3}(\.[0-9]{1,3})?(T|Ti))$
+                    x-kubernetes-int-or-string: true
+                  gpu:
+                    description: Whole GPUs, or a part of one, such as `250m`.
+                    maxLength: 20
+                    maximum: 64
                     minimum: 0
-                    type: integer
-                  gpuMilli:
-                    default: 0
-                    description: "Thousandths of a GPU device: less than 1000 for a share of one device, or whole devices."
-                    format: int32
-                    maximum: 64000
+                    nullable: true
+                    pattern: ^(([1-5]?[0-9]|6[0-4])(000m)?|[0-9]{1,3}m|0\.[0-9]{1,3})$
+                    x-kubernetes-int-or-string: true
+                  gpuMemory:
+                    description: Memory on each GPU. Of a shared GPU at least that part is reserved.
+                    maxLength: 20
+                    maximum: 1125899906842624
                     minimum: 0
-                    type: integer
-                  memoryMib:
-                    default: 0
-                    description: Mebibytes of memory.
-                    format: int32
-                    maximum: 1000000000
+                    nullable: true
+                    pattern: >-
+                      ^([0-9]{1,15}|[0-9]{1,6}(\.[0-9]{1,3})?(k|Ki|M|Mi|G|Gi)|[0-9]{1,3}(\.[0-9]{1,3})?(T|Ti))$
+                    x-kubernetes-int-or-string: true
+                  memory:
+                    description: Memory, such as `4Gi`. A task that uses more is ended.
+                    maxLength: 20
+                    maximum: 1125899906842624
                     minimum: 0
-                    type: integer
+                    nullable: true
+                    pattern: >-
+                      ^([0-9]{1,15}|[0-9]{1,6}(\.[0-9]{1,3})?(k|Ki|M|Mi|G|Gi)|[0-9]{1,3}(\.[0-9]{1,3})?(T|Ti))$
+                    x-kubernetes-int-or-string: true
                   staySeconds:
-                    default: 0
                     description: >-
                       Seconds for which the node must still be there. Rented machines go away at a
                       known time.
                     format: int32
                     maximum: 1000000000
                     minimum: 0
+                    nullable: true
                     type: integer
                 type: object
-                x-kubernetes-validations:
-                - message: >-
-                    gpuMilli must be a part of one device (below 1000) or whole devices (multiples
-                    of 1000)
-                  rule: self.gpuMilli < 1000 || self.gpuMilli % 1000 == 0
-              timeoutSeconds:
+              retryOn:
+                description: |-
+                  The failures after which a task is tried again, if it has attempts left: `exit`, `exit:75`, `signal`, `signal:9`,
+                  `memory`, `timeout`, `start`. By default all but `start`.
+                items:
+                  maxLength: 16
+                  pattern: ^(exit(:[1-9][0-9]{0,2})?|signal(:[1-9][0-9]?)?|memory|timeout|start)$
+                  type: string
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: set
+              runnerPoolName:
+                description: |-
+                  A RunnerPool of this namespace that runs the work. Without it, the controller makes a pool for the image and the
+                  resources.
+                maxLength: 40
+                minLength: 1
+                nullable: true
+                pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+                type: string
+              suspend:
+                default: false
+                description: >-
+                  While it is true, no task or pair begins. Those that run go on to their end. It
+                  may change.
+                type: boolean
+              taskTimeoutSeconds:
                 default: 2678400
                 description: Seconds that one attempt may take. The default is 31 days, the most.
                 format: int64
                 maximum: 2678400
                 minimum: 1
                 type: integer
-              workingDir:
-                description: |-
-                  The folder that the tasks run in. Only agents that have it run them. Without it, each attempt gets an
-                  empty folder, which is deleted when the attempt ends.
-                maxLength: 4095
-                minLength: 1
+              template:
+                description: The program of the tasks.
+                properties:
+                  command:
+                    description: >-
+                      Program and arguments; no shell unless you write one. The entry point of the
+                      image is not used.
+                    items:
+                      maxLength: 32768
+                      pattern: ^[^\x00]*$
+                      type: string
+                    maxItems: 256
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: command must begin with a program
+                      rule: self[0].matches('\\S')
+                  each:
+                    description: |-
+                      Parameters: one task for each entry. With `{lr: 0.1}` the text `{lr}` in `command` and `env` becomes `0.1` for
+                      that task, and its result has the field `lr`.
+                    items:
+                      additionalProperties:
+                        x-kubernetes-preserve-unknown-fields: true
+                      maxProperties: 256
+                      type: object
+                    maxItems: 100000
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  env:
+                    description: |-
+                      Environment variables beside those of the image. Each task also gets `RINGRIFT_RUN`, `RINGRIFT_INDEX`,
+                      `RINGRIFT_WORK_ID` and `RINGRIFT_TOKEN`.
+                    items:
+                      description: A variable of the environment.
+                      properties:
+                        name:
+                          description: Its name.
+                          maxLength: 128
+                          minLength: 1
+                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                          type: string
+                        value:
+                          description: Its value.
+                          maxLength: 32768
+                          nullable: true
+                          pattern: ^[^\x00]*$
+                          type: string
+                        valueFrom:
+                          description: >-
+                            The source of its value. The kubelet reads it when a pod starts, and the agents
+                            never see it.
+                          nullable: true
+                          properties:
+                            configMapKeyRef:
+                              description: A key of a ConfigMap.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: The key.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[-._a-zA-Z0-9]+$
+                                  type: string
+                                name:
+                                  description: The name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            secretKeyRef:
+                              description: A key of a Secret.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: The key.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[-._a-zA-Z0-9]+$
+                                  type: string
+                                name:
+                                  description: The name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                          x-kubernetes-validations:
+                          - message: exactly one of secretKeyRef, configMapKeyRef must be set
+                            rule: has(self.secretKeyRef) != has(self.configMapKeyRef)
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: value and valueFrom must not both be set
+                        rule: "!has(self.value) || !has(self.valueFrom)"
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                    x-kubernetes-validations:
+                    - message: "names that begin with RINGRIFT_ must not be set: the agents set them"
+                      rule: "!self.exists(e, e.name.startsWith('RINGRIFT_'))"
+                  image:
+                    description: |-
+                      The image that has the program. The tasks run in long-lived pods of it, in this namespace. Without it they get
+                      RingRift's own image.
+                    maxLength: 512
+                    minLength: 1
+                    nullable: true
+                    pattern: ^[!-~]+$
+                    type: string
+                  mode:
+                    default: Process
+                    description: |-
+                      `Process` starts the program for each task. With `Stream` the program stays, and takes one task after the other: a line
+                      of JSON for each on its standard input. It replies with a line of JSON.
+                    enum:
+                    - Process
+                    - Stream
+                    type: string
+                  workingDir:
+                    description: |-
+                      The folder that the tasks run in. By default it is that of the image. If the image has none, each attempt gets an empty
+                      folder, which is deleted when the attempt ends.
+                    maxLength: 4095
+                    minLength: 1
+                    nullable: true
+                    pattern: ^/[^\x00]*$
+                    type: string
+                required:
+                - command
+                type: object
+                x-kubernetes-validations:
+                - message: "workingDir must be given: a program in the mode Stream has many tasks, so it gets no temporary folder"
+                  rule: self.mode != 'Stream' || has(self.workingDir)
+                - message: command and env must have at most 65536 bytes together
+                  rule: "self.command.map(word, size(bytes(word))).sum() + (has(self.env) ? self.env.map(one, size(one.name) + (has(one.value) ? size(bytes(one.value)) : 0)).sum() : 0) <= 65536"
+              ttlSecondsAfterFailed:
+                description: >-
+                  The controller deletes the object so many seconds after it has failed. By
+                  default it stays. It may change.
+                format: int32
+                maximum: 315360000
+                minimum: 0
                 nullable: true
-                pattern: ^/[^\x00]*$
-                type: string
+                type: integer
+              ttlSecondsAfterSucceeded:
+                description: >-
+                  The controller deletes the object so many seconds after it is complete. By
+                  default it stays. It may change.
+                format: int32
+                maximum: 315360000
+                minimum: 0
+                nullable: true
+                type: integer
             required:
-            - command
+            - template
             type: object
             x-kubernetes-validations:
-            - message: "spec must not change: create a new Job for other tasks"
-              rule: self == oldSelf
-            - message: "workingDir must be given: a persistent program has many tasks, so it gets no temporary folder"
-              rule: "!has(self.persistent) || !self.persistent || has(self.workingDir)"
-            - message: command and env must have at most 65536 bytes together
-              rule: "self.command.map(word, size(bytes(word))).sum() + (has(self.env) ? self.env.map(one, size(one.name) + size(bytes(one.value))).sum() : 0) <= 65536"
+            - fieldPath: .runnerPoolName
+              message: "the pool decides about image, placement and valueFrom: leave these out, or runnerPoolName"
+              rule: "!has(self.runnerPoolName) || !has(self.template.image) && !has(self.placement) && (!has(self.template.env) || !self.template.env.exists(one, has(one.valueFrom)))"
+            - fieldPath: .after
+              message: "after must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.after) ? has(oldSelf.after) && self.after == oldSelf.after : !has(oldSelf.after)"
+            - fieldPath: .clusterName
+              message: "clusterName must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.clusterName) ? has(oldSelf.clusterName) && self.clusterName == oldSelf.clusterName : !has(oldSelf.clusterName)"
+            - fieldPath: .completions
+              message: "completions must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.completions) ? has(oldSelf.completions) && self.completions == oldSelf.completions : !has(oldSelf.completions)"
+            - fieldPath: .maxAttempts
+              message: "maxAttempts must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.maxAttempts) ? has(oldSelf.maxAttempts) && self.maxAttempts == oldSelf.maxAttempts : !has(oldSelf.maxAttempts)"
+            - fieldPath: .maxFailures
+              message: "maxFailures must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.maxFailures) ? has(oldSelf.maxFailures) && self.maxFailures == oldSelf.maxFailures : !has(oldSelf.maxFailures)"
+            - fieldPath: .placement
+              message: "placement must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.placement) ? has(oldSelf.placement) && self.placement == oldSelf.placement : !has(oldSelf.placement)"
+            - fieldPath: .queueName
+              message: "queueName must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.queueName) ? has(oldSelf.queueName) && self.queueName == oldSelf.queueName : !has(oldSelf.queueName)"
+            - fieldPath: .resources
+              message: "resources must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.resources) ? has(oldSelf.resources) && self.resources == oldSelf.resources : !has(oldSelf.resources)"
+            - fieldPath: .retryOn
+              message: "retryOn must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.retryOn) ? has(oldSelf.retryOn) && self.retryOn == oldSelf.retryOn : !has(oldSelf.retryOn)"
+            - fieldPath: .runnerPoolName
+              message: "runnerPoolName must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.runnerPoolName) ? has(oldSelf.runnerPoolName) && self.runnerPoolName == oldSelf.runnerPoolName : !has(oldSelf.runnerPoolName)"
+            - fieldPath: .taskTimeoutSeconds
+              message: "taskTimeoutSeconds must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.taskTimeoutSeconds) ? has(oldSelf.taskTimeoutSeconds) && self.taskTimeoutSeconds == oldSelf.taskTimeoutSeconds : !has(oldSelf.taskTimeoutSeconds)"
+            - fieldPath: .template
+              message: "template must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.template) ? has(oldSelf.template) && self.template == oldSelf.template : !has(oldSelf.template)"
           status:
             description: The state of the run when the controller last looked.
             nullable: true
             properties:
+              active:
+                description: Items that workers hold.
+                format: int64
+                nullable: true
+                type: integer
               clusterId:
                 description: |-
                   The agents' cluster that has the run. It is written before the run is submitted, and no other
@@ -274,7 +510,7 @@ spec:
                 nullable: true
                 type: string
               conditions:
-                description: "`Complete`, `Failed` and `Running`."
+                description: The conditions.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -320,7 +556,7 @@ spec:
                   - status
                   - type
                   type: object
-                maxItems: 8
+                maxItems: 12
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -332,8 +568,8 @@ spec:
                 maxLength: 512
                 nullable: true
                 type: string
-              done:
-                description: "Finished items: accepted pairs, or tasks that succeeded."
+              desired:
+                description: Largest number of items that the run can need.
                 format: int64
                 nullable: true
                 type: integer
@@ -442,7 +678,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               message:
-                description: The state of the run in one sentence.
+                description: The state in one sentence.
                 maxLength: 1024
                 nullable: true
                 type: string
@@ -464,7 +700,7 @@ spec:
                 nullable: true
                 type: string
               reason:
-                description: The reason of the most informative condition.
+                description: The cause of that state in one word.
                 maxLength: 128
                 nullable: true
                 type: string
@@ -473,11 +709,11 @@ spec:
                 maxLength: 128
                 nullable: true
                 type: string
-              running:
-                description: Items that workers hold.
-                format: int64
+              runnerPoolName:
+                description: The RunnerPool that runs the items; absent if agents do.
+                maxLength: 40
                 nullable: true
-                type: integer
+                type: string
               standings:
                 description: A Tournament's table, best first.
                 items:
@@ -518,8 +754,13 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
-              total:
-                description: Largest number of items that the run can need.
+              state:
+                description: The state in one word, for people. Programs read the conditions.
+                maxLength: 32
+                nullable: true
+                type: string
+              succeeded:
+                description: "Finished items: accepted pairs, or tasks that succeeded."
                 format: int64
                 nullable: true
                 type: integer
@@ -533,7 +774,13 @@ spec:
         - spec
         title: Job
         type: object
+    selectableFields:
+    - jsonPath: .spec.queueName
+    - jsonPath: .status.state
     served: true
     storage: true
     subresources:
+      scale:
+        specReplicasPath: .spec.parallelism
+        statusReplicasPath: .status.active
       status: {}

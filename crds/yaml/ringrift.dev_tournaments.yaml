@@ -18,8 +18,11 @@ spec:
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
+    - jsonPath: .status.state
+      name: State
+      type: string
     - jsonPath: .status.progress
-      name: Progress
+      name: Pairs
       type: string
     - jsonPath: .status.standings[0].name
       name: Leader
@@ -27,23 +30,32 @@ spec:
     - jsonPath: .status.standings[0].points
       name: Points
       type: string
-    - jsonPath: .status.elo
-      name: Elo
-      type: string
     - jsonPath: .status.reason
       name: Reason
       type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
-    - jsonPath: .status.running
-      name: Running
+    - jsonPath: .status.elo
+      name: Elo
+      priority: 1
+      type: string
+    - jsonPath: .status.active
+      name: Active
       priority: 1
       type: integer
     - jsonPath: .status.failed
       name: Failed
       priority: 1
       type: integer
+    - jsonPath: .spec.queueName
+      name: Queue
+      priority: 1
+      type: string
+    - jsonPath: .status.runnerPoolName
+      name: Pool
+      priority: 1
+      type: string
     - jsonPath: .status.runId
       name: Run
       priority: 1
@@ -60,31 +72,54 @@ spec:
           spec:
             description: Every player against every other.
             properties:
+              activeDeadlineSeconds:
+                description: |-
+                  The object fails if it has not ended so many seconds after its `startTime`. They count anew after `suspend`. It may
+                  change.
+                format: int32
+                maximum: 315360000
+                minimum: 1
+                nullable: true
+                type: integer
+              after:
+                description: >-
+                  Objects of this namespace that must be complete first. If one of them fails,
+                  this one fails.
+                items:
+                  description: An object that must be complete first.
+                  properties:
+                    kind:
+                      description: Its kind.
+                      enum:
+                      - Job
+                      - Gauntlet
+                      - Tournament
+                      type: string
+                    name:
+                      description: Its name.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
+              clusterName:
+                default: default
+                description: "The installation of RingRift that serves the object: the value `clusterName` of its chart."
+                maxLength: 63
+                minLength: 1
+                pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+                type: string
               contestants:
                 description: The players.
                 items:
                   description: An engine with its settings.
                   properties:
-                    clock:
-                      description: A clock for the whole game. Games cannot be repeated exactly.
-                      nullable: true
-                      properties:
-                        baseMilliseconds:
-                          description: Milliseconds at the beginning of the game.
-                          format: int64
-                          maximum: 5400000
-                          minimum: 1
-                          type: integer
-                        incrementMilliseconds:
-                          default: 0
-                          description: Milliseconds that each move adds.
-                          format: int64
-                          maximum: 3600000
-                          minimum: 0
-                          type: integer
-                      required:
-                      - baseMilliseconds
-                      type: object
                     command:
                       description: >-
                         Program and arguments; no shell. `own` alone is the game runner's built-in
@@ -104,34 +139,61 @@ spec:
                         rule: self[0] != 'own' || size(self) == 1
                       - message: command must have at most 4096 bytes in one word
                         rule: self.all(word, size(bytes(word)) <= 4096)
-                    depth:
-                      description: Search depth of each move, in plies. Games can be repeated exactly.
-                      format: int32
-                      maximum: 245
-                      minimum: 1
+                    engineName:
+                      description: >-
+                        An Engine of this namespace. It gives the image, the command, and the options
+                        that are not set here.
+                      maxLength: 253
+                      minLength: 1
                       nullable: true
-                      type: integer
-                    moveTimeMilliseconds:
-                      description: Thinking time of each move, in milliseconds. Games cannot be repeated exactly.
-                      format: int64
-                      maximum: 3600000
-                      minimum: 1
-                      nullable: true
-                      type: integer
+                      pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                      type: string
+                    limit:
+                      description: How long it thinks for a move.
+                      properties:
+                        clock:
+                          description: |-
+                            A clock for the whole game, in seconds: `10+0.1` begins with 10, and each move adds 0.1. Games cannot be repeated
+                            exactly.
+                          maxLength: 20
+                          nullable: true
+                          pattern: ^[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
+                          type: string
+                        depth:
+                          description: Search depth of each move, in plies. Games can be repeated exactly.
+                          format: int32
+                          maximum: 245
+                          minimum: 1
+                          nullable: true
+                          type: integer
+                        moveTimeMilliseconds:
+                          description: Thinking time of each move, in milliseconds. Games cannot be repeated exactly.
+                          format: int64
+                          maximum: 3600000
+                          minimum: 1
+                          nullable: true
+                          type: integer
+                        nodes:
+                          description: |-
+                            Nodes searched for each move. Games can be repeated exactly, and machines of different speed play
+                            equally well.
+                          format: int64
+                          minimum: 1
+                          nullable: true
+                          type: integer
+                      type: object
+                      x-kubernetes-validations:
+                      - message: exactly one of nodes, depth, moveTimeMilliseconds, clock must be set
+                        rule: "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
+                      - fieldPath: .clock
+                        message: clock must begin with more than 0 and at most 5400 seconds
+                        rule: "!has(self.clock) || double(self.clock.split('+')[0]) > 0.0 && double(self.clock.split('+')[0]) <= 5400.0"
                     name:
                       description: Name; unique within the object.
                       maxLength: 64
                       minLength: 1
                       pattern: ^[A-Za-z0-9]([A-Za-z0-9._:-]*[A-Za-z0-9])?$
                       type: string
-                    nodes:
-                      description: |-
-                        Nodes searched for each move. Games can be repeated exactly, and machines of different speed play
-                        equally well.
-                      format: int64
-                      minimum: 1
-                      nullable: true
-                      type: integer
                     options:
                       additionalProperties:
                         maxLength: 1024
@@ -146,18 +208,27 @@ spec:
                           self.all(name, name.matches('^\\P{Cc}{1,128}$') && name.matches('\\S') &&
                           !name.matches('(^|\\s)value(\\s|$)'))
                   required:
-                  - command
+                  - limit
                   - name
                   type: object
                   x-kubernetes-validations:
-                  - message: exactly one of nodes, depth, moveTimeMilliseconds, clock must be set
-                    rule: "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
+                  - message: command or engineName must be set
+                    rule: has(self.command) || has(self.engineName)
                 maxItems: 64
                 minItems: 2
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              image:
+                description: |-
+                  The image that has all engines. The pairs are played in long-lived pods of it, in this namespace. By default it is the
+                  image of the Engines, or else RingRift's own.
+                maxLength: 512
+                minLength: 1
+                nullable: true
+                pattern: ^[!-~]+$
+                type: string
               pairs:
                 default: 20
                 description: Pairs of each match-up.
@@ -165,14 +236,30 @@ spec:
                 maximum: 1000000
                 minimum: 1
                 type: integer
+              parallelism:
+                default: 32
+                description: |-
+                  Largest number of pairs of one match-up that wait or run at the same time. All match-ups together have at most 20,000;
+                  with 64 players that is 9 for each. It may change, also by `kubectl scale`.
+                format: int32
+                maximum: 20000
+                minimum: 1
+                type: integer
+              pendingDeadlineSeconds:
+                description: >-
+                  The object fails if no work has begun after so many seconds. They count anew
+                  after `suspend`. It may change.
+                format: int32
+                maximum: 315360000
+                minimum: 1
+                nullable: true
+                type: integer
               play:
                 default:
                   openingPlies: 8
                   pliesMax: 400
-                  priority: 50
                   replyTimeoutSeconds: 10
                   timeMarginMilliseconds: 10
-                  window: 32
                 description: How games are played.
                 properties:
                   openingPlies:
@@ -201,13 +288,6 @@ spec:
                     maximum: 2000
                     minimum: 1
                     type: integer
-                  priority:
-                    default: 50
-                    description: Priority; larger numbers run first.
-                    format: int32
-                    maximum: 100
-                    minimum: 0
-                    type: integer
                   replyTimeoutSeconds:
                     default: 10
                     description: >-
@@ -234,19 +314,10 @@ spec:
                     maximum: 10000
                     minimum: 0
                     type: integer
-                  window:
-                    default: 32
-                    description: |-
-                      Largest number of pairs of one match-up that wait or run at the same time. All match-ups together
-                      have at most 20,000; with 64 players that is 9 for each.
-                    format: int32
-                    maximum: 20000
-                    minimum: 1
-                    type: integer
                   workingDir:
                     description: |-
-                      The folder that the engines run in. Only agents that have it play. Without it, each pair gets an empty
-                      folder, which is deleted when the pair ends.
+                      The folder that the engines run in. By default it is that of the image. If the image has none, each pair
+                      gets an empty folder, which is deleted when the pair ends.
                     maxLength: 4095
                     minLength: 1
                     nullable: true
@@ -258,85 +329,117 @@ spec:
                   rule: >-
                     self.openingPlies < self.pliesMax || has(self.openings) && size(self.openings)
                     > 0
-              queue:
+              priority:
+                default: 50
+                description: Priority; larger numbers run first. It may change.
+                format: int32
+                maximum: 100
+                minimum: 0
+                type: integer
+              queueName:
                 default: default
-                description: |-
-                  The queue of the pairs. `default` always exists. If another queue does not exist yet, the object
-                  waits for it.
+                description: A WorkQueue that admits this namespace. `default` needs none.
                 maxLength: 63
                 minLength: 1
                 pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                 type: string
               resources:
-                default:
-                  cpuMilli: 0
-                  diskFreeMib: 0
-                  gpuMemoryMib: 0
-                  gpuMilli: 0
-                  memoryMib: 0
-                  staySeconds: 0
-                description: Resources that each pair reserves on its node.
+                default: {}
+                description: Resources that each task or pair reserves.
                 properties:
-                  cpuMilli:
-                    default: 0
-                    description: Thousandths of a processor.
-                    format: int32
-                    maximum: 10000000
+                  cpu:
+                    description: Processors, such as `2` or `500m`.
+                    maxLength: 20
+                    maximum: 9999
                     minimum: 0
-                    type: integer
-                  diskFreeMib:
-                    default: 0
-                    description: >-
-                      Mebibytes of disk that must be free when the item is claimed. This space is not
-                      reserved.
-                    format: int32
-                    maximum: 1000000000
+                    nullable: true
+                    pattern: ^([0-9]{1,4}(\.[0-9]{1,3})?|[0-9]{1,7}m)$
+                    x-kubernetes-int-or-string: true
+                  disk:
+                    description: Disk that must be free when the task begins. This space is not reserved.
+                    maxLength: 20
+                    maximum: 1125899906842624
                     minimum: 0
-                    type: integer
-                  gpuMemoryMib:
-                    default: 0
-                    description: >-
-                      Mebibytes of memory on each GPU device. Of a shared device at least that part
-                      is reserved.
-                    format: int32
-                    maximum: 1000000000
+                    nullable: true
+                    pattern: >-
+                      ^([0-9]{1,15}|[0-9]{1,6}(\.[0-9]{1,3})?(k|Ki|M|Mi|G|Gi)|[0-9]{1,3}(\.[0-9]{1,3})?(T|Ti))$
+                    x-kubernetes-int-or-string: true
+                  gpu:
+                    description: Whole GPUs, or a part of one, such as `250m`.
+                    maxLength: 20
+                    maximum: 64
                     minimum: 0
-                    type: integer
-                  gpuMilli:
-                    default: 0
-                    description: "Thousandths of a GPU device: less than 1000 for a share of one device, or whole devices."
-                    format: int32
-                    maximum: 64000
+                    nullable: true
+                    pattern: ^(([1-5]?[0-9]|6[0-4])(000m)?|[0-9]{1,3}m|0\.[0-9]{1,3})$
+                    x-kubernetes-int-or-string: true
+                  gpuMemory:
+                    description: Memory on each GPU. Of a shared GPU at least that part is reserved.
+                    maxLength: 20
+                    maximum: 1125899906842624
                     minimum: 0
-                    type: integer
-                  memoryMib:
-                    default: 0
-                    description: Mebibytes of memory.
-                    format: int32
-                    maximum: 1000000000
+                    nullable: true
+                    pattern: >-
+                      ^([0-9]{1,15}|[0-9]{1,6}(\.[0-9]{1,3})?(k|Ki|M|Mi|G|Gi)|[0-9]{1,3}(\.[0-9]{1,3})?(T|Ti))$
+                    x-kubernetes-int-or-string: true
+                  memory:
+                    description: Memory, such as `4Gi`. A task that uses more is ended.
+                    maxLength: 20
+                    maximum: 1125899906842624
                     minimum: 0
-                    type: integer
+                    nullable: true
+                    pattern: >-
+                      ^([0-9]{1,15}|[0-9]{1,6}(\.[0-9]{1,3})?(k|Ki|M|Mi|G|Gi)|[0-9]{1,3}(\.[0-9]{1,3})?(T|Ti))$
+                    x-kubernetes-int-or-string: true
                   staySeconds:
-                    default: 0
                     description: >-
                       Seconds for which the node must still be there. Rented machines go away at a
                       known time.
                     format: int32
                     maximum: 1000000000
                     minimum: 0
+                    nullable: true
                     type: integer
                 type: object
-                x-kubernetes-validations:
-                - message: >-
-                    gpuMilli must be a part of one device (below 1000) or whole devices (multiples
-                    of 1000)
-                  rule: self.gpuMilli < 1000 || self.gpuMilli % 1000 == 0
+              runnerPoolName:
+                description: |-
+                  A RunnerPool of this namespace that runs the work. Without it, the controller makes a pool for the image and the
+                  resources.
+                maxLength: 40
+                minLength: 1
+                nullable: true
+                pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+                type: string
+              suspend:
+                default: false
+                description: >-
+                  While it is true, no task or pair begins. Those that run go on to their end. It
+                  may change.
+                type: boolean
+              ttlSecondsAfterFailed:
+                description: >-
+                  The controller deletes the object so many seconds after it has failed. By
+                  default it stays. It may change.
+                format: int32
+                maximum: 315360000
+                minimum: 0
+                nullable: true
+                type: integer
+              ttlSecondsAfterSucceeded:
+                description: >-
+                  The controller deletes the object so many seconds after it is complete. By
+                  default it stays. It may change.
+                format: int32
+                maximum: 315360000
+                minimum: 0
+                nullable: true
+                type: integer
             required:
             - contestants
             type: object
             x-kubernetes-validations:
-            - message: "spec must not change: create a new Tournament for other games"
-              rule: self == oldSelf
+            - fieldPath: .runnerPoolName
+              message: "the pool decides about the image: leave out one of the two"
+              rule: "!has(self.image) || !has(self.runnerPoolName)"
             - message: pairs must be at most 1000000 in all match-ups together
               rule: >-
                 self.pairs * size(self.contestants) * (size(self.contestants) - 1) / 2 <=
@@ -345,14 +448,55 @@ spec:
               rule: "self.pairs <= (has(self.play.openings) && size(self.play.openings) > 0 ? size(self.play.openings) : [1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 3118756, 5672392, 10316944, 12128512, 14258176, 10391552, 7573504, 3082240, 1254400, 215040, 36864][self.play.openingPlies])"
             - message: moveTimeMilliseconds must be below play.replyTimeoutSeconds
               rule: >-
-                self.contestants.all(one, (!has(one.moveTimeMilliseconds) ||
-                one.moveTimeMilliseconds < self.play.replyTimeoutSeconds * 1000))
+                self.contestants.all(one, (!has(one.limit.moveTimeMilliseconds) ||
+                one.limit.moveTimeMilliseconds < self.play.replyTimeoutSeconds * 1000))
             - message: contestants must have at most 65536 bytes together
-              rule: "self.contestants.map(one, size(one.name) + one.command.map(word, size(bytes(word))).sum() + (has(one.options) ? one.options.map(name, size(bytes(name)) + size(bytes(one.options[name]))).sum() : 0)).sum() <= 65536"
+              rule: "self.contestants.map(one, size(one.name) + (has(one.command) ? one.command.map(word, size(bytes(word))).sum() : 0) + (has(one.options) ? one.options.map(name, size(bytes(name)) + size(bytes(one.options[name]))).sum() : 0)).sum() <= 65536"
+            - fieldPath: .after
+              message: "after must not change: create a new Tournament"
+              reason: FieldValueForbidden
+              rule: "has(self.after) ? has(oldSelf.after) && self.after == oldSelf.after : !has(oldSelf.after)"
+            - fieldPath: .clusterName
+              message: "clusterName must not change: create a new Tournament"
+              reason: FieldValueForbidden
+              rule: "has(self.clusterName) ? has(oldSelf.clusterName) && self.clusterName == oldSelf.clusterName : !has(oldSelf.clusterName)"
+            - fieldPath: .contestants
+              message: "contestants must not change: create a new Tournament"
+              reason: FieldValueForbidden
+              rule: "has(self.contestants) ? has(oldSelf.contestants) && self.contestants == oldSelf.contestants : !has(oldSelf.contestants)"
+            - fieldPath: .image
+              message: "image must not change: create a new Tournament"
+              reason: FieldValueForbidden
+              rule: "has(self.image) ? has(oldSelf.image) && self.image == oldSelf.image : !has(oldSelf.image)"
+            - fieldPath: .pairs
+              message: "pairs must not change: create a new Tournament"
+              reason: FieldValueForbidden
+              rule: "has(self.pairs) ? has(oldSelf.pairs) && self.pairs == oldSelf.pairs : !has(oldSelf.pairs)"
+            - fieldPath: .play
+              message: "play must not change: create a new Tournament"
+              reason: FieldValueForbidden
+              rule: "has(self.play) ? has(oldSelf.play) && self.play == oldSelf.play : !has(oldSelf.play)"
+            - fieldPath: .queueName
+              message: "queueName must not change: create a new Tournament"
+              reason: FieldValueForbidden
+              rule: "has(self.queueName) ? has(oldSelf.queueName) && self.queueName == oldSelf.queueName : !has(oldSelf.queueName)"
+            - fieldPath: .resources
+              message: "resources must not change: create a new Tournament"
+              reason: FieldValueForbidden
+              rule: "has(self.resources) ? has(oldSelf.resources) && self.resources == oldSelf.resources : !has(oldSelf.resources)"
+            - fieldPath: .runnerPoolName
+              message: "runnerPoolName must not change: create a new Tournament"
+              reason: FieldValueForbidden
+              rule: "has(self.runnerPoolName) ? has(oldSelf.runnerPoolName) && self.runnerPoolName == oldSelf.runnerPoolName : !has(oldSelf.runnerPoolName)"
           status:
             description: The state of the run when the controller last looked.
             nullable: true
             properties:
+              active:
+                description: Items that workers hold.
+                format: int64
+                nullable: true
+                type: integer
               clusterId:
                 description: |-
                   The agents' cluster that has the run. It is written before the run is submitted, and no other
@@ -366,7 +510,7 @@ spec:
                 nullable: true
                 type: string
               conditions:
-                description: "`Complete`, `Failed` and `Running`."
+                description: The conditions.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -412,7 +556,7 @@ spec:
                   - status
                   - type
                   type: object
-                maxItems: 8
+                maxItems: 12
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -424,8 +568,8 @@ spec:
                 maxLength: 512
                 nullable: true
                 type: string
-              done:
-                description: "Finished items: accepted pairs, or tasks that succeeded."
+              desired:
+                description: Largest number of items that the run can need.
                 format: int64
                 nullable: true
                 type: integer
@@ -534,7 +678,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               message:
-                description: The state of the run in one sentence.
+                description: The state in one sentence.
                 maxLength: 1024
                 nullable: true
                 type: string
@@ -556,7 +700,7 @@ spec:
                 nullable: true
                 type: string
               reason:
-                description: The reason of the most informative condition.
+                description: The cause of that state in one word.
                 maxLength: 128
                 nullable: true
                 type: string
@@ -565,11 +709,11 @@ spec:
                 maxLength: 128
                 nullable: true
                 type: string
-              running:
-                description: Items that workers hold.
-                format: int64
+              runnerPoolName:
+                description: The RunnerPool that runs the items; absent if agents do.
+                maxLength: 40
                 nullable: true
-                type: integer
+                type: string
               standings:
                 description: A Tournament's table, best first.
                 items:
@@ -610,8 +754,13 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
-              total:
-                description: Largest number of items that the run can need.
+              state:
+                description: The state in one word, for people. Programs read the conditions.
+                maxLength: 32
+                nullable: true
+                type: string
+              succeeded:
+                description: "Finished items: accepted pairs, or tasks that succeeded."
                 format: int64
                 nullable: true
                 type: integer
@@ -625,7 +774,13 @@ spec:
         - spec
         title: Tournament
         type: object
+    selectableFields:
+    - jsonPath: .spec.queueName
+    - jsonPath: .status.state
     served: true
     storage: true
     subresources:
+      scale:
+        specReplicasPath: .spec.parallelism
+        statusReplicasPath: .status.active
       status: {}

@@ -31,7 +31,12 @@ const DETAIL_CHARS_MAX: usize = 1_000;
 #[must_use]
 pub fn play(spec: &PairSpec, opening: &Game) -> PairReport {
     let started = now();
-    let mut games = play_games(spec, opening);
+    let mut games = match &spec.trial {
+        Some(further) => Vec::from_iter(
+            first_unready(spec, further).map(|end| report(spec, 0, opening, opening, end)),
+        ),
+        None => play_games(spec, opening),
+    };
     if games.len() == 1 {
         games.push(report(spec, 1, opening, opening, End::not_played()));
     }
@@ -43,6 +48,17 @@ pub fn play(spec: &PairSpec, opening: &Game) -> PairReport {
         wall_ms: u64::try_from(now().saturating_duration_since(started).as_millis())
             .unwrap_or(u64::MAX),
     }
+}
+
+/// Tries one engine after the other, and returns the fault of the first that does not get ready. A fault of the machine says
+/// nothing about an engine.
+fn first_unready(spec: &PairSpec, further: &[Contestant]) -> Option<End> {
+    spec.contestants.iter().chain(further).find_map(|contestant| {
+        let group = Group::open(niceness(spec)).ok()?;
+        let fault = begin(&group, spec, contestant).err()?;
+        let is_of_engine = !matches!(fault, Fault::Killed { .. } | Fault::Starved { .. });
+        is_of_engine.then(|| End { at_fault: None, ..End::not_ready(0, &fault, 0) })
+    })
 }
 
 /// Plays up to the first game without a score.
@@ -126,15 +142,15 @@ impl End {
 /// Whether a contestant makes a move in the usual start position.
 fn can_play(spec: &PairSpec, player: u8) -> bool {
     let Ok(group) = Group::open(niceness(spec)) else { return false };
-    let clocks = [begin_of_clock(&spec.contestants[usize::from(player)]); 2];
-    let reply =
-        begin(&group, spec, player).and_then(|mut engine| engine.think(&Game::default(), clocks));
+    let contestant = &spec.contestants[usize::from(player)];
+    let clocks = [begin_of_clock(contestant); 2];
+    let reply = begin(&group, spec, contestant)
+        .and_then(|mut engine| engine.think(&Game::default(), clocks));
     reply.is_ok()
 }
 
 /// Starts a contestant's engine and makes it ready for a game.
-fn begin(group: &Group, spec: &PairSpec, player: u8) -> Result<Engine, Fault> {
-    let contestant = &spec.contestants[usize::from(player)];
+fn begin(group: &Group, spec: &PairSpec, contestant: &Contestant) -> Result<Engine, Fault> {
     let mut engine =
         Engine::start(group, contestant, Duration::from_millis(spec.reply_timeout_ms))?;
     engine.shake_hands(&contestant.options)?;
@@ -193,10 +209,11 @@ impl<'a> Players<'a> {
         let mut answer = question(engine);
         while *revivals_left > 0 && matches!(answer, Err(Fault::Killed { .. })) {
             *revivals_left -= 1;
-            answer = begin(&self.group, self.spec, player).and_then(|begun| {
-                *engine = begun;
-                question(engine)
-            });
+            answer = begin(&self.group, self.spec, &self.spec.contestants[usize::from(player)])
+                .and_then(|begun| {
+                    *engine = begun;
+                    question(engine)
+                });
         }
         answer
     }

@@ -9,6 +9,7 @@ auth:
 persistence:
   # Each node of the test cluster has a /var/lib of its own.
   type: hostPath
-agents:
+runners:
   # Three nodes share this machine's processors with the control plane.
-  slots: 1
+  max: 2
+  idleSeconds: 10

@@ -3,11 +3,14 @@
 FROM rust:1.95-slim-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --locked --release --workspace --bins \
- && mkdir -p /out && cd target/release \
+# Runner pods copy these programs into the images of users, so they must be static.
+RUN machine=$(uname -m)-unknown-linux-gnu \
+ && packaging/build-static $machine --locked --bins -p ringrift-agent -p ringrift-cli -p ringrift-match \
+ && packaging/build-static $machine --locked --bins -p ringrift-controller \
+ && mkdir -p /out && cd target/$machine/release \
  && for program in ringrift-agent ringrift-controller ringrift ringrift-match; do \
       strip -o /out/$program $program; done
 
-FROM gcr.io/distroless/cc-debian12:nonroot
+FROM gcr.io/distroless/static-debian12:nonroot
 COPY --from=build /out/ /bin/
 ENTRYPOINT ["/bin/ringrift-agent"]

@@ -79,14 +79,6 @@ impl Kubernetes {
         self.script(&["kubectl"], arguments)
     }
 
-    /// `helm` as the administrator.
-    ///
-    /// # Errors
-    /// What helm said.
-    pub fn helm(&self, arguments: &[&str]) -> Result<String, KubernetesError> {
-        self.script(&["helm"], arguments)
-    }
-
     /// Any command inside the control plane's network, from where all pods can be reached.
     ///
     /// # Errors
@@ -101,6 +93,14 @@ impl Kubernetes {
     /// What the script said.
     pub fn stop_api_server(&self) -> Result<(), KubernetesError> {
         self.script(&["api-stop"], &[]).map(drop)
+    }
+
+    /// Kills all processes of a pod, as the kernel does when memory runs out.
+    ///
+    /// # Errors
+    /// What the script said.
+    pub fn kill_pod(&self, uid: &str) -> Result<(), KubernetesError> {
+        self.script(&["kill-pod"], &[uid]).map(drop)
     }
 
     /// Starts the API server again, as it was, and waits until it serves.
@@ -139,14 +139,15 @@ impl Kubernetes {
     pub fn report(&self) -> String {
         let questions: [&[&str]; 6] = [
             &["get", "nodes,pods", "--all-namespaces", "--output=wide"],
-            &[
-                "get",
-                "jobs.ringrift.dev,gauntlets,tournaments",
-                "--all-namespaces",
-                "--output=yaml",
-            ],
+            &["get", "ringrift", "--all-namespaces", "--output=wide"],
             &["get", "events", "--all-namespaces", "--sort-by=.lastTimestamp"],
-            &["describe", "pods", "--namespace=ringrift"],
+            &[
+                "logs",
+                "--namespace=lab",
+                "--selector=app.kubernetes.io/name=ringrift-runner",
+                "--prefix",
+                REPORT_LOG_LINES,
+            ],
             &[
                 "logs",
                 "--namespace=ringrift",
@@ -199,17 +200,12 @@ pub enum Look<T> {
     NotYet(String),
 }
 
-/// Writes the product's image, and the test cluster's own, to `folder`; `programs` are further
-/// programs of this machine that tasks in the agents' pods call.
+/// Writes the images of the test cluster to `folder`. RingRift's own has the programs in the folder `programs`.
 ///
 /// # Errors
 /// What the script said, such as which binary was not built.
-pub fn write_images(folder: &Path, programs: &[&str]) -> Result<String, KubernetesError> {
-    run(Command::new(format!("{ROOT}/tests/image/build"))
-        .arg(folder)
-        .arg("docker.io/local/ringrift:dev")
-        .args(programs)
-        .current_dir(ROOT))
+pub fn write_images(folder: &Path, programs: &Path) -> Result<String, KubernetesError> {
+    run(Command::new(format!("{ROOT}/tests/image/build-for-tests")).args([folder, programs]))
 }
 
 fn run(command: &mut Command) -> Result<String, KubernetesError> {

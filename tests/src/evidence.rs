@@ -122,6 +122,7 @@ mod tests {
         RunStatus {
             run_id: "demo".to_owned(),
             queue: "default".to_owned(),
+            pool: None,
             submitted_by: None,
             resources: Resources::default(),
             kind: RunKind::Gauntlet,

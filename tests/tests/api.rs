@@ -1,16 +1,20 @@
 //! The controller as a process, an agent as a process, and a real API server: what is refused, what
 //! ends in a status, what a deletion does, who writes, and what an outage leaves.
 //!
-//! Run with `make test`, or alone: `cargo test --release --workspace --test api -- --nocapture`.
+//! Run with `make test`, or alone: `cargo test --release --workspace --test api -- --skip beyond_ci`.
 #![expect(clippy::disallowed_methods, reason = "a test of a running product waits by the clock")]
 #![expect(clippy::print_stdout, reason = "the test shows what a person would see")]
 
 #[path = "api/admission.rs"]
 mod admission;
+#[path = "api/control.rs"]
+mod control;
 #[path = "api/leadership.rs"]
 mod leadership;
 #[path = "api/lifecycle.rs"]
 mod lifecycle;
+#[path = "api/many.rs"]
+mod many;
 #[path = "api/old_agents.rs"]
 mod old_agents;
 #[path = "api/once.rs"]
@@ -38,9 +42,12 @@ async fn the_controller_on_a_real_api_server() {
 async fn scenarios(world: &mut World) -> Checked<()> {
     admission::definitions_install_without_a_warning(world).await?;
     admission::what_breaks_a_rule_is_refused_by_name(world).await?;
-    admission::a_spec_does_not_change(world).await?;
+    admission::the_work_of_a_spec_does_not_change(world).await?;
     world.start_controller("first").await?;
     lifecycle::each_kind_reaches_its_end(world).await?;
+    control::a_job_is_suspended_scaled_and_deleted_after_its_time(world).await?;
+    control::a_failure_passes_to_the_job_after_it_and_a_deadline_ends_a_job(world).await?;
+    control::a_work_queue_admits_only_its_namespaces(world).await?;
     lifecycle::a_spec_that_the_agents_refuse_fails(world).await?;
     lifecycle::a_deleted_object_cancels_its_run(world).await?;
     lifecycle::a_killed_controller_goes_on_with_the_same_run(world).await?;
@@ -53,4 +60,18 @@ async fn scenarios(world: &mut World) -> Checked<()> {
     once::a_lost_run_is_told_and_not_begun_again(world).await?;
     leadership::a_deleted_lease_is_made_again(world).await?;
     leadership::one_of_two_writes(world).await
+}
+
+/// This takes too long for `make test`: `make e2e-long` runs it.
+mod beyond_ci {
+    use super::*;
+
+    #[tokio::test]
+    async fn ten_thousand_objects_run_once_and_then_rest() {
+        let mut world = World::start().await.unwrap();
+        admission::definitions_install_without_a_warning(&world).await.unwrap();
+        world.start_controller("first").await.unwrap();
+        many::run_once_and_rest(&world).await.unwrap();
+        world.end().await.unwrap();
+    }
 }

@@ -7,6 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use ringrift_tests::apiserver::{ApiServer, Tools};
+use serde_json::json;
 
 type Checked<T> = Result<T, Box<dyn std::error::Error>>;
 
@@ -37,7 +38,8 @@ fn sets_of_values() -> Checked<Vec<Vec<String>>> {
 
 async fn rendered(tools: &Tools, values: &[String]) -> Checked<String> {
     let chart = chart("ringrift");
-    let mut arguments = vec!["template", "ringrift", &chart, "--namespace", NAMESPACE];
+    // The pod of `helm test` needs objects that a dry run does not make. `e2e.rs` runs it.
+    let mut arguments = vec!["template", "ringrift", &chart, "--skip-tests", "-n", NAMESPACE];
     arguments.extend(values.iter().map(String::as_str));
     Ok(tools.helm(&arguments).await?)
 }
@@ -84,6 +86,44 @@ async fn what_is_wrong_in_the_values_is_refused_by_name() {
     }
 }
 
+fn promtool(arguments: &[&str], file: &Path) -> Checked<()> {
+    let output = std::process::Command::new("promtool").args(arguments).arg(file).output()?;
+    assert!(output.status.success(), "{output:?}");
+    Ok(())
+}
+
+#[test]
+fn each_alert_fires_for_its_trouble_and_has_a_runbook() {
+    promtool(&["test", "rules"], &root().join("tests/cluster/alerts.yaml")).unwrap();
+    let [alerts, page] = ["charts/ringrift/files/alerts.yaml", "docs/kubernetes-operations.md"]
+        .map(|file| std::fs::read_to_string(root().join(file)).unwrap());
+    for alert in alerts.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
+        assert!(page.contains(&format!("\n### {alert}\n")), "{alert} has no runbook");
+    }
+}
+
+#[test]
+fn the_dashboard_and_the_alerts_ask_for_metrics_that_exist() {
+    let read = |file: &str| std::fs::read_to_string(root().join(file)).unwrap();
+    let (dashboard, alerts) =
+        (read("charts/ringrift/files/dashboard.json"), read("charts/ringrift/files/alerts.yaml"));
+    let code = read("agent/src/metrics.rs") + &read("controller/src/metrics.rs");
+    let words = [&dashboard, &alerts]
+        .into_iter()
+        .flat_map(|text| text.split(|it: char| !it.is_ascii_lowercase() && it != '_'));
+    for metric in words.filter(|word| word.starts_with("ringrift_")) {
+        let name = metric.trim_end_matches("_bucket").trim_end_matches("_count");
+        assert!(code.contains(&format!("\"{name}\"")), "no program has {metric}");
+    }
+    let dashboard: serde_json::Value = serde_json::from_str(&dashboard).unwrap();
+    let rule = |panel: &serde_json::Value| json!({ "record": format!("panel_{}", panel["id"]), "expr": panel["targets"][0]["expr"] });
+    let rules: Vec<_> = dashboard["panels"].as_array().unwrap().iter().map(rule).collect();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, json!({ "groups": [{ "name": "panels", "rules": rules }] }).to_string())
+        .unwrap();
+    promtool(&["check", "rules"], file.path()).unwrap();
+}
+
 #[tokio::test]
 async fn a_real_api_server_takes_what_is_rendered() {
     let mut api = ApiServer::start().await.unwrap();
@@ -102,6 +142,10 @@ async fn server_side(api: &ApiServer) -> Checked<()> {
     let label = format!("namespace/{NAMESPACE}");
     let restricted = "pod-security.kubernetes.io/warn=restricted";
     api.kubectl(&["label", &label, restricted]).await?;
+    for kind in ["PodMonitor", "PrometheusRule"] {
+        api.kubectl_with(&["create", "--filename=-"], Some(&of_prometheus(kind))).await?;
+    }
+    api.kubectl(&["wait", "--for=condition=Established", "crd", "--all"]).await?;
     for values in sets_of_values()? {
         let manifests = rendered(&api.tools, &values).await?;
         let mut apply = vec!["apply", "--dry-run=server", "--validate=strict", "--filename=-"];
@@ -116,6 +160,16 @@ async fn server_side(api: &ApiServer) -> Checked<()> {
         }
     }
     installed_and_uninstalled(api).await
+}
+
+/// A definition that stands in for that of the Prometheus operator, and takes any spec.
+fn of_prometheus(kind: &str) -> String {
+    let plural = format!("{}s", kind.to_lowercase());
+    format!(
+        "{{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {{name: {plural}.monitoring.coreos.com}},
+          spec: {{group: monitoring.coreos.com, scope: Namespaced, names: {{kind: {kind}, plural: {plural}}}, versions: [{{name: v1,
+          served: true, storage: true, schema: {{openAPIV3Schema: {{type: object, x-kubernetes-preserve-unknown-fields: true}}}}}}]}}}}"
+    )
 }
 
 /// Tests Helm itself, without nodes. No pod becomes ready, so Helm does not wait.

@@ -14,6 +14,7 @@ pub mod manifest;
 pub mod mode;
 pub mod network;
 pub mod pair;
+pub mod pool;
 pub mod problem;
 pub mod process;
 pub mod routes;

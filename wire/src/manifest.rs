@@ -1,13 +1,94 @@
 //! Custom resources as runs: the YAML that `kubectl apply` takes, for a cluster without Kubernetes too.
 //!
-//! The spec `{command: [train], maxAttempts: 2}` of a Job is `{"argv": ["train"], "max_attempts": 2}` for the
-//! agents. Most names differ only in their spelling; the function `field` has the others.
+//! The spec `{template: {command: [train]}, maxAttempts: 2}` of a Job is `{"argv": ["train"], "max_attempts": 2}` for the
+//! agents. The tables here name each field on both sides.
+
+pub mod number;
 
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use crate::run::{RunSpec, default_queue};
+
+/// The fields that only the controller carries out. It removes them before it calls [`run`].
+pub const OF_CONTROLLER: [&str; 10] = [
+    "activeDeadlineSeconds",
+    "after",
+    "engineName",
+    "image",
+    "pendingDeadlineSeconds",
+    "runnerPoolName",
+    "suspend",
+    "template.image",
+    "ttlSecondsAfterFailed",
+    "ttlSecondsAfterSucceeded",
+];
+
+/// A field of a resource: its path, its path for the agents, and the function that converts its value.
+type Field = (&'static str, &'static str, fn(Value) -> Converted);
+type Converted = Result<Value, ManifestError>;
+
+const RESOURCES: &[Field] = &[
+    ("resources.cpu", "resources.cpu", fraction),
+    ("resources.memory", "resources.memory_mib", mebibytes),
+    ("resources.gpu", "resources.gpus", fraction),
+    ("resources.gpuMemory", "resources.gpu_memory_mib", mebibytes),
+    ("resources.disk", "resources.disk_free_mib", mebibytes),
+    ("resources.staySeconds", "resources.stay_seconds", Ok),
+];
+const JOB: &[Field] = &[
+    ("template.command", "argv", Ok),
+    ("template.env", "env", environment),
+    ("template.workingDir", "cwd", Ok),
+    ("template.each", "each", Ok),
+    ("template.mode", "persistent", is_stream),
+    ("completions", "completions", Ok),
+    ("parallelism", "parallelism", Ok),
+    ("priority", "priority", Ok),
+    ("maxAttempts", "max_attempts", Ok),
+    ("retryOn", "retry_on", Ok),
+    ("maxFailures", "max_failures", Ok),
+    ("taskTimeoutSeconds", "timeout_seconds", Ok),
+    ("placement.nodeLabels", "labels", Ok),
+];
+const PLAY: &[Field] = &[
+    ("parallelism", "play.window", Ok),
+    ("priority", "play.priority", Ok),
+    ("play.seed", "play.seed", Ok),
+    ("play.openingPlies", "play.opening_plies", Ok),
+    ("play.openings", "play.openings", Ok),
+    ("play.pliesMax", "play.plies_max", Ok),
+    ("play.replyTimeoutSeconds", "play.reply_timeout_seconds", Ok),
+    ("play.timeMarginMilliseconds", "play.time_margin_ms", Ok),
+    ("play.workingDir", "play.cwd", Ok),
+];
+const GAUNTLET: &[Field] = &[
+    ("candidate", "candidate", contestant),
+    ("baselines", "baselines", contestants),
+    ("test.pairsMin", "stop.pairs_min", Ok),
+    ("test.pairsMax", "stop.pairs_max", Ok),
+    ("test.model", "stop.model", lower_case),
+    ("test.elo0", "stop.elo0_milli", thousandths),
+    ("test.elo1", "stop.elo1_milli", thousandths),
+    ("test.falsePromotion", "stop.alpha_ppm", millionths),
+    ("test.falseRejection", "stop.beta_ppm", millionths),
+    ("test.baselines", "stop.baselines", hypotheses),
+];
+const HYPOTHESES: &[Field] =
+    &[("elo0", "elo0_milli", thousandths), ("elo1", "elo1_milli", thousandths)];
+const TOURNAMENT: &[Field] = &[("contestants", "contestants", contestants), ("pairs", "pairs", Ok)];
+const CONTESTANT: &[Field] = &[
+    ("name", "name", Ok),
+    ("command", "argv", Ok),
+    ("options", "options", Ok),
+    ("limit.nodes", "limit.nodes", Ok),
+    ("limit.depth", "limit.depth", Ok),
+    ("limit.moveTimeMilliseconds", "limit.movetime_ms", Ok),
+    ("limit.clock", "limit.clock", clock),
+];
+
+const ONE_LIMIT: &str = "must have exactly one of nodes, depth, moveTimeMilliseconds, clock";
+const NEEDS_KUBERNETES: &str = "needs Kubernetes; use kubectl apply, or leave the field out";
 
 /// Why a resource is no run.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -23,154 +104,188 @@ impl ManifestError {
     fn new(field: &str, problem: impl Into<String>) -> Self {
         Self { field: field.to_owned(), problem: problem.into() }
     }
+
+    /// The same fault, seen from the field around it.
+    fn inside(self, outer: &str) -> Self {
+        let dot = if self.field.is_empty() || self.field.starts_with('[') { "" } else { "." };
+        Self { field: format!("{outer}{dot}{}", self.field), ..self }
+    }
 }
 
 /// The run that a resource of this kind with this spec stands for, and its queue.
 ///
 /// # Errors
 /// [`ManifestError`] for the first field that is unknown or out of range.
-pub fn run(kind: &str, spec: Value) -> Result<(String, RunSpec), ManifestError> {
-    let Value::Object(mut spec) = spec else {
-        return Err(ManifestError::new("spec", "must be an object"));
-    };
-    let queue = match spec.remove("queue") {
-        Some(Value::String(queue)) => queue,
-        Some(_) => return Err(ManifestError::new("spec.queue", "must be a name")),
-        None => default_queue(),
-    };
-    let spec = object("spec", spec)?;
-    let spec = match kind {
-        "Job" => RunSpec::Job(read(spec)?),
-        "Gauntlet" => RunSpec::Gauntlet(read(spec)?),
-        "Tournament" => RunSpec::Tournament(read(spec)?),
+pub fn run(kind: &str, mut spec: Value) -> Result<(String, RunSpec), ManifestError> {
+    let fields = match kind {
+        "Job" => [JOB, RESOURCES].concat(),
+        "Gauntlet" => [GAUNTLET, PLAY, RESOURCES].concat(),
+        "Tournament" => [TOURNAMENT, PLAY, RESOURCES].concat(),
         other => {
-            let problem = format!("is {other:?}, not one of Job, Gauntlet, Tournament");
-            return Err(ManifestError::new("kind", problem));
+            return Err(ManifestError::new(
+                "kind",
+                format!("is {other:?}, not one of Job, Gauntlet, Tournament"),
+            ));
         }
     };
+    let queue = match take(&mut spec, "queueName") {
+        Some(Value::String(queue)) => queue,
+        Some(_) => return Err(ManifestError::new("spec.queueName", "must be a name")),
+        None => default_queue(),
+    };
+    // A resource that `kubectl get` printed has these two.
+    take(&mut spec, "clusterName");
+    if spec["suspend"] == false {
+        take(&mut spec, "suspend");
+    }
+    let spec = convert(spec, &fields).map_err(|error| error.inside("spec"))?;
+    let read = serde_path_to_error::deserialize(json!({ kind.to_ascii_lowercase(): spec }));
+    let spec = read.map_err(|error| {
+        let path = error.path().to_string();
+        let field = in_resource(path.split_once('.').map_or("", |(_kind, path)| path), &fields);
+        let problem = error.into_inner().to_string().replace("`argv`", "`command`");
+        ManifestError::new(&field, problem).inside("spec")
+    })?;
     Ok((queue, spec))
 }
 
-fn read<T: DeserializeOwned>(spec: Value) -> Result<T, ManifestError> {
-    serde_path_to_error::deserialize(spec).map_err(|error| {
-        let field = camel_case(&format!("spec.{}", error.path()));
-        let problem = error.into_inner().to_string();
-        // The rest of the sentence has the agents' names.
-        let problem = problem.split(", expected one of").next().unwrap_or_default();
-        let problem = problem.replace("`argv`", "`command`");
-        ManifestError::new(field.trim_end_matches(".."), problem)
-    })
+/// Removes the field at a path such as `template.image`, and returns it unless it is null.
+pub fn take(whole: &mut Value, path: &str) -> Option<Value> {
+    match path.split_once('.') {
+        Some((outer, rest)) => take(whole.get_mut(outer)?, rest),
+        None => whole.as_object_mut()?.remove(path).filter(|value| !value.is_null()),
+    }
 }
 
-fn object(path: &str, fields: Map<String, Value>) -> Result<Value, ManifestError> {
-    let mut renamed = Map::new();
-    for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_null()) {
-        if name.contains('_') || AGENTS_NAMES.contains(&name.as_str()) {
-            return Err(ManifestError::new(&format!("{path}.{name}"), "unknown field"));
-        }
-        let (name, value) = field(&format!("{path}.{name}"), &name, value)?;
-        if renamed.insert(name, value).is_some() {
-            return Err(ManifestError::new(path, ONE_LIMIT));
+/// Converts the fields of an object, and refuses all others.
+fn convert(mut given: Value, fields: &[Field]) -> Converted {
+    let mut converted = json!({});
+    for (from, to, read) in fields {
+        if let Some(value) = take(&mut given, from) {
+            *to.split('.').fold(&mut converted, |outer, name| &mut outer[name]) =
+                read(value).map_err(|it| it.inside(from))?;
         }
     }
-    if renamed.contains_key("name")
-        && renamed.contains_key("argv")
-        && !renamed.contains_key("limit")
-    {
-        return Err(ManifestError::new(path, ONE_LIMIT));
-    }
-    Ok(Value::Object(renamed))
+    refuse_rest("", &given, fields)?;
+    Ok(converted)
 }
 
-/// Fields that only the agents know by these names.
-const AGENTS_NAMES: &[&str] = &["argv", "cpu", "cwd", "gpus", "labels", "limit"];
-const ONE_LIMIT: &str = "must have exactly one of nodes, depth, moveTimeMilliseconds, clock";
+/// `rest` is what no field has taken from the object at `prefix`, such as `template.`.
+fn refuse_rest(prefix: &str, rest: &Value, fields: &[Field]) -> Result<(), ManifestError> {
+    let rest = rest
+        .as_object()
+        .ok_or_else(|| ManifestError::new(prefix.trim_end_matches('.'), "must be an object"))?;
+    for (name, value) in rest.iter().filter(|(_, value)| !value.is_null()) {
+        let (path, inner) = (format!("{prefix}{name}"), format!("{prefix}{name}."));
+        if !fields.iter().any(|(from, _, _)| from.starts_with(&inner)) {
+            let problem = if OF_CONTROLLER.contains(&path.as_str()) {
+                NEEDS_KUBERNETES
+            } else {
+                "unknown field"
+            };
+            return Err(ManifestError::new(&path, problem));
+        }
+        refuse_rest(&inner, value, fields)?;
+    }
+    Ok(())
+}
 
-/// A field in the agents' words. `path` is where it stands.
-fn field(path: &str, name: &str, value: Value) -> Result<(String, Value), ManifestError> {
-    let inside = |name: &str, value: Value| match value {
-        Value::Object(fields) => object(&format!("{path}{name}"), fields),
-        plain => Ok(plain),
+/// `baselines[0].argv[1]` becomes `baselines[0].command[1]`.
+fn in_resource(path: &str, fields: &[Field]) -> String {
+    let renamed = fields.iter().find_map(|(from, to, _)| {
+        let rest =
+            path.strip_prefix(to).filter(|rest| rest.is_empty() || rest.starts_with(['.', '[']))?;
+        Some(match rest.split_once('.') {
+            Some((place, inner)) => format!("{from}{place}.{}", in_resource(inner, CONTESTANT)),
+            None => format!("{from}{rest}"),
+        })
+    });
+    renamed.unwrap_or_else(|| path.to_owned())
+}
+
+fn refused(problem: impl Into<String>) -> ManifestError {
+    ManifestError::new("", problem)
+}
+
+fn contestant(given: Value) -> Converted {
+    let converted = convert(given, CONTESTANT)?;
+    let has_one_limit = converted["limit"].as_object().is_some_and(|limits| limits.len() == 1);
+    if has_one_limit { Ok(converted) } else { Err(ManifestError::new("limit", ONE_LIMIT)) }
+}
+
+fn contestants(given: Value) -> Converted {
+    let Value::Array(list) = given else { return Err(refused("must be a list")) };
+    let one = |(at, value)| contestant(value).map_err(|error| error.inside(&format!("[{at}]")));
+    list.into_iter().enumerate().map(one).collect()
+}
+
+fn hypotheses(given: Value) -> Converted {
+    let Value::Object(by_name) = given else { return Err(refused("must be an object")) };
+    let one = |(name, own): (String, Value)| {
+        Ok((name.clone(), convert(own, HYPOTHESES).map_err(|it| it.inside(&name))?))
     };
-    let (name, value) = match (name, value) {
-        ("command", words) => ("argv", words),
-        ("workingDir", folder) => ("cwd", folder),
-        ("nodeLabels", labels) => ("labels", labels),
-        // Their names are the user's and the engine's.
-        ("each", rows) => ("each", rows),
-        ("options", options) => ("options", options),
-        ("env", Value::Array(list)) => ("env", environment(path, list)?),
-        ("cpuMilli", milli) => ("cpu", thousandths(path, &milli)?),
-        ("gpuMilli", milli) => ("gpus", thousandths(path, &milli)?),
-        ("nodes", nodes) => ("limit", json!({ "nodes": nodes })),
-        ("depth", plies) => ("limit", json!({ "depth": plies })),
-        ("moveTimeMilliseconds", time) => ("limit", json!({ "movetime_ms": time })),
-        ("clock", clock) => ("limit", json!({ "clock": inside("clock", clock)? })),
-        ("baseMilliseconds", time) => ("base_ms", time),
-        ("incrementMilliseconds", time) => ("increment_ms", time),
-        ("timeMarginMilliseconds", time) => ("time_margin_ms", time),
-        ("model", Value::String(model)) => ("model", Value::String(model.to_ascii_lowercase())),
-        // Of a test: hypotheses by the name of their baseline.
-        ("baselines", Value::Object(by_name)) => {
-            let one = |(name, own)| Ok((name, inside("", own)?));
-            let by_name: Result<Map<_, _>, ManifestError> = by_name.into_iter().map(one).collect();
-            ("baselines", Value::Object(by_name?))
-        }
-        (name, Value::Array(list)) => {
-            let one = |(at, value)| inside(&format!("[{at}]"), value);
-            let list: Result<Vec<_>, _> = list.into_iter().enumerate().map(one).collect();
-            return Ok((snake_case(name), Value::Array(list?)));
-        }
-        (name, value) => return Ok((snake_case(name), inside("", value)?)),
-    };
-    Ok((name.to_owned(), value))
+    by_name.into_iter().map(one).collect::<Result<Map<_, _>, _>>().map(Value::Object)
 }
 
 /// Kubernetes has a list of names and values, the agents a map.
-fn environment(path: &str, list: Vec<Value>) -> Result<Value, ManifestError> {
+fn environment(given: Value) -> Converted {
     #[derive(Deserialize)]
-    #[serde(deny_unknown_fields)]
+    #[serde(rename_all = "camelCase", deny_unknown_fields)]
     struct Variable {
         name: String,
         #[serde(default)]
         value: String,
+        value_from: Option<Value>,
     }
-    let one = |value| {
-        let variable: Variable = serde_json::from_value(value)
-            .map_err(|error| ManifestError::new(path, error.to_string()))?;
-        Ok((variable.name, Value::String(variable.value)))
-    };
-    list.into_iter().map(one).collect::<Result<Map<_, _>, _>>().map(Value::Object)
+    let list: Vec<Variable> =
+        serde_json::from_value(given).map_err(|error| refused(error.to_string()))?;
+    match list.iter().position(|variable| variable.value_from.is_some()) {
+        Some(at) => Err(ManifestError::new(&format!("[{at}].valueFrom"), NEEDS_KUBERNETES)),
+        None => Ok(list.into_iter().map(|variable| (variable.name, variable.value)).collect()),
+    }
 }
 
-fn thousandths(path: &str, milli: &Value) -> Result<Value, ManifestError> {
-    let milli = milli.as_u64().and_then(|milli| u32::try_from(milli).ok());
-    let milli = milli.ok_or_else(|| ManifestError::new(path, "must be a whole number from 0"))?;
+fn is_stream(mode: Value) -> Converted {
+    match mode.as_str() {
+        Some("Process") => Ok(false.into()),
+        Some("Stream") => Ok(true.into()),
+        Some(_) | None => Err(refused(format!("is {mode}, not Process or Stream"))),
+    }
+}
+
+fn lower_case(word: Value) -> Converted {
+    Ok(word.as_str().map(|word| word.to_ascii_lowercase().into()).unwrap_or(word))
+}
+
+fn fraction(given: Value) -> Converted {
+    let milli = number::milli(&given)
+        .ok_or_else(|| refused(format!("is {given}, not a quantity such as 2 or 500m")))?;
     Ok(json!(f64::from(milli) / 1_000.0))
 }
 
-/// `maxAttempts` becomes `max_attempts`.
-fn snake_case(name: &str) -> String {
-    let mut words = String::with_capacity(name.len() + 4);
-    for letter in name.chars() {
-        if letter.is_ascii_uppercase() {
-            words.push('_');
-        }
-        words.push(letter.to_ascii_lowercase());
-    }
-    words
+fn mebibytes(given: Value) -> Converted {
+    let refuse = || refused(format!("is {given}, not a quantity such as 512Mi or 4Gi"));
+    number::mebibytes(&given).map(Value::from).ok_or_else(refuse)
 }
 
-/// `play.plies_max` becomes `play.pliesMax`.
-fn camel_case(path: &str) -> String {
-    let mut words = path.split('_');
-    let mut name = words.next().unwrap_or_default().to_owned();
-    for word in words {
-        let (first, rest) = word.split_at(word.len().min(1));
-        name.push_str(&first.to_ascii_uppercase());
-        name.push_str(rest);
-    }
-    name
+fn thousandths(given: Value) -> Converted {
+    let refuse = || refused(format!("is {given}, not a number with at most three decimals"));
+    number::scaled(&number::text(&given), 3).map(Value::from).ok_or_else(refuse)
+}
+
+fn millionths(given: Value) -> Converted {
+    let rate =
+        number::text(&given).strip_suffix('%').and_then(|percent| number::scaled(percent, 4));
+    rate.map(Value::from).ok_or_else(|| refused(format!("is {given}, not a percentage such as 5%")))
+}
+
+fn clock(given: Value) -> Converted {
+    let text = number::text(&given);
+    let (base, increment) = text.split_once('+').unwrap_or((&text, "0"));
+    let times = number::scaled(base, 3).zip(number::scaled(increment, 3));
+    let (base, increment) =
+        times.ok_or_else(|| refused(format!("is {given}, not seconds such as 10+0.1")))?;
+    Ok(json!({ "base_ms": base, "increment_ms": increment }))
 }
 
 #[cfg(test)]
@@ -182,15 +297,17 @@ mod tests {
     use super::specs::{Part, cases, with};
     use super::*;
 
+    fn job(fields: &Value) -> Value {
+        with(json!({ "template": { "command": ["x"] } }), fields)
+    }
+
     /// A whole spec around the fields of a case, as a custom resource has it and as the agents have it.
     fn whole(part: Part, [object, agents]: [Value; 2]) -> (&'static str, [Value; 2]) {
-        let engine = json!({ "name": "old", "command": ["own"], "nodes": 9 });
+        let engine = json!({ "name": "old", "command": ["own"], "limit": { "nodes": 9 } });
         let for_agents = json!({ "name": "old", "argv": ["own"], "limit": { "nodes": 9 } });
         match part {
             Part::Process | Part::Job => {
-                let with_command = [json!({ "command": ["x"] }), json!({ "argv": ["x"] })];
-                let [a, b] = with_command;
-                ("Job", [with(a, &object), with(b, &agents)])
+                ("Job", [job(&object), with(json!({ "argv": ["x"] }), &agents)])
             }
             Part::Contestant => {
                 let new = |engine: &Value| with(engine.clone(), &json!({ "name": "new" }));
@@ -236,32 +353,42 @@ mod tests {
 
     #[test]
     fn a_fault_is_named_in_the_words_of_the_resource() {
-        let job = |more: Value| run("Job", with(json!({ "command": ["x"] }), &more));
+        let job = |more: Value| run("Job", job(&more));
         for (spec, expected) in [
             (
                 json!({ "maxAttempts": -1 }),
                 "spec.maxAttempts: invalid value: integer `-1`, expected u32",
             ),
-            (json!({ "comand": ["x"] }), "spec.comand: unknown field `comand`"),
+            (json!({ "template": { "comand": ["x"] } }), "spec.template.comand: unknown field"),
+            (json!({ "template": { "command": [7] } }), "spec.template.command[0]: invalid type"),
+            (json!({ "template": 7 }), "spec.template: must be an object"),
+            (json!({ "template": { "image": "python" } }), "spec.template.image: needs Kubernetes"),
+            (
+                json!({ "template": { "env": [{ "name": "A", "valueFrom": {} }] } }),
+                "spec.template.env[0].valueFrom: needs",
+            ),
+            (json!({ "suspend": true }), "spec.suspend: needs Kubernetes"),
             (json!({ "max_attempts": 1 }), "spec.max_attempts: unknown field"),
-            (json!({ "argv": ["x"] }), "spec.argv: unknown field"),
             (
-                json!({ "resources": { "gpuMilli": -250 } }),
-                "spec.resources.gpuMilli: must be a whole number from 0",
+                json!({ "resources": { "gpu": "-250m" } }),
+                "spec.resources.gpu: is \"-250m\", not a quantity",
             ),
-            (
-                json!({ "env": ["A=b"] }),
-                "spec.env: invalid type: string \"A=b\", expected struct Variable",
-            ),
-            (json!({ "queue": 7 }), "spec.queue: must be a name"),
+            (json!({ "queueName": 7 }), "spec.queueName: must be a name"),
         ] {
-            assert_eq!(job(spec).unwrap_err().to_string(), expected);
+            let refusal = job(spec).unwrap_err().to_string();
+            assert!(refusal.starts_with(expected), "{refusal}");
         }
-        let engine = json!({ "name": "a", "command": ["own"], "nodes": 1, "depth": 2 });
-        for engine in [engine.clone(), with(engine, &json!({ "nodes": null, "depth": null }))] {
-            let refused = run("Tournament", json!({ "contestants": [engine] })).unwrap_err();
-            assert_eq!((&*refused.field, &*refused.problem), ("spec.contestants[0]", ONE_LIMIT));
+        let among = |limit: Value| {
+            let engine = json!({ "name": "a", "command": ["own"], "limit": limit });
+            run("Tournament", json!({ "contestants": [engine] })).unwrap_err()
+        };
+        for limit in [json!({ "nodes": 1, "depth": 2 }), json!({})] {
+            assert_eq!(among(limit), ManifestError::new("spec.contestants[0].limit", ONE_LIMIT));
         }
+        assert_eq!(
+            among(json!({ "moveTimeMilliseconds": -1 })).field,
+            "spec.contestants[0].limit.moveTimeMilliseconds"
+        );
         assert_eq!(run("Pod", json!({})).unwrap_err().field, "kind");
     }
 }

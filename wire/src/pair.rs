@@ -41,6 +41,10 @@ pub struct PairSpec {
     /// they get an empty folder, which is deleted when the pair ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cwd: Option<String>,
+    /// If present, no game is played: the runner tries the two contestants and these further ones. Its report has no games if
+    /// all get ready, and two without a score if one does not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trial: Option<Vec<Contestant>>,
 }
 
 impl PairSpec {
@@ -59,6 +63,7 @@ impl PairSpec {
             reply_timeout_ms,
             time_margin_ms,
             cwd,
+            trial,
         } = self;
         let openings = match position {
             // Only the runner knows the rules of chess, so it checks the position itself.
@@ -74,7 +79,7 @@ impl PairSpec {
         validate::pair::reply_timeout("reply_timeout_ms", reply_timeout)?;
         validate::pair::time_margin("time_margin_ms", Span(*time_margin_ms))?;
         process::folder("cwd", cwd.as_ref())?;
-        for (at, one) in contestants.iter().enumerate() {
+        for (at, one) in contestants.iter().chain(trial.iter().flatten()).enumerate() {
             let path = format!("contestants[{at}]");
             validate::pair::contestant(&path, &one.clone().into(), reply_timeout, *plies_max)?;
         }

@@ -129,6 +129,8 @@ pub const ROUTES: &[Route] = &[
     route("DELETE", "/ca/identities/{node_id}", Repeat::Harmless),
     route("POST", "/ca/renew", Repeat::Harmless),
     route("POST", "/ca/rotate", Repeat::Harmless),
+    route("PUT", "/pools", Repeat::Harmless),
+    route("PUT", "/pools/keys", Repeat::Harmless),
     route("PUT", "/cluster/mode", Repeat::Harmless),
     route("POST", "/election", Repeat::Harmless),
     route("POST", "/election/lease", Repeat::Harmless),

@@ -86,6 +86,9 @@ pub struct RunStatus {
     pub run_id: String,
     /// The queue of the run's items.
     pub queue: String,
+    /// The pool of pods that runs its items, such as `lab:gpu`. Absent if agents run them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pool: Option<String>,
     /// The name of the token that submitted it, or `secret` for a person with the cluster's secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub submitted_by: Option<String>,

@@ -1,5 +1,6 @@
 //! RingRift's chores: `cargo xtask help`.
 
+mod chart;
 mod crds;
 mod tidy;
 
@@ -20,7 +21,7 @@ enum Chore {
     Tidy,
     /// Draw which module uses which into docs/architecture.md.
     Modules,
-    /// Write the YAML of the custom resources from their Rust types.
+    /// Write the YAML of the custom resources from their Rust types, and the README of the chart from its values.
     Crds {
         /// Write nothing; fail when a file would change.
         #[arg(long)]
@@ -33,7 +34,7 @@ fn main() -> ExitCode {
     let outcome = match Arguments::parse().chore {
         Chore::Tidy => tidy::run(),
         Chore::Modules => tidy::draw(),
-        Chore::Crds { check } => crds::run(check),
+        Chore::Crds { check } => crds::run(check).and_then(|()| chart::run(check)),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,

@@ -14,6 +14,7 @@ pub(crate) fn role(role: Role) -> TokenRole {
         Role::Operate => TokenRole::Operate,
         Role::Join => TokenRole::Join,
         Role::Node => TokenRole::Unknown("node".to_owned()),
+        Role::Runner => TokenRole::Unknown("runner".to_owned()),
     }
 }
 
@@ -66,6 +67,7 @@ pub(super) fn event(change: &AccessChange) -> Value {
         AccessChange::Renew(_) => ("node_renewed", None),
         AccessChange::Revoke(node) => ("node_revoked", Some(node.as_str())),
         AccessChange::RotateGossipKey => ("gossip_key_rotated", None),
+        AccessChange::TrustPods(_) => ("pod_keys_set", None),
     };
     json!({ "action": action, "name": name })
 }

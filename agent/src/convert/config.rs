@@ -126,7 +126,13 @@ fn part(run: &Run, origin: &Origin) -> Option<Value> {
         }
         RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => {
             let contestants = spec.contestants(origin.matchup)?;
-            let pair = pair_spec(contestants, spec.play()?, origin.index);
+            let pair = if origin.is_trial() {
+                // The first match-up has the first two contestants.
+                let further = spec.players().skip(2).map(|one| one.clone().into()).collect();
+                PairSpec { trial: Some(further), ..pair_spec(contestants, spec.play()?, 0) }
+            } else {
+                pair_spec(contestants, spec.play()?, origin.index)
+            };
             serde_json::to_value(pair).ok()
         }
     }
@@ -155,5 +161,6 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         reply_timeout_ms: reply_timeout.0,
         time_margin_ms: time_margin.0,
         cwd: cwd.clone(),
+        trial: None,
     }
 }

@@ -20,6 +20,11 @@ pub(crate) fn result(report: &PairReport, index: u32) -> Result<PairResult, Fail
     Ok(PairResult { games: [game(0, first)?, game(1, second)?] })
 }
 
+/// The games of a report on the trial of the engines: it has none if all got ready.
+pub(crate) fn of_trial(report: &PairReport) -> Result<Option<PairResult>, Failure> {
+    (!report.games.is_empty()).then(|| result(report, 0)).transpose()
+}
+
 fn game(at: usize, report: &GameReport) -> Result<GameResult, Failure> {
     let GameReport { score, ending, at_fault, detail, plies, moves_hash, pgn: _ } = report;
     let ending = Ending::from(*ending);

@@ -8,6 +8,7 @@ use ringrift_core::machine::Machine;
 use ringrift_core::queue::capability;
 use ringrift_core::queue::failure::FailureKind;
 use ringrift_core::queue::item::Needs;
+use ringrift_core::queue::pool;
 use ringrift_core::queue::process;
 use ringrift_core::queue::resources::Demand;
 use ringrift_core::queue::why::Reason;
@@ -46,6 +47,23 @@ pub(crate) fn spec(path: &str, id: &RunId, spec: wire::RunSpec) -> Result<core::
         Ok(spec)
     });
     validated.map_err(|failure| failure.rename(|field| format!("{path}{field}")))
+}
+
+/// Lets only the runners of a pool run the items of a spec.
+pub(crate) fn put_into_pool(spec: &mut core::RunSpec, name: &str) -> Result<(), Failure> {
+    if !pool::is_name(name) {
+        return Err(Failure::invalid(
+            "pool",
+            format!("is {name:?}, not a namespace and a name such as lab:gpu"),
+        ));
+    }
+    let capabilities = match spec {
+        core::RunSpec::Job(spec) => &mut spec.needs.capabilities,
+        core::RunSpec::Gauntlet(spec) => &mut spec.play.capabilities,
+        core::RunSpec::Tournament(spec) => &mut spec.play.capabilities,
+    };
+    capabilities.insert(pool::capability(name));
+    Ok(())
 }
 
 fn job_spec(job: wire::JobSpec) -> Result<core::JobSpec, Failure> {
@@ -200,10 +218,9 @@ fn command(spec: &core::RunSpec) -> Option<String> {
     let engine = |one: &core::Contestant| Some(format!("{}: {}", one.name, join(&one.argv)?));
     let commands: Vec<String> = match spec {
         core::RunSpec::Job(spec) => vec![join(&spec.task.argv)?],
-        core::RunSpec::Gauntlet(spec) => {
-            std::iter::once(&spec.candidate).chain(&spec.baselines).filter_map(engine).collect()
+        core::RunSpec::Gauntlet(_) | core::RunSpec::Tournament(_) => {
+            spec.players().filter_map(engine).collect()
         }
-        core::RunSpec::Tournament(spec) => spec.contestants.iter().filter_map(engine).collect(),
     };
     let mut text = commands.join("; ");
     text.truncate(text.floor_char_boundary(COMMAND_BYTES_MAX));
@@ -235,6 +252,7 @@ pub(crate) fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::Ru
     wire::RunStatus {
         run_id: run.id.to_string(),
         queue: run.queue.to_string(),
+        pool: run.spec.pool().map(str::to_owned),
         submitted_by: machine.author_of_run(&run.id).map(ToString::to_string),
         resources: resources(&run.spec.needs().demand),
         kind: kind.into(),

@@ -9,7 +9,8 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use axum::extract::{FromRequestParts as _, MatchedPath, RawPathParams, Request, State};
 use axum::http::request::Parts;
@@ -18,9 +19,12 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use ringrift_core::access::{Digest, Principal, Role};
+use ringrift_core::queue::pool;
 use ringrift_guard::places::Place;
 use ringrift_trust::pin::{Pin, digest_of, fixed_from_hex};
+use ringrift_trust::pod::{self, PodToken};
 use ringrift_wire::access::{CheckedToken, TokenCheck};
+use ringrift_wire::pool::audience;
 use ringrift_wire::problem::Code;
 use ringrift_wire::{CALLER_HEADER, TOKEN_HEADER};
 use tokio_util::sync::CancellationToken;
@@ -28,6 +32,7 @@ use tokio_util::sync::CancellationToken;
 use super::{Doors, rights};
 use crate::convert;
 use crate::peers::REVOKED_FIELD;
+use crate::requests::admission::Share;
 use crate::requests::caller;
 use crate::requests::failure::Failure;
 
@@ -41,7 +46,13 @@ pub(crate) struct Caller {
     /// Cancelled when a secret is withdrawn that the caller may have shown.
     pub(crate) withdrawn: CancellationToken,
     pub(crate) place: Arc<Place>,
+    /// Its part of the connections that a namespace may have.
+    pub(crate) share: Arc<OnceLock<Share>>,
 }
+
+/// The caller of a request, if the check of its host had to find that out.
+#[derive(Debug, Clone)]
+struct Authenticated(Option<Principal>);
 
 /// The certificate of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -111,7 +122,11 @@ pub(crate) async fn demand(
     next: Next,
 ) -> Result<Response, Failure> {
     let (mut parts, body) = request.into_parts();
-    let Some(shown) = authenticate(&doors, &parts).await? else {
+    let shown = match parts.extensions.remove::<Authenticated>() {
+        Some(Authenticated(shown)) => shown,
+        None => authenticate(&doors, &parts).await?,
+    };
+    let Some(shown) = shown else {
         return Ok(next.run(Request::from_parts(parts, body)).await);
     };
     let method = if parts.method == Method::HEAD { &Method::GET } else { &parts.method };
@@ -142,7 +157,7 @@ pub(crate) async fn confine(
     request: Request,
     next: Next,
 ) -> Result<Response, Failure> {
-    let Some(caller) = caller::current().filter(|it| it.role == Role::Node || it.queue.is_some())
+    let Some(caller) = caller::current().filter(|it| it.role.is_node() || it.queue.is_some())
     else {
         return Ok(next.run(request).await);
     };
@@ -199,9 +214,18 @@ async fn authenticate(doors: &Doors, parts: &Parts) -> Result<Option<Principal>,
         Certificate::None if tokens(&parts.headers).any(|token| guard.lets_in(Some(token))) => {
             Principal::secret_holder()
         }
-        Certificate::None => Some(holder_of_token(doors, &parts.headers).await?),
+        Certificate::None => Some(match token_of_pod(&parts.headers) {
+            Some(token) => runner(doors, token)?,
+            None => holder_of_token(doors, &parts.headers).await?,
+        }),
     };
-    connection.inspect(|connection| connection.place.keep());
+    if let Some(connection) = connection {
+        if connection.share.get().is_none() {
+            let share = doors.requests.connection_shares.take(caller.as_ref())?;
+            connection.share.get_or_init(|| share);
+        }
+        connection.place.keep();
+    }
     Ok(caller)
 }
 
@@ -219,6 +243,33 @@ pub(super) fn named(doors: &Doors, caller: Principal) -> Result<Principal, Failu
         return Err(revoked());
     }
     Ok(Principal { name: convert::id("node_id", identity.node.as_str())?, ..caller })
+}
+
+fn token_of_pod(headers: &HeaderMap) -> Option<&str> {
+    tokens(headers)
+        .filter_map(|token| str::from_utf8(token).ok())
+        .find(|token| pod::has_form(token))
+}
+
+/// The runner that a token of Kubernetes stands for. The token names the namespace and the pod, and its audience the pool.
+fn runner(doors: &Doors, token: &str) -> Result<Principal, Failure> {
+    let refuse = |text: String| Failure::problem(Code::Unauthorized, text);
+    let replica = doors.requests.consensus.as_ref();
+    let replica = replica.ok_or_else(|| {
+        refuse("this agent has no log, and serves no pods; ask a voter".to_owned())
+    })?;
+    let (keys, ours) =
+        replica.read(|it| (it.access().pod_keys().to_owned(), audience(it.cluster_id(), "")));
+    let now = Duration::from_millis(replica.next_moment().0);
+    let PodToken { namespace, pod, audience } =
+        PodToken::check(token, &keys, now).map_err(|it| refuse(it.to_string()))?;
+    let node = audience
+        .strip_prefix(&ours)
+        .and_then(|name| pool::runner(&format!("{namespace}:{name}"), &pod));
+    let node = node.ok_or_else(|| {
+        refuse(format!("the audience of the token is {audience:?}, not {ours} and a pool"))
+    })?;
+    Ok(Principal { name: convert::id("node_id", node.as_str())?, role: Role::Runner, queue: None })
 }
 
 fn revoked() -> Failure {
@@ -286,9 +337,22 @@ pub(crate) async fn check_host(
     // A URI may name a host too, and counts more than the header.
     let in_uri = request.uri().authority().is_none_or(|host| doors.port.hosts.knows(host.as_str()));
     let is_own = in_uri && doors.port.hosts.allow(request.headers());
-    let (parts, body) = request.into_parts();
-    if is_own || (!is_open && authenticate(&doors, &parts).await.is_ok()) {
-        return next.run(Request::from_parts(parts, body)).await;
+    if is_own {
+        return next.run(request).await;
+    }
+    let (mut parts, body) = request.into_parts();
+    if !is_open {
+        match authenticate(&doors, &parts).await {
+            Ok(shown) => {
+                parts.extensions.insert(Authenticated(shown));
+                return next.run(Request::from_parts(parts, body)).await;
+            }
+            // A runner calls by the names of the voters, and must learn what is wrong with its token.
+            Err(failure) if token_of_pod(&parts.headers).is_some() => {
+                return failure.into_response();
+            }
+            Err(_) => {}
+        }
     }
     let text = "this agent is not called by that Host, or the request comes from a web page of another \
                 site; call it by its address, or start it with --allow-host NAME";

@@ -1,15 +1,20 @@
 //! The output and the usage of attempts, which lie on the node that ran them.
 
+use std::collections::BTreeSet;
 use std::io::{self, SeekFrom};
+use std::path::PathBuf;
 use std::time::Duration;
 
+use axum::Router;
 use axum::body::Body;
-use axum::extract::{Path, State};
-use axum::http::{Method, header};
+use axum::extract::{FromRef, Path, State};
+use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
+use axum::routing::get;
 use futures::StreamExt as _;
 use ringrift_core::command::Refusal;
 use ringrift_core::id::{NodeId, WorkId};
+use ringrift_core::queue::pool;
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::work::{AttemptUsage, LogsQuery, UsageQuery};
 use ringrift_worker::logs::{self, Record};
@@ -90,8 +95,12 @@ async fn find(
         return at_last_node;
     }
     // The cluster remembers only the node of the last attempt.
-    let mut replies = futures::stream::iter(doors.requests.gossip.members())
-        .map(|member| async move { ask(doors, &member.node_id, id, query, record).await })
+    let members = doors.requests.gossip.members().into_iter().map(|member| member.node_id);
+    let mut others: BTreeSet<NodeId> =
+        members.chain(doors.port.relay.nodes().into_keys()).collect();
+    others.retain(|other| pool::of_runner(other.as_str()) == pool::of_runner(node.as_str()));
+    let mut replies = futures::stream::iter(others)
+        .map(|other| async move { ask(doors, &other, id, query, record).await })
         .buffer_unordered(ASKED_AT_ONCE_MAX)
         .filter(|reply| std::future::ready(is_there(reply)));
     tokio::time::timeout(SEARCH_MAX, replies.next()).await.ok().flatten().unwrap_or(at_last_node)
@@ -105,7 +114,7 @@ async fn ask(
     record: Record,
 ) -> Result<Response, Failure> {
     if *node == doors.requests.node_id {
-        return kept(doors, id, query, record).await;
+        return kept(Spool::from_ref(doors), id, query, record).await;
     }
     let LogsQuery { attempt, from } = query;
     let attempt = attempt.map(|attempt| format!("attempt={attempt}")).unwrap_or_default();
@@ -113,7 +122,18 @@ async fn ask(
         Record::Output => format!("/spool/{id}?from={from}&{attempt}"),
         Record::Usage => format!("/spool/{id}/usage?{attempt}"),
     };
-    forward::ask_node(doors, node, Method::GET, &path).await
+    if pool::of_runner(node.as_str()).is_some() && !doors.port.relay.has_stream(node) {
+        let why = format!(
+            "the pod of the runner {node} has gone. The log of that pod had the end of the output"
+        );
+        return Err(missing(id, record, &why));
+    }
+    let mut reply = forward::ask_node(doors, node, Method::GET, &path).await?;
+    // A tenant controls its runners, and must not send a web page through this agent.
+    let content_type =
+        content_type(if reply.status().is_success() { record } else { Record::Usage });
+    reply.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
+    Ok(reply)
 }
 
 /// Output that lies on this agent.
@@ -126,12 +146,12 @@ async fn ask(
     )
 )]
 pub(crate) async fn here(
-    State(doors): State<Doors>,
+    State(spool): State<Spool>,
     Path(work_id): Path<String>,
     UrlQuery(query): UrlQuery<LogsQuery>,
 ) -> Result<Response, Failure> {
     // Read as a number, so that no path can come of it.
-    kept(&doors, convert::id("work_id", &work_id)?, query, Record::Output).await
+    kept(spool, convert::id("work_id", &work_id)?, query, Record::Output).await
 }
 
 /// Usage that lies on this agent.
@@ -141,33 +161,58 @@ pub(crate) async fn here(
     responses((status = 200, body = AttemptUsage), (status = "default", body = Problem))
 )]
 pub(crate) async fn usage_here(
-    State(doors): State<Doors>,
+    State(spool): State<Spool>,
     Path(work_id): Path<String>,
     UrlQuery(UsageQuery { attempt }): UrlQuery<UsageQuery>,
 ) -> Result<Response, Failure> {
     let query = LogsQuery { attempt, from: 0 };
-    kept(&doors, convert::id("work_id", &work_id)?, query, Record::Usage).await
+    kept(spool, convert::id("work_id", &work_id)?, query, Record::Usage).await
+}
+
+/// The folder with the files of attempts on this node.
+#[derive(Clone)]
+pub(crate) struct Spool(PathBuf);
+
+impl FromRef<Doors> for Spool {
+    fn from_ref(doors: &Doors) -> Self {
+        Self(doors.port.spool.clone())
+    }
+}
+
+/// All that a runner in a pod serves: the files of its attempts, and a sign of life.
+pub(crate) fn of_runner(spool: PathBuf) -> Router {
+    Router::new()
+        .route("/health", get(async || ()))
+        .route("/spool/{work_id}", get(here))
+        .route("/spool/{work_id}/usage", get(usage_here))
+        .with_state(Spool(spool))
+}
+
+const fn content_type(record: Record) -> &'static str {
+    match record {
+        Record::Output => "text/plain; charset=utf-8",
+        Record::Usage => "application/json",
+    }
 }
 
 async fn kept(
-    doors: &Doors,
+    Spool(spool): Spool,
     id: WorkId,
     query: LogsQuery,
     record: Record,
 ) -> Result<Response, Failure> {
     let LogsQuery { attempt, from } = query;
-    let (content_type, absent) = match record {
-        Record::Output => ("text/plain; charset=utf-8", "it printed none"),
-        Record::Usage => ("application/json", "it still runs, it took less than a second"),
+    let absent = match record {
+        Record::Output => "it printed none",
+        Record::Usage => "it still runs, it took less than a second",
     };
-    let spool = doors.port.spool.clone();
     let opened = tokio::task::spawn_blocking(move || logs::open(&spool, id, attempt, record)).await;
     let opened = match opened.map_err(io::Error::other) {
         Ok(Ok(file)) => read_from(File::from_std(file), from).await,
         Ok(Err(error)) | Err(error) => Err(error),
     };
     match opened {
-        Ok(body) => Ok(([(header::CONTENT_TYPE, content_type)], body).into_response()),
+        Ok(body) => Ok(([(header::CONTENT_TYPE, content_type(record))], body).into_response()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             Err(missing(id, record, &format!("{absent}, or its node does not keep it any more")))
         }

@@ -49,7 +49,7 @@ fn of_replica(requests: &Requests, consensus: &Consensus) -> ReplicaFigures {
     let is_leader = consensus.leadership().borrow().is_leader;
     let explain = |machine: &Machine| {
         let claimers = requests.claimers(machine);
-        machine.explain(&claimers).counts().into_iter().collect()
+        requests.explainer(machine, &claimers).counts().into_iter().collect()
     };
     // `apply` waits while the machine is read, so the longest part has a read of its own.
     let pending = if status.role == Role::Leader { consensus.read(explain) } else { Vec::new() };

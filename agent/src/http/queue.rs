@@ -44,7 +44,7 @@ pub(crate) async fn status(State(requests): State<Arc<Requests>>) -> Answer<Queu
     let status = requests.view(|machine| {
         let counts = machine.counts();
         let claimers = requests.claimers(machine);
-        let explainer = machine.explain(&claimers);
+        let explainer = requests.explainer(machine, &claimers);
         let waiting = |item: Item| WorkItem {
             why: convert::reasons(&explainer.why(item.id)),
             ..shown(machine, &item)
@@ -192,7 +192,7 @@ pub(crate) async fn why(
     let found = requests.view(|machine| {
         let status = machine.find(id)?.status().into();
         let claimers = requests.claimers(machine);
-        Some((status, machine.explain(&claimers).why(id)))
+        Some((status, requests.explainer(machine, &claimers).why(id)))
     });
     let (status, reasons) = found.await?.ok_or_else(|| Failure::from(Refusal::UnknownWork(id)))?;
     Ok(Json(Why { work_id, status, pending: convert::reasons(&reasons) }))

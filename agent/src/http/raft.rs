@@ -7,6 +7,7 @@ use axum::extract::State;
 use ringrift_consensus::{Consensus, ConsensusStatus, Member, Role};
 use ringrift_core::machine::{Counts, Machine, OTHER_TYPES};
 use ringrift_core::mode::ConsensusMode;
+use ringrift_core::queue::pool;
 use ringrift_core::queue::waits::Waits;
 use ringrift_core::time::Span;
 use ringrift_wire::problem::Problem;
@@ -141,7 +142,11 @@ pub(crate) async fn jobs(State(requests): State<Arc<Requests>>) -> Answer<RaftSt
             dead,
             cancelled: _,
         } = counts;
-        let by_node = machine.node_totals().into_iter();
+        // This route is open, and the names of runners tell of their tenants.
+        let by_node = machine
+            .node_totals()
+            .into_iter()
+            .filter(|(node, _)| pool::of_runner(node.as_str()).is_none());
         let by_node =
             by_node.map(|(node, (active, total))| (node.to_string(), NodeJobs { active, total }));
         JobStats {

@@ -42,7 +42,9 @@ pub(crate) async fn open(
             format!("this agent holds the streams of {RELAYED_MAX} agents behind NAT already");
         return Err(Failure::problem(Code::Unavailable, text));
     }
+    let share = doors.requests.stream_shares.take(crate::requests::caller::current().as_ref())?;
     tokio::spawn(async move {
+        let _held = share;
         let end = async {
             stopping.run_until_cancelled(caller.withdrawn.cancelled()).await.unwrap_or_default()
         };

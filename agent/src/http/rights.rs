@@ -24,6 +24,7 @@ const VIEWS: &[&str] = &[
     "GET /work/node/{node_id}",
     "GET /work/arrays/{array_id}",
     "GET /owned_runs",
+    "GET /pools",
     "GET /api/jobs",
     "GET /api/jobs/{job_id}",
     "GET /tournament/status",
@@ -84,6 +85,8 @@ const OF_NODES: &[&str] = &[
     "DELETE /nodes/{node_id}/drain",
     "GET /cluster/mode/own",
 ];
+/// A runner in a pod offers its output by this stream.
+const OF_RUNNERS: &[&str] = &["GET /relay/stream/{node_id}"];
 /// Agents with an identity use these too, and tokens do not.
 const BETWEEN_AGENTS: &[&str] = &[
     "POST /cluster/join",
@@ -109,6 +112,7 @@ pub(super) fn allows(caller: &Principal, route: &str) -> bool {
         }
         (Role::Work, _) => &[WORK, SESSIONS, LOCKS],
         (Role::Node, _) => &[WORK, SESSIONS, OF_NODES, BETWEEN_AGENTS],
+        (Role::Runner, _) => &[WORK, SESSIONS, OF_NODES, OF_RUNNERS],
         (Role::Join, _) => &[JOINS],
         (Role::Operate, _) => {
             return caller.holds_secret() || !is_in(&[BETWEEN_AGENTS, OF_SECRET, JOINS], route);
@@ -121,6 +125,7 @@ pub(super) fn allows(caller: &Principal, route: &str) -> bool {
 pub(super) fn is_audited(route: &str) -> bool {
     !route.starts_with("GET ")
         && !route.starts_with("POST /work/add")
+        && route != "PUT /pools"
         && !is_in(&[SESSIONS, LOCKS, WORK, BETWEEN_AGENTS], route)
 }
 

@@ -14,8 +14,8 @@ use utoipa_axum::routes;
 
 use super::{
     Doors, access, admin, auth, backup, claims, cluster, election, events, forward, gauntlet,
-    gossip, health, jobs, locks, login, logs, members, metrics, modes, pages, queue, raft, relay,
-    runs, sessions, status, stream, swim, tasks, tenancy, tournament, work,
+    gossip, health, jobs, locks, login, logs, members, metrics, modes, pages, pools, queue, raft,
+    relay, runs, sessions, status, stream, swim, tasks, tenancy, tournament, work,
 };
 
 type Methods = UtoipaMethodRouter<Doors>;
@@ -156,6 +156,8 @@ fn tokens_and_identities(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(access::revoke))))
         .routes(t.guarded(t.leader(routes!(access::renew))))
         .routes(t.guarded(t.replica(routes!(access::keys_in_force))))
+        .routes(t.guarded(t.leader(routes!(pools::list, pools::report))))
+        .routes(t.guarded(t.leader(routes!(pools::trust))))
 }
 
 /// Gossip, the relay, and commands for one agent.

@@ -38,10 +38,13 @@ const LEDGER_PAGE_MAX: u32 = 10_000;
 )]
 pub(crate) async fn submit(
     State(requests): State<Arc<Requests>>,
-    JsonBody(Submit { run_id, queue, owner, cluster_id, after, spec }): JsonBody<Submit>,
+    JsonBody(Submit { run_id, queue, owner, cluster_id, after, pool, spec }): JsonBody<Submit>,
 ) -> Answer<Submitted> {
     let run = convert::id("run_id", &run_id)?;
-    let spec = convert::run::spec("spec", &run, spec)?;
+    let mut spec = convert::run::spec("spec", &run, spec)?;
+    if let Some(pool) = pool {
+        convert::run::put_into_pool(&mut spec, &pool)?;
+    }
     let owner = owner.map(|owner| convert::id("owner", &owner)).transpose()?;
     if let Some(wanted) = cluster_id {
         // A cluster keeps its name for ever, so the answer still holds when the run is committed.
@@ -143,7 +146,7 @@ pub(super) fn statuses<'a>(
     runs: impl Iterator<Item = &'a Run>,
 ) -> Vec<RunStatus> {
     let claimers = requests.claimers(machine);
-    let explainer = machine.explain(&claimers);
+    let explainer = requests.explainer(machine, &claimers);
     let mut explained = 0;
     let status = |run: &Run| {
         let waits = match machine.why_no_items(run) {

@@ -42,7 +42,7 @@ use crate::relay;
 
 /// Time for the first byte, for the TLS handshake, and for the head of each request. It is also how long
 /// an unused connection stays open; our own clients close theirs a little sooner.
-const REQUEST_PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const REQUEST_PATIENCE: Duration = Duration::from_secs(10);
 /// After a secret was withdrawn, requests of callers that may have used it get this much time. Then they are cut
 /// off.
 const WITHDRAWAL_PATIENCE: Duration = Duration::from_secs(10);
@@ -144,7 +144,13 @@ impl Port {
         // Taken before the secret is shown, so that no change of it is missed.
         let withdrawn = self.guard.withdrawal();
         let (certificate, is_encrypted) = (Certificate::None, false);
-        let person = Caller { certificate, is_encrypted, withdrawn, place: Arc::clone(place) };
+        let person = Caller {
+            certificate,
+            is_encrypted,
+            withdrawn,
+            place: Arc::clone(place),
+            share: Arc::default(),
+        };
         let mut first = [0];
         let read = tokio::time::timeout(REQUEST_PATIENCE, stream.peek(&mut first)).await??;
         if read == 0 {
@@ -180,7 +186,13 @@ impl Port {
         place.keep();
         self.requests(
             stream,
-            Caller { certificate: Certificate::OfSecret, is_encrypted: true, withdrawn, place },
+            Caller {
+                certificate: Certificate::OfSecret,
+                is_encrypted: true,
+                withdrawn,
+                place,
+                share: Arc::default(),
+            },
         )
         .await
     }

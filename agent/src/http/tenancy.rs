@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
+use ringrift_core::access::Role;
 use ringrift_core::command::{Command, Reply};
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
@@ -19,6 +20,7 @@ use super::body::{JsonBody, UrlQuery};
 use super::reply::Answer;
 use crate::convert;
 use crate::requests::Requests;
+use crate::requests::caller;
 use crate::requests::failure::Failure;
 
 /// All queues with their settings and what they hold.
@@ -88,6 +90,9 @@ pub(crate) async fn nodes(
     State(requests): State<Arc<Requests>>,
     UrlQuery(NodesQuery { node_id }): UrlQuery<NodesQuery>,
 ) -> Answer<Nodes> {
+    // A tenant does not learn of the runners of others.
+    let runner = caller::current().filter(|caller| caller.role == Role::Runner);
+    let node_id = runner.map(|runner| runner.name.to_string()).or(node_id);
     let only = node_id.map(|name| convert::id::<NodeId>("node_id", &name)).transpose()?;
     let nodes = requests.view(|machine| {
         let is_wanted = |name: &String| only.as_ref().is_none_or(|only| only.as_str() == name);

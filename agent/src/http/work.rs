@@ -243,8 +243,10 @@ async fn pair_index(requests: &Requests, id: WorkId) -> Result<Option<u32>, Fail
 pub(crate) async fn fail(
     State(requests): State<Arc<Requests>>,
     session: SessionSlot,
-    JsonBody(Fail { work_id, token, error, retry }): JsonBody<Fail>,
+    JsonBody(Fail { work_id, token, mut error, retry }): JsonBody<Fail>,
 ) -> Answer<Changed> {
+    // The machine keeps no more, and the rest would fill the log.
+    error.truncate(error.floor_char_boundary(ringrift_core::limits::ERROR_BYTES_MAX));
     let command = Command::Fail {
         work_id: convert::id("work_id", &work_id)?,
         token: convert::id("token", &token)?,

@@ -1,21 +1,64 @@
-//! Places for requests that wait for work, a lock or events.
+//! Places for requests that wait for work, a lock or events, and the shares that namespaces have of such places.
 
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use ringrift_core::access::Principal;
+use ringrift_core::limits::NAMESPACE_RUNNERS_MAX;
+use ringrift_core::queue::pool;
 use ringrift_wire::problem::Code;
-use tokio::sync::SemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
-use super::Requests;
 use super::failure::Failure;
+use super::{Requests, caller};
 
 /// Requests that wait at once, half of all that are in progress. What ends their waits, such as a release or
 /// a completion, must find a place however many they are.
 pub(crate) const WAITS_MAX: usize = 2_048;
+/// Connections of the runners of one namespace. A runner has about five, and some more while it reports many results.
+pub(crate) const NAMESPACE_CONNECTIONS_MAX: usize = 8 * NAMESPACE_RUNNERS_MAX;
+
+/// Limits what the runners of one namespace hold of something that all callers need. A tenant can invent runners, so a limit
+/// for each runner would not do.
+#[derive(Debug)]
+pub(crate) struct Shares {
+    what: &'static str,
+    most: usize,
+    /// The namespaces that hold something now.
+    held: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+}
+
+/// One unit of a share, until it is dropped. Callers that are no runners need none.
+pub(crate) type Share = Option<OwnedSemaphorePermit>;
+
+impl Shares {
+    pub(crate) fn new(what: &'static str, most: usize) -> Self {
+        Self { what, most, held: Mutex::default() }
+    }
+
+    pub(crate) fn take(&self, caller: Option<&Principal>) -> Result<Share, Failure> {
+        let Some(namespace) = caller.and_then(|it| pool::namespace_of(it.name.as_str())) else {
+            return Ok(None);
+        };
+        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        held.retain(|_, share| Arc::strong_count(share) > 1);
+        let share =
+            held.entry(namespace.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(self.most)));
+        Arc::clone(share).try_acquire_owned().map(Some).map_err(|_full| {
+            let text = format!("the runners of the namespace {namespace} have {} {} at this agent already; use fewer, larger pods", self.most, self.what);
+            Failure::problem(Code::Unavailable, text).retry_after(1)
+        })
+    }
+}
 
 impl Requests {
     /// A place for a request that is about to wait.
-    pub(crate) fn place_to_wait(&self) -> Result<SemaphorePermit<'_>, Failure> {
-        self.waits.try_acquire().map_err(|_full| {
+    pub(crate) fn place_to_wait(&self) -> Result<(SemaphorePermit<'_>, Share), Failure> {
+        let share = self.wait_shares.take(caller::current().as_ref())?;
+        let place = self.waits.try_acquire().map_err(|_full| {
             let text = "too many requests wait at this agent already; retry later, or do not wait";
             Failure::problem(Code::Unavailable, text).retry_after(1)
-        })
+        })?;
+        Ok((place, share))
     }
 }

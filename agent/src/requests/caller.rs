@@ -5,7 +5,7 @@
 
 use std::future::Future;
 
-use ringrift_core::access::{Principal, Role};
+use ringrift_core::access::Principal;
 use ringrift_wire::problem::Code;
 
 use super::failure::Failure;
@@ -26,7 +26,7 @@ pub(crate) fn current() -> Option<Principal> {
 
 /// Refuses a node that speaks for another one.
 pub(crate) fn must_be(node_id: &str) -> Result<(), Failure> {
-    match current().filter(|caller| caller.role == Role::Node && caller.name.as_str() != node_id) {
+    match current().filter(|caller| caller.role.is_node() && caller.name.as_str() != node_id) {
         Some(Principal { name, .. }) => Err(Failure::problem(
             Code::Forbidden,
             format!("the node {name} may not speak for {node_id}"),

@@ -21,9 +21,9 @@ use crate::gpus;
 use crate::ssh::SshMachines;
 
 /// The worker's patience with its own agent: longer than the longest wait of a claim of its.
-const WORKER_PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const WORKER_PATIENCE: Duration = Duration::from_secs(30);
 /// Ended tasks that may wait to be compared with others. Beyond them some are left out.
-const GPU_TASKS_MAX: usize = 64;
+pub(crate) const GPU_TASKS_MAX: usize = 64;
 
 /// The settings of these parts.
 pub(super) struct Work {
@@ -61,6 +61,7 @@ impl Work {
             lease: limits::LEASE_DEFAULT,
             task_user: config.task_user.clone(),
             gpu_tasks,
+            pod: None,
         };
         let offer = Offer {
             node_id: node_id.clone(),

@@ -27,6 +27,7 @@ async fn the_leader_lets_leases_end_without_being_asked() {
         agents[0].consensus.clone(),
         gossip("a", 1),
         Duration::ZERO,
+        |_| false,
         stop.clone(),
     ));
     let leader = &agents[0].consensus;
@@ -95,7 +96,7 @@ async fn what_a_node_holds_ends_when_it_is_gone_for_the_leader_too() {
     }
 
     let stop = CancellationToken::new();
-    tokio::spawn(leader::run(leader.clone(), own.clone(), Duration::ZERO, stop.clone()));
+    tokio::spawn(leader::run(leader.clone(), own.clone(), Duration::ZERO, |_| false, stop.clone()));
     let is_held = |item: usize| {
         leader.read(|machine| machine.item(items[item]).unwrap().status()) == Status::Claimed
     };
@@ -118,6 +119,7 @@ async fn the_leader_steps_runs_to_their_end_as_their_queue_has_room() {
             agent.consensus.clone(),
             gossip("a", 1),
             Duration::ZERO,
+            |_| false,
             stop.clone(),
         ));
     }

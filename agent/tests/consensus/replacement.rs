@@ -62,6 +62,7 @@ impl Full {
             agent.consensus.clone(),
             gossip.clone(),
             Duration::ZERO,
+            |_| false,
             stop.clone(),
         ));
         Self { agent, gossip, stop, duties }

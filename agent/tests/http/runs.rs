@@ -28,11 +28,24 @@ pub(super) fn won(index: &Value) -> Value {
     json!({ "index": index, "opening": ["e2e4"], "games": [game, game], "wall_ms": 5 })
 }
 
+/// Claims the next pair. If the trial of the engines comes first, they pass it.
 pub(super) async fn claim_pair(agent: &Running) -> Value {
     let claim = json!({ "node_id": "tester", "work_types": ["pair"], "wait_seconds": 20 });
     let claimed = agent.post("/work/claim", &claim).await.ok();
     assert_eq!(claimed["status"], "claimed", "{claimed}");
-    claimed["work"].clone()
+    let work = &claimed["work"];
+    if work["config"]["trial"].is_null() {
+        return work.clone();
+    }
+    let all_ready = json!({ "index": 0, "opening": [], "games": [], "wall_ms": 5 });
+    agent
+        .post(
+            "/work/complete",
+            &json!({ "work_id": work["work_id"], "token": work["token"], "result": all_ready }),
+        )
+        .await
+        .ok();
+    Box::pin(claim_pair(agent)).await
 }
 
 #[tokio::test]

@@ -107,6 +107,18 @@ pub struct WorkerConfig {
     pub task_user: Option<OtherUser>,
     /// Gets each task that had a GPU when it has ended.
     pub gpu_tasks: mpsc::Sender<GpuTask>,
+    /// The settings of a runner in a pod; `None` in an agent.
+    pub pod: Option<PodConfig>,
+}
+
+/// The settings of a worker in a pod of its user's image. Such a worker also logs the end of each task's output, since its files
+/// go with the pod.
+#[derive(Debug, Clone)]
+pub struct PodConfig {
+    /// The variables of the image and the pod, which all tasks get.
+    pub environment: BTreeMap<String, String>,
+    /// The working directory of the image. Tasks without a folder run there.
+    pub folder: Option<String>,
 }
 
 /// Why a worker could not begin.
@@ -214,7 +226,9 @@ impl Worker {
         let most = u32::try_from(limits::HEARTBEAT_CLAIMS_MAX).unwrap_or(u32::MAX);
         config.slots = config.slots.min(most);
         let timing = Timing::of(config.lease);
-        let environment = process::inherited_environment();
+        let mut environment =
+            config.pod.as_ref().map(|pod| pod.environment.clone()).unwrap_or_default();
+        environment.extend(process::inherited_environment());
         let folders = Folders::new(config.secrets_dir.clone());
         let runners = Runners::new(&config, environment, &spool, folders.clone(), leashes);
         let reporter = Reporter::new(client.clone(), clock, timing, spool.clone());

@@ -41,6 +41,7 @@ use child::{Child, EarlierLeash};
 pub use deadline::Deadline;
 pub use ending::Ending;
 pub use leash::Leashes;
+use ringrift_core::id::WorkId;
 use ringrift_core::limits;
 use ringrift_core::queue::failure::FailureKind;
 use ringrift_core::queue::process::time_to_end;
@@ -172,6 +173,20 @@ pub struct Finished {
     captured: Captured,
     /// Ends with the report to the cluster.
     _inherited: Option<EarlierLeash>,
+}
+
+/// Bytes of each stream of a task that a runner writes into its own log. Container runtimes split longer lines.
+const LOGGED_BYTES_MAX: usize = 6 * 1024;
+
+impl Finished {
+    /// Writes the end of the output into the log, if there is any. `env` has the variables that name the task.
+    pub(crate) fn log_output(&self, work_id: WorkId, env: &BTreeMap<String, String>) {
+        let [stdout, stderr] = self.captured.texts(LOGGED_BYTES_MAX);
+        if !stdout.is_empty() || !stderr.is_empty() {
+            let [run, index] = ["RINGRIFT_RUN", "RINGRIFT_INDEX"].map(|name| env.get(name));
+            tracing::info!(%work_id, run, index, stdout, stderr, "output of a task");
+        }
+    }
 }
 
 /// PATH, HOME and LANG of the agent: what a program may expect to find without asking. PATH ends with the folder

@@ -15,7 +15,6 @@ use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 use serde::Deserialize as _;
 
-use super::WorkerConfig;
 use super::folders::Folders;
 use super::gpus::{self, GpuTasks};
 use super::lease::{Cause, Holding};
@@ -25,6 +24,7 @@ use super::secrets::{self, TaskSecrets};
 use super::slots::{Place, Slot};
 use super::spool::Spool;
 use super::user::OtherUser;
+use super::{PodConfig, WorkerConfig};
 use crate::logs;
 use crate::process::{self, Attempt, Ending, Finished, Leashes, Returned, Underway};
 
@@ -46,6 +46,7 @@ pub(super) struct Runners {
     folders: Folders,
     user: Option<OtherUser>,
     gpu_tasks: GpuTasks,
+    pod: Option<PodConfig>,
 }
 
 impl Runners {
@@ -68,7 +69,18 @@ impl Runners {
         }
         let gpu_tasks = GpuTasks::new(config.gpu_tasks.clone());
         let secrets_dir = config.secrets_dir.clone();
-        Self { leashes, match_program, environment, spool, secrets_dir, folders, user, gpu_tasks }
+        let pod = config.pod.clone();
+        Self {
+            leashes,
+            match_program,
+            environment,
+            spool,
+            secrets_dir,
+            folders,
+            user,
+            gpu_tasks,
+            pod,
+        }
     }
 
     /// The capabilities of this node now.
@@ -123,6 +135,7 @@ impl Runners {
                 return Err(format!("work_type: this node cannot run {other:?}"));
             }
         };
+        let cwd = cwd.or_else(|| self.pod.as_ref()?.folder.clone());
         // A persistent program has many items, one after the other.
         if reply.is_none() {
             env.insert("RINGRIFT_WORK_ID".to_owned(), work_id.to_string());
@@ -452,6 +465,9 @@ async fn conclude(
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
     tracing::debug!(%work_id, ending = ?finished.ending, "attempt ended");
+    if runners.pod.is_some() && !is_pair {
+        finished.log_output(work_id, &attempt.env);
+    }
     if let Some(usage) = finished.usage() {
         logs::write_usage(&attempt.log, usage).await;
     }

@@ -2,3 +2,5 @@
 auth: { token: of-the-chart-test }
 persistence: { type: hostPath, hostPath: /srv/ringrift }
 priorityClass: { existingName: system-cluster-critical }
+voters: { zoneFromNode: true }
+agents: { enabled: true, updateStrategy: OnDelete }

@@ -2,6 +2,5 @@
 auth: { insecureNoToken: true }
 voters: { replicas: 1, slots: 4, antiAffinity: preferred }
 persistence: { type: emptyDir }
-agents: { enabled: false }
 controller: { replicas: 1 }
 podDisruptionBudget: { enabled: false }

@@ -35,6 +35,7 @@ helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace 
 {{- $repository := .Values.image.repository }}
 {{- if .Values.image.registry }}{{ $repository = printf "%s/%s" .Values.image.registry $repository }}{{ end }}
 {{- printf "%s:%s" $repository (default .Chart.AppVersion .Values.image.tag) }}
+{{- with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{- define "ringrift.controllerAccount" -}}
@@ -82,6 +83,12 @@ helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace 
 {{- join "," $addresses }}
 {{- end }}
 
+{{- /* The voters by their own names. Through the Service, a connection could stay with a voter that is cut off. */}}
+{{- define "ringrift.voterUrls" -}}
+{{- $scheme := ternary "http://" "https://" .Values.auth.insecureNoToken }}
+{{- $scheme }}{{ include "ringrift.voterAddresses" . | replace "," (printf ",%s" $scheme) }}
+{{- end }}
+
 {{- define "ringrift.priorityClassName" -}}
 {{- if .Values.priorityClass.existingName }}
 {{- .Values.priorityClass.existingName }}
@@ -111,13 +118,6 @@ securityContext:
     type: RuntimeDefault
 {{- end }}
 
-{{- define "ringrift.containerSecurity" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities:
-  drop: [ALL]
-{{- end }}
-
 {{- define "ringrift.logEnv" -}}
 - name: RINGRIFT_LOG
   value: {{ .Values.log.level | quote }}
@@ -129,14 +129,12 @@ capabilities:
 {{- define "ringrift.agentContainer" -}}
 {{- $root := .root }}
 - name: agent
-  image: {{ include "ringrift.image" $root }}
-  imagePullPolicy: {{ $root.Values.image.pullPolicy }}
   command: ["/bin/ringrift-agent"]
   args:
     - --listen=0.0.0.0:8770
     - --data-dir=/data
     - --allow-host={{ include "ringrift.serviceHosts" $root }}
-    {{- toYaml .args | nindent 4 }}
+    {{- toYaml (concat .args .own.extraArgs) | nindent 4 }}
     {{- if $root.Values.auth.insecureNoToken }}
     - --insecure-no-token
     {{- else }}
@@ -144,7 +142,7 @@ capabilities:
     {{- end }}
   env:
     {{- include "ringrift.logEnv" $root | nindent 4 }}
-    {{- toYaml .env | nindent 4 }}
+    {{- toYaml (concat .env .own.extraEnv) | nindent 4 }}
     - name: HOME
       value: /tmp
   ports:
@@ -171,21 +169,9 @@ capabilities:
     periodSeconds: 10
     timeoutSeconds: 3
     failureThreshold: 6
-  securityContext:
-    {{- include "ringrift.containerSecurity" $root | nindent 4 }}
-  {{- with .resources }}
-  resources:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-  volumeMounts:
+  {{- include "ringrift.container" . | nindent 2 }}
     - name: data
       mountPath: /data
-    - name: tmp
-      mountPath: /tmp
-    {{- include "ringrift.tokenMount" $root | trim | nindent 4 }}
-    {{- with .extraVolumeMounts }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
 {{- end }}
 
 {{- /* The content of the token file: the secret in use, then another that is accepted. */}}
@@ -203,14 +189,6 @@ capabilities:
 {{- join "," (list $name (printf "%s.%s" $name .Release.Namespace) $long (printf "%s.%s" $long .Values.clusterDomain)) }}
 {{- end }}
 
-{{- define "ringrift.tokenMount" -}}
-{{- if not .Values.auth.insecureNoToken }}
-- name: token
-  mountPath: /token
-  readOnly: true
-{{- end }}
-{{- end }}
-
 {{- define "ringrift.tokenVolume" -}}
 {{- if not .Values.auth.insecureNoToken }}
 - name: token
@@ -223,14 +201,83 @@ capabilities:
 {{- end }}
 {{- end }}
 
-{{- /* The controller reads the secret once, so a changed one restarts it. Agents read it again. */}}
-{{- define "ringrift.podAnnotations" -}}
-{{- $annotations := deepCopy .annotations }}
-{{- if .root.Values.auth.token }}
-{{- $_ := set $annotations "checksum/token" (include "ringrift.tokenLines" .root | sha256sum) }}
-{{- end }}
-{{- if $annotations }}
+{{- /* The metadata of the pods of a workload. .own is its section of the values. */}}
+{{- define "ringrift.podMetadata" -}}
+labels:
+  {{- include "ringrift.labels" . | nindent 2 }}
+  {{- with .own.podLabels }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- /* The emptyDir for /tmp must not keep an autoscaler from removing the node. */}}
 annotations:
-  {{- toYaml $annotations | nindent 2 }}
+  {{- toYaml (merge (deepCopy .own.podAnnotations) (dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "tmp")) | nindent 2 }}
 {{- end }}
+
+{{- define "ringrift.nodes" -}}
+{{- with .nodeSelector }}
+nodeSelector:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .tolerations }}
+tolerations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- /* Spreads the pods of a workload over the zones, as far as there are nodes. */}}
+{{- define "ringrift.zones" -}}
+topologySpreadConstraints:
+  - topologyKey: topology.kubernetes.io/zone
+    maxSkew: 1
+    whenUnsatisfiable: ScheduleAnyway
+    labelSelector:
+      matchLabels:
+        {{- include "ringrift.selectorLabels" . | nindent 8 }}
+{{- end }}
+
+{{- define "ringrift.volumes" -}}
+- name: tmp
+  emptyDir: {}
+{{- include "ringrift.tokenVolume" .root }}
+{{- with .own.extraVolumes }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{- /* The part of a container that is the same in all workloads. */}}
+{{- define "ringrift.container" -}}
+image: {{ include "ringrift.image" .root }}
+imagePullPolicy: {{ .root.Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- with .own.resources }}
+resources:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+volumeMounts:
+  - name: tmp
+    mountPath: /tmp
+  {{- if not .root.Values.auth.insecureNoToken }}
+  - name: token
+    mountPath: /token
+    readOnly: true
+  {{- end }}
+  {{- with .own.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}
+
+{{- /* The metadata of an object for Prometheus or Grafana, up to its labels. */}}
+{{- define "ringrift.monitoringMetadata" -}}
+name: {{ include "ringrift.fullname" . }}
+namespace: {{ .Release.Namespace }}
+labels:
+  {{- include "ringrift.labels" (dict "root" . "component" "monitoring") | nindent 2 }}
+  {{- with .Values.monitoring.labels }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- if .Values.agents.enabled }}
-{{- $labels := dict "root" . "component" "agent" }}
+{{- $labels := dict "root" . "component" "agent" "own" .Values.agents }}
 {{- $args := list "--client" "--advertise=$(POD_IP)" (printf "--join=%s" (include "ringrift.voterAddresses" .)) }}
 {{- if not (kindIs "invalid" .Values.agents.slots) }}
 {{- $args = append $args (printf "--slots=%v" .Values.agents.slots) }}
@@ -23,40 +23,32 @@ spec:
     matchLabels:
       {{- include "ringrift.selectorLabels" $labels | nindent 6 }}
   updateStrategy:
-    type: RollingUpdate
+    type: {{ .Values.agents.updateStrategy }}
+    {{- if eq .Values.agents.updateStrategy "RollingUpdate" }}
     rollingUpdate:
       maxUnavailable: {{ .Values.agents.maxUnavailable }}
+    {{- end }}
   template:
     metadata:
-      labels:
-        {{- include "ringrift.labels" $labels | nindent 8 }}
-      {{- with .Values.agents.podAnnotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "ringrift.podMetadata" $labels | nindent 6 }}
     spec:
       {{- include "ringrift.podBase" . | nindent 6 }}
       serviceAccountName: {{ include "ringrift.agentAccount" . }}
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ .Values.agents.terminationGracePeriodSeconds }}
-      {{- with .Values.agents.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
+      {{- include "ringrift.nodes" .Values.agents | trim | nindent 6 }}
+      {{- with .Values.agents.runtimeClassName }}
+      runtimeClassName: {{ . }}
       {{- end }}
-      {{- with .Values.agents.tolerations }}
-      tolerations:
+      {{- with .Values.agents.resourceClaims }}
+      resourceClaims:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       containers:
-        {{- include "ringrift.agentContainer" (dict "root" . "args" $args "env" $env "raft" false "resources" .Values.agents.resources "extraVolumeMounts" .Values.agents.extraVolumeMounts) | trim | nindent 8 }}
+        {{- include "ringrift.agentContainer" (dict "root" . "args" $args "env" $env "raft" false "own" .Values.agents) | trim | nindent 8 }}
       volumes:
         # The output of tasks. What the agents must not lose is with the voters.
         - name: data
           emptyDir: {}
-        - name: tmp
-          emptyDir: {}
-        {{- include "ringrift.tokenVolume" . | trim | nindent 8 }}
-        {{- with .Values.agents.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "ringrift.volumes" $labels | nindent 8 }}
 {{- end }}

@@ -10,13 +10,36 @@ metadata:
   labels:
     {{- include "ringrift.labels" (dict "root" . "component" "controller") | nindent 4 }}
 rules:
-  # Patch is for the finalizer.
+  # Patch is for the finalizer, delete for the TTL, get for `after`.
   - apiGroups: [ringrift.dev]
     resources: [gauntlets, jobs, tournaments]
-    verbs: [list, watch, patch]
+    verbs: [get, list, watch, patch, delete]
   - apiGroups: [ringrift.dev]
-    resources: [gauntlets/status, jobs/status, tournaments/status]
+    resources: [runnerpools]
+    verbs: [get, list, watch, create, delete]
+  - apiGroups: [ringrift.dev]
+    resources: [gauntlets/status, jobs/status, runnerpools/status, tournaments/status]
     verbs: [patch]
+  # Some clusters demand this of a program that makes a pool the owner of its Deployment.
+  - apiGroups: [ringrift.dev]
+    resources: [runnerpools/finalizers]
+    verbs: [update]
+  - apiGroups: [ringrift.dev]
+    resources: [engines]
+    verbs: [get]
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [list, watch, create, patch]
+  # Patch marks the busy pods of a pool, so that idle ones go first.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list, watch, patch]
+  - apiGroups: [""]
+    resources: [podtemplates]
+    verbs: [get]
+  - apiGroups: [kueue.x-k8s.io]
+    resources: [workloads]
+    verbs: [list]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]

@@ -1,4 +1,4 @@
-{{- $labels := dict "root" . "component" "controller" }}
+{{- $labels := dict "root" . "component" "controller" "own" .Values.controller }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -13,9 +13,7 @@ spec:
       {{- include "ringrift.selectorLabels" $labels | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "ringrift.labels" $labels | nindent 8 }}
-      {{- include "ringrift.podAnnotations" (dict "root" . "annotations" .Values.controller.podAnnotations) | trim | nindent 6 }}
+      {{- include "ringrift.podMetadata" $labels | nindent 6 }}
     spec:
       {{- include "ringrift.podBase" . | nindent 6 }}
       serviceAccountName: {{ include "ringrift.controllerAccount" . }}
@@ -28,21 +26,21 @@ spec:
                 labelSelector:
                   matchLabels:
                     {{- include "ringrift.selectorLabels" $labels | nindent 20 }}
-      {{- with .Values.controller.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.controller.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "ringrift.zones" $labels | nindent 6 }}
+      {{- include "ringrift.nodes" .Values.controller | trim | nindent 6 }}
       containers:
         - name: controller
-          image: {{ include "ringrift.image" . }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: ["/bin/ringrift-controller"]
           args:
-            - --agents={{ ternary "http" "https" .Values.auth.insecureNoToken }}://{{ include "ringrift.fullname" . }}:8770
+            - --agents={{ include "ringrift.voterUrls" . }}
+            - --cluster-name={{ .Values.clusterName }}
+            - --runner-image={{ include "ringrift.image" . }}
+            {{- if or .Values.runners.defaultImage (not (or .Values.agents.enabled .Values.voters.slots)) }}
+            - --default-image={{ default (include "ringrift.image" .) .Values.runners.defaultImage }}
+            {{- end }}
+            - --runners-max={{ .Values.runners.max }}
+            - --runners-idle={{ .Values.runners.idleSeconds }}
+            - --gpu-resource={{ .Values.runners.gpuResource }}
             - --lease={{ include "ringrift.lease" . }}
             - --listen=0.0.0.0:8080
             {{- if not .Values.auth.insecureNoToken }}
@@ -54,12 +52,18 @@ spec:
             {{- with .Values.controller.watchNamespace }}
             - --watch-namespace={{ . }}
             {{- end }}
+            {{- with .Values.controller.extraArgs }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             {{- include "ringrift.logEnv" . | nindent 12 }}
+            {{- with .Values.controller.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - name: http
               containerPort: 8080
@@ -74,17 +78,6 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 3
             failureThreshold: 6
-          securityContext:
-            {{- include "ringrift.containerSecurity" . | nindent 12 }}
-          {{- with .Values.controller.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          volumeMounts:
-            - name: tmp
-              mountPath: /tmp
-            {{- include "ringrift.tokenMount" . | trim | nindent 12 }}
+          {{- include "ringrift.container" $labels | nindent 10 }}
       volumes:
-        - name: tmp
-          emptyDir: {}
-        {{- include "ringrift.tokenVolume" . | trim | nindent 8 }}
+        {{- include "ringrift.volumes" $labels | nindent 8 }}

@@ -5,6 +5,12 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "ringrift.labels" (dict "root" . "component" "voter") | nindent 4 }}
+    {{- /* `kubectl ringrift` finds the Service and the Secret by these. */}}
+    ringrift.dev/cluster-name: {{ .Values.clusterName | quote }}
+  {{- if not .Values.auth.insecureNoToken }}
+  annotations:
+    ringrift.dev/secret: {{ include "ringrift.secret" . }}
+  {{- end }}
 spec:
   selector:
     {{- include "ringrift.selectorLabels" (dict "root" . "component" "voter") | nindent 4 }}

@@ -1,5 +1,5 @@
 {{- $name := include "ringrift.fullname" . }}
-{{- $labels := dict "root" . "component" "voter" }}
+{{- $labels := dict "root" . "component" "voter" "own" .Values.voters }}
 {{- $args := list (printf "--advertise=$(POD_NAME).%s-voters.%s.svc.%s" $name .Release.Namespace .Values.clusterDomain) (printf "--slots=%v" .Values.voters.slots) (printf "--voters=%v" .Values.voters.replicas) (printf "--replace-voters-after=%v" (int .Values.voters.replaceAfterSeconds)) }}
 {{- with .Values.voters.zone }}
 {{- $args = append $args (printf "--zone=%s" .) }}
@@ -10,6 +10,9 @@
 {{- $args = append $args (printf "--bootstrap-host=%s" (include "ringrift.voterHost" (dict "root" . "index" 0))) }}
 {{- end }}
 {{- $env := list (dict "name" "POD_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "metadata.name"))) }}
+{{- if and .Values.voters.zoneFromNode (not .Values.voters.zone) }}
+{{- $env = append $env (dict "name" "RINGRIFT_ZONE" "valueFrom" (dict "fieldRef" (dict "fieldPath" "metadata.labels['topology.kubernetes.io/zone']"))) }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -28,12 +31,7 @@ spec:
       {{- include "ringrift.selectorLabels" $labels | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "ringrift.labels" $labels | nindent 8 }}
-      {{- with .Values.voters.podAnnotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "ringrift.podMetadata" $labels | nindent 6 }}
     spec:
       {{- include "ringrift.podBase" . | nindent 6 }}
       serviceAccountName: {{ include "ringrift.agentAccount" . }}
@@ -56,20 +54,12 @@ spec:
                   matchLabels:
                     {{- include "ringrift.selectorLabels" $labels | nindent 20 }}
           {{- end }}
-      {{- with .Values.voters.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.voters.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "ringrift.zones" $labels | nindent 6 }}
+      {{- include "ringrift.nodes" .Values.voters | trim | nindent 6 }}
       containers:
-        {{- include "ringrift.agentContainer" (dict "root" . "args" $args "env" $env "raft" true "resources" .Values.voters.resources) | trim | nindent 8 }}
+        {{- include "ringrift.agentContainer" (dict "root" . "args" $args "env" $env "raft" true "own" .Values.voters) | trim | nindent 8 }}
       volumes:
-        - name: tmp
-          emptyDir: {}
-        {{- include "ringrift.tokenVolume" . | trim | nindent 8 }}
+        {{- include "ringrift.volumes" $labels | nindent 8 }}
         {{- if eq .Values.persistence.type "emptyDir" }}
         - name: data
           emptyDir: {}

@@ -1,77 +1,167 @@
-//! Stage 3 prepares the run, without any calls. Each stage has its own type, so a status cannot be made
-//! from a run that was only prepared.
+//! Turns an object into a run for the agents and a pool for its pods, without any calls.
+//!
+//! Objects with the same image, resources and nodes share one pool. So the second of two such Jobs finds its pods warm.
 
-use ringrift_wire::run::{RunStatus, Submit};
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::claim::Ours;
-use super::validate::Valid;
+use kube::api::ObjectMeta;
+use ringrift_crds::RunnerPool;
+use ringrift_crds::job::{EnvVar, Placement};
+use ringrift_crds::pool::{AUTOMATIC, KUEUE_QUEUE, RunnerPoolSpec};
+use ringrift_trust::pin::digest_of;
+use ringrift_wire::manifest::{self, ManifestError, number};
+use ringrift_wire::run::Submit;
+use serde_json::{Value, json};
 
-/// A run on its way to the agents.
+use super::dereference::Referenced;
+use super::{Kind, run_id};
+use crate::args::Settings;
+use crate::server::namespace_of;
+
+/// Memory of a pod beside that of its tasks: for the runner, its leashes, and pages of files.
+const RUNNER_MIB: u64 = 128;
+/// Tasks that may share one GPU in a pool that the controller makes.
+const SHARES_MAX: u32 = 64;
+/// Characters of the image's name with which the name of such a pool begins.
+const STEM_CHARS_MAX: usize = 24;
+
+/// A run that the agents can take.
 #[derive(Debug)]
-pub(super) struct Run<Stage>(Stage);
-
-/// Known what is to be done.
-#[derive(Debug)]
-pub(super) enum Prepared {
-    /// The agents have it.
-    Known(Box<RunStatus>),
-    /// They have to be given it.
-    Missing(Box<Submit>),
+pub(super) struct Built {
+    pub(super) submit: Submit,
+    /// The pool that the controller makes for it, unless that exists.
+    pub(super) pool: Option<RunnerPool>,
 }
 
-/// The agents have it.
-#[derive(Debug)]
-pub(super) struct Applied(Box<RunStatus>);
-
-/// The agents do not have a run that the status says was submitted.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "run {run_id} was submitted to cluster {cluster_id}, but the agents do not know it: they have lost \
-     their data, or belong to another cluster"
-)]
-pub(crate) struct Lost {
-    pub(super) run_id: String,
-    pub(super) cluster_id: String,
-}
-
-impl Run<Prepared> {
-    pub(super) fn into_parts(self) -> Prepared {
-        self.0
-    }
-
-    /// The next stage, with what the agents say now.
-    pub(super) fn applied(seen: Box<RunStatus>) -> Run<Applied> {
-        Run(Applied(seen))
-    }
-}
-
-impl Run<Applied> {
-    /// The agents' report of the run.
-    pub(super) fn seen(&self) -> &RunStatus {
-        &self.0.0
-    }
-}
-
-/// A run that the agents have is left alone, for a spec does not change. One that they had is not given
-/// to them again.
+/// The API server has checked bounds by the schema and relations by CEL. So a spec that is refused here was stored under an older
+/// definition, or does not fit this installation.
 ///
 /// # Errors
-/// [`Lost`] when the run was submitted and the agents do not know it.
-pub(super) fn build(
-    valid: Valid,
-    known: Option<RunStatus>,
-    claim: &Ours<'_>,
-    owner: String,
-) -> Result<Run<Prepared>, Lost> {
-    let Valid { run_id, queue, spec } = valid;
-    let cluster_id = claim.cluster_id.to_owned();
-    match known {
-        Some(seen) => Ok(Run(Prepared::Known(Box::new(seen)))),
-        None if claim.submitted => Err(Lost { run_id, cluster_id }),
-        None => {
-            let (owner, cluster_id) = (Some(owner), Some(cluster_id));
-            let submit = Submit { run_id, queue, owner, cluster_id, after: Vec::new(), spec };
-            Ok(Run(Prepared::Missing(Box::new(submit))))
+/// [`ManifestError`] names the first field that cannot be used.
+pub(super) fn build<K: Kind>(
+    mut object: K,
+    referenced: Referenced,
+    settings: &Settings,
+) -> Result<Built, ManifestError> {
+    let image = complete_contestants(&mut object, &referenced)?
+        .or_else(|| settings.pools.default_image.clone());
+    let pool = match image.filter(|_| object.control().runner_pool_name.is_none()) {
+        Some(image) => {
+            let label =
+                object.meta().labels.as_ref().and_then(|labels| labels.get(KUEUE_QUEUE)).cloned();
+            let of_pods = object.take_for_pods();
+            let spec = shape(
+                &image,
+                json!(object.control().resources),
+                of_pods,
+                referenced.kueue_queue.or(label),
+                settings,
+            )?;
+            Some(automatic(namespace_of(object.meta()), spec, settings))
         }
+        None => None,
+    };
+    let mut spec = json!(object.spec());
+    for field in manifest::OF_CONTROLLER {
+        manifest::take(&mut spec, field);
     }
+    let (queue, spec) = manifest::run(&K::kind(&()), spec)?;
+    let name = object
+        .control()
+        .runner_pool_name
+        .as_ref()
+        .or(pool.as_ref().and_then(|pool| pool.metadata.name.as_ref()));
+    let submit = Submit {
+        after: referenced.after,
+        pool: name.map(|name| format!("{}:{name}", namespace_of(object.meta()))),
+        ..Submit::new(run_id::<K>(object.meta()), queue, spec)
+    };
+    Ok(Built { submit, pool })
+}
+
+/// Fills in what contestants take from their Engines. Returns the image of the object, or else that of its Engines.
+fn complete_contestants<K: Kind>(
+    object: &mut K,
+    referenced: &Referenced,
+) -> Result<Option<String>, ManifestError> {
+    for contestant in object.contestants() {
+        let Some(engine) =
+            contestant.engine_name.take().and_then(|name| referenced.engines.get(&name))
+        else {
+            continue;
+        };
+        if contestant.command.is_empty() {
+            contestant.command.clone_from(&engine.command);
+        }
+        contestant.options = engine
+            .options
+            .clone()
+            .into_iter()
+            .chain(std::mem::take(&mut contestant.options))
+            .collect();
+    }
+    let mut images: BTreeSet<&String> =
+        referenced.engines.values().filter_map(|engine| engine.image.as_ref()).collect();
+    if object.image().is_none() && object.control().runner_pool_name.is_none() && images.len() > 1 {
+        let problem = format!(
+            "must name an image that has all engines, since a pair is played in one pod; the Engines have {images:?}"
+        );
+        return Err(ManifestError { field: "spec.image".to_owned(), problem });
+    }
+    Ok(object.image().or(images.pop_first()).cloned())
+}
+
+/// A pod has one task, or as many as share one GPU.
+fn shape(
+    image: &str,
+    task: Value,
+    (env, placement): (Vec<EnvVar>, Option<Placement>),
+    kueue_queue: Option<String>,
+    settings: &Settings,
+) -> Result<RunnerPoolSpec, ManifestError> {
+    let [cpu, gpu] = ["cpu", "gpu"].map(|name| number::milli(&task[name]).unwrap_or(0));
+    let [memory, gpu_memory, disk] =
+        ["memory", "gpuMemory", "disk"].map(|name| number::mebibytes(&task[name]).unwrap_or(0));
+    let slots = u64::from(1_000_u32.checked_div(gpu).unwrap_or(1).clamp(1, SHARES_MAX));
+    let gpus = gpu.div_ceil(1_000).max(u32::from(gpu_memory > 0));
+    let gpu_resource = settings.pools.gpu_resource.as_str();
+    let resources = [
+        (cpu > 0).then(|| ("cpu", format!("{}m", slots * u64::from(cpu)))),
+        (memory > 0).then(|| ("memory", format!("{}Mi", slots * u64::from(memory) + RUNNER_MIB))),
+        (disk > 0).then(|| ("ephemeral-storage", format!("{}Mi", slots * u64::from(disk)))),
+        (gpus > 0).then(|| (gpu_resource, gpus.to_string())),
+    ];
+    let spec = json!({
+        "clusterName": settings.cluster_name,
+        "image": image,
+        "runners": { "max": settings.pools.runners_max, "idleSeconds": settings.pools.runners_idle },
+        "slotsPerRunner": slots,
+        "resources": resources.into_iter().flatten().collect::<BTreeMap<_, _>>(),
+        "env": env,
+        "nodeSelector": placement.map(|placement| placement.node_labels).unwrap_or_default(),
+        "tolerations": Vec::from_iter((gpus > 0).then(|| json!({ "key": gpu_resource, "operator": "Exists" }))),
+        "kueueQueueName": kueue_queue,
+    });
+    serde_json::from_value(spec)
+        .map_err(|error| ManifestError { field: "spec".to_owned(), problem: error.to_string() })
+}
+
+/// The pool of a shape, with a name such as `selfplay-3f0c9a61d2`. Each installation has its own.
+fn automatic(namespace: &str, spec: RunnerPoolSpec, settings: &Settings) -> RunnerPool {
+    let digest =
+        digest_of(json!([settings.namespace, settings.lease, spec]).to_string().as_bytes());
+    let repository =
+        spec.image.split('@').next().and_then(|image| image.rsplit('/').next()).unwrap_or_default();
+    let letters =
+        repository.chars().take_while(|it| *it != ':').filter(char::is_ascii_alphanumeric);
+    let stem: String = letters.take(STEM_CHARS_MAX).collect::<String>().to_ascii_lowercase();
+    let metadata = ObjectMeta {
+        name: Some(
+            format!("{stem}-{}", hex::encode(&digest[..5])).trim_start_matches('-').to_owned(),
+        ),
+        namespace: Some(namespace.to_owned()),
+        labels: Some([(AUTOMATIC.to_owned(), "true".to_owned())].into()),
+        ..ObjectMeta::default()
+    };
+    RunnerPool { metadata, spec, status: None }
 }

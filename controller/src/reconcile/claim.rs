@@ -5,34 +5,10 @@
 //! want one object, one of them gets a conflict, reads the object again, and leaves it alone. No run is
 //! ever given to other agents than those in the status.
 
-use std::sync::Arc;
-
 use ringrift_client::ClientError;
 
-use super::{Context, Kind, run_id};
-
-/// An installation of the controller: all replicas that share one Lease.
-#[derive(Debug, Clone)]
-pub(crate) struct Installation {
-    /// Namespace and name of the Lease, as in the status of its objects.
-    pub(crate) name: String,
-    /// Uid of the Lease. Agents may serve several Kubernetes clusters, in which names repeat.
-    pub(crate) uid: Arc<str>,
-}
-
-impl Installation {
-    /// The owner that runs of a namespace's objects have among the agents.
-    pub(super) fn owner(&self, namespace: &str) -> String {
-        format!("{}:{namespace}", self.uid)
-    }
-
-    /// Whether a run's owner is this installation, for an object of `namespace` when one is given.
-    pub(super) fn owns(&self, owner: &str, namespace: Option<&str>) -> bool {
-        owner.split_once(':').is_some_and(|(uid, of)| {
-            uid == &*self.uid && namespace.is_none_or(|namespace| namespace == of)
-        })
-    }
-}
+use super::{Kind, run_id};
+use crate::context::{Context, Installation};
 
 /// The installation that handles an object, according to the status.
 #[derive(Debug, PartialEq, Eq)]
@@ -60,7 +36,7 @@ pub(super) fn claim_of<'a, K: Kind>(object: &'a K, installation: &Installation) 
     let own = run_id::<K>(object.meta());
     let status = object.status().filter(|status| status.run_id.as_ref() == Some(&own));
     let Some(status) = status else { return Claim::Free };
-    match (status.controller.as_deref(), status.cluster_id.as_deref()) {
+    match (status.summary.controller.as_deref(), status.cluster_id.as_deref()) {
         (Some(controller), _) if controller != installation.name => Claim::Theirs(controller),
         (Some(_), Some(cluster_id)) => {
             Claim::Ours(Ours { cluster_id, submitted: status.start_time.is_some() })

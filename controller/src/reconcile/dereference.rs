@@ -1,22 +1,123 @@
-//! Stage 2 reads the data outside of the object: the run as the agents know it.
+//! Reads the other objects that a spec names: its WorkQueue, its Engines, and the objects that must be complete first.
 
-use ringrift_client::{Client as Agents, ClientError};
-use ringrift_wire::problem::Code;
-use ringrift_wire::run::RunStatus;
+use std::collections::BTreeMap;
 
-use super::validate::Valid;
+use k8s_openapi::api::core::v1::Namespace;
+use kube::api::Api;
+use kube::core::DeserializeGuard;
+use ringrift_crds::condition::Reason;
+use ringrift_crds::control::{self, Predecessor, PredecessorKind};
+use ringrift_crds::engine::EngineSpec;
+use ringrift_crds::{Engine, Gauntlet, Job, Tournament, WorkQueue};
 
-/// Returns the run as the agents know it; `None` if they do not know it.
-///
+use super::claim::{Claim, claim_of};
+use super::{Kind, StageError, run_id, status};
+use crate::context::Context;
+use crate::server::{in_time, namespace_of};
+
+/// The content of those objects.
+#[derive(Debug, Default)]
+pub(super) struct Referenced {
+    /// The LocalQueue of Kueue that the WorkQueue names.
+    pub(super) kueue_queue: Option<String>,
+    pub(super) engines: BTreeMap<String, EngineSpec>,
+    /// The runs that must end first, and have not ended yet.
+    pub(super) after: Vec<String>,
+}
+
 /// # Errors
-/// [`ClientError`] when no agent replies, or not with a run.
-pub(super) async fn dereference(
-    valid: &Valid,
-    agents: &Agents,
-) -> Result<Option<RunStatus>, ClientError> {
-    match agents.run(&valid.run_id).await {
-        Ok(run) => Ok(Some(run)),
-        Err(ClientError::Refused(problem)) if problem.code == Code::RunUnknown => Ok(None),
-        Err(error) => Err(error),
+/// [`StageError::Waits`] while one of the objects is missing or not ready, and [`StageError::Fails`] when one has failed.
+pub(super) async fn dereference<K: Kind>(
+    object: &mut K,
+    context: &Context,
+) -> Result<Referenced, StageError> {
+    let namespace = namespace_of(object.meta()).to_owned();
+    let kueue_queue = admit(&object.control().queue_name, &namespace, context).await?;
+    let mut found = Referenced { kueue_queue, ..Referenced::default() };
+    for Predecessor { kind, name } in &object.control().after {
+        found.after.extend(match kind {
+            PredecessorKind::Job => predecessor::<Job>(&namespace, name, context).await?,
+            PredecessorKind::Gauntlet => predecessor::<Gauntlet>(&namespace, name, context).await?,
+            PredecessorKind::Tournament => {
+                predecessor::<Tournament>(&namespace, name, context).await?
+            }
+        });
+    }
+    let engines: Api<Engine> = Api::namespaced(context.kube.clone(), &namespace);
+    let names: Vec<String> =
+        object.contestants().into_iter().filter_map(|one| one.engine_name.clone()).collect();
+    for name in names {
+        let missing = || {
+            StageError::Waits(
+                Reason::EngineUnknown,
+                format!("the Engine {name} does not exist in this namespace"),
+            )
+        };
+        let engine = in_time(engines.get_opt(&name)).await?.ok_or_else(missing)?;
+        found.engines.insert(name, engine.spec);
+    }
+    Ok(found)
+}
+
+/// Checks that a namespace may use a queue. Returns the LocalQueue for its pools.
+async fn admit(
+    name: &str,
+    namespace: &str,
+    context: &Context,
+) -> Result<Option<String>, StageError> {
+    let queue = in_time(Api::<WorkQueue>::all(context.kube.clone()).get_opt(name)).await?;
+    let Some(queue) =
+        queue.filter(|queue| queue.spec.cluster_name == context.settings.cluster_name)
+    else {
+        let missing = StageError::Waits(
+            Reason::QueueUnknown,
+            format!("the WorkQueue {name} does not exist; ask an administrator for it"),
+        );
+        return if name == control::DEFAULT { Ok(None) } else { Err(missing) };
+    };
+    let own = in_time(Api::<Namespace>::all(context.kube.clone()).get_metadata(namespace)).await?;
+    let labels = own.metadata.labels.unwrap_or_default();
+    let admits = queue.spec.namespaces.is_some_and(|wanted| {
+        wanted.match_labels.iter().all(|(label, value)| labels.get(label) == Some(value))
+    });
+    match (admits, queue.metadata.deletion_timestamp) {
+        (_, Some(_)) => Err(StageError::Waits(
+            Reason::QueueUnknown,
+            format!("the WorkQueue {name} is being deleted"),
+        )),
+        (false, None) => Err(StageError::Waits(
+            Reason::QueueForbidden,
+            format!(
+                "spec.namespaces of the WorkQueue {name} does not admit the namespace {namespace}"
+            ),
+        )),
+        (true, None) => Ok(queue.spec.kueue_queue_name),
+    }
+}
+
+/// The run to wait for; `None` if the object is complete. The agents do the waiting, so it needs no API server.
+async fn predecessor<K: Kind>(
+    namespace: &str,
+    name: &str,
+    context: &Context,
+) -> Result<Option<String>, StageError> {
+    let objects: Api<DeserializeGuard<K>> = Api::namespaced(context.kube.clone(), namespace);
+    let kind = K::kind(&());
+    let waits = |why| {
+        StageError::Waits(
+            Reason::Dependencies,
+            format!("it begins after the {kind} {name}, which {why}"),
+        )
+    };
+    let object = in_time(objects.get_opt(name)).await?.ok_or_else(|| waits("does not exist"))?;
+    let object = object.0.map_err(|_malformed| waits("cannot be read"))?;
+    match (status::end_of(&object), claim_of(&object, &context.installation)) {
+        (Some(true), _) => Ok(None),
+        (Some(false), _) => Err(StageError::Fails(
+            Reason::DependencyFailed,
+            format!("the {kind} {name} has failed"),
+        )),
+        (None, Claim::Ours(claim)) if claim.submitted => Ok(Some(run_id::<K>(object.meta()))),
+        (None, Claim::Ours(_) | Claim::Free | Claim::Theirs(_)) => Err(waits("is not complete")),
     }
 }

@@ -1,10 +1,11 @@
 //! From a run to a status, without asking anybody.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
-use ringrift_crds::condition::{ConditionType, Reason};
+use ringrift_crds::condition::{ConditionType, Reason, State};
 use ringrift_crds::status::{
-    FAILURES_MAX, Failure, MATCHUPS_MAX, Matchup, STANDINGS_MAX, Standing, Status, TEXT_LENGTH_MAX,
+    FAILURES_MAX, Failure, MATCHUPS_MAX, Matchup, STANDINGS_MAX, Standing, Status, Summary,
+    TEXT_LENGTH_MAX,
 };
 use ringrift_wire::run::{
     FailureStatus, MatchupStatus, Phase, RunFailure, RunKind, RunStatus, Standing as WireStanding,
@@ -13,7 +14,10 @@ use ringrift_wire::run::{
 use ringrift_wire::work::PendingReason;
 
 use super::status::Finding;
+use crate::summary::{Summing, condition, count, cut, is_news, whole_seconds};
 
+/// The sentence of an object whose `suspend` is true.
+pub(super) const SUSPENDED: &str = "no work begins while spec.suspend is true";
 /// Number of match-ups whose Elo is in the printed column.
 const ELOS_PRINTED_MAX: usize = 3;
 /// Bytes of a name in a status.
@@ -21,52 +25,76 @@ const NAME_BYTES_MAX: usize = 128;
 /// Bytes of the faults of a match-up in a status: two names and some counts.
 const FAULTS_BYTES_MAX: usize = 512;
 
-/// The conditions, all from one observation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Standpoint {
-    complete: &'static str,
-    failed: &'static str,
-    running: &'static str,
-    reason: Reason,
-}
-
 /// Returns the status after a finding. Fields that the finding does not concern stay unchanged.
 pub(super) fn digest(
     before: &Status,
-    generation: Option<i64>,
+    (generation, suspend): (Option<i64>, bool),
     run_id: &str,
     finding: &Finding<'_>,
     now: Timestamp,
 ) -> Status {
     let mut status = match finding {
-        Finding::Seen(run) => figures(run),
-        // The old status describes the lost run.
-        Finding::Claimed(claimed) if claimed.lost.is_some() => Status::default(),
-        Finding::Claimed(_) | Finding::Away { .. } => before.clone(),
+        Finding::Seen(run) => Status { cluster_id: before.cluster_id.clone(), ..figures(run) },
+        Finding::Claimed(claimed) => {
+            // After a loss, the old status describes the lost run.
+            let kept = if claimed.lost.is_some() { Status::default() } else { before.clone() };
+            Status { cluster_id: Some(claimed.cluster_id.clone()), ..kept }
+        }
+        Finding::Waits { .. } | Finding::Away { .. } => before.clone(),
         // This is the last update, so the status must be right for ever.
         Finding::Refused { .. } => Status {
-            running: before.running.map(|_| 0),
-            completion_time: Some(Time(whole_seconds(now))),
+            active: before.active.map(|_| 0),
+            completion_time: Some(whole_seconds(now)),
             ..before.clone()
         },
     };
-    (status.controller, status.cluster_id) = match finding {
-        Finding::Claimed(claimed) => {
-            (Some(claimed.controller.clone()), Some(claimed.cluster_id.clone()))
-        }
-        Finding::Seen(_) | Finding::Away { .. } | Finding::Refused { .. } => {
-            (before.controller.clone(), before.cluster_id.clone())
-        }
-    };
-    let standpoint = standpoint(finding);
-    let (reason, message) = (standpoint.reason, ending(finding).1);
-    let message = cut(message, TEXT_LENGTH_MAX);
-    status.conditions = conditions(before, generation, &standpoint, &message, now);
-    status.observed_generation = generation;
-    status.run_id = Some(run_id.to_owned());
-    status.reason = Some(reason.to_string());
-    status.message = Some(message);
-    status
+    let (reason, message) = ending(finding);
+    let state = state(before, &status, finding, suspend);
+    let mut summing = Summing::new(&before.summary, generation, (state, reason, message), now);
+    if status.start_time.is_some() {
+        summing.plain(ConditionType::Accepted, true, Reason::Submitted);
+    } else {
+        summing.tell(ConditionType::Accepted, Some(false));
+    }
+    let is_suspended = state == State::Suspended;
+    summing.plain(
+        ConditionType::Suspended,
+        is_suspended,
+        if is_suspended { Reason::Suspended } else { Reason::AsExpected },
+    );
+    let has_ended = matches!(state, State::Complete | State::Failed);
+    summing.flag(ConditionType::Stalled, reason.stalls() && !has_ended && !is_suspended);
+    summing.flag(ConditionType::Complete, state == State::Complete);
+    summing.flag(ConditionType::Failed, state == State::Failed);
+    summing.tell(ConditionType::Finished, Some(has_ended));
+    match finding {
+        Finding::Away { .. } => summing.tell(ConditionType::Observed, None),
+        _ => summing.plain(ConditionType::Observed, true, Reason::AsExpected),
+    }
+    if condition(&before.summary, ConditionType::Malformed).is_some() {
+        summing.plain(ConditionType::Malformed, false, Reason::SpecReadable);
+    }
+    status.summary = summing.summary;
+    if let Finding::Claimed(claimed) = finding {
+        status.summary.controller = Some(claimed.controller.clone());
+    }
+    Status { run_id: Some(run_id.to_owned()), ..status }
+}
+
+fn state(before: &Status, after: &Status, finding: &Finding<'_>, suspend: bool) -> State {
+    let earlier = before.summary.state.as_deref().and_then(State::parse);
+    let has_begun = earlier == Some(State::Running)
+        || [after.succeeded, after.failed, after.active].iter().any(|count| *count > Some(0));
+    match finding {
+        Finding::Refused { .. }
+        | Finding::Seen(RunStatus { phase: Phase::Failed | Phase::Cancelled, .. }) => State::Failed,
+        Finding::Seen(RunStatus { phase: Phase::Succeeded, .. }) => State::Complete,
+        // The agents may not know of a new `suspend` yet.
+        Finding::Away { .. } => earlier.unwrap_or(State::Pending),
+        _ if suspend => State::Suspended,
+        Finding::Seen(_) if has_begun => State::Running,
+        Finding::Seen(_) | Finding::Claimed(_) | Finding::Waits { .. } => State::Pending,
+    }
 }
 
 /// Whether the status must be written. A new log index alone is no reason, since it grows with other work
@@ -77,26 +105,20 @@ pub(super) fn differs(before: &Status, after: &Status) -> bool {
 
 /// Whether only the message differs: for example `should end in about 12 min` became `11 min`.
 pub(super) fn is_reworded(before: &Status, after: &Status) -> bool {
-    let without_words = |status: &Status| {
-        let mut status = Status { message: None, ..status.clone() };
-        status.conditions.iter_mut().for_each(|condition| condition.message.clear());
-        status
-    };
-    !differs(&without_words(before), &without_words(after))
-}
-
-pub(super) fn is_true(status: &Status, wanted: ConditionType) -> bool {
-    status.conditions.iter().any(|one| one.type_ == wanted.as_str() && one.status == "True")
+    !is_news(&before.summary, &after.summary)
+        && !differs(before, &Status { summary: before.summary.clone(), ..after.clone() })
 }
 
 /// The reason and the sentence of a finding.
 pub(super) fn ending<'a>(finding: &'a Finding<'_>) -> (Reason, &'a str) {
-    let message = match finding {
-        Finding::Seen(run) => &run.message,
-        Finding::Claimed(claimed) => &claimed.message,
-        Finding::Away { message, .. } | Finding::Refused { message, .. } => message,
-    };
-    (standpoint(finding).reason, message)
+    match finding {
+        Finding::Seen(run) if run.suspended => (Reason::Suspended, SUSPENDED),
+        Finding::Seen(run) => (reason_of(run), &run.message),
+        Finding::Claimed(claimed) => (Reason::Submitting, &claimed.message),
+        Finding::Waits { reason, message }
+        | Finding::Away { reason, message }
+        | Finding::Refused { reason, message } => (*reason, message),
+    }
 }
 
 /// Returns the message about a lost run, if it is new.
@@ -104,55 +126,40 @@ pub(super) fn loss<'a>(before: &Status, finding: &'a Finding<'_>) -> Option<&'a 
     match finding {
         Finding::Claimed(claimed) => claimed.lost.as_deref(),
         Finding::Away { reason: Reason::RunLost, message } => {
-            let is_known = before.reason.as_deref() == Some(Reason::RunLost.as_str());
+            let is_known = before.summary.reason.as_deref() == Some(Reason::RunLost.as_str());
             (!is_known).then_some(message)
         }
-        Finding::Seen(_) | Finding::Away { .. } | Finding::Refused { .. } => None,
+        Finding::Seen(_)
+        | Finding::Waits { .. }
+        | Finding::Away { .. }
+        | Finding::Refused { .. } => None,
     }
 }
 
 /// The status of an object that cannot be read: only one condition.
 pub(super) fn malformed(generation: Option<i64>, error: &str, now: Timestamp) -> Status {
-    let condition = Condition {
-        type_: ConditionType::Malformed.to_string(),
-        status: "True".to_owned(),
-        reason: Reason::SpecInvalid.to_string(),
-        message: cut(&format!("the object cannot be read: {error}"), TEXT_LENGTH_MAX),
-        observed_generation: generation,
-        last_transition_time: Time(now),
-    };
-    Status { conditions: vec![condition], ..Status::default() }
+    let (before, message) = (Summary::default(), format!("the object cannot be read: {error}"));
+    let mut summing =
+        Summing::new(&before, generation, (State::Pending, Reason::SpecInvalid, &message), now);
+    summing.tell(ConditionType::Malformed, Some(true));
+    Status {
+        summary: Summary { conditions: summing.summary.conditions, ..Summary::default() },
+        ..Status::default()
+    }
 }
 
-fn standpoint(finding: &Finding<'_>) -> Standpoint {
-    let going_on =
-        |running, reason| Standpoint { complete: "False", failed: "False", running, reason };
-    let ended_badly =
-        |reason| Standpoint { complete: "False", failed: "True", running: "False", reason };
-    let run = match finding {
-        Finding::Seen(run) => run,
-        Finding::Claimed(_) => return going_on("False", Reason::Submitting),
-        Finding::Away { reason, .. } => return going_on("Unknown", *reason),
-        Finding::Refused { reason, .. } => return ended_badly(*reason),
-    };
+pub(super) fn reason_of(run: &RunStatus) -> Reason {
     match &run.phase {
-        Phase::Succeeded => Standpoint {
-            complete: "True",
-            failed: "False",
-            running: "False",
-            reason: good_end(run),
-        },
-        Phase::Failed => ended_badly(match &run.reason {
+        Phase::Succeeded => good_end(run),
+        Phase::Failed => match &run.reason {
             Some(RunFailure::TasksFailed) => Reason::TasksFailed,
             Some(RunFailure::PairUnplayable) => Reason::PairUnplayable,
             Some(RunFailure::DependencyFailed) => Reason::DependencyFailed,
             Some(RunFailure::Unknown(_)) | None => Reason::RunFailed,
-        }),
-        Phase::Cancelled => ended_badly(Reason::Cancelled),
-        Phase::Active | Phase::Unknown(_) if run.running > 0 => {
-            going_on("True", Reason::ItemsRunning)
-        }
-        Phase::Active | Phase::Unknown(_) => going_on("False", waiting(run)),
+        },
+        Phase::Cancelled => Reason::Cancelled,
+        Phase::Active | Phase::Unknown(_) if run.running > 0 => Reason::ItemsRunning,
+        Phase::Active | Phase::Unknown(_) => waiting(run),
     }
 }
 
@@ -175,6 +182,9 @@ fn waiting(run: &RunStatus) -> Reason {
         PendingReason::NoNodeLargeEnough => Reason::NoNodeLargeEnough,
         PendingReason::NoCapableNode => Reason::NoCapableNode,
         PendingReason::NoFolder => Reason::NoFolder,
+        PendingReason::Runners => {
+            first.about.as_deref().and_then(Reason::parse).unwrap_or(Reason::RunnersStarting)
+        }
         PendingReason::Drained => Reason::Drained,
         PendingReason::NoRoom => Reason::NoRoom,
         PendingReason::InLine => Reason::InLine,
@@ -198,56 +208,12 @@ fn good_end(run: &RunStatus) -> Reason {
     }
 }
 
-fn conditions(
-    before: &Status,
-    generation: Option<i64>,
-    standpoint: &Standpoint,
-    message: &str,
-    now: Timestamp,
-) -> Vec<Condition> {
-    let condition = |type_: ConditionType, status: &str, reason: Reason, message: &str| {
-        let earlier = before.conditions.iter().find(|one| one.type_ == type_.as_str());
-        let since =
-            earlier.filter(|one| one.status == status).map(|one| one.last_transition_time.clone());
-        Condition {
-            type_: type_.to_string(),
-            status: status.to_owned(),
-            reason: reason.to_string(),
-            message: message.to_owned(),
-            observed_generation: generation,
-            last_transition_time: since.unwrap_or_else(|| Time(whole_seconds(now))),
-        }
-    };
-    let reason = standpoint.reason;
-    let mut conditions: Vec<Condition> = ConditionType::ALWAYS
-        .into_iter()
-        .filter_map(|type_| {
-            let status = match type_ {
-                ConditionType::Complete => standpoint.complete,
-                ConditionType::Failed => standpoint.failed,
-                ConditionType::Running => standpoint.running,
-                ConditionType::Malformed => return None,
-            };
-            Some(condition(type_, status, reason, message))
-        })
-        .collect();
-    if before.conditions.iter().any(|one| one.type_ == ConditionType::Malformed.as_str()) {
-        let sentence = "the object can be read";
-        conditions.push(condition(
-            ConditionType::Malformed,
-            "False",
-            Reason::SpecReadable,
-            sentence,
-        ));
-    }
-    conditions
-}
-
-/// Everything but conditions, reason and message.
+/// Everything but the summary.
 fn figures(run: &RunStatus) -> Status {
     let RunStatus {
         run_id: _,
         queue: _,
+        pool,
         submitted_by: _,
         resources: _,
         command: _,
@@ -283,9 +249,10 @@ fn figures(run: &RunStatus) -> Status {
         start_time: time(*submitted_at),
         completion_time: ended_at.and_then(time),
         progress: Some(format!("{done}/{total}")),
-        done: Some(count(*done)),
-        total: Some(count(*total)),
-        running: Some(count(running)),
+        runner_pool_name: pool.as_ref().and_then(|pool| Some(pool.split_once(':')?.1.to_owned())),
+        succeeded: Some(count(*done)),
+        desired: Some(count(*total)),
+        active: Some(count(running)),
         failed: Some(count(*failed)),
         verdict: verdict.as_ref().map(|verdict| word(verdict.as_str())),
         elo: elo_column(matchups),
@@ -355,29 +322,7 @@ fn word(snake: &str) -> String {
     snake.split('_').map(capital).collect()
 }
 
-/// The text, or its beginning in at most `bytes_max` bytes.
-pub(super) fn cut(text: &str, bytes_max: usize) -> String {
-    const MARK: &str = " ...";
-    if text.len() <= bytes_max {
-        return text.to_owned();
-    }
-    let mut end = bytes_max.saturating_sub(MARK.len());
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    format!("{}{MARK}", &text[..end])
-}
-
-fn count(value: u64) -> i64 {
-    i64::try_from(value).unwrap_or(i64::MAX)
-}
-
-/// Kubernetes stores whole seconds; anything finer would differ from what is read back, for ever.
 fn time(unix_seconds: f64) -> Option<Time> {
     let since = SignedDuration::try_from_secs_f64(unix_seconds).ok()?;
     Timestamp::from_second(since.as_secs()).ok().map(Time)
-}
-
-fn whole_seconds(now: Timestamp) -> Timestamp {
-    Timestamp::from_second(now.as_second()).unwrap_or(now)
 }

@@ -23,6 +23,8 @@ const NOTE_BYTES_MAX: usize = 1_000;
 pub(super) enum Event<'a> {
     /// The agents have accepted the run.
     Submitted { run_id: &'a str },
+    /// No work can begin until a person acts.
+    Stalled { reason: Reason, message: &'a str },
     /// The run has ended, well or badly.
     Ended { well: bool, reason: Reason, message: &'a str },
     /// The object cannot be read.
@@ -63,7 +65,7 @@ fn wording(event: &Event<'_>) -> KubeEvent {
         Event::Ended { well: true, reason, message } => {
             (EventType::Normal, reason.as_str(), "Observe", (*message).to_owned())
         }
-        Event::Ended { well: false, reason, message } => {
+        Event::Ended { well: false, reason, message } | Event::Stalled { reason, message } => {
             (EventType::Warning, reason.as_str(), "Observe", (*message).to_owned())
         }
         Event::Malformed { error } => {
@@ -85,7 +87,7 @@ fn wording(event: &Event<'_>) -> KubeEvent {
             (EventType::Warning, "RunLost", "Observe", (*message).to_owned())
         }
     };
-    let note = super::digest::cut(&note, NOTE_BYTES_MAX);
+    let note = crate::summary::cut(&note, NOTE_BYTES_MAX);
     KubeEvent {
         type_,
         reason: reason.to_owned(),

@@ -4,15 +4,16 @@
 //! from time to time.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use kube::api::{Api, ListParams};
 use ringrift_client::ClientError;
-use ringrift_crds::{FINALIZER, Gauntlet, Job, Tournament};
+use ringrift_crds::{Gauntlet, Job, Tournament};
 use tracing::warn;
 
-use super::{Context, Kind, run_id};
+use super::{Kind, run_id};
+use crate::context::Context;
+use crate::server;
 
 /// Objects in one page of a list, as in kubectl.
 const PAGE: u32 = 500;
@@ -28,15 +29,12 @@ pub(super) enum CompareError {
 
 /// Cancels runs of this installation that have no object, until dropped. A run is cancelled when two
 /// comparisons in a row have found no object.
-pub(crate) async fn cancel_orphans(
-    context: Arc<Context>,
-    namespace: Option<String>,
-    every: Duration,
-) {
+pub(crate) async fn cancel_orphans(context: &Context) {
+    let every = Duration::from_secs(context.settings.orphans_every.into());
     let mut suspects = BTreeSet::new();
     loop {
         tokio::time::sleep(every).await;
-        match compare(&context, namespace.as_deref(), &suspects).await {
+        match compare(context, context.settings.watch_namespace.as_deref(), &suspects).await {
             Ok(found) => suspects = found,
             Err(error) => warn!(%error, "runs could not be compared with their objects"),
         }
@@ -73,16 +71,12 @@ async fn leave_out_held<K: Kind>(
     namespace: Option<&str>,
     runs: &mut BTreeSet<String>,
 ) -> kube::Result<()> {
-    let objects: Api<K> = match namespace {
-        Some(namespace) => Api::namespaced(context.kube.clone(), namespace),
-        None => Api::all(context.kube.clone()),
-    };
+    let objects: Api<K> = server::within(&context.kube, namespace);
     let mut page = ListParams::default().limit(PAGE);
     loop {
         let list = objects.list_metadata(&page).await?;
         for object in &list.items {
-            let finalizers = object.metadata.finalizers.as_deref().unwrap_or_default();
-            if finalizers.iter().any(|one| one == FINALIZER) {
+            if server::is_held(&object.metadata) {
                 runs.remove(&run_id::<K>(&object.metadata));
             }
         }

@@ -1,40 +1,24 @@
-//! Stage 5 writes the digest of the run into the object's status. It uses server-side apply on `/status`
+//! The last stage writes the digest of the run into the object's status. It uses server-side apply on `/status`
 //! under its own field manager. It writes only if the digest differs, and only to the version of the object
 //! that was read.
 
-use std::time::Duration;
-
-use kube::api::{ObjectMeta, Patch, PatchParams};
+use kube::api::ObjectMeta;
 use ringrift_client::ClientError;
-use ringrift_crds::Status;
 use ringrift_crds::condition::{ConditionType, Reason};
-use ringrift_wire::problem::Code;
-use ringrift_wire::problem::Retry;
+use ringrift_wire::problem::{Code, Retry};
 use ringrift_wire::run::RunStatus;
-use serde_json::json;
 use tracing::warn;
 
 use super::claim::Claimed;
 use super::events::Event;
-use super::{Context, Kind, StageError, api, digest, run_id};
+use super::{Kind, Runs, StageError, digest, run_id};
 use crate::args::LostRuns;
+use crate::server::{self, FIELD_MANAGER, ServerError};
+use crate::summary::{condition, is_true};
 
-/// Owns the status of every object.
-const FIELD_MANAGER: &str = "ringrift-controller";
 /// Field manager of the condition `Malformed` only. So reporting an unreadable object does not remove
 /// fields that were written before.
 const GUARD_FIELD_MANAGER: &str = "ringrift-controller-guard";
-/// Longest time of one write. A slow API server must not hold up the looks at other objects.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Why a status was not written.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum WriteError {
-    #[error("the API server did not answer within {} s", WRITE_TIMEOUT.as_secs())]
-    Timeout,
-    #[error("{0}")]
-    Api(#[from] kube::Error),
-}
 
 /// The findings that a status can report.
 #[derive(Debug)]
@@ -43,9 +27,11 @@ pub(super) enum Finding<'a> {
     Claimed(&'a Claimed),
     /// The run as the agents see it.
     Seen(&'a RunStatus),
+    /// The run is not submitted yet; it is tried again.
+    Waits { reason: Reason, message: String },
     /// The agents could not be asked; it is tried again.
     Away { reason: Reason, message: String },
-    /// It will never be a run.
+    /// The object fails, although no run has failed.
     Refused { reason: Reason, message: String },
 }
 
@@ -56,6 +42,11 @@ impl Finding<'_> {
         let error = match error {
             StageError::Invalid(_) => {
                 return Self::Refused { reason: Reason::SpecInvalid, message };
+            }
+            StageError::Waits(reason, _) => return Self::Waits { reason: *reason, message },
+            StageError::Fails(reason, _) => return Self::Refused { reason: *reason, message },
+            StageError::Server(_) => {
+                return Self::Waits { reason: Reason::ApiServerRefused, message };
             }
             StageError::Lost(_) => {
                 let reason = Reason::RunLost;
@@ -76,6 +67,9 @@ impl Finding<'_> {
             ClientError::Refused(problem) => problem,
         };
         match verdict_on(problem.code) {
+            Ok(reason @ (Reason::QueueFull | Reason::QueueUnknown)) => {
+                Self::Waits { reason, message }
+            }
             Ok(reason) => Self::Away { reason, message },
             Err(reason) => Self::Refused { reason, message },
         }
@@ -137,108 +131,101 @@ const fn reason_of(code: Code) -> Reason {
     }
 }
 
-/// Whether the status says that the object's run has ended. Then there is nothing left to do.
-pub(super) fn has_ended<K: Kind>(object: &K) -> bool {
-    object.status().is_some_and(|status| {
-        status.run_id.as_deref() == Some(run_id::<K>(object.meta()).as_str())
-            && (digest::is_true(status, ConditionType::Complete)
-                || digest::is_true(status, ConditionType::Failed))
-    })
+/// Whether the status says that the object's run has ended, and if so, whether it is complete.
+pub(super) fn end_of<K: Kind>(object: &K) -> Option<bool> {
+    let status =
+        object.status().filter(|status| status.run_id == Some(run_id::<K>(object.meta())))?;
+    let is_complete = is_true(&status.summary, ConditionType::Complete);
+    (is_complete || is_true(&status.summary, ConditionType::Failed)).then_some(is_complete)
 }
 
 /// Writes the digest if it differs. Returns whether the run has ended.
 ///
 /// # Errors
-/// [`WriteError`] when the API server refuses, does not answer, or has a newer version of the object.
+/// [`ServerError`] when the API server refuses, does not answer, or has a newer version of the object.
 pub(super) async fn write<K: Kind>(
     object: &K,
-    context: &Context,
+    runs: &Runs,
     finding: &Finding<'_>,
-) -> Result<bool, WriteError> {
-    let metadata = object.meta();
-    let before = object.status().cloned().unwrap_or_default();
-    if before.conditions.iter().any(|one| one.type_ == ConditionType::Malformed.as_str()) {
-        context.told.forget(metadata.uid.as_deref().unwrap_or_default());
+) -> Result<bool, ServerError> {
+    let (metadata, context) = (object.meta(), &runs.context);
+    let (before, run_id) = (object.status().cloned().unwrap_or_default(), run_id::<K>(metadata));
+    if condition(&before.summary, ConditionType::Malformed).is_some() {
+        runs.told.forget(&run_id);
     }
-    let run_id = run_id::<K>(metadata);
-    let now = context.clock.wall();
-    let after = digest::digest(&before, metadata.generation, &run_id, finding, now);
-    let complete = digest::is_true(&after, ConditionType::Complete);
-    let failed = digest::is_true(&after, ConditionType::Failed);
+    let wish = (metadata.generation, object.control().suspend);
+    let after = digest::digest(&before, wish, &run_id, finding, context.clock.wall());
+    let has_ended = is_true(&after.summary, ConditionType::Finished);
     let must_wait = || {
-        let uid = metadata.uid.as_deref().unwrap_or_default();
         matches!(finding, Finding::Seen(run) if run.standstill().is_some())
             && digest::is_reworded(&before, &after)
-            && !context.rewordings.take(uid, context.clock.monotonic())
+            && !runs.turns.may_reword(&run_id, context.clock.monotonic())
     };
-    if digest::differs(&before, &after) && !must_wait() {
-        patch::<K>(context, metadata, FIELD_MANAGER, &after).await?;
-        context.metrics.status_written(K::NAME);
-        if let Some(message) = digest::loss(&before, finding) {
-            context.events.publish::<K>(metadata, &Event::RunLost { message }).await;
-        }
-        if before.start_time.is_none() && after.start_time.is_some() {
-            context.events.publish::<K>(metadata, &Event::Submitted { run_id: &run_id }).await;
-        }
-        if complete || failed {
-            let (reason, message) = digest::ending(finding);
-            let event = Event::Ended { well: complete, reason, message };
-            context.events.publish::<K>(metadata, &event).await;
-        }
+    if !digest::differs(&before, &after) || must_wait() {
+        return Ok(has_ended);
     }
-    Ok(complete || failed)
+    server::write_status(
+        &server::beside::<K>(&context.kube, metadata),
+        metadata,
+        FIELD_MANAGER,
+        &after,
+    )
+    .await?;
+    context.metrics.status_written(K::NAME);
+    let (reason, message) = digest::ending(finding);
+    let [was_stalled, is_stalled] =
+        [&before, &after].map(|it| is_true(&it.summary, ConditionType::Stalled));
+    let loss = digest::loss(&before, finding);
+    let events = [
+        loss.map(|message| Event::RunLost { message }),
+        (before.start_time.is_none() && after.start_time.is_some())
+            .then_some(Event::Submitted { run_id: &run_id }),
+        (is_stalled && !was_stalled && loss.is_none())
+            .then_some(Event::Stalled { reason, message }),
+        has_ended.then(|| Event::Ended {
+            well: is_true(&after.summary, ConditionType::Complete),
+            reason,
+            message,
+        }),
+    ];
+    for event in events.iter().flatten() {
+        runs.events.publish::<K>(metadata, event).await;
+    }
+    Ok(has_ended)
 }
 
 /// Reports an object that cannot be read: in the log, as an event and, if the API server can read it, as a
 /// condition. Each error is reported once.
 ///
 /// # Errors
-/// [`WriteError`] when the API server does not answer.
+/// [`ServerError`] when the API server does not answer.
 pub(super) async fn tell_malformed<K: Kind>(
-    context: &Context,
+    runs: &Runs,
     metadata: &ObjectMeta,
     error: &str,
-) -> Result<(), WriteError> {
-    let name = metadata.name.as_deref().unwrap_or_default();
-    let uid = metadata.uid.as_deref().unwrap_or_default();
-    if context.told.knows(uid, error) {
+) -> Result<(), ServerError> {
+    let (name, run_id) = (server::name_of(metadata), run_id::<K>(metadata));
+    if runs.told.knows(&run_id, error) {
         return Ok(());
     }
     warn!(kind = K::NAME, name, error, "object cannot be read");
-    let status = digest::malformed(metadata.generation, error, context.clock.wall());
-    match patch::<K>(context, metadata, GUARD_FIELD_MANAGER, &status).await {
+    let status = digest::malformed(metadata.generation, error, runs.context.clock.wall());
+    match server::write_status(
+        &server::beside::<K>(&runs.context.kube, metadata),
+        metadata,
+        GUARD_FIELD_MANAGER,
+        &status,
+    )
+    .await
+    {
         Ok(()) => {}
         // A field of another type than the schema's: no status can be applied to such an object.
-        Err(WriteError::Api(kube::Error::Api(refusal))) => {
+        Err(ServerError::Api(kube::Error::Api(refusal))) => {
             warn!(kind = K::NAME, name, %refusal, "cannot write the problem of an object into its status");
         }
         Err(error) => return Err(error),
     }
-    context.told.note(uid, error);
-    context.events.publish::<K>(metadata, &Event::Malformed { error }).await;
+    runs.told.note(&run_id, error);
+    runs.events.publish::<K>(metadata, &Event::Malformed { error }).await;
     Ok(())
-}
-
-async fn patch<K: Kind>(
-    context: &Context,
-    metadata: &ObjectMeta,
-    field_manager: &str,
-    status: &Status,
-) -> Result<(), WriteError> {
-    let name = metadata.name.as_deref().unwrap_or_default();
-    // Names the version that was read, so that a replica that was paused does not overwrite newer data.
-    let body = json!({
-        "apiVersion": K::api_version(&()),
-        "kind": K::kind(&()),
-        "metadata": { "name": name, "resourceVersion": metadata.resource_version },
-        "status": status,
-    });
-    let objects = api::<K>(context, metadata);
-    let how = PatchParams::apply(field_manager).force();
-    let apply = Patch::Apply(&body);
-    let write = objects.patch_status(name, &how, &apply);
-    match tokio::time::timeout(WRITE_TIMEOUT, write).await {
-        Ok(outcome) => Ok(outcome.map(drop)?),
-        Err(_elapsed) => Err(WriteError::Timeout),
-    }
 }

@@ -1,21 +1,29 @@
 //! Tests of the stages without calls, from minimal objects through the real validation.
 
+mod building;
 mod fakes;
 mod looks;
 
+use clap::Parser as _;
 use k8s_openapi::jiff::Timestamp;
 use ringrift_crds::condition::{ConditionType, Reason};
+use ringrift_crds::resources::Amount;
 use ringrift_crds::{Gauntlet, Job, Status, Tournament};
 use ringrift_wire::pair::Limit;
 use ringrift_wire::problem::{Code, Problem};
+use ringrift_wire::run::Submit;
 use ringrift_wire::run::{
     Decision, MatchupStatus, Model, Phase, RunFailure, RunKind, RunSpec, RunStatus, Verdict,
 };
 use ringrift_wire::work::{Pending, Resources};
 
 use super::claim::{Claimed, Ours, claim_of};
-use super::digest::{cut, differs, digest, is_true, loss, malformed};
+use super::dereference::Referenced;
+use super::digest::{differs, digest, loss, malformed};
 use super::*;
+use crate::args::{Arguments, Settings};
+use crate::context::Installation;
+use crate::summary::{cut, is_true};
 
 const UID: &str = "0a1b2c3d-0000-4000-8000-000000000001";
 
@@ -25,16 +33,24 @@ fn object<K: Kind>(yaml: &str) -> K {
     object
 }
 
+fn settings(flags: &str) -> Settings {
+    Arguments::parse_from(["controller"].into_iter().chain(flags.split_whitespace())).settings
+}
+
+fn submit_of<K: Kind>(object: &K) -> Result<Submit, ManifestError> {
+    Ok(build::build(object.clone(), Referenced::default(), &settings(""))?.submit)
+}
+
 fn gauntlet() -> Gauntlet {
     object(
         "
         metadata: {name: promote-me, namespace: lab}
         spec:
-          candidate: {name: new, command: [own], nodes: 1000}
-          baselines: [{name: old, command: [/bin/engine, --uci], depth: 3, options: {Hash: '16'}}]
-          stop: {pairsMin: 2, pairsMax: 9, model: Logistic, elo0Milli: -5000, elo1Milli: 5000}
-          queue: research
-          resources: {cpuMilli: 500, gpuMilli: 2000, memoryMib: 64, diskFreeMib: 9, gpuMemoryMib: 100, staySeconds: 60}
+          candidate: {name: new, command: [own], limit: {nodes: 1000}}
+          baselines: [{name: old, command: [/bin/engine, --uci], limit: {depth: 3}, options: {Hash: '16'}}]
+          test: {pairsMin: 2, pairsMax: 9, model: Logistic, elo0: -5, elo1: '5.0'}
+          queueName: research
+          resources: {cpu: 500m, gpu: 2, memory: 64Mi, disk: 9Mi, gpuMemory: 100Mi, staySeconds: 60}
         ",
     )
 }
@@ -44,6 +60,7 @@ fn seen(phase: Phase) -> RunStatus {
     RunStatus {
         run_id: format!("gauntlet-{UID}"),
         queue: "team".to_owned(),
+        pool: None,
         submitted_by: None,
         resources: Resources::default(),
         kind: RunKind::Gauntlet,
@@ -51,7 +68,7 @@ fn seen(phase: Phase) -> RunStatus {
         cwd: None,
         phase: phase.clone(),
         suspended: false,
-        parallelism: 1,
+        parallelism: 20_000,
         priority: 50,
         version: 3,
         log_index: 40,
@@ -94,11 +111,11 @@ fn seen(phase: Phase) -> RunStatus {
 
 fn told(before: &Status, finding: &Finding<'_>, second: i64) -> Status {
     let now = Timestamp::new(second, 999_000_000).unwrap();
-    digest(before, Some(1), &format!("gauntlet-{UID}"), finding, now)
+    digest(before, (Some(1), false), &format!("gauntlet-{UID}"), finding, now)
 }
 
 fn condition(status: &Status, type_: ConditionType) -> (String, String, i64) {
-    let found = status.conditions.iter().find(|one| one.type_ == type_.as_str());
+    let found = status.summary.conditions.iter().find(|one| one.type_ == type_.as_str());
     let found = found.unwrap_or_else(|| panic!("{type_} is missing"));
     (found.status.clone(), found.reason.clone(), found.last_transition_time.0.as_second())
 }
@@ -109,137 +126,26 @@ fn stored(status: &Status) -> Status {
 }
 
 #[test]
-fn a_gauntlet_is_told_in_the_agents_words() {
-    let valid = validate::validate(&gauntlet()).unwrap();
-    assert_eq!((valid.run_id, valid.queue.as_str()), (format!("gauntlet-{UID}"), "research"));
-    let RunSpec::Gauntlet(spec) = valid.spec else { panic!("a gauntlet") };
-    assert_eq!(spec.candidate.limit, Limit::Nodes(1_000));
-    assert_eq!(spec.baselines[0].limit, Limit::Depth(3));
-    assert_eq!(spec.baselines[0].argv, ["/bin/engine", "--uci"]);
-    assert_eq!(spec.baselines[0].options["Hash"], "16");
-    assert_eq!((spec.stop.pairs_min, spec.stop.pairs_max), (Some(2), 9));
-    assert_eq!((spec.stop.elo0_milli, spec.stop.elo1_milli), (-5_000, 5_000));
-    assert_eq!(spec.stop.model, Model::Logistic);
-    let asked = Resources {
-        cpu: 0.5,
-        memory_mib: 64,
-        gpus: 2.0,
-        disk_free_mib: 9,
-        gpu_memory_mib: 100,
-        stay_seconds: 60,
-    };
-    assert_eq!(spec.resources, asked);
-}
-
-#[test]
-fn defaults_are_those_of_the_agents() {
-    let given: Gauntlet = object(
-        "
-        metadata: {name: g}
-        spec:
-          candidate: {name: new, command: [own], nodes: 1}
-          baselines: [{name: old, command: [own], nodes: 1}]
-        ",
-    );
-    let RunSpec::Gauntlet(spec) = validate::validate(&given).unwrap().spec else {
-        panic!("a gauntlet")
-    };
-    assert_eq!(spec.play, ringrift_wire::run::Play::default());
-    assert_eq!(spec.stop, ringrift_wire::run::Stop::default());
-    assert_eq!(spec.resources, Resources::default());
-    let given: Job = object("{metadata: {name: j}, spec: {command: [/bin/true]}}");
-    assert_eq!(validate::validate(&given).unwrap().queue, ringrift_wire::run::default_queue());
-    let by_agents = serde_json::json!({ "argv": ["/bin/true"] });
-    let by_agents: ringrift_wire::run::JobSpec = serde_json::from_value(by_agents).unwrap();
-    assert_eq!(validate::validate(&given).unwrap().spec, RunSpec::Job(by_agents));
-}
-
-#[test]
-fn what_the_agents_could_not_take_is_refused_by_the_fields_name() {
-    let mut given = gauntlet();
-    given.spec.baselines[0].nodes = Some(5);
-    let refused = validate::validate(&given).unwrap_err().to_string();
-    assert!(refused.starts_with("spec.baselines[0]: must have exactly one of"), "{refused}");
-    let mut given = gauntlet();
-    given.spec.play.opening_plies = -1;
-    let refused = validate::validate(&given).unwrap_err().to_string();
-    assert!(
-        refused.starts_with("spec.play.openingPlies: invalid value: integer `-1`"),
-        "{refused}"
-    );
-    let mut given = gauntlet();
-    given.spec.resources.gpu_milli = -250;
-    let refused = validate::validate(&given).unwrap_err().to_string();
-    assert!(refused.starts_with("spec.resources.gpuMilli: must be"), "{refused}");
-}
-
-#[test]
-fn each_kind_says_what_its_items_reserve() {
-    let asked = Resources { memory_mib: 32, gpus: 0.25, ..Resources::default() };
-    let given: Job = object(
-        "
-        metadata: {name: j}
-        spec: {command: [/bin/true], resources: {memoryMib: 32, gpuMilli: 250}}
-        ",
-    );
-    let RunSpec::Job(spec) = validate::validate(&given).unwrap().spec else { panic!("a job") };
-    assert_eq!(spec.resources, asked);
-    let given: Tournament = object(
-        "
-        metadata: {name: t}
-        spec:
-          contestants: [{name: a, command: [own], nodes: 1}, {name: b, command: [own], nodes: 1}]
-          resources: {memoryMib: 32, gpuMilli: 250}
-        ",
-    );
-    let RunSpec::Tournament(spec) = validate::validate(&given).unwrap().spec else {
-        panic!("a tournament")
-    };
-    assert_eq!(spec.resources, asked);
-}
-
-#[test]
-fn the_examples_are_what_the_definitions_accept() {
-    fn check<K>(text: &str, finds: impl Fn(&RunSpec) -> bool)
-    where
-        K: Kind + kube::CustomResourceExt + serde::Serialize,
-    {
-        let example: K = object(text);
-        kube::core::cel::validate_cel(&example).expect("the rules hold");
-        assert!(finds(&validate::validate(&example).expect("a run").spec));
-    }
-    check::<Gauntlet>(
-        include_str!("../../../examples/gauntlet.yaml"),
-        |spec| matches!(spec, RunSpec::Gauntlet(spec) if spec.baselines.len() == 2),
-    );
-    check::<Job>(
-        include_str!("../../../examples/job.yaml"),
-        |spec| matches!(spec, RunSpec::Job(spec) if spec.completions == 20),
-    );
-    check::<Tournament>(
-        include_str!("../../../examples/tournament.yaml"),
-        |spec| matches!(spec, RunSpec::Tournament(spec) if spec.contestants.len() == 3),
-    );
-}
-
-#[test]
-fn a_run_that_the_agents_have_is_not_submitted_again() {
-    let built = |known: Option<RunStatus>, submitted: bool| {
-        let valid = validate::validate(&gauntlet()).unwrap();
-        build::build(valid, known, &Ours { cluster_id: "ring", submitted }, "u:lab".to_owned())
-    };
-    let known = built(Some(seen(Phase::Active)), false).unwrap().into_parts();
-    assert!(matches!(known, build::Prepared::Known(run) if run.done == 7));
-    let build::Prepared::Missing(submit) = built(None, false).unwrap().into_parts() else {
-        panic!("it has to be submitted")
-    };
-    assert!(submit.run_id.ends_with(UID) && submit.queue == "research");
+fn deadlines_count_from_the_end_of_a_suspension() {
+    let mut control = gauntlet().spec.control;
+    (control.pending_deadline_seconds, control.active_deadline_seconds) = (Some(10), Some(100));
+    let begin = 1_700_000_000;
+    let run = RunStatus { done: 0, failed: 0, running: 0, ..seen(Phase::Active) };
+    let at = |second| Timestamp::from_second(begin + second).unwrap();
+    let suspended = digest(&Status::default(), (Some(1), true), "r", &Finding::Seen(&run), at(0));
+    let resumed = told(&suspended, &Finding::Seen(&run), begin + 500);
+    let exceeded =
+        |status, has_begun, second| deadline::exceeded(&control, status, has_begun, at(second));
     assert_eq!(
-        (submit.owner.as_deref(), submit.cluster_id.as_deref()),
-        (Some("u:lab"), Some("ring"))
+        (
+            exceeded(&suspended, false, 499),
+            exceeded(&resumed, false, 510),
+            exceeded(&resumed, true, 600)
+        ),
+        (None, None, None)
     );
-    let lost = built(None, true).unwrap_err().to_string();
-    assert!(lost.contains("was submitted to cluster ring"), "{lost}");
+    assert!(exceeded(&resumed, false, 511).unwrap().contains("pendingDeadlineSeconds"));
+    assert!(exceeded(&resumed, true, 601).unwrap().contains("activeDeadlineSeconds"));
 }
 
 fn installation(name: &str) -> Installation {
@@ -264,7 +170,7 @@ fn an_object_is_served_by_one_installation_with_one_cluster_of_agents() {
     let (ours, theirs) = (installation("a/ringrift"), installation("b/ringrift"));
     assert_eq!(claim_of(&gauntlet(), &ours), Claim::Free);
     let first = told(&Status::default(), &Finding::Claimed(&claimed("ring", None)), 1);
-    assert_eq!(first.reason.as_deref(), Some("Submitting"));
+    assert_eq!(first.summary.reason.as_deref(), Some("Submitting"));
     let claim = |submitted| Claim::Ours(Ours { cluster_id: "ring", submitted });
     assert_eq!(claim_of(&holding(&first), &ours), claim(false));
     assert_eq!(claim_of(&holding(&first), &theirs), Claim::Theirs("a/ringrift"));
@@ -278,7 +184,7 @@ fn an_object_is_served_by_one_installation_with_one_cluster_of_agents() {
     let mut copied = holding(&accepted);
     copied.meta_mut().uid = Some("another".to_owned());
     assert_eq!(claim_of(&copied, &theirs), Claim::Free, "a copied status says nothing");
-    let earlier = Status { controller: None, cluster_id: None, ..accepted };
+    let earlier = Status { summary: Default::default(), cluster_id: None, ..accepted };
     assert_eq!(claim_of(&holding(&earlier), &ours), Claim::Free, "of an earlier version");
 }
 
@@ -295,20 +201,21 @@ fn an_installation_knows_the_runs_of_its_own_objects() {
 fn a_lost_run_is_told_once_and_holds_its_object_unless_told_otherwise() {
     let lost = || {
         let (run_id, cluster_id) = ("r".to_owned(), "ring".to_owned());
-        StageError::Lost(build::Lost { run_id, cluster_id })
+        StageError::Lost(apply::Lost { run_id, cluster_id })
     };
     let before = stored(&told(&Status::default(), &Finding::Seen(&seen(Phase::Active)), 5));
     let finding = Finding::from_error(&lost(), LostRuns::Hold);
     assert!(loss(&before, &finding).is_some_and(|text| text.contains("cluster ring")));
     let held = stored(&told(&before, &finding, 9));
     let unknown = ("Unknown".to_owned(), "RunLost".to_owned(), 9);
-    assert_eq!(condition(&held, ConditionType::Running), unknown);
-    assert!(!is_true(&held, ConditionType::Failed));
+    assert_eq!(condition(&held, ConditionType::Observed), unknown);
+    assert!(is_true(&held.summary, ConditionType::Stalled));
+    assert!(!is_true(&held.summary, ConditionType::Failed));
     assert_eq!((held.progress.as_deref(), loss(&held, &finding)), (Some("7/9"), None));
     let failed = told(&before, &Finding::from_error(&lost(), LostRuns::Fail), 9);
     assert_eq!(condition(&failed, ConditionType::Failed).1, "RunLost");
     let since = failed.completion_time.map(|time| time.0.as_second());
-    assert_eq!((failed.running, since), (Some(0), Some(9)));
+    assert_eq!((failed.active, since), (Some(0), Some(9)));
 }
 
 #[test]
@@ -318,11 +225,10 @@ fn progress_is_told_in_figures_and_conditions() {
     assert_eq!(status.elo.as_deref(), Some("+35.2 (-4.1 to +81.5)"));
     assert_eq!(status.matchups[0].llr.as_deref(), Some("1.50 (-2.94, 2.94)"));
     assert_eq!(status.matchups[0].decision.as_deref(), Some("AcceptH1"));
-    assert_eq!((status.running, status.failed, status.verdict.clone()), (Some(2), Some(1), None));
+    assert_eq!((status.active, status.failed, status.verdict.clone()), (Some(2), Some(1), None));
     let unfinished = ("False".to_owned(), "ItemsRunning".to_owned(), 5);
-    assert_eq!(condition(&status, ConditionType::Complete), unfinished);
-    assert_eq!(condition(&status, ConditionType::Failed), unfinished);
-    assert_eq!(condition(&status, ConditionType::Running).0, "True");
+    assert_eq!(condition(&status, ConditionType::Finished), unfinished);
+    assert_eq!(status.summary.state.as_deref(), Some("Running"));
     assert!(!has_ended_with(status));
 }
 
@@ -331,13 +237,14 @@ fn the_condition_has_the_agents_reason_for_which_nothing_runs() {
     let waiting = |waits: Vec<Pending>| {
         let run = RunStatus { running: 0, waits, ..seen(Phase::Active) };
         let status = told(&Status::default(), &Finding::Seen(&run), 1);
-        let (status, reason, _) = condition(&status, ConditionType::Running);
+        let (status, reason, _) = condition(&status, ConditionType::Finished);
         assert_eq!(status, "False");
         reason
     };
     for (reason, expected) in [
         ("no_capable_node", "NoCapableNode"),
         ("no_folder", "NoFolder"),
+        ("runners", "RunnersStarting"),
         ("drained", "Drained"),
         ("suspended", "Suspended"),
         ("after_run", "Dependencies"),
@@ -360,14 +267,14 @@ fn the_condition_has_the_agents_reason_for_which_nothing_runs() {
 fn the_condition_of_a_run_with_a_full_queue_says_so() {
     let run = RunStatus { running: 0, queue_full: true, ..seen(Phase::Active) };
     let status = told(&Status::default(), &Finding::Seen(&run), 1);
-    assert_eq!(condition(&status, ConditionType::Running).1, "QueueFull");
+    assert_eq!(condition(&status, ConditionType::Finished).1, "QueueFull");
 }
 
 #[test]
 fn the_end_is_told_once_and_for_all() {
     let status = told(&Status::default(), &Finding::Seen(&seen(Phase::Succeeded)), 5);
     assert_eq!(status.verdict.as_deref(), Some("Promote"));
-    assert_eq!(status.running, Some(0), "leftovers are thrown away and must not stand for ever");
+    assert_eq!(status.active, Some(0), "leftovers are thrown away and must not stand for ever");
     let complete = condition(&status, ConditionType::Complete);
     assert_eq!(complete, ("True".to_owned(), "CandidatePromoted".to_owned(), 5));
     assert_eq!(status.completion_time.as_ref().unwrap().0.as_second(), 1_700_000_100);
@@ -383,9 +290,10 @@ fn the_end_is_told_once_and_for_all() {
 fn has_ended_with(status: Status) -> bool {
     let mut object = gauntlet();
     object.status = Some(stored(&status));
-    let ended = status::has_ended(&object);
+    let ended = status::end_of(&object).is_some();
+    assert_eq!(ended, is_true(&status.summary, ConditionType::Finished));
     object.meta_mut().uid = Some("another".to_owned());
-    assert!(!status::has_ended(&object), "a status of another run says nothing");
+    assert!(status::end_of(&object).is_none(), "a status of another run says nothing");
     ended
 }
 
@@ -413,7 +321,7 @@ fn agents_that_are_away_leave_the_figures_as_they_were() {
     let after = stored(&told(&before, &Finding::from_error(&away, LostRuns::Hold), 9));
     assert_eq!(after.progress, before.progress);
     assert_eq!(after.matchups, before.matchups);
-    let running = condition(&after, ConditionType::Running);
+    let running = condition(&after, ConditionType::Observed);
     assert_eq!(running, ("Unknown".to_owned(), "AgentsUnreachable".to_owned(), 9));
     assert_eq!(condition(&after, ConditionType::Complete).2, 5, "it did not flip");
     assert!(
@@ -421,7 +329,7 @@ fn agents_that_are_away_leave_the_figures_as_they_were() {
         "told once"
     );
     let back = told(&after, &Finding::Seen(&seen(Phase::Active)), 40);
-    assert_eq!(condition(&back, ConditionType::Running).2, 40);
+    assert_eq!(condition(&back, ConditionType::Observed).2, 40);
 }
 
 #[test]
@@ -436,7 +344,7 @@ fn a_refusal_for_good_fails_the_object_and_a_passing_one_does_not() {
         };
         let error = StageError::from(ClientError::Refused(Box::new(problem)));
         let status = told(&Status::default(), &Finding::from_error(&error, LostRuns::Hold), 5);
-        (is_true(&status, ConditionType::Failed), status.reason.unwrap_or_default())
+        (is_true(&status.summary, ConditionType::Failed), status.summary.reason.unwrap_or_default())
     };
     assert_eq!(refused(Code::InvalidValue), (true, "SpecRefused".to_owned()));
     assert_eq!(refused(Code::RunConflict), (true, "SpecRefused".to_owned()));
@@ -456,7 +364,7 @@ fn an_object_that_cannot_be_read_says_so_until_it_can() {
     assert_eq!((first.0.as_str(), first.1.as_str()), ("True", Reason::SpecInvalid.as_str()));
     let readable = told(&stored(&status), &Finding::Seen(&seen(Phase::Active)), 5);
     assert_eq!(condition(&readable, ConditionType::Malformed).0, "False");
-    assert_eq!(readable.conditions.len(), 4);
+    assert_eq!(readable.summary.conditions.len(), 8);
 }
 
 #[test]
@@ -470,7 +378,7 @@ fn every_text_of_a_status_is_bounded() {
             40
         ];
     let status = told(&Status::default(), &Finding::Seen(&run), 5);
-    assert!(status.message.as_ref().unwrap().len() <= 1_024);
+    assert!(status.summary.message.as_ref().unwrap().len() <= 1_024);
     assert_eq!((status.matchups.len(), status.failures.len()), (64, 16));
     assert_eq!(
         status.elo.as_deref(),

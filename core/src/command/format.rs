@@ -1,9 +1,11 @@
 //! The formats of log entries: which one an agent must know to read a command.
 
+use crate::access::AccessChange;
 use crate::command::Command;
 use crate::event::Incident;
 use crate::queue::capability;
 use crate::queue::item::{NewItem, Payload};
+use crate::queue::pool;
 use crate::queue::resources::{Capacity, Demand};
 use crate::queue::work_type::PROCESS;
 use crate::run::{Contestant, Limit, RunSpec};
@@ -13,7 +15,7 @@ use crate::run::{Contestant, Limit, RunSpec};
 /// A version that adds a command, or a field to what is in an entry, raises this number. Its agents write the new
 /// format only when [`crate::machine::Machine::format`] has reached it: until then, agents of the version before can
 /// be members too.
-pub const FORMAT: u16 = 3;
+pub const FORMAT: u16 = 4;
 
 /// The first format in which Jobs keep how each task ended, failed tasks can be retried, tasks run in folders, a
 /// lost node costs a task no attempt, a claim can name its item, nodes name their GPUs, nodes can be drained or go away
@@ -23,14 +25,20 @@ pub const FORMAT_WITH_TASKS: u16 = 2;
 /// The first format in which the log names the modes of membership and consensus, tokens, identities, and callers.
 pub const FORMAT_WITH_MODES: u16 = 3;
 
+/// The first format in which engines are tried before the first pair, and pools of pods run work.
+pub const FORMAT_WITH_POOLS: u16 = 4;
+
 impl Command {
     /// The first format that has the command. An older agent cannot read it.
     #[must_use]
     pub fn format(&self) -> u16 {
         match self {
+            Self::ChangeAccess(AccessChange::TrustPods(_)) => FORMAT_WITH_POOLS,
+            Self::By { command, .. } => command.format().max(FORMAT_WITH_MODES),
+            Self::InSession { command, .. } => command.format(),
+            _ if self.names_pool() => FORMAT_WITH_POOLS,
             Self::ChangeMode(_)
             | Self::ChangeAccess(_)
-            | Self::By { .. }
             | Self::RecordIncident {
                 incident: Incident::ElectionReset | Incident::LeaderForced { .. },
                 node: _,
@@ -54,8 +62,26 @@ impl Command {
             {
                 FORMAT_WITH_TASKS
             }
-            Self::InSession { command, .. } => command.format(),
             _ => 1,
+        }
+    }
+
+    /// Whether it brings work for a [pool], or claims some as one of its runners.
+    #[must_use]
+    pub fn names_pool(&self) -> bool {
+        let is_for_pool = |item: &NewItem| pool::among(&item.needs.capabilities).is_some();
+        match self {
+            Self::Claim(claim) | Self::ClaimItem { claim, .. } => {
+                pool::among(&claim.capabilities).is_some()
+            }
+            Self::Enqueue(items) | Self::Complete { then: items, .. } => {
+                items.iter().any(is_for_pool)
+            }
+            Self::EnqueueArray { request, .. } => is_for_pool(request),
+            Self::SubmitRun { spec, .. }
+            | Self::SubmitOwnedRun { spec, .. }
+            | Self::SubmitRunAfter { spec, .. } => spec.pool().is_some(),
+            _ => false,
         }
     }
 }
@@ -103,10 +129,7 @@ fn format_of_run(spec: &RunSpec) -> u16 {
                     || !spec.task.retry_on.is_empty()
                     || spec.task.persistent
             }
-            RunSpec::Gauntlet(spec) => {
-                core::iter::once(&spec.candidate).chain(&spec.baselines).any(has_clock)
-            }
-            RunSpec::Tournament(spec) => spec.contestants.iter().any(has_clock),
+            RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => spec.players().any(has_clock),
         };
     if is_newer { FORMAT_WITH_TASKS } else { 1 }
 }

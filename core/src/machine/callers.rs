@@ -11,8 +11,10 @@ use crate::access::{Access, AccessChange, Principal, Role};
 use crate::command::{Command, Refusal, Reply};
 use crate::event::Event;
 use crate::id::{CallerName, QueueName, RunId, SessionId, WorkId};
+use crate::limits;
 use crate::machine::{Grants, Machine, invalid};
 use crate::queue::item::{NewItem, Predecessor};
+use crate::queue::pool;
 use crate::queue::resources::ReportedBy;
 
 /// The callers that caused events, runs and sessions.
@@ -77,14 +79,61 @@ impl Machine {
                 Err(format!("{name} may complete items, but not add others"))
             }
             (command, _)
-                if *role == Role::Node && !self.is_own_business(name.as_str(), command) =>
+                if *role == Role::Runner && !self.stays_in_pool(name.as_str(), command) =>
             {
+                Err(format!("the runner {name} may serve its own pool only"))
+            }
+            (command, _) if *role == Role::Runner && self.exceeds_share(name.as_str(), command) => {
+                let (runners, sessions) =
+                    (limits::NAMESPACE_RUNNERS_MAX, limits::NAMESPACE_SESSIONS_MAX);
+                Err(format!(
+                    "the namespace of {name} may have {runners} runners and {sessions} sessions at most"
+                ))
+            }
+            (command, _) if *role != Role::Runner && command.names_pool() => Err(format!(
+                "{name} may not use a pool; create an object in the namespace of that pool"
+            )),
+            (command, _) if role.is_node() && !self.is_own_business(name.as_str(), command) => {
                 Err(format!("the node {name} may not speak for another node, or for an operator"))
             }
             (command, Some(queue)) if !self.stays_in(queue, command) => Err(format!(
                 "{name} may use the queue {queue} only; name that queue, or a run or item of it"
             )),
             (_, Some(_) | None) => Ok(()),
+        }
+    }
+
+    fn exceeds_share(&self, runner: &str, command: &Command) -> bool {
+        let namespace = pool::namespace_of(runner);
+        let is_ours = |node: &str| pool::namespace_of(node) == namespace;
+        match command {
+            Command::OpenSession => {
+                self.facts.authors.sessions.values().filter(|it| is_ours(it.as_str())).count()
+                    >= limits::NAMESPACE_SESSIONS_MAX
+            }
+            Command::SetCapacity { node, .. } if !self.facts.capacities.contains_key(node) => {
+                self.facts.capacities.keys().filter(|it| is_ours(it.as_str())).count()
+                    >= limits::NAMESPACE_RUNNERS_MAX
+            }
+            _ => false,
+        }
+    }
+
+    /// The pool of an item never changes, so it does not matter what happens between this check and the command.
+    fn stays_in_pool(&self, runner: &str, command: &Command) -> bool {
+        let Some(own) = pool::of_runner(runner) else { return false };
+        match command {
+            Command::Claim(claim) => pool::all_among(&claim.capabilities).eq([own]),
+            Command::ClaimItem { .. } => false,
+            Command::Start { work_id, .. }
+            | Command::Complete { work_id, .. }
+            | Command::Fail { work_id, .. }
+            | Command::Release { work_id, .. } => match self.find(*work_id) {
+                Some(item) => pool::among(&item.request.needs.capabilities) == Some(own),
+                // A forgotten item does not come back.
+                None => work_id.0 <= self.facts.totals.enqueued,
+            },
+            _ => true,
         }
     }
 

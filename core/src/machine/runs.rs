@@ -20,6 +20,7 @@ use crate::limits;
 use crate::plan::plan;
 use crate::queue::item::{Lease, NewItem, Origin, Payload};
 use crate::run::report::RunKind;
+use crate::run::trial::Trial;
 use crate::run::{Advance, Fallen, Ledger, Pair, PlanState, Run, RunOutcome, RunSpec};
 use crate::time::Moment;
 
@@ -299,6 +300,13 @@ impl Machine {
         let Some(run) = self.facts.run_mut(&origin.run) else {
             return;
         };
+        if origin.is_trial() {
+            let mut games = result.pair.iter().flat_map(|pair| &pair.games);
+            let fault = games.find_map(|game| game.score.as_ref().err());
+            let error = fault.map(|fault| clip(&format!("on {}: {fault}", lease.node)));
+            run.fallen.extend(error.map(|error| Fallen { origin, error }));
+            return run.end_trial();
+        }
         let Some(pairs) = run.ledger.pairs.get_mut(usize::from(origin.matchup)) else {
             run.ledger.tasks_done = run.ledger.tasks_done.saturating_add(1);
             run.version += 1;
@@ -335,6 +343,10 @@ impl Machine {
         let Some(run) = self.facts.run_mut(&origin.run) else {
             return;
         };
+        // A trial without a report says nothing about the engines. The first pairs will show whether they play.
+        if origin.is_trial() {
+            return run.end_trial();
+        }
         if matches!(run.spec, RunSpec::Job(_)) {
             run.ledger.tasks_failed = run.ledger.tasks_failed.saturating_add(1);
         }
@@ -403,8 +415,11 @@ fn check_parts(run: &Run, enqueue: &[NewItem]) -> Result<(), Refusal> {
     let needs = run.spec.needs();
     for (at, request) in enqueue.iter().enumerate() {
         let own = match &request.payload {
-            Payload::OfRun(Origin { run: of, matchup, index, replay: _ }) => {
-                *of == run.id && usize::from(*matchup) < lines && *index < limits::RUN_ITEMS_MAX
+            Payload::OfRun(origin @ Origin { run: of, matchup, index, replay: _ }) => {
+                let is_trial = origin.is_trial() && run.trial() == Trial::Due;
+                *of == run.id
+                    && usize::from(*matchup) < lines
+                    && (*index < limits::RUN_ITEMS_MAX || is_trial)
             }
             Payload::Opaque(_) | Payload::OfArray(_) => false,
         };

@@ -10,11 +10,13 @@ mod items;
 mod locks;
 mod members;
 mod nodes;
+mod pools;
 mod runs;
 mod sessions;
 mod stops;
 mod tasks;
 mod tenants;
+mod trial;
 mod wanted;
 mod why;
 

@@ -5,6 +5,7 @@ mod forecast;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cell::OnceCell;
@@ -17,6 +18,7 @@ use crate::machine::state::index::group_of;
 use crate::machine::state::line::Merge;
 use crate::queue::capability;
 use crate::queue::item::{Item, Needs, NewItem, Payload, State};
+use crate::queue::pool::{self, Obstacle};
 use crate::queue::resources::{Capacity, Demand, Reserved};
 use crate::queue::why::{Outlook, Reason, Shortage};
 use crate::time::Moment;
@@ -52,6 +54,7 @@ pub struct Explainer<'a> {
     claimers: BTreeMap<&'a NodeId, Vec<&'a Claimer>>,
     /// Whether every node that holds work is among the known claimers. Only then are there no others.
     all_known: bool,
+    obstacles: Arc<BTreeMap<String, Obstacle>>,
     line: OnceCell<Vec<WorkId>>,
 }
 
@@ -65,11 +68,23 @@ impl Machine {
         }
         let mut holders = self.index.nodes.iter().filter(|(_, of)| !of.held.is_empty());
         let all_known = !claimers.is_empty() && holders.all(|(node, _)| by_node.contains_key(node));
-        Explainer { machine: self, claimers: by_node, all_known, line: OnceCell::new() }
+        Explainer {
+            machine: self,
+            claimers: by_node,
+            all_known,
+            obstacles: Arc::default(),
+            line: OnceCell::new(),
+        }
     }
 }
 
 impl Explainer<'_> {
+    /// The same, knowing the obstacles of some pools by their names.
+    #[must_use]
+    pub fn with_obstacles(self, obstacles: Arc<BTreeMap<String, Obstacle>>) -> Self {
+        Self { obstacles, ..self }
+    }
+
     /// Why an item waits, the most telling reason first; empty when it does not wait or is unknown.
     #[must_use]
     pub fn why(&self, id: WorkId) -> Vec<Reason> {
@@ -269,6 +284,12 @@ impl Explainer<'_> {
     /// The reason, among those about nodes, that stops all items of a kind: permanent reasons first, then
     /// temporary ones.
     fn nodes(&self, kind: TypeAndNeeds<'_>) -> Option<Reason> {
+        if let Some(pool) = pool::among(&kind.1.capabilities) {
+            let obstacle = self.obstacles.get(pool).cloned();
+            if obstacle.is_some() || !self.machine.runners().any(|(of, _, _)| of == pool) {
+                return Some(Reason::Runners { pool: pool.into(), obstacle });
+            }
+        }
         let demand = &kind.1.demand;
         let large = |node: &NodeId| self.is_large_enough(node, demand);
         let stated = &self.machine.facts.capacities;

@@ -16,7 +16,7 @@ use crate::limits;
 use crate::queue::item::{NewItem, Origin, Payload};
 use crate::queue::work_type;
 use crate::run::matchup::game_time;
-use crate::run::{Advance, Play, Run, RunOutcome};
+use crate::run::{Advance, Play, Run, RunOutcome, trial};
 use crate::time::Span;
 
 /// Number of windows that a match-up may be ahead of its first missing pair. While that pair is slow, other
@@ -26,6 +26,16 @@ const LEAD_WINDOWS_MAX: u32 = 4;
 /// A match-up counts as broken only if so many of its first pairs have failed. Failures come sooner than scores, so five
 /// of them prove little while an earlier pair is still played on a good node.
 const FIRST_PAIRS: u32 = 4;
+
+/// The step that adds the [trial](crate::run::trial) of the engines; `None` for a Job.
+pub(super) fn trial(run: &Run) -> Option<Advance> {
+    let mut step = Step::new(run, run.spec.play()?, 0, 1);
+    let item =
+        step.item(Origin { run: run.id.clone(), matchup: 0, index: trial::INDEX, replay: 0 });
+    step.advance.enqueue.push(item);
+    step.advance.plan.add_trial();
+    Some(step.advance)
+}
 
 /// An unfinished step of the planner.
 pub(super) struct Step<'a> {
@@ -73,13 +83,16 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Ends a run in which too many pairs failed because of the machines: more than
+    /// Ends a run of which an engine has failed its trial, or in which too many pairs failed because of the machines: more than
     /// [`limits::SCORELESS_PLAYS_FREE`], plus one for every [`limits::SCORELESS_PLAYS_SHARE`] accepted
     /// pairs. A run whose first plays all give the same error ends after [`limits::SAME_ERROR_PLAYS_MAX`].
     pub(super) fn lost_to_machines(&self) -> Option<RunOutcome> {
         let accepted: u64 = self.run.ledger.pairs.iter().map(|pairs| pairs.len() as u64).sum();
         let scoreless = self.run.failures_count;
         let last = self.run.fallen.last().or(self.run.failures.last())?;
+        if last.origin.is_trial() {
+            return Some(unplayable(&last.error, "no game was played"));
+        }
         let cause = cause(&last.error);
         let is_same = self.run.failures.iter().all(|failure| self::cause(&failure.error) == cause);
         let is_broken = accepted == 0 && is_same;
@@ -93,7 +106,10 @@ impl<'a> Step<'a> {
             return self.broken_matchup(last.origin.matchup);
         }
         if is_broken {
-            return Some(unplayable(cause, &format!("{scoreless} pairs")));
+            return Some(unplayable(
+                cause,
+                &format!("all {scoreless} pairs failed with this error"),
+            ));
         }
         let [first, second] = match self.run.spec.contestants(last.origin.matchup) {
             Some(contestants) => contestants.map(|contestant| contestant.name.as_str()),
@@ -117,7 +133,9 @@ impl<'a> Step<'a> {
             && (0..FIRST_PAIRS).all(has_failed)
             && plays > limits::SAME_ERROR_PLAYS_MAX
             && causes.iter().all(|other| other == cause);
-        is_broken.then(|| unplayable(cause, &format!("{plays} pairs of its match-up")))
+        is_broken.then(|| {
+            unplayable(cause, &format!("all {plays} pairs of its match-up failed with this error"))
+        })
     }
 
     /// Whether the step has added as many pairs as it may.
@@ -231,10 +249,10 @@ fn attempt_timeout(play: &Play) -> Span {
     Span(games.saturating_add(questions))
 }
 
-/// The end of a run whose `pairs` all failed for one cause.
-fn unplayable(cause: &str, pairs: &str) -> RunOutcome {
+/// The end of a run whose engines cannot play.
+fn unplayable(cause: &str, effect: &str) -> RunOutcome {
     let message = format!(
-        "{cause}; all {pairs} failed with this error. Correct the run, and submit it with --again or under another id"
+        "{cause}; {effect}. Correct the run, and submit it with --again or under another id"
     );
     RunOutcome::Failed { reason: "PairUnplayable".to_string(), message }
 }

@@ -14,6 +14,7 @@ use alloc::string::{String, ToString};
 use crate::fnv::Fnv;
 use crate::id::NodeId;
 use crate::limits;
+use crate::queue::pool;
 
 /// Begins the need for a node without a word.
 pub const WITHOUT: char = '!';
@@ -23,10 +24,10 @@ const PATH_BYTES_MAX: usize = limits::NAME_BYTES_MAX - NO_FOLDER.len() - WITHOUT
 /// Digits of a digest.
 const DIGEST_BYTES: usize = 32;
 
-/// Whether a node with the words `has` meets the needs.
+/// Whether a node with the words `has` meets the needs. A runner of a [pool] meets only needs that name its pool.
 #[must_use]
 pub fn meets(has: &BTreeSet<String>, needs: &BTreeSet<String>) -> bool {
-    needs.iter().all(|need| meets_one(has, need))
+    needs.iter().all(|need| meets_one(has, need)) && pool::among(has) == pool::among(needs)
 }
 
 fn meets_one(has: &BTreeSet<String>, need: &str) -> bool {
@@ -95,6 +96,9 @@ pub fn is_passing(word: &str) -> bool {
 /// The folder that the items need, when a node lacks it and nothing else.
 #[must_use]
 pub fn only_folder_lacking(has: &BTreeSet<String>, needs: &BTreeSet<String>) -> Option<String> {
+    if pool::among(has) != pool::among(needs) {
+        return None;
+    }
     let mut unmet = needs.iter().filter(|need| !meets_one(has, need));
     let folder = unmet.next()?.strip_prefix(WITHOUT)?.strip_prefix(NO_FOLDER)?;
     unmet.next().is_none().then(|| folder.to_string())
@@ -117,6 +121,8 @@ mod tests {
             (words([]), words(["cuda"]), false),
             (words(["cuda"]), words(["!spot"]), true),
             (words(["cuda", "spot"]), words(["cuda", "!spot"]), false),
+            (words(["cuda", "pool lab:gpu"]), words(["pool lab:gpu"]), true),
+            (words(["cuda", "pool lab:gpu"]), words(["cuda"]), false),
         ] {
             assert_eq!(meets(&has, &needs), expected, "{has:?} {needs:?}");
         }

@@ -12,6 +12,7 @@ use core::fmt;
 pub use outlook::{Forecast, Outlook};
 
 use crate::id::{GroupName, NodeId, QueueName, RunId, WorkId};
+use crate::queue::pool::Obstacle;
 use crate::queue::process::SECRET;
 use crate::queue::resources::ReportedBy;
 use crate::time::{Moment, Span};
@@ -115,6 +116,13 @@ pub enum Reason {
         folder: String,
         /// The nodes that lack it.
         nodes: usize,
+    },
+    /// Its pool has fewer runners than its work needs.
+    Runners {
+        /// The pool.
+        pool: String,
+        /// The cause; `None` while the first runner starts.
+        obstacle: Option<Obstacle>,
     },
     /// The nodes that could run it are drained.
     Drained {
@@ -237,6 +245,7 @@ impl Reason {
             Self::NoNodeLargeEnough { .. } => "no_node_large_enough",
             Self::NoCapableNode { .. } => "no_capable_node",
             Self::NoFolder { .. } => "no_folder",
+            Self::Runners { .. } => "runners",
             Self::Drained { .. } => "drained",
             Self::NoRoom { .. } => "no_room",
             Self::ArrayFull { .. } => "array_full",
@@ -255,7 +264,7 @@ impl Reason {
             Self::Delayed { until, left, after: _, attempt: _ } => {
                 vec![("until_ms", until.0), ("left_ms", left.0)]
             }
-            Self::Suspended { run: _ } => Vec::new(),
+            Self::Suspended { run: _ } | Self::Runners { .. } => Vec::new(),
             Self::AfterRun { run: _, others } => vec![("others", count(others))],
             Self::Dependencies { open, first: _ } => vec![("open", count(open))],
             Self::GroupBusy { group: _, held, waiting } => {
@@ -328,7 +337,7 @@ impl Reason {
         causes.collect::<Vec<_>>().join(", ")
     }
 
-    /// The queue, group, item, folder, label or node that the reason is about.
+    /// The queue, group, item, folder, label, node or obstacle of a pool that the reason is about.
     #[must_use]
     pub fn about(&self) -> Option<String> {
         match self {
@@ -337,6 +346,7 @@ impl Reason {
             Self::ArrayFull { array, outstanding: _, limit: _ } => Some(array.to_string()),
             Self::GroupBusy { group, .. } => Some(group.to_string()),
             Self::NoFolder { folder, nodes: _ } => Some(folder.clone()),
+            Self::Runners { obstacle, .. } => obstacle.as_ref().map(|it| it.word.clone()),
             Self::Drained { node, .. } => Some(node.to_string()),
             Self::QueueFull { queue, .. }
             | Self::QueueMaxRunning { queue, .. }
@@ -401,6 +411,7 @@ impl fmt::Display for Reason {
                 write!(f, "none of {claimers} nodes can run it: {}", self.lacking())
             }
             Self::NoFolder { folder, nodes } => no_folder(f, folder, *nodes),
+            Self::Runners { pool, obstacle } => runners(f, pool, obstacle.as_ref()),
             Self::Drained { node, reason, by, nodes } => drained(f, node, reason, *by, *nodes),
             Self::NoRoom { large_enough, nodes, outlook, with_less } => {
                 write!(f, "no node has room now; {large_enough} of {nodes} would be large enough")?;
@@ -424,6 +435,13 @@ impl fmt::Display for Reason {
             }
             Self::NoClaimer { outlook, .. } => write!(f, "it waits for a free slot{outlook}"),
         }
+    }
+}
+
+fn runners(f: &mut fmt::Formatter<'_>, pool: &str, obstacle: Option<&Obstacle>) -> fmt::Result {
+    match obstacle {
+        None => write!(f, "it waits for the first runner of the pool {pool}"),
+        Some(obstacle) => write!(f, "the pool {pool} lacks runners: {}", obstacle.message),
     }
 }
 

@@ -5,6 +5,7 @@ use alloc::string::String;
 use crate::limits;
 use crate::queue::capability;
 use crate::queue::item::Needs;
+use crate::queue::pool;
 use crate::queue::work_type;
 use crate::run::spec::{Contestant, Play, RunSpec};
 use crate::time::Span;
@@ -78,6 +79,26 @@ impl RunSpec {
             Self::Gauntlet(spec) => spec.play.needs(),
             Self::Tournament(spec) => spec.play.needs(),
         }
+    }
+
+    /// The [pool] that runs its items; `None` if agents do.
+    #[must_use]
+    pub fn pool(&self) -> Option<&str> {
+        pool::among(match self {
+            Self::Job(spec) => &spec.needs.capabilities,
+            Self::Gauntlet(spec) => &spec.play.capabilities,
+            Self::Tournament(spec) => &spec.play.capabilities,
+        })
+    }
+
+    /// All contestants; none for a Job.
+    pub fn players(&self) -> impl Iterator<Item = &Contestant> {
+        let (first, others) = match self {
+            Self::Job(_) => (None, &[][..]),
+            Self::Gauntlet(spec) => (Some(&spec.candidate), &spec.baselines[..]),
+            Self::Tournament(spec) => (None, &spec.contestants[..]),
+        };
+        first.into_iter().chain(others)
     }
 
     /// The work type of its items.

@@ -102,6 +102,21 @@ pub fn in_one_line(error: &str) -> String {
     }
 }
 
+/// The last tasks of a run that show how long its tasks take.
+const TASKS_COMPARED_MAX: usize = 16;
+
+impl Tasks {
+    /// The times that the last successful tasks took.
+    pub(crate) fn last_times(&self) -> impl Iterator<Item = Span> {
+        let last = self
+            .done
+            .last_key()
+            .into_iter()
+            .flat_map(|last| (0..=last).rev().take(TASKS_COMPARED_MAX));
+        last.filter_map(|index| self.done.get(&index)).map(|end| end.took)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

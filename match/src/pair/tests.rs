@@ -8,6 +8,7 @@ fn contestant(name: &str, limit: Limit) -> Contestant {
 
 fn spec(limits: [Limit; 2], plies_max: u16) -> PairSpec {
     PairSpec {
+        trial: None,
         contestants: [contestant("first", limits[0]), contestant("second", limits[1])],
         seed: 1,
         index: 3,

@@ -258,3 +258,24 @@ impl Drop for Busy {
         self.0.wait().unwrap();
     }
 }
+
+#[test]
+fn a_trial_plays_no_game_and_names_the_engine_that_does_not_get_ready() {
+    let trial = |third: Value| {
+        let mut spec = pair(&["own"], &["own"], &json!({"nodes": 20}));
+        spec["trial"] = json!([third]);
+        report(&spec).games
+    };
+    let third = |argv: &str, options: Value| json!({"name": "third", "argv": [argv], "options": options, "limit": {"nodes": 20}});
+    assert!(trial(third("own", json!({}))).is_empty());
+    for (argv, options, words) in [
+        ("/no/such", json!({}), "third cannot be started"),
+        ("own", json!({"Colour": "red"}), "third does not accept option"),
+    ] {
+        let games = trial(third(argv, options));
+        assert!(
+            games[0].score.is_none() && games[0].detail.as_ref().unwrap().starts_with(words),
+            "{games:?}"
+        );
+    }
+}

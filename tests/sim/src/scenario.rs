@@ -124,7 +124,10 @@ impl Scenario {
         let State::Claimed(lease) = &item.state else {
             return Err(format!("{} was handed out as {}", item.id, item.status()));
         };
-        let pair = item.origin().filter(|o| o.run.as_str() == "gauntlet").map(|o| self.result(o));
+        let pair = item
+            .origin()
+            .filter(|o| o.run.as_str() == "gauntlet" && !o.is_trial())
+            .map(|o| self.result(o));
         let result = WorkResult { text: "{}".to_owned(), pair };
         Ok(Command::Complete { work_id: item.id, token: lease.token, result, then: Vec::new() })
     }

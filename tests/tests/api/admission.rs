@@ -7,7 +7,7 @@ use crate::specs::{self, Part};
 use crate::world::{Checked, SOON, USERS, World};
 
 /// A contestant that is in order.
-const ENGINE: &str = "{name: a, command: [own], nodes: 10}";
+const ENGINE: &str = "{name: a, command: [own], limit: {nodes: 10}}";
 
 pub(crate) async fn definitions_install_without_a_warning(world: &World) -> Checked<()> {
     let folder = world.file("crds/yaml");
@@ -18,7 +18,7 @@ pub(crate) async fn definitions_install_without_a_warning(world: &World) -> Chec
     world.api.kubectl(&wait).await?;
     // The description follows the definition after a moment.
     let explained = wait_for("kubectl explains", SOON, async || {
-        let explain = ["explain", "gauntlets.spec.stop", "--recursive"];
+        let explain = ["explain", "gauntlets.spec.test", "--recursive"];
         match world.api.kubectl(&explain).await {
             Ok(text) => Ok(Some(text)),
             Err(error) => Err(error.to_string()),
@@ -27,7 +27,7 @@ pub(crate) async fn definitions_install_without_a_warning(world: &World) -> Chec
     .await?;
     assert!(explained.contains("pairsMin"), "{explained}");
     let known = world.api.kubectl(&["api-resources", "--categories=ringrift"]).await?;
-    for short in ["rrg", "rrj", "rrt"] {
+    for short in ["rre", "rrg", "rrj", "rrp", "rrq", "rrt"] {
         assert!(known.contains(short), "{short} is missing in {known}");
     }
     Ok(())
@@ -37,30 +37,31 @@ pub(crate) async fn definitions_install_without_a_warning(world: &World) -> Chec
 type Case = (&'static str, String, Option<&'static str>);
 
 fn gauntlets() -> Vec<Case> {
-    let with =
-        |rest: &str| format!("{{candidate: {{name: new, command: [own], nodes: 9}}, {rest}}}");
+    let with = |rest: &str| {
+        format!("{{candidate: {{name: new, command: [own], limit: {{nodes: 9}}}}, {rest}}}")
+    };
     let candidate = |candidate: &str| format!("{{candidate: {candidate}, baselines: [{ENGINE}]}}");
-    let stop = |stop: &str| with(&format!("baselines: [{ENGINE}], stop: {stop}"));
+    let test = |test: &str| with(&format!("baselines: [{ENGINE}], test: {test}"));
     let play = |play: &str| with(&format!("baselines: [{ENGINE}], play: {play}"));
     let one_of = "exactly one of nodes, depth, moveTimeMilliseconds, clock must be set";
     [
         (with(&format!("baselines: [{ENGINE}]")), None),
         (with(&format!("baselines: [{ENGINE}, {ENGINE}]")), Some("Duplicate value")),
         (
-            with("baselines: [{name: new, command: [own], nodes: 1}]"),
+            with("baselines: [{name: new, command: [own], limit: {nodes: 1}}]"),
             Some("candidate.name must not be"),
         ),
-        (candidate("{name: new, command: [own]}"), Some(one_of)),
-        (candidate("{name: new, command: [own], nodes: 1, depth: 1}"), Some(one_of)),
-        (candidate("{name: new, command: [own], moveTimeMilliseconds: 50}"), None),
-        (candidate("{name: new, nodes: 1}"), Some("Required value")),
-        (candidate("{name: 'a b', command: [own], nodes: 1}"), Some("should match")),
-        (stop("{pairsMin: 10, pairsMax: 10}"), None),
-        (stop("{pairsMin: 11, pairsMax: 10}"), Some("pairsMin must be less than or equal")),
-        (stop("{pairsMin: 3000}"), Some("pairsMin must be less than or equal")),
-        (stop("{elo0Milli: 5, elo1Milli: 5}"), Some("elo0Milli must be less than elo1Milli")),
-        (stop("{model: Bayesian}"), Some("Unsupported value")),
-        (stop("{alphaPpm: 500000}"), Some("less than or equal to 499999")),
+        (candidate("{name: new, command: [own], limit: {}}"), Some(one_of)),
+        (candidate("{name: new, command: [own], limit: {nodes: 1, depth: 1}}"), Some(one_of)),
+        (candidate("{name: new, command: [own], limit: {moveTimeMilliseconds: 50}}"), None),
+        (candidate("{name: new, limit: {nodes: 1}}"), Some("command or engineName must be set")),
+        (candidate("{name: 'a b', command: [own], limit: {nodes: 1}}"), Some("should match")),
+        (test("{pairsMin: 10, pairsMax: 10}"), None),
+        (test("{pairsMin: 11, pairsMax: 10}"), Some("pairsMin must be less than or equal")),
+        (test("{pairsMin: 3000}"), Some("pairsMin must be less than or equal")),
+        (test("{elo0: 5, elo1: '5.0'}"), Some("elo0 must be less than elo1")),
+        (test("{model: Bayesian}"), Some("Unsupported value")),
+        (test("{falsePromotion: 50%}"), Some("falsePromotion")),
         (play("{seed: -1}"), Some("greater than or equal to 0")),
         (play("{seed: 1.5}"), Some("must be of type integer")),
         (play("{openningPlies: 3}"), Some("unknown field")),
@@ -71,14 +72,18 @@ fn gauntlets() -> Vec<Case> {
 }
 
 fn jobs() -> Vec<Case> {
-    let with = |rest: &str| format!("{{command: [/bin/true]{rest}}}");
+    let with = |rest: &str| format!("{{template: {{command: [/bin/true]}}{rest}}}");
+    let env = |env: &str| format!("{{template: {{command: [/bin/true], env: {env}}}}}");
     [
         (with(""), None),
-        (with(", env: [{name: A, value: b}, {name: B}], nodeLabels: {pool: a100}"), None),
+        (with(", placement: {nodeLabels: {pool: a100}}, resources: {cpu: 500m, memory: 1Gi, gpu: 1}"), None),
+        (with(", placement: {nodeLabels: {pool: a100}}, runnerPoolName: gpu"), Some("the pool decides")),
+        (with(", resources: {memory: much}"), Some("resources.memory")),
         ("{}".to_owned(), Some("Required value")),
-        (with(", env: [{name: A}, {name: A}]"), Some("Duplicate value")),
+        (env("[{name: A, value: b}, {name: B}]"), None),
+        (env("[{name: A}, {name: A}]"), Some("Duplicate value")),
         (with(", completions: 0"), Some("greater than or equal to 1")),
-        (with(", timeoutSeconds: 1h"), Some("must be of type integer")),
+        (with(", taskTimeoutSeconds: 1h"), Some("must be of type integer")),
     ]
     .into_iter()
     .map(|(spec, refusal)| ("Job", spec, refusal))
@@ -86,7 +91,7 @@ fn jobs() -> Vec<Case> {
 }
 
 fn tournaments() -> Vec<Case> {
-    let other = "{name: b, command: [own], depth: 2}";
+    let other = "{name: b, command: [own], limit: {depth: 2}}";
     [
         (format!("{{contestants: [{ENGINE}, {other}]}}"), None),
         (format!("{{contestants: [{ENGINE}, {ENGINE}]}}"), Some("Duplicate value")),
@@ -98,7 +103,7 @@ fn tournaments() -> Vec<Case> {
 
 /// Checks a case of the common table.
 fn of_every_door((part, [fields, _], refused): specs::Case) -> Case {
-    let engine = |name: &str| json!({ "name": name, "command": ["own"], "nodes": 9 });
+    let engine = |name: &str| json!({ "name": name, "command": ["own"], "limit": { "nodes": 9 } });
     let gauntlet = |more: &Value| {
         specs::with(json!({ "candidate": engine("new"), "baselines": [engine("old")] }), more)
     };
@@ -109,7 +114,9 @@ fn of_every_door((part, [fields, _], refused): specs::Case) -> Case {
         }
         Part::Game => ("Gauntlet", gauntlet(&json!({ "play": fields }))),
         Part::Gauntlet => ("Gauntlet", gauntlet(&fields)),
-        Part::Process | Part::Job => ("Job", specs::with(json!({ "command": ["x"] }), &fields)),
+        Part::Process | Part::Job => {
+            ("Job", specs::with(json!({ "template": { "command": ["x"] } }), &fields))
+        }
         Part::Tournament => ("Tournament", fields),
     };
     (kind, spec.to_string(), refused.map(|[said, _]| said))
@@ -149,11 +156,11 @@ pub(crate) async fn what_breaks_a_rule_is_refused_by_name(world: &World) -> Chec
     Ok(())
 }
 
-pub(crate) async fn a_spec_does_not_change(world: &World) -> Checked<()> {
+pub(crate) async fn the_work_of_a_spec_does_not_change(world: &World) -> Checked<()> {
     let job = |completions: u32| {
         format!(
             "{{apiVersion: ringrift.dev/v1alpha1, kind: Job, metadata: {{name: fixed}}, \
-             spec: {{command: [/bin/true], completions: {completions}}}}}"
+             spec: {{template: {{command: [/bin/true]}}, completions: {completions}}}}}"
         )
     };
     world.apply(&job(1)).await?;
@@ -163,7 +170,7 @@ pub(crate) async fn a_spec_does_not_change(world: &World) -> Checked<()> {
         Ok(()) => return Err("a changed spec was accepted".into()),
         Err(error) => error.to_string(),
     };
-    assert!(refused.contains("spec must not change: create a new Job"), "{refused}");
+    assert!(refused.contains("completions must not change: create a new Job"), "{refused}");
     let label = ["label", "--namespace", USERS, "rrj/fixed", "team=lab"];
     world.api.kubectl(&label).await?;
     world.api.kubectl(&["delete", "--namespace", USERS, "rrj/fixed"]).await?;

@@ -16,7 +16,7 @@ pub(crate) async fn each_kind_reaches_its_end(world: &World) -> Checked<()> {
     let job = "apiVersion: ringrift.dev/v1alpha1
 kind: Job
 metadata: {name: greetings}
-spec: {command: [/bin/sh, -c, 'echo hello $RINGRIFT_INDEX $WHO'], env: [{name: WHO, value: you}], completions: 7}
+spec: {template: {command: [/bin/sh, -c, 'echo hello $RINGRIFT_INDEX $WHO'], env: [{name: WHO, value: you}]}, completions: 7}
 ";
     world.apply(job).await?;
     for example in ["gauntlet", "tournament"] {
@@ -25,7 +25,7 @@ spec: {command: [/bin/sh, -c, 'echo hello $RINGRIFT_INDEX $WHO'], env: [{name: W
     }
     let job = world.complete("rrj/greetings").await?;
     let status = &job["status"];
-    assert_eq!((status["done"].as_i64(), status["progress"].as_str()), (Some(7), Some("7/7")));
+    assert_eq!((status["succeeded"].as_i64(), status["progress"].as_str()), (Some(7), Some("7/7")));
     assert_eq!(condition(&job, "Complete")["reason"], "TasksSucceeded");
 
     let gauntlet = world.complete("rrg/nodes-2000").await?;
@@ -38,12 +38,12 @@ spec: {command: [/bin/sh, -c, 'echo hello $RINGRIFT_INDEX $WHO'], env: [{name: W
     assert_eq!(status["matchups"].as_array().map(Vec::len), Some(2), "{status}");
     assert_eq!(status["observedGeneration"], gauntlet["metadata"]["generation"]);
     let seen = world.run(&gauntlet).await?;
-    assert_eq!(status["done"].as_u64(), Some(seen.done), "the status is what the agents say");
+    assert_eq!(status["succeeded"].as_u64(), Some(seen.done), "the status is what the agents say");
 
     let tournament = world.complete("rrt/three-depths").await?;
     let status = &tournament["status"];
     assert_eq!(
-        (status["done"].as_i64(), status["total"].as_i64()),
+        (status["succeeded"].as_i64(), status["desired"].as_i64()),
         (Some(12), Some(12)),
         "{status}"
     );
@@ -65,7 +65,7 @@ async fn printed(world: &World) -> Checked<()> {
         let missing = words.iter().find(|word| !table.contains(**word));
         assert!(missing.is_none(), "{missing:?} is missing in {table}");
     };
-    has(&gauntlets, &["PROGRESS", "VERDICT", "ELO", "Promote", " (", "CandidatePromoted"]);
+    has(&gauntlets, &["PAIRS", "VERDICT", "ELO", "Promote", " (", "CandidatePromoted"]);
     has(&tournaments, &["LEADER", "12/12", "PairsPlayed"]);
     has(&jobs, &["7/7", "TasksSucceeded"]);
     let events = ["get", "events", "--namespace", USERS, "--output=jsonpath={.items[*].reason}"];
@@ -105,7 +105,7 @@ pub(crate) async fn a_spec_that_the_agents_refuse_fails(world: &World) -> Checke
 kind: Tournament
 metadata: {name: no-position}
 spec:
-  contestants: [{name: a, command: [own], nodes: 9}, {name: b, command: [own], nodes: 9}]
+  contestants: [{name: a, command: [own], limit: {nodes: 9}}, {name: b, command: [own], limit: {nodes: 9}}]
   pairs: 1
   play: {openings: [checkers]}
 ";
@@ -120,7 +120,7 @@ spec:
 
 pub(crate) async fn a_deleted_object_cancels_its_run(world: &World) -> Checked<()> {
     world.apply(&sleepers("forgotten", 3_600, 2)).await?;
-    let is_running = |job: &Value| holds(job, "Running");
+    let is_running = |job: &Value| job["status"]["active"] == 2;
     let job = world.wait("rrj/forgotten", "is running", SOON, is_running).await?;
     assert_eq!(job["metadata"]["finalizers"][0], "ringrift.dev/run");
     let delete = ["delete", "--namespace", USERS, "rrj/forgotten", "--timeout=30s"];
@@ -138,14 +138,14 @@ pub(crate) async fn a_killed_controller_goes_on_with_the_same_run(
     world: &mut World,
 ) -> Checked<()> {
     world.apply(&sleepers("survivor", 1, 12)).await?;
-    let begun = |job: &Value| job["status"]["done"].as_i64() > Some(0);
+    let begun = |job: &Value| job["status"]["succeeded"].as_i64() > Some(0);
     let before = world.wait("rrj/survivor", "has begun", SOON, begun).await?;
     world.controller("first")?.kill().await?;
     world.start_controller("first").await?;
     let after = world.complete("rrj/survivor").await?;
     assert_eq!(before["status"]["runId"], after["status"]["runId"]);
     assert_eq!(before["status"]["startTime"], after["status"]["startTime"]);
-    assert_eq!(after["status"]["done"].as_i64(), Some(12), "{}", after["status"]);
+    assert_eq!(after["status"]["succeeded"].as_i64(), Some(12), "{}", after["status"]);
     let runs: ringrift_wire::run::RunList = world.agent.client.get("/runs").await?;
     let ids: Vec<&str> = runs.runs.iter().map(|run| run.run_id.as_str()).collect();
     let run_id = after["status"]["runId"].as_str().unwrap_or_default();
@@ -156,10 +156,10 @@ pub(crate) async fn a_killed_controller_goes_on_with_the_same_run(
 /// Stored while the definition was open, read when it is strict again: one object without what it must
 /// have, and one with a field of another type, to which not even the API server can apply a status.
 pub(crate) async fn objects_that_cannot_be_read_stop_nobody(world: &World) -> Checked<()> {
-    let open = r#"[{"op":"replace","path":"/spec/versions/0/schema/openAPIV3Schema/properties/spec","value":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}]"#;
+    let open = r#"[{"op":"remove","path":"/spec/versions/0/selectableFields"},{"op":"replace","path":"/spec/versions/0/schema/openAPIV3Schema/properties/spec","value":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}]"#;
     let definition = "crd/jobs.ringrift.dev";
     world.api.kubectl(&["patch", definition, "--type=json", "--patch", open]).await?;
-    for (name, spec) in [("lacking", "{}"), ("strange", "{command: 7}")] {
+    for (name, spec) in [("lacking", "{}"), ("strange", "{template: 7}")] {
         let manifest = format!(
             "{{apiVersion: ringrift.dev/v1alpha1, kind: Job, metadata: {{name: {name}}}, spec: {spec}}}"
         );

@@ -102,7 +102,7 @@ pub(crate) async fn a_job_waits_while_the_agents_are_older(world: &mut World) ->
     let old = OldAgents::start(world.agent.port, members).await?;
     let trace = Trace::new(world, "upgrade");
     world.apply(&trace.job("upgrade", 3)).await?;
-    let waits = |job: &Value| condition(job, "Running")["reason"] == "VersionsDiffer";
+    let waits = |job: &Value| job["status"]["reason"] == "VersionsDiffer";
     let job = world.wait("rrj/upgrade", "waits for the upgrade", SOON, waits).await?;
     assert_eq!(condition(&job, "Failed")["status"], "False", "{}", job["status"]);
     old.stop().await;
@@ -115,7 +115,7 @@ pub(crate) async fn a_job_waits_while_the_agents_are_older(world: &mut World) ->
 /// No agent could be told to cancel the run, but it must not continue for ever.
 pub(crate) async fn a_run_ends_whose_object_went_without_agents(world: &mut World) -> Checked<()> {
     world.apply(&sleepers("orphan", 3_600, 1)).await?;
-    let runs = |job: &Value| condition(job, "Running")["status"] == "True";
+    let runs = |job: &Value| job["status"]["active"] == 1;
     let job = world.wait("rrj/orphan", "is running", SOON, runs).await?;
     world.agent.stop().await?;
     world.api.kubectl(&["delete", "--namespace", USERS, "rrj/orphan", LET_GO]).await?;
@@ -134,13 +134,13 @@ pub(crate) async fn a_run_ends_whose_object_went_without_agents(world: &mut Worl
 pub(crate) async fn a_lost_run_is_told_and_not_begun_again(world: &mut World) -> Checked<()> {
     let trace = Trace::new(world, "lost");
     // It begins, and does not end.
-    world.apply(&trace.job("lost", 1).replace("'], comp", "; sleep 3600'], comp")).await?;
-    let runs = |job: &Value| condition(job, "Running")["status"] == "True";
+    world.apply(&trace.job("lost", 1).replace("']}, comp", "; sleep 3600']}, comp")).await?;
+    let runs = |job: &Value| job["status"]["active"] == 1;
     let before = world.wait("rrj/lost", "is running", SOON, runs).await?;
     world.agent.stop().await?;
     std::fs::remove_dir_all(world.data_of(&world.agent))?;
     world.start_agent().await?;
-    let lost = |job: &Value| condition(job, "Running")["reason"] == "RunLost";
+    let lost = |job: &Value| job["status"]["reason"] == "RunLost";
     let held = world.wait("rrj/lost", "tells that its run is lost", SOON, lost).await?;
     assert_eq!(held["status"]["clusterId"], before["status"]["clusterId"]);
     println!("lost: {}", held["status"]["message"]);

@@ -153,7 +153,6 @@ impl World {
             "--orphans-every=2".to_owned(),
             format!("--identity={name}"),
             format!("--listen=127.0.0.1:{port}"),
-            "--log=info,ringrift_controller=debug".to_owned(),
         ];
         let path = self.binary("ringrift-controller")?;
         let environment = [("KUBECONFIG", kubeconfig.as_path())];
@@ -189,6 +188,18 @@ impl World {
         Ok(found.ok_or_else(|| format!("no controller {name}"))?.0.signal(signal)?)
     }
 
+    /// The most memory that a controller has had, in MiB.
+    pub(crate) fn peak_mib(&self, name: &str) -> Checked<u64> {
+        let pid = self
+            .controllers
+            .get(name)
+            .and_then(|(program, _)| program.pid())
+            .ok_or("no such controller")?;
+        let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
+        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).ok_or("no VmHWM")?;
+        Ok(line.trim_end_matches("kB").trim().parse::<u64>()? / 1_024)
+    }
+
     /// The value of a metric, all its labels together.
     pub(crate) async fn metric(&self, name: &str, metric: &str) -> Checked<f64> {
         let found = self.controllers.get(name);
@@ -216,10 +227,16 @@ impl World {
             "--set",
             "auth.token=of-a-test",
         ]);
-        let shown: Vec<String> =
-            ["clusterrole", "clusterrolebinding", "role", "rolebinding", "serviceaccount"]
-                .map(|file| format!("--show-only=templates/controller-{file}.yaml"))
-                .to_vec();
+        let shown: Vec<String> = [
+            "clusterrole",
+            "clusterrolebinding",
+            "queues-clusterrole",
+            "role",
+            "rolebinding",
+            "serviceaccount",
+        ]
+        .map(|file| format!("--show-only=templates/controller-{file}.yaml"))
+        .to_vec();
         arguments.extend(shown.iter().map(String::as_str));
         let manifests = self.api.tools.helm(&arguments).await?;
         self.api.kubectl_with(&["apply", "--filename=-"], Some(&manifests)).await?;
@@ -312,7 +329,7 @@ impl Trace {
             "apiVersion: ringrift.dev/v1alpha1
 kind: Job
 metadata: {{name: {name}}}
-spec: {{command: [/bin/sh, -c, 'echo {name} >> {}'], completions: {completions}}}
+spec: {{template: {{command: [/bin/sh, -c, 'echo {name} >> {}']}}, completions: {completions}}}
 ",
             self.0.display()
         )
@@ -345,7 +362,7 @@ pub(crate) fn sleepers(name: &str, seconds: u32, completions: u32) -> String {
         "apiVersion: ringrift.dev/v1alpha1
 kind: Job
 metadata: {{name: {name}}}
-spec: {{command: [/bin/sleep, '{seconds}'], completions: {completions}, parallelism: 2}}
+spec: {{template: {{command: [/bin/sleep, '{seconds}']}}, completions: {completions}, parallelism: 2}}
 "
     )
 }

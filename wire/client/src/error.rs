@@ -3,7 +3,7 @@
 use ringrift_wire::problem::Problem;
 
 /// Why a call failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub enum ClientError {
     /// No agent replied at any address.
     #[error("no agent replied at {tried}: {cause}")]

@@ -8,13 +8,14 @@
 mod calls;
 pub(crate) mod connect;
 mod error;
+mod pod;
 mod session;
 pub mod stream;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -47,7 +48,8 @@ pub struct Client {
     http: reqwest::Client,
     addresses: Arc<[String]>,
     preferred: Arc<AtomicUsize>,
-    token: Option<String>,
+    /// All copies of the client share it.
+    token: Option<Arc<RwLock<String>>>,
     /// `None` if the client works without sessions.
     sessions: Option<Arc<Sessions>>,
     /// The place of its requests in a session that the caller keeps.
@@ -185,7 +187,7 @@ impl Client {
             http,
             addresses,
             preferred: Arc::default(),
-            token,
+            token: token.map(|token| Arc::new(RwLock::new(token))),
             sessions: Some(Arc::default()),
             fixed: None,
         })
@@ -523,7 +525,7 @@ impl Client {
         let address = self.addresses.get(at).cloned().unwrap_or_default();
         let mut builder = self.http.request(method.clone(), format!("{address}{path}"));
         if let Some(token) = &self.token {
-            builder = builder.bearer_auth(token);
+            builder = builder.bearer_auth(token.read().unwrap_or_else(PoisonError::into_inner));
         }
         if let Some(body) = body {
             let json = "application/json";

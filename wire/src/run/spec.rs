@@ -33,6 +33,9 @@ pub struct Submit {
     /// Runs that must end first, at most 64. If one of them fails or is cancelled, this run fails.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
+    /// The pool of pods that runs its items, as namespace and name: `lab:gpu`. Without it, agents run them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pool: Option<String>,
     /// The job, gauntlet or tournament.
     pub spec: RunSpec,
 }
@@ -41,7 +44,7 @@ impl Submit {
     /// A run without an owner, for any cluster.
     #[must_use]
     pub const fn new(run_id: String, queue: String, spec: RunSpec) -> Self {
-        Self { run_id, queue, owner: None, cluster_id: None, after: Vec::new(), spec }
+        Self { run_id, queue, owner: None, cluster_id: None, after: Vec::new(), pool: None, spec }
     }
 }
 

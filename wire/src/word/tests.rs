@@ -119,6 +119,7 @@ fn the_words_of_work_items_stay() {
         (PendingReason::NoNodeLargeEnough, "no_node_large_enough"),
         (PendingReason::NoCapableNode, "no_capable_node"),
         (PendingReason::NoFolder, "no_folder"),
+        (PendingReason::Runners, "runners"),
         (PendingReason::Drained, "drained"),
         (PendingReason::NoRoom, "no_room"),
         (PendingReason::ArrayFull, "array_full"),

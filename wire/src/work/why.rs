@@ -72,6 +72,8 @@ words! {
         NoCapableNode = "no_capable_node",
         /// The nodes that could run it lack the folder that it runs in, or one of its secrets.
         NoFolder = "no_folder",
+        /// Its pool has fewer runners than its work needs. `about` has the cause in one word, if there is one.
+        Runners = "runners",
         /// The nodes that could run it are drained.
         Drained = "drained",
         /// The nodes that could run it have too few free resources now.
@@ -104,6 +106,7 @@ impl From<&Reason> for PendingReason {
             Reason::NoNodeLargeEnough { .. } => Self::NoNodeLargeEnough,
             Reason::NoCapableNode { .. } => Self::NoCapableNode,
             Reason::NoFolder { .. } => Self::NoFolder,
+            Reason::Runners { .. } => Self::Runners,
             Reason::Drained { .. } => Self::Drained,
             Reason::NoRoom { .. } => Self::NoRoom,
             Reason::ArrayFull { .. } => Self::ArrayFull,

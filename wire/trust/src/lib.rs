@@ -17,6 +17,7 @@
 pub mod identity;
 mod material;
 pub mod pin;
+pub mod pod;
 pub mod secret;
 pub mod tls;
 
@@ -93,6 +94,19 @@ impl Trust {
     pub fn of_node(credentials: Credentials, chance: &[u8; 32]) -> Result<Self, TrustError> {
         let (secrets, credentials) = (Secrets::of_chance(chance), Some(credentials));
         Self::of(Basis { secrets, credentials, standing: Standing::default() }, &[])
+    }
+
+    /// The trust of a client that knows one or two authorities, and has no secret.
+    ///
+    /// # Errors
+    /// [`TrustError`] when there is no authority, or there are more than two.
+    pub fn of_authorities(pins: &[Pin]) -> Result<Self, TrustError> {
+        let tokens: Vec<String> = pins.iter().map(|pin| pin.token(&[0; 24])).collect();
+        Self::new(
+            Secrets::parse(&tokens.join("\n"))
+                .map_err(TrustError::of("a check of certificates"))?,
+            &[],
+        )
     }
 
     fn of(basis: Basis, names: &[String]) -> Result<Self, TrustError> {

@@ -109,7 +109,9 @@ impl Material {
 fn authorities(basis: &Basis, names: &[String]) -> Result<(Vec<Authority>, Vec<Pin>), TrustError> {
     match (&basis.credentials, Pin::of_token(basis.secrets.token())) {
         (Some(node), _) => Ok((Vec::new(), node.authorities.clone())),
-        (None, Some(pin)) if names.is_empty() => Ok((Vec::new(), vec![pin])),
+        (None, Some(_)) if names.is_empty() => {
+            Ok((Vec::new(), basis.secrets.all().filter_map(Pin::of_token).collect()))
+        }
         (None, Some(_)) => {
             let cause = "this is a token, and not the secret; give a join token with --join-token";
             Err(TrustError { what: "keys", cause: cause.to_owned() })

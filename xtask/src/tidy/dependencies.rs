@@ -52,6 +52,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "ringrift-core",
             "ringrift-crds",
             "ringrift-telemetry",
+            "ringrift-trust",
             "ringrift-wire",
         ],
     ),

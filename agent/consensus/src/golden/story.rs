@@ -154,6 +154,7 @@ impl Story {
             AccessChange::Renew([7; 32]),
             AccessChange::Revoke(name("node-e")),
             AccessChange::RotateGossipKey,
+            AccessChange::TrustPods(r#"{"keys":[]}"#.to_owned()),
         ] {
             self.act(Command::ChangeAccess(change));
         }
@@ -276,6 +277,10 @@ impl Story {
             spec,
             owner: owner(),
         });
+        self.step(&run);
+        let (work_id, token) = self.claim("pair");
+        let result = WorkResult { text: "{}".to_owned(), pair: None };
+        self.act(Command::Complete { work_id, token, result, then: Vec::new() });
         self.step(&run);
         let (work_id, token) = self.claim("pair");
         let pair = Some(PairResult { games: [game(Score::Win), game(Score::Draw)] });

@@ -40,6 +40,11 @@ impl Captured {
         text_of_end(&self.stdout.bytes, bytes_max)
     }
 
+    /// The ends of the standard output and the standard error, at most `bytes_max` bytes each.
+    pub(super) fn texts(&self, bytes_max: usize) -> [String; 2] {
+        [&self.stdout, &self.stderr].map(|stream| text_of_end(&stream.bytes, bytes_max))
+    }
+
     /// The last lines of the standard error, or of the standard output when the former is empty.
     pub(super) fn last_lines(&self, lines: usize, bytes_max: usize) -> String {
         let stderr_is_empty = self.stderr.bytes.trim_ascii().is_empty();

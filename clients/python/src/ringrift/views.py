@@ -99,6 +99,7 @@ class RunStatusView(Dict[str, Any]):
         self.openings = fields.get("openings")
         self.parallelism = fields.get("parallelism")
         self.phase = fields["phase"]
+        self.pool = fields.get("pool")
         self.priority = fields.get("priority")
         self.queue = fields["queue"]
         self.queue_full = fields.get("queue_full")
@@ -117,7 +118,7 @@ class RunStatusView(Dict[str, Any]):
 
     if TYPE_CHECKING:
         @overload
-        def __getitem__(self, key: Literal["command", "cwd", "submitted_by"]) -> Optional[str]: ...
+        def __getitem__(self, key: Literal["command", "cwd", "pool", "submitted_by"]) -> Optional[str]: ...
         @overload
         def __getitem__(self, key: Literal["done", "failed", "log_index", "parallelism", "priority", "running", "total", "version"]) -> int: ...
         @overload

@@ -141,6 +141,7 @@ PendingReason = Literal[
     "no_node_large_enough",
     "no_capable_node",
     "no_folder",
+    "runners",
     "drained",
     "no_room",
     "array_full",
@@ -184,6 +185,7 @@ class RunStatus(_RunStatus, total=False):
     matchups: List[MatchupStatus]
     openings: Optional[OpeningsStatus]
     parallelism: int
+    pool: Optional[str]
     priority: int
     queue_full: bool
     reason: Optional[RunFailure]
@@ -461,6 +463,7 @@ class Submit(_Submit, total=False):
     after: List[str]
     cluster_id: Optional[str]
     owner: Optional[str]
+    pool: Optional[str]
     queue: str
 
 

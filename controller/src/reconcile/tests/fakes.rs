@@ -8,13 +8,16 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{get, patch, post};
 use axum::{Json, Router};
+use ringrift_client::Client as AgentsClient;
 use ringrift_wire::run::{Phase, RunKind, RunStatus, Submit};
 use serde_json::{Value, json};
 
-use super::{LostRuns, seen};
+use super::{LostRuns, seen, settings};
+use crate::args::Settings;
 use crate::clock::Clock;
+use crate::context::{Context, Installation};
 use crate::metrics::Metrics;
-use crate::reconcile::{Agents as AgentsClient, Context, Installation};
+use crate::reconcile::Runs;
 
 type Answer = (StatusCode, Json<Value>);
 
@@ -43,6 +46,10 @@ impl Server {
             .route("/apis/ringrift.dev/v1alpha1/jobs", get(list))
             .route("/apis/ringrift.dev/v1alpha1/gauntlets", none())
             .route("/apis/ringrift.dev/v1alpha1/tournaments", none())
+            .route(
+                "/apis/ringrift.dev/v1alpha1/workqueues/{name}",
+                get(async || refused(StatusCode::NOT_FOUND, "NotFound")),
+            )
             // Events.
             .fallback(async |body: String| body)
             .with_state(jobs.clone());
@@ -67,6 +74,10 @@ impl Server {
         self.jobs.lock().unwrap().get(name).cloned().unwrap_or_default()
     }
 
+    pub(super) fn edit(&self, name: &str, edit: impl FnOnce(&mut Value)) {
+        edit(self.jobs.lock().unwrap().get_mut(name).unwrap());
+    }
+
     /// Deletes an object that has finalizers.
     pub(super) fn delete(&self, name: &str) {
         let mut jobs = self.jobs.lock().unwrap();
@@ -75,16 +86,24 @@ impl Server {
     }
 
     /// A controller of the installation `name`, whose agents are these.
-    pub(super) fn controller(&self, name: &str, agents: &Agents, lost: LostRuns) -> Arc<Context> {
+    pub(super) fn controller(&self, name: &str, agents: &Agents, lost_runs: LostRuns) -> Arc<Runs> {
         let mut config = kube::Config::new(format!("http://{}", self.address).parse().unwrap());
         config.default_retry = false;
-        let kube = kube::Client::try_from(config).unwrap();
         let patience = std::time::Duration::from_secs(5);
-        let client =
-            AgentsClient::new(std::slice::from_ref(&agents.address), None, patience).unwrap();
-        let installation = Installation { name: name.to_owned(), uid: name.into() };
-        let (metrics, clock) = (Metrics::new().unwrap(), Clock::start());
-        Arc::new(Context::new(kube, client, "replica", installation, lost, metrics, clock))
+        let context = Context {
+            kube: kube::Client::try_from(config).unwrap(),
+            agents: AgentsClient::new(std::slice::from_ref(&agents.address), None, patience)
+                .unwrap(),
+            identity: "replica".to_owned(),
+            installation: Installation { name: name.to_owned(), uid: name.into() },
+            settings: Settings { lost_runs, ..settings("") },
+            authorities: Vec::new(),
+            metrics: Metrics::new().unwrap(),
+            clock: Clock::start(),
+            outage: Default::default(),
+            pool_has_work: Default::default(),
+        };
+        Arc::new(Runs::new(Arc::new(context)))
     }
 }
 
@@ -115,20 +134,11 @@ async fn change(
     let body: Value = serde_json::from_str(&body).unwrap();
     let kind = headers["content-type"].to_str().unwrap();
     let metadata = &mut object["metadata"];
-    if kind.contains("json-patch") {
-        // Of kube's helper: a test, and an addition or a removal.
-        if body[0]["value"].is_null() && !metadata["finalizers"].is_null() {
-            return refused(StatusCode::UNPROCESSABLE_ENTITY, "Invalid");
-        }
-        let adds = body[1]["op"] == "add";
-        metadata["finalizers"] = if adds { body[1]["value"].clone() } else { Value::Null };
-    } else {
-        if body["metadata"]["resourceVersion"] != metadata["resourceVersion"] {
-            return refused(StatusCode::CONFLICT, "Conflict");
-        }
-        if kind.contains("merge-patch") {
-            metadata["finalizers"] = body["metadata"]["finalizers"].clone();
-        }
+    if body["metadata"]["resourceVersion"] != metadata["resourceVersion"] {
+        return refused(StatusCode::CONFLICT, "Conflict");
+    }
+    if kind.contains("merge-patch") {
+        metadata["finalizers"] = body["metadata"]["finalizers"].clone();
     }
     let version: u64 = metadata["resourceVersion"].as_str().unwrap().parse().unwrap();
     metadata["resourceVersion"] = json!((version + 1).to_string());

@@ -9,13 +9,13 @@ use super::*;
 use crate::reconcile::orphans::compare;
 
 /// Reconciles an object as it was read before, perhaps long ago.
-async fn look_at(object: &Value, context: &Arc<Context>) -> Result<Action, LookError> {
-    context.pace.forget(object["metadata"]["uid"].as_str().unwrap());
+async fn look_at(object: &Value, context: &Arc<Runs>) -> Result<Action, LookError> {
+    context.turns.wake(&format!("job-{}", object["metadata"]["uid"].as_str().unwrap()));
     look::<Job>(Arc::new(serde_json::from_value(object.clone()).unwrap()), context.clone()).await
 }
 
 /// Looks until the agents have the run: for the finalizer, for the claim, for the submission.
-async fn submitted(server: &Server, context: &Arc<Context>) {
+async fn submitted(server: &Server, context: &Arc<Runs>) {
     for _ in 0..3 {
         look_at(&server.read("j"), context).await.unwrap();
     }
@@ -23,7 +23,7 @@ async fn submitted(server: &Server, context: &Arc<Context>) {
 }
 
 fn job() -> Value {
-    json!({ "command": ["/bin/true"] })
+    json!({ "template": { "command": ["/bin/true"] } })
 }
 
 #[tokio::test]
@@ -81,8 +81,7 @@ async fn a_lost_run_is_begun_again_only_when_that_was_asked_for() {
             known.cluster_id = answers.to_owned();
         }
         for _ in 0..3 {
-            let looked = look_at(&server.read("j"), &context).await;
-            assert_eq!(looked.is_err(), lost_runs == LostRuns::Hold, "{looked:?}");
+            look_at(&server.read("j"), &context).await.unwrap();
         }
         assert_eq!(agents.begun(), begun, "{lost_runs:?}");
         assert_eq!(server.read("j")["status"]["reason"], reason, "{lost_runs:?}");
@@ -118,10 +117,10 @@ async fn a_run_whose_object_has_gone_is_disowned_at_the_second_comparison() {
         known.owners.insert("job-gone".to_owned(), "a/ringrift:lab".to_owned());
         known.owners.insert("job-of-others".to_owned(), "b/ringrift:lab".to_owned());
     }
-    let found = compare(&context, None, &BTreeSet::new()).await.unwrap();
+    let found = compare(&context.context, None, &BTreeSet::new()).await.unwrap();
     assert_eq!(found, BTreeSet::from(["job-gone".to_owned()]));
     assert!(agents.known.lock().unwrap().disowned.is_empty(), "it may be a mistake");
-    compare(&context, None, &found).await.unwrap();
+    compare(&context.context, None, &found).await.unwrap();
     assert_eq!(agents.known.lock().unwrap().disowned, found);
 }
 
@@ -150,10 +149,51 @@ async fn a_forecast_is_not_written_at_each_look_and_a_new_reason_is() {
             (run.running, run.message) = (0, message.to_owned());
         }
         look_at(&server.read("j"), &context).await.unwrap();
-        server.read("j")["status"]["conditions"][0]["message"].clone()
+        server.read("j")["status"]["message"].clone()
     };
     assert_eq!(written("no_room", "busy: gpu-1").await, "busy: gpu-1");
     assert_eq!(written("no_room", "in 90 s").await, "in 90 s");
     assert_eq!(written("no_room", "in 88 s").await, "in 90 s");
     assert_eq!(written("drained", "gpu-1 is drained").await, "gpu-1 is drained");
+}
+
+async fn one_submitted() -> (Server, Agents, Arc<Runs>) {
+    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let runs = server.controller("a/ringrift", &agents, LostRuns::Hold);
+    server.create("j", job());
+    submitted(&server, &runs).await;
+    (server, agents, runs)
+}
+
+#[tokio::test]
+async fn an_object_that_runs_is_not_judged_again() {
+    let (server, _agents, runs) = one_submitted().await;
+    // A stricter controller would refuse a spec in the same way.
+    server.edit("j", |job| job["spec"]["maxAttempts"] = json!(-1));
+    look_at(&server.read("j"), &runs).await.unwrap();
+    assert_eq!(server.read("j")["status"]["reason"], "ItemsRunning");
+}
+
+#[tokio::test]
+async fn during_an_outage_no_look_asks_the_agents_and_a_short_one_is_not_written() {
+    let (server, agents, runs) = one_submitted().await;
+    agents.finish();
+    let error = ClientError::Unreachable { tried: "a:1".to_owned(), cause: "silence".to_owned() };
+    runs.context.outage.note(runs.context.clock.monotonic(), Some(error));
+    let before = server.read("j");
+    look_at(&before, &runs).await.unwrap();
+    assert_eq!(server.read("j"), before);
+    runs.context.outage.note(runs.context.clock.monotonic(), None);
+    look_at(&before, &runs).await.unwrap();
+    assert_eq!(server.read("j")["status"]["state"], "Complete");
+}
+
+#[tokio::test]
+async fn an_object_of_another_cluster_name_is_left_alone() {
+    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let runs = server.controller("a/ringrift", &agents, LostRuns::Hold);
+    server.create("j", json!({ "clusterName": "west", "template": { "command": ["x"] } }));
+    let before = server.read("j");
+    look_at(&before, &runs).await.unwrap();
+    assert_eq!(server.read("j"), before);
 }

@@ -211,7 +211,10 @@ impl Machine {
 }
 
 /// Returns the number of items that a claim asks for.
-fn check_claim(claim: &Claim) -> Result<usize, Refusal> {
+///
+/// # Errors
+/// The refusal names the field that is out of bounds.
+pub fn check_claim(claim: &Claim) -> Result<usize, Refusal> {
     let Claim { node: _, capabilities, labels, work_types, limit, lease } = claim;
     check_span("lease", *lease, limits::LEASE_MIN, limits::LEASE_MAX)?;
     let folders = capabilities.iter().filter(|word| capability::is_no_folder(word)).count();

@@ -389,7 +389,8 @@ impl Machine {
             format!("{id} has ended with {outstanding} outstanding items")
         });
         findings.expect(
-            run.fallen.len() as u64 <= run.failures_count
+            run.fallen.iter().filter(|it| !it.origin.is_trial()).count() as u64
+                <= run.failures_count
                 && run.failures.len() <= limits::RUN_FAILURES_KEPT,
             "failures are counted",
             || format!("{id}: {} fallen of {}", run.fallen.len(), run.failures_count),

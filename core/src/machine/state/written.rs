@@ -3,39 +3,34 @@
 //! Example: format 2 added the ends of tasks. A snapshot of a cluster that uses format 1 ends with the facts, so an
 //! agent that knows only format 1 can read it. In format 2 the ends follow, by run, then the drained nodes, and
 //! the runs that were changed or wait for others. Format 3 adds the modes, the tokens with the identities, and the
-//! authors of events and runs.
+//! authors of events and runs. Format 4 adds the keys that sign the tokens of pods.
 
 use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
 use core::fmt;
 
 use serde::de::{self, SeqAccess, Visitor};
 use serde::ser::SerializeTuple as _;
 use serde::{Deserializer, Serializer};
 
-use crate::command::{FORMAT_WITH_MODES, FORMAT_WITH_TASKS};
+use crate::command::{FORMAT, FORMAT_WITH_MODES, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS};
 use crate::id::RunId;
 use crate::machine::state::facts::Facts;
 use crate::run::tasks::Tasks;
 
-/// The facts, and four things that format 2 added.
-const PARTS_WITH_TASKS: usize = 5;
-/// These, and the additions of format 3.
-const PARTS_MAX: usize = 6;
+/// Parts of a snapshot in each format, from format 1.
+const PARTS: [usize; FORMAT as usize] = [1, 5, 6, PARTS_MAX];
+const PARTS_MAX: usize = 7;
 
 /// Writes the facts in the format that the cluster uses.
 pub(in crate::machine) fn write<S: Serializer>(
     facts: &Facts,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    let has_tasks = facts.format >= FORMAT_WITH_TASKS;
-    let has_modes = facts.format >= FORMAT_WITH_MODES;
-    let mut parts = serializer.serialize_tuple(match (has_tasks, has_modes) {
-        (_, true) => PARTS_MAX,
-        (true, false) => PARTS_WITH_TASKS,
-        (false, false) => 1,
-    })?;
+    let count = PARTS.get(usize::from(facts.format.saturating_sub(1)));
+    let mut parts = serializer.serialize_tuple(count.copied().unwrap_or(PARTS_MAX))?;
     parts.serialize_element(facts)?;
-    if has_tasks {
+    if facts.format >= FORMAT_WITH_TASKS {
         let runs = facts.runs.iter().map(|(id, run)| (id, &run.ledger.tasks));
         let kept: BTreeMap<&RunId, &Tasks> =
             runs.filter(|(_, tasks)| **tasks != Tasks::default()).collect();
@@ -44,8 +39,11 @@ pub(in crate::machine) fn write<S: Serializer>(
         parts.serialize_element(&facts.changed_runs)?;
         parts.serialize_element(&facts.awaited_runs)?;
     }
-    if has_modes {
+    if facts.format >= FORMAT_WITH_MODES {
         parts.serialize_element(&(&facts.mode, &facts.access, &facts.authors))?;
+    }
+    if facts.format >= FORMAT_WITH_POOLS {
+        parts.serialize_element(&facts.access.pod_keys)?;
     }
     parts.end()
 }
@@ -83,6 +81,10 @@ impl<'de> Visitor<'de> for Parts {
         if facts.format >= FORMAT_WITH_MODES {
             (facts.mode, facts.access, facts.authors) =
                 parts.next_element()?.ok_or_else(|| missing(5))?;
+        }
+        if facts.format >= FORMAT_WITH_POOLS {
+            Arc::make_mut(&mut facts.access).pod_keys =
+                parts.next_element()?.ok_or_else(|| missing(6))?;
         }
         Ok(facts)
     }

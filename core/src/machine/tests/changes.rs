@@ -22,7 +22,7 @@ fn small_job() -> RunSpec {
     RunSpec::Job(spec)
 }
 
-fn submit(name: &str, spec: RunSpec, after: &[&str]) -> Command {
+pub(super) fn submit(name: &str, spec: RunSpec, after: &[&str]) -> Command {
     let (run, queue, after) = (id(name), QueueName::default(), after.iter().map(|it| id(it)));
     Command::SubmitRunAfter { run, queue, spec, owner: None, after: after.collect() }
 }
@@ -37,7 +37,7 @@ fn suspended(suspended: bool) -> RunChange {
 
 impl Bench {
     /// Lets the planner add what it wants to add.
-    fn plan(&mut self, name: &str) {
+    pub(super) fn plan(&mut self, name: &str) {
         let run = self.machine.run(&id(name)).expect("the run").clone();
         let room = self.machine.room_to_plan(&run, 0);
         if let Some(step) = next_command(&run, room, self.machine.format()) {
@@ -55,7 +55,7 @@ impl Bench {
         self.plan(name);
     }
 
-    fn outcome_of(&self, name: &str) -> Option<&RunOutcome> {
+    pub(super) fn outcome_of(&self, name: &str) -> Option<&RunOutcome> {
         self.machine.run(&id(name))?.outcome.as_ref()
     }
 

@@ -17,8 +17,6 @@ use crate::time::Span;
 const NAMED_MAX: usize = 3;
 /// Held items that are examined for one forecast. A list of runs makes up to a hundred forecasts.
 const HELD_LOOKED_AT_MAX: usize = 256;
-/// The last tasks of a run that show how long its tasks take.
-const TASKS_COMPARED_MAX: usize = 16;
 
 impl Machine {
     /// The outlook for an item with this demand, which `could_run` on some nodes.
@@ -82,10 +80,8 @@ impl Machine {
 
 /// The median time of the last tasks of a run, among those that took longer than `so_far`.
 fn usual_time(run: &Run, so_far: Span) -> Option<Span> {
-    let done = &run.ledger.tasks.done;
-    let last = (0..=done.last_key()?).rev().take(TASKS_COMPARED_MAX);
-    let times = last.filter_map(|index| done.get(&index)).map(|end| end.took);
-    let mut longer: Vec<Span> = times.filter(|took| *took > so_far).collect();
+    let mut longer: Vec<Span> =
+        run.ledger.tasks.last_times().filter(|took| *took > so_far).collect();
     longer.sort_unstable();
     longer.get(longer.len().saturating_sub(1) / 2).copied()
 }

@@ -2,7 +2,6 @@
 //! compares them with those of the core: the agents must accept everything that the API server accepts.
 
 use ringrift_core::limits;
-use ringrift_core::queue::resources::DEVICE_MILLI;
 use ringrift_core::run::opening::quiet;
 use serde_json::Value;
 
@@ -38,19 +37,20 @@ fn a_job_has_the_bounds_of_the_agents() {
     compare(
         &spec("Job"),
         &[
-            ("command", "maxItems", WORDS),
+            ("template/command", "maxItems", WORDS),
             // The API server refuses a rule that might have to add up more.
-            ("command/[]", "maxLength", PAYLOAD / 2),
-            ("env", "maxItems", WORDS),
-            ("env/[]/value", "maxLength", PAYLOAD / 2),
+            ("template/command/[]", "maxLength", PAYLOAD / 2),
+            ("template/env", "maxItems", WORDS),
+            ("template/env/[]/value", "maxLength", PAYLOAD / 2),
             ("completions", "maximum", ITEMS),
             ("parallelism", "maximum", OUTSTANDING),
             ("maxAttempts", "maximum", u64::from(limits::ATTEMPTS_MAX)),
-            ("timeoutSeconds", "maximum", limits::ATTEMPT_TIMEOUT_MAX.0 / 1_000),
+            ("taskTimeoutSeconds", "maximum", limits::ATTEMPT_TIMEOUT_MAX.0 / 1_000),
             ("priority", "maximum", PRIORITY),
-            ("nodeLabels", "maxProperties", limits::NEEDS_MAX as u64),
-            ("nodeLabels/{}", "maxLength", limits::NAME_BYTES_MAX as u64),
-            ("resources/gpuMilli", "maximum", u64::from(limits::NODE_GPUS_MAX * DEVICE_MILLI)),
+            ("placement/nodeLabels", "maxProperties", limits::NEEDS_MAX as u64),
+            ("placement/nodeLabels/{}", "maxLength", limits::NAME_BYTES_MAX as u64),
+            ("resources/gpu", "maximum", u64::from(limits::NODE_GPUS_MAX)),
+            ("runnerPoolName", "maxLength", limits::POOL_NAME_BYTES_MAX as u64),
         ],
     );
 }
@@ -61,9 +61,9 @@ fn games_have_the_bounds_of_the_agents() {
     let elo = u64::from(limits::ELO_MILLI_MAX.unsigned_abs());
     let of_gauntlets = [
         ("baselines", "maxItems", CONTESTANTS - 1),
-        ("stop/pairsMax", "maximum", ITEMS),
-        ("stop/elo1Milli", "maximum", elo),
-        ("candidate/depth", "maximum", u64::from(limits::DEPTH_MAX)),
+        ("test/pairsMax", "maximum", ITEMS),
+        ("test/elo1", "maximum", elo / 1_000),
+        ("candidate/limit/depth", "maximum", u64::from(limits::DEPTH_MAX)),
         ("candidate/options", "maxProperties", limits::ENGINE_OPTIONS_MAX as u64),
         ("candidate/command", "maxItems", limits::ENGINE_WORDS_MAX as u64),
         ("candidate/command/[]", "maxLength", limits::ENGINE_WORD_BYTES_MAX as u64),
@@ -79,8 +79,8 @@ fn games_have_the_bounds_of_the_agents() {
             ("play/pliesMax", "maximum", u64::from(limits::PLIES_MAX)),
             ("play/replyTimeoutSeconds", "maximum", limits::REPLY_TIMEOUT_MAX.0 / 1_000),
             ("play/timeMarginMilliseconds", "maximum", limits::TIME_MARGIN_MAX.0),
-            ("play/window", "maximum", OUTSTANDING),
-            ("play/priority", "maximum", PRIORITY),
+            ("parallelism", "maximum", OUTSTANDING),
+            ("priority", "maximum", PRIORITY),
         ];
         compare(spec, &of_both);
         let rules = spec["x-kubernetes-validations"].to_string();

@@ -1,0 +1,30 @@
+{{- if and .Values.rbac.create .Values.rbac.aggregate }}
+{{- $name := printf "%s-%s" .Release.Namespace (include "ringrift.fullname" .) }}
+# These kinds start pods, so they go to the roles that may create pods anyway.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}-edit
+  labels:
+    {{- include "ringrift.labels" (dict "root" . "component" "users") | nindent 4 }}
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+rules:
+  - apiGroups: [ringrift.dev]
+    resources: [engines, gauntlets, jobs, runnerpools, tournaments]
+    verbs: [create, update, patch, delete, deletecollection]
+  - apiGroups: [ringrift.dev]
+    resources: [gauntlets/scale, jobs/scale, runnerpools/scale, tournaments/scale]
+    verbs: [get, update, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}-view
+  labels:
+    {{- include "ringrift.labels" (dict "root" . "component" "users") | nindent 4 }}
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+  - apiGroups: [ringrift.dev]
+    resources: [engines, gauntlets, jobs, runnerpools, tournaments]
+    verbs: [get, list, watch]
+{{- end }}

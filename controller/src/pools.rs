@@ -1,0 +1,342 @@
+//! Keeps the pods of each RunnerPool: one Deployment, whose number of replicas follows the work.
+//!
+//! Once a second the controller tells the agents why pools lack runners, and gets the work of all pools in return. So the API
+//! server sees a pool grow and shrink, and never a task.
+
+mod deployment;
+mod diagnosis;
+mod plan;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use deployment::LABEL;
+use futures::StreamExt as _;
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::core::v1::{Pod, PodTemplate};
+use kube::api::{Api, Patch, PatchParams};
+use kube::core::DeserializeGuard;
+use kube::runtime::reflector::{ObjectRef, Store};
+use plan::{Memory, Plan, Sight, Trouble};
+use ringrift_client::ClientError;
+use ringrift_crds::RunnerPool;
+use ringrift_crds::condition::Reason;
+use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacle, PoolObstacles, Pools};
+use serde_json::json;
+use tracing::{debug, info, warn};
+
+use crate::context::Context;
+use crate::server::{self, FIELD_MANAGER, ServerError, in_time, name_of, namespace_of};
+use crate::summary::{cut, is_news};
+
+/// Time between two rounds, unless a run is submitted.
+const ROUND_PERIOD: Duration = Duration::from_secs(1);
+/// The shortest time between two rounds, however many runs are submitted.
+const ROUND_PAUSE_MIN: Duration = Duration::from_millis(200);
+/// Pools that are handled at the same time.
+const POOLS_AT_ONCE_MAX: usize = 8;
+/// Time between two readings of the keys that sign the tokens of pods.
+const KEYS_PERIOD: Duration = Duration::from_secs(60);
+/// Time between two statuses of a pool with the same state and reason, and between two tries of a call that was refused.
+const CALM_PERIOD: Duration = Duration::from_secs(10);
+/// Obstacles that the agents are told, and the bytes of each sentence: together they fit into one request.
+const OBSTACLES_MAX: usize = 1_000;
+const MESSAGE_BYTES_MAX: usize = 700;
+/// Kubernetes deletes the pod with the lowest cost first when a Deployment shrinks.
+const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
+
+struct Keeper<'a> {
+    context: &'a Context,
+    pools: Store<DeserializeGuard<RunnerPool>>,
+    deployments: Store<Deployment>,
+    pods: Store<Pod>,
+    /// By the uids of the pools.
+    memories: BTreeMap<String, Memory>,
+    obstacles: PoolObstacles,
+    /// The cluster that got the keys, and when.
+    keys_told: Option<(String, Duration)>,
+}
+
+/// Keeps all pools of this installation. Returns only if a watch ends.
+pub(crate) async fn keep(context: &Context) {
+    let (kube, namespace) = (&context.kube, context.settings.watch_namespace.as_deref());
+    let (pools, of_pools) = server::watch(server::within(kube, namespace), None);
+    let (deployments, of_deployments) = server::watch(server::within(kube, namespace), Some(LABEL));
+    let (pods, of_pods) = server::watch(server::within(kube, namespace), Some(LABEL));
+    let (memories, obstacles, keys_told) = Default::default();
+    let keeper = Keeper { context, pools, deployments, pods, memories, obstacles, keys_told };
+    tokio::select! {
+        () = server::follow(of_pools) => {}
+        () = server::follow(of_deployments) => {}
+        () = server::follow(of_pods) => {}
+        () = keeper.run() => {}
+    }
+}
+
+impl Keeper<'_> {
+    async fn run(mut self) {
+        let filled = tokio::try_join!(
+            self.pools.wait_until_ready(),
+            self.deployments.wait_until_ready(),
+            self.pods.wait_until_ready()
+        );
+        while filled.is_ok() {
+            // The probe and the statuses of the runs tell of agents that are away.
+            if let Err(error) = self.round().await {
+                debug!(%error, "cannot read the work of the pools");
+            }
+            tokio::time::sleep(ROUND_PAUSE_MIN).await;
+            let _is_due = tokio::time::timeout(
+                ROUND_PERIOD - ROUND_PAUSE_MIN,
+                self.context.pool_has_work.notified(),
+            )
+            .await;
+        }
+    }
+
+    async fn round(&mut self) -> Result<(), ClientError> {
+        let Pools { cluster_id, pools: mut loads } =
+            self.context.agents.put("/pools", &self.obstacles).await?;
+        let mut pools: Vec<RunnerPool> =
+            self.pools.state().iter().filter_map(|pool| pool.0.clone().ok()).collect();
+        pools.retain(|pool| {
+            let summary = pool.status.as_ref().map(|status| &status.summary);
+            self.context.serves(&pool.spec.cluster_name, summary)
+                && pool.metadata.deletion_timestamp.is_none()
+        });
+        // Without keys a runner ends after its start, and its pool shows that. Pools must still shrink.
+        if !pools.is_empty()
+            && let Err(error) = self.tell_keys(&cluster_id).await
+        {
+            warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
+        }
+        let mut pods: BTreeMap<String, Vec<Arc<Pod>>> = BTreeMap::new();
+        for pod in
+            self.pods.state().into_iter().filter(|pod| pod.metadata.deletion_timestamp.is_none())
+        {
+            let pool = pod
+                .metadata
+                .labels
+                .as_ref()
+                .and_then(|labels| labels.get(LABEL))
+                .cloned()
+                .unwrap_or_default();
+            pods.entry(format!("{}:{pool}", namespace_of(&pod.metadata))).or_default().push(pod);
+        }
+        let mut memories = std::mem::take(&mut self.memories);
+        let mut looks = Vec::new();
+        for pool in pools {
+            let name = full_name(&pool);
+            let object =
+                ObjectRef::new(&deployment::name(&pool)).within(namespace_of(&pool.metadata));
+            let memory = pool.metadata.uid.as_ref().and_then(|uid| memories.remove(uid));
+            let memory = memory.unwrap_or_else(|| Memory::new(self.context.clock.monotonic()));
+            let (load, pods) =
+                (loads.remove(&name).unwrap_or_default(), pods.remove(&name).unwrap_or_default());
+            looks.push(look(
+                self.context,
+                Sight { deployment: self.deployments.get(&object), pool, pods, load },
+                memory,
+                &cluster_id,
+            ));
+        }
+        let looked: Vec<_> =
+            futures::stream::iter(looks).buffer_unordered(POOLS_AT_ONCE_MAX).collect().await;
+        let mut troubles = missing(loads);
+        for (pool, memory, trouble) in looked {
+            troubles.extend(trouble.map(|trouble| (full_name(&pool), trouble)));
+            self.memories.insert(pool.metadata.uid.unwrap_or_default(), memory);
+        }
+        self.context.metrics.pools_seen(troubles.iter().map(|(_, trouble)| trouble.reason));
+        let obstacle = |(name, Trouble { reason, message })| {
+            (
+                name,
+                PoolObstacle {
+                    reason: reason.to_string(),
+                    message: cut(&message, MESSAGE_BYTES_MAX),
+                },
+            )
+        };
+        self.obstacles.obstacles = troubles.into_iter().take(OBSTACLES_MAX).map(obstacle).collect();
+        Ok(())
+    }
+
+    /// Gives the agents the keys with which they check the tokens of runners.
+    async fn tell_keys(
+        &mut self,
+        cluster_id: &str,
+    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+        let now = self.context.clock.monotonic();
+        if self
+            .keys_told
+            .as_ref()
+            .is_some_and(|(told, at)| told == cluster_id && now.saturating_sub(*at) < KEYS_PERIOD)
+        {
+            return Ok(());
+        }
+        let mut request = axum::http::Request::new(Vec::new());
+        *request.uri_mut() = axum::http::Uri::from_static("/openid/v1/jwks");
+        let keys: PodKeys = in_time(self.context.kube.request(request)).await?;
+        self.context.agents.put::<_, PodKeys>("/pools/keys", &keys).await?;
+        self.keys_told = Some((cluster_id.to_owned(), now));
+        Ok(())
+    }
+}
+
+/// The name of a pool among the agents, such as `lab:gpu`.
+fn full_name(pool: &RunnerPool) -> String {
+    format!("{}:{}", namespace_of(&pool.metadata), name_of(&pool.metadata))
+}
+
+/// The troubles of pools that have runs and no object.
+fn missing(loads: BTreeMap<String, PoolLoad>) -> Vec<(String, Trouble)> {
+    let trouble = Trouble::new(
+        Reason::PoolMissing,
+        "no RunnerPool of this name is served by this installation; create it",
+    );
+    loads
+        .into_iter()
+        .filter(|(_, load)| load.runs > 0)
+        .map(|(name, _)| (name, trouble.clone()))
+        .collect()
+}
+
+/// Scales one pool and writes its status. Returns its trouble.
+async fn look(
+    context: &Context,
+    sight: Sight,
+    mut memory: Memory,
+    cluster_id: &str,
+) -> (RunnerPool, Memory, Option<Trouble>) {
+    let now = context.clock.monotonic();
+    let plan = plan::plan(&sight, &mut memory, now);
+    let (pool, is_calm) =
+        (&sight.pool, |since: &Duration| now.saturating_sub(*since) < CALM_PERIOD);
+    let pools = server::beside::<RunnerPool>(&context.kube, &pool.metadata);
+    // The first status claims the pool for this installation.
+    let is_ours = pool.status.as_ref().is_some_and(|status| status.summary.controller.is_some());
+    if is_ours && !memory.refusal.as_ref().is_some_and(|(at, _)| is_calm(at)) {
+        let applied = scale(context, &sight, &plan, &mut memory, cluster_id).await;
+        memory.refusal = applied.err().map(|error| (now, diagnosis::refusal(&error)));
+    }
+    let mut trouble = memory
+        .refusal
+        .as_ref()
+        .map(|(_, it)| it.clone())
+        .or_else(|| diagnosis::diagnose(&sight, &plan));
+    if let Some(trouble) = trouble.as_mut().filter(|trouble| trouble.reason == Reason::KueueWaiting)
+    {
+        if !memory.of_kueue.as_ref().is_some_and(|(at, _)| is_calm(at)) {
+            memory.of_kueue =
+                diagnosis::ask_kueue(&context.kube, &sight).await.map(|words| (now, words));
+        }
+        trouble.message.extend(memory.of_kueue.iter().flat_map(|(_, words)| [": ", words]));
+    }
+    let before = pool.status.clone().unwrap_or_default();
+    let mut after = plan::status(&sight, &plan, trouble.as_ref(), context.clock.wall());
+    after.summary.controller = Some(context.installation.name.clone());
+    let written = if plan.is_forsaken {
+        server::delete(&pools, &pool.metadata).await
+    } else if is_news(&before.summary, &after.summary)
+        || before != after && !is_calm(&memory.written)
+    {
+        memory.written = now;
+        context.metrics.status_written("runnerpool");
+        server::write_status(&pools, &pool.metadata, FIELD_MANAGER, &after).await
+    } else {
+        Ok(())
+    };
+    if let Err(error) = written {
+        debug!(pool = full_name(pool), %error, "cannot write a pool");
+    }
+    (sight.pool, memory, trouble)
+}
+
+/// Applies the Deployment if it differs from the plan.
+async fn scale(
+    context: &Context,
+    sight: &Sight,
+    plan: &Plan,
+    memory: &mut Memory,
+    cluster_id: &str,
+) -> Result<(), ServerError> {
+    let (pool, namespace, now) =
+        (&sight.pool, namespace_of(&sight.pool.metadata), context.clock.monotonic());
+    let deployments: Api<Deployment> = Api::namespaced(context.kube.clone(), namespace);
+    let base = match (&pool.spec.pod_template_name, &memory.base) {
+        (None, _) => None,
+        (Some(name), Some((at, base)))
+            if name == name_of(&base.metadata) && now.saturating_sub(*at) < CALM_PERIOD =>
+        {
+            base.template.clone()
+        }
+        (Some(name), _) => {
+            let base =
+                in_time(Api::<PodTemplate>::namespaced(context.kube.clone(), namespace).get(name))
+                    .await;
+            // A pool whose template has gone must still give its GPUs back.
+            if base.is_err() && plan.replicas < sight.replicas() {
+                let fewer = Patch::Merge(json!({ "spec": { "replicas": plan.replicas } }));
+                in_time(deployments.patch(
+                    &deployment::name(pool),
+                    &PatchParams::default(),
+                    &fewer,
+                ))
+                .await?;
+            }
+            let base = base?;
+            memory.base.insert((now, base)).1.template.clone()
+        }
+    };
+    let mut runner = deployment::RunnerSetup {
+        image: &context.settings.pools.runner_image,
+        agents: context.settings.agents.join(","),
+        authorities: &context.authorities,
+        cluster_id,
+        log_format: context.settings.log_format.to_string(),
+    };
+    // An upgrade of RingRift must not stop a task of a month, so a busy pool keeps its runner.
+    if let Some(present) = sight.deployment.as_deref().filter(|_| plan.busy > 0) {
+        runner.keep(present);
+    }
+    let wanted = deployment::build(pool, base, &runner, plan.replicas);
+    if sight.deployment.as_deref().is_some_and(|present| deployment::is_as(present, &wanted)) {
+        return Ok(());
+    }
+    if (1..sight.replicas()).contains(&plan.replicas) {
+        mark_busy(context, sight).await?;
+    }
+    in_time(deployments.patch(
+        &deployment::name(pool),
+        &PatchParams::apply(FIELD_MANAGER).force(),
+        &Patch::Apply(&wanted),
+    ))
+    .await?;
+    info!(pool = full_name(pool), replicas = plan.replicas, "pool applied");
+    Ok(())
+}
+
+/// Lets Kubernetes delete idle pods first. A busy pod that it deletes anyway gives its items back.
+async fn mark_busy(context: &Context, sight: &Sight) -> Result<(), ServerError> {
+    let pods: Api<Pod> = Api::namespaced(context.kube.clone(), namespace_of(&sight.pool.metadata));
+    for pod in &sight.pods {
+        let cost = if sight.held_by(pod) > Some(0) { "1" } else { "0" };
+        if pod
+            .metadata
+            .annotations
+            .as_ref()
+            .and_then(|it| it.get(DELETION_COST))
+            .map_or("0", String::as_str)
+            != cost
+        {
+            let patch =
+                Patch::Merge(json!({ "metadata": { "annotations": { DELETION_COST: cost } } }));
+            in_time(pods.patch_metadata(name_of(&pod.metadata), &PatchParams::default(), &patch))
+                .await?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,231 @@
+//! The Deployment of a pool. Its pods meet the profile `restricted` of the Pod Security Standards, unless the pool asks for root.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::core::v1::PodTemplateSpec;
+use kube::Resource as _;
+use ringrift_crds::RunnerPool;
+use ringrift_crds::pool::{KUEUE_QUEUE, RunnerPoolSpec};
+use ringrift_trust::pin::digest_of;
+use ringrift_wire::manifest::number;
+use ringrift_wire::pool::audience;
+use serde_json::{Value, json};
+
+use super::full_name;
+use crate::server::name_of;
+
+/// The label of Deployments and pods, with the name of their pool.
+pub(super) const LABEL: &str = "ringrift.dev/pool";
+/// The annotation with the digest of all that the controller has applied, but for the replicas.
+const DIGEST: &str = "ringrift.dev/digest";
+const INSTALLER: &str = "install-runner";
+/// The user of pods whose pool names none: that of distroless images.
+const USER: i64 = 65_532;
+/// The kubelet renews a token after four fifths of its life. So an outage of the API server may last almost five hours.
+const TOKEN_SECONDS: u32 = 86_400;
+
+/// The settings that come from the installation.
+pub(super) struct RunnerSetup<'a> {
+    pub(super) image: &'a str,
+    /// Addresses with commas between them.
+    pub(super) agents: String,
+    pub(super) authorities: &'a [String],
+    pub(super) cluster_id: &'a str,
+    pub(super) log_format: String,
+}
+
+pub(super) fn name(pool: &RunnerPool) -> String {
+    format!("ringrift-{}", name_of(&pool.metadata))
+}
+
+impl<'a> RunnerSetup<'a> {
+    /// Takes over the setup of a Deployment, so that its pods stay. Only the authorities cannot stay: without the new ones,
+    /// its runners would lose the voters when the secret changes.
+    pub(super) fn keep(&mut self, present: &'a Deployment) {
+        let Some(pod) = present.spec.as_ref().and_then(|spec| spec.template.spec.as_ref()) else {
+            return;
+        };
+        let installer =
+            pod.init_containers.iter().flatten().find(|container| container.name == INSTALLER);
+        self.image = installer.and_then(|it| it.image.as_deref()).unwrap_or(self.image);
+        let runner = pod.containers.iter().filter(|container| container.name == "runner");
+        for word in runner.flat_map(|container| container.command.iter().flatten()) {
+            match word.split_once('=') {
+                Some(("--agents", agents)) => agents.clone_into(&mut self.agents),
+                Some(("--log-format", format)) => format.clone_into(&mut self.log_format),
+                Some(_) | None => {}
+            }
+        }
+    }
+}
+
+/// Whether a Deployment is the one that [`build`] has returned.
+pub(super) fn is_as(present: &Deployment, wanted: &Value) -> bool {
+    let digest =
+        present.metadata.annotations.as_ref().and_then(|annotations| annotations.get(DIGEST));
+    json!(digest) == wanted["metadata"]["annotations"][DIGEST]
+        && json!(present.spec.as_ref().and_then(|spec| spec.replicas)) == wanted["spec"]["replicas"]
+}
+
+/// `base` is the content of the pool's PodTemplate.
+pub(super) fn build(
+    pool: &RunnerPool,
+    base: Option<PodTemplateSpec>,
+    runner: &RunnerSetup<'_>,
+    replicas: u32,
+) -> Value {
+    let selector = json!({ LABEL: name_of(&pool.metadata) });
+    let mut labels = json!({ "app.kubernetes.io/name": "ringrift-runner", "app.kubernetes.io/managed-by": "ringrift-controller" });
+    merge(&mut labels, selector.clone());
+    let mut template = json!({
+        // Its volumes hold nothing that must stay, so they must not keep a node from being removed.
+        "metadata": { "annotations": { "cluster-autoscaler.kubernetes.io/safe-to-evict": "true" } },
+        "spec": pod(pool, runner),
+    });
+    // A PodTemplate must name an image, and the pool decides about that.
+    let mut base = base.unwrap_or_default();
+    let containers = base.spec.iter_mut().flat_map(|spec| &mut spec.containers);
+    for container in containers.filter(|container| container.name == "runner") {
+        (container.image, container.command, container.args) = (None, None, None);
+        (container.image_pull_policy, container.termination_message_policy) = (None, None);
+    }
+    merge(&mut template, json!(base));
+    merge(&mut template, json!({ "metadata": { "labels": labels } }));
+    merge(&mut labels, json!({ KUEUE_QUEUE: pool.spec.kueue_queue_name }));
+    let mut deployment = json!({});
+    merge(
+        &mut deployment,
+        json!({
+            "apiVersion": "apps/v1",
+            "kind": "Deployment",
+            "metadata": { "name": name(pool), "labels": labels, "ownerReferences": [pool.controller_owner_ref(&())] },
+            // New pods would wait for the GPUs of the old ones.
+            "spec": { "selector": { "matchLabels": selector }, "strategy": { "type": "Recreate" }, "revisionHistoryLimit": 0, "template": template },
+        }),
+    );
+    let digest = hex::encode(&digest_of(deployment.to_string().as_bytes())[..8]);
+    merge(
+        &mut deployment,
+        json!({ "metadata": { "annotations": { DIGEST: digest } }, "spec": { "replicas": replicas } }),
+    );
+    deployment
+}
+
+fn pod(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Value {
+    let spec = &pool.spec;
+    let user = spec.run_as_user.unwrap_or(USER);
+    let security =
+        json!({ "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] } });
+    let limits: BTreeMap<_, _> = spec.resources.iter().filter(|(name, _)| *name != "cpu").collect();
+    let resources = json!({ "requests": spec.resources, "limits": limits });
+    let claim = spec.resource_claim_template_name.as_ref();
+    let mut with_claim = resources.clone();
+    merge(&mut with_claim, json!({ "claims": claim.map(|_| [json!({ "name": "devices" })]) }));
+    let own = json!({ "name": "RINGRIFT_POD", "valueFrom": { "fieldRef": { "fieldPath": "metadata.name" } } });
+    let token = json!({ "audience": audience(runner.cluster_id, name_of(&pool.metadata)), "expirationSeconds": TOKEN_SECONDS, "path": "token" });
+    json!({
+        "automountServiceAccountToken": spec.service_account_name.is_some(),
+        "serviceAccountName": spec.service_account_name,
+        "enableServiceLinks": false,
+        "nodeSelector": spec.node_selector,
+        "tolerations": spec.tolerations,
+        "runtimeClassName": spec.runtime_class_name,
+        "priorityClassName": spec.priority_class_name,
+        "imagePullSecrets": spec.image_pull_secret_names.iter().map(|name| json!({ "name": name })).collect::<Value>(),
+        "resourceClaims": claim.map(|name| [json!({ "name": "devices", "resourceClaimTemplateName": name })]),
+        "securityContext": { "runAsNonRoot": user != 0, "runAsUser": user, "seccompProfile": { "type": "RuntimeDefault" } },
+        "initContainers": [{
+            "name": INSTALLER,
+            "image": runner.image,
+            "command": ["/bin/ringrift-agent", "runner", "install", "/ringrift/bin"],
+            // A quota demands them of every container, and those of an init container do not add to the others.
+            "resources": resources,
+            "securityContext": security,
+            "terminationMessagePolicy": "FallbackToLogsOnError",
+            "volumeMounts": [{ "name": "ringrift-bin", "mountPath": "/ringrift/bin" }],
+        }],
+        "containers": [{
+            "name": "runner",
+            "image": spec.image,
+            "imagePullPolicy": spec.image_pull_policy,
+            "command": command(pool, runner),
+            "env": std::iter::once(own).chain(spec.env.iter().map(|variable| json!(variable))).collect::<Value>(),
+            "resources": with_claim,
+            "securityContext": security,
+            "terminationMessagePolicy": "FallbackToLogsOnError",
+            "volumeMounts": [
+                { "name": "ringrift-bin", "mountPath": "/ringrift/bin", "readOnly": true },
+                { "name": "ringrift-token", "mountPath": "/ringrift/token", "readOnly": true },
+                { "name": "ringrift-work", "mountPath": "/ringrift/work" },
+            ],
+        }],
+        "volumes": [
+            { "name": "ringrift-bin", "emptyDir": {} },
+            { "name": "ringrift-token", "projected": { "sources": [{ "serviceAccountToken": token }] } },
+            { "name": "ringrift-work", "emptyDir": { "sizeLimit": spec.scratch } },
+        ],
+    })
+}
+
+fn command(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Vec<String> {
+    let RunnerPoolSpec { resources, slots_per_runner, .. } = &pool.spec;
+    let [cpu, memory] = ["cpu", "memory"].map(|name| json!(resources.get(name)));
+    let gpus = resources
+        .iter()
+        .find(|(name, _)| name.ends_with("/gpu"))
+        .and_then(|(_, gpus)| number::milli(&json!(gpus)));
+    let fixed = [
+        "/ringrift/bin/ringrift-agent",
+        "runner",
+        "serve",
+        "--pod=$(RINGRIFT_POD)",
+        "--token-file=/ringrift/token/token",
+        "--data-dir=/ringrift/work",
+    ];
+    let mut words = fixed.map(str::to_owned).to_vec();
+    words.extend([
+        format!("--pool={}", full_name(pool)),
+        format!("--slots={slots_per_runner}"),
+        format!("--agents={}", runner.agents),
+        format!("--log-format={}", runner.log_format),
+    ]);
+    words.extend(runner.authorities.iter().map(|key| format!("--authority={key}")));
+    words.extend(number::milli(&cpu).map(|milli| format!("--cpu-milli={milli}")));
+    words.extend(number::mebibytes(&memory).map(|mib| format!("--memory-mib={mib}")));
+    words.extend(gpus.map(|milli| format!("--gpus={}", milli / 1_000)));
+    words
+}
+
+/// Writes `more` over `base`. Nulls are left out, and entries of lists are merged if they have the same name.
+fn merge(base: &mut Value, more: Value) {
+    match more {
+        Value::Null => {}
+        Value::Object(fields) => {
+            if !base.is_object() {
+                *base = json!({});
+            }
+            for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_null()) {
+                merge(&mut base[name], value);
+            }
+        }
+        Value::Array(entries) => {
+            let mut list = if let Value::Array(list) = base.take() { list } else { Vec::new() };
+            for entry in entries {
+                // A volume may be mounted at several paths.
+                let is_same = |known: &Value| {
+                    entry["name"].is_string()
+                        && known["name"] == entry["name"]
+                        && known["mountPath"] == entry["mountPath"]
+                };
+                let at = list.iter().position(is_same).unwrap_or_else(|| {
+                    list.push(Value::Null);
+                    list.len() - 1
+                });
+                merge(&mut list[at], entry);
+            }
+            *base = Value::Array(list);
+        }
+        plain => *base = plain,
+    }
+}

@@ -1,0 +1,167 @@
+//! Decides about the number of a pool's pods, and sums the pool up, without any calls.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::core::v1::{Pod, PodTemplate};
+use k8s_openapi::jiff::Timestamp;
+use ringrift_core::queue::pool::{self, Backlog, Sizing};
+use ringrift_core::time::Span;
+use ringrift_crds::RunnerPool;
+use ringrift_crds::condition::{ConditionType, Reason, State};
+use ringrift_crds::pool::{AUTOMATIC, RunnerCounts, RunnerPoolStatus, Runners};
+use ringrift_wire::pool::PoolLoad;
+
+use super::full_name;
+use crate::server::name_of;
+use crate::summary::{Summing, count};
+
+/// A pool that the controller has made is deleted after this time without a run.
+const UNUSED_MAX: Duration = Duration::from_secs(3_600);
+
+/// A pool as the API server and the agents show it now.
+pub(super) struct Sight {
+    pub(super) pool: RunnerPool,
+    pub(super) deployment: Option<Arc<Deployment>>,
+    /// Without those that are being deleted.
+    pub(super) pods: Vec<Arc<Pod>>,
+    pub(super) load: PoolLoad,
+}
+
+impl Sight {
+    pub(super) fn replicas(&self) -> u32 {
+        self.deployment.as_ref().and_then(|it| it.spec.as_ref()?.replicas).map_or(0, whole)
+    }
+
+    /// The items that the runner of a pod holds; `None` if the agents do not know it.
+    pub(super) fn held_by(&self, pod: &Pod) -> Option<u64> {
+        self.load
+            .runners
+            .get(pool::runner(&full_name(&self.pool), name_of(&pod.metadata))?.as_str())
+            .copied()
+    }
+}
+
+/// A cause in one word and one sentence.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Trouble {
+    pub(super) reason: Reason,
+    pub(super) message: String,
+}
+
+impl Trouble {
+    pub(super) fn new(reason: Reason, message: impl Into<String>) -> Self {
+        Self { reason, message: message.into() }
+    }
+}
+
+/// The controller's memory of a pool. The times are those of its monotonic clock.
+pub(super) struct Memory {
+    /// The last time that the work needed all ready pods, and that the pool had a run.
+    needed: Duration,
+    used: Duration,
+    pub(super) written: Duration,
+    /// Why the Deployment could not be applied.
+    pub(super) refusal: Option<(Duration, Trouble)>,
+    /// Kueue's reason for a pod that waits.
+    pub(super) of_kueue: Option<(Duration, String)>,
+    pub(super) base: Option<(Duration, PodTemplate)>,
+}
+
+impl Memory {
+    pub(super) const fn new(now: Duration) -> Self {
+        Self {
+            needed: now,
+            used: now,
+            written: Duration::ZERO,
+            refusal: None,
+            of_kueue: None,
+            base: None,
+        }
+    }
+}
+
+/// The decision about a pool.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Plan {
+    pub(super) replicas: u32,
+    pub(super) ready: u32,
+    pub(super) busy: u32,
+    /// Whether the pool itself is to be deleted.
+    pub(super) is_forsaken: bool,
+}
+
+/// A pool grows at once. Pods that have not started go at once too, and ready ones after `idleSeconds`.
+pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
+    let (spec, PoolLoad { runs, slots, slots_untimed, work_ms, runners: _ }) =
+        (&sight.pool.spec, &sight.load);
+    let Runners { min, max, idle_seconds, start_together } = spec.runners;
+    let held = sight.pods.iter().filter_map(|pod| sight.held_by(pod));
+    let (ready, busy) =
+        held.fold((0, 0), |(ready, busy), held| (ready + 1, busy + u32::from(held > 0)));
+    let sizing = Sizing {
+        min: whole(min),
+        max: if spec.suspend { 0 } else { whole(max) },
+        slots: whole(spec.slots_per_runner),
+        target_wait: Span::seconds(whole(spec.target_wait_seconds).into()),
+        start_together: whole(start_together),
+    };
+    let backlog =
+        Backlog { runs: *runs, slots: *slots, slots_untimed: *slots_untimed, work: Span(*work_ms) };
+    let (needed, present) = (sizing.runners(&backlog, ready, busy), ready.min(sight.replicas()));
+    if needed >= present {
+        memory.needed = now;
+    }
+    if *runs > 0 || sight.replicas() > 0 {
+        memory.used = now;
+    }
+    let lingers =
+        now.saturating_sub(memory.needed) < Duration::from_secs(whole(idle_seconds).into());
+    let is_automatic =
+        sight.pool.metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(AUTOMATIC));
+    Plan {
+        replicas: if lingers { needed.max(present).min(sizing.max) } else { needed },
+        ready,
+        busy,
+        is_forsaken: is_automatic && now.saturating_sub(memory.used) >= UNUSED_MAX,
+    }
+}
+
+pub(super) fn status(
+    sight: &Sight,
+    plan: &Plan,
+    trouble: Option<&Trouble>,
+    now: Timestamp,
+) -> RunnerPoolStatus {
+    let Plan { replicas, ready, busy, is_forsaken: _ } = *plan;
+    let (state, reason) = match trouble.map(|trouble| trouble.reason) {
+        Some(Reason::PoolSuspended) => (State::Suspended, Reason::PoolSuspended),
+        Some(reason) if reason.stalls() => (State::Stalled, reason),
+        Some(reason) => (State::Scaling, reason),
+        None if replicas == 0 => (State::Idle, Reason::ScaledToZero),
+        None if ready < replicas => (State::Scaling, Reason::RunnersStarting),
+        None => (State::Steady, Reason::RunnersReady),
+    };
+    let cause = trouble.map(|trouble| format!("; {}", trouble.message)).unwrap_or_default();
+    let message = format!("{ready} of {replicas} runners are ready{cause}");
+    let before = sight.pool.status.clone().unwrap_or_default();
+    let mut summing = Summing::new(
+        &before.summary,
+        sight.pool.metadata.generation,
+        (state, reason, &message),
+        now,
+    );
+    summing.tell(ConditionType::Available, Some(ready > 0));
+    summing.flag(ConditionType::Stalled, state == State::Stalled);
+    RunnerPoolStatus {
+        summary: summing.summary,
+        runners: RunnerCounts { desired: replicas.into(), ready: ready.into(), busy: busy.into() },
+        backlog: count(sight.load.slots),
+    }
+}
+
+/// The schema allows no negative number.
+fn whole(number: i32) -> u32 {
+    u32::try_from(number).unwrap_or(0)
+}

@@ -1,0 +1,171 @@
+//! From an object to its run and its pool.
+
+use super::*;
+
+#[test]
+fn a_gauntlet_is_told_in_the_agents_words() {
+    let valid = submit_of(&gauntlet()).unwrap();
+    assert_eq!((valid.run_id, valid.queue.as_str()), (format!("gauntlet-{UID}"), "research"));
+    let RunSpec::Gauntlet(spec) = valid.spec else { panic!("a gauntlet") };
+    assert_eq!(spec.candidate.limit, Limit::Nodes(1_000));
+    assert_eq!(spec.baselines[0].limit, Limit::Depth(3));
+    assert_eq!(spec.baselines[0].argv, ["/bin/engine", "--uci"]);
+    assert_eq!(spec.baselines[0].options["Hash"], "16");
+    assert_eq!((spec.stop.pairs_min, spec.stop.pairs_max), (Some(2), 9));
+    assert_eq!((spec.stop.elo0_milli, spec.stop.elo1_milli), (-5_000, 5_000));
+    assert_eq!(spec.stop.model, Model::Logistic);
+    let asked = Resources {
+        cpu: 0.5,
+        memory_mib: 64,
+        gpus: 2.0,
+        disk_free_mib: 9,
+        gpu_memory_mib: 100,
+        stay_seconds: 60,
+    };
+    assert_eq!(spec.resources, asked);
+}
+
+#[test]
+fn defaults_are_those_of_the_agents() {
+    let given: Gauntlet = object(
+        "
+        metadata: {name: g}
+        spec:
+          candidate: {name: new, command: [own], limit: {nodes: 1}}
+          baselines: [{name: old, command: [own], limit: {nodes: 1}}]
+        ",
+    );
+    let RunSpec::Gauntlet(spec) = submit_of(&given).unwrap().spec else { panic!("a gauntlet") };
+    assert_eq!(spec.play, ringrift_wire::run::Play::default());
+    assert_eq!(spec.stop, ringrift_wire::run::Stop::default());
+    assert_eq!(spec.resources, Resources::default());
+    let given: Job = object("{metadata: {name: j}, spec: {template: {command: [/bin/true]}}}");
+    assert_eq!(submit_of(&given).unwrap().queue, ringrift_wire::run::default_queue());
+    let by_agents = serde_json::json!({ "argv": ["/bin/true"] });
+    let by_agents: ringrift_wire::run::JobSpec = serde_json::from_value(by_agents).unwrap();
+    assert_eq!(submit_of(&given).unwrap().spec, RunSpec::Job(by_agents));
+}
+
+#[test]
+fn what_the_agents_could_not_take_is_refused_by_the_fields_name() {
+    let mut given = gauntlet();
+    given.spec.baselines[0].limit.nodes = Some(5);
+    let refused = submit_of(&given).unwrap_err().to_string();
+    assert!(refused.starts_with("spec.baselines[0].limit: must have exactly one of"), "{refused}");
+    let mut given = gauntlet();
+    given.spec.play.opening_plies = -1;
+    let refused = submit_of(&given).unwrap_err().to_string();
+    assert!(
+        refused.starts_with("spec.play.openingPlies: invalid value: integer `-1`"),
+        "{refused}"
+    );
+    let mut given = gauntlet();
+    given.spec.control.resources.gpu = Some(Amount::Whole(-1));
+    let refused = submit_of(&given).unwrap_err().to_string();
+    assert!(refused.starts_with("spec.resources.gpu: is -1"), "{refused}");
+}
+
+#[test]
+fn each_kind_says_what_its_items_reserve() {
+    let asked = Resources { memory_mib: 32, gpus: 0.25, ..Resources::default() };
+    let given: Job = object(
+        "
+        metadata: {name: j}
+        spec: {template: {command: [/bin/true]}, resources: {memory: 32Mi, gpu: 250m}}
+        ",
+    );
+    let RunSpec::Job(spec) = submit_of(&given).unwrap().spec else { panic!("a job") };
+    assert_eq!(spec.resources, asked);
+    let given: Tournament = object(
+        "
+        metadata: {name: t}
+        spec:
+          contestants: [{name: a, command: [own], limit: {nodes: 1}}, {name: b, command: [own], limit: {nodes: 1}}]
+          resources: {memory: 32Mi, gpu: 250m}
+        ",
+    );
+    let RunSpec::Tournament(spec) = submit_of(&given).unwrap().spec else { panic!("a tournament") };
+    assert_eq!(spec.resources, asked);
+}
+
+#[test]
+fn the_examples_are_what_the_definitions_accept() {
+    fn check<K>(text: &str, finds: impl Fn(&RunSpec) -> bool)
+    where
+        K: Kind + kube::CustomResourceExt + serde::Serialize,
+    {
+        let example: K = object(text);
+        kube::core::cel::validate_cel(&example).expect("the rules hold");
+        assert!(finds(&submit_of(&example).expect("a run").spec));
+    }
+    check::<Gauntlet>(
+        include_str!("../../../../examples/gauntlet.yaml"),
+        |spec| matches!(spec, RunSpec::Gauntlet(spec) if spec.baselines.len() == 2),
+    );
+    check::<Job>(
+        include_str!("../../../../examples/job.yaml"),
+        |spec| matches!(spec, RunSpec::Job(spec) if spec.completions == 20),
+    );
+    check::<Tournament>(
+        include_str!("../../../../examples/tournament.yaml"),
+        |spec| matches!(spec, RunSpec::Tournament(spec) if spec.contestants.len() == 3),
+    );
+}
+
+#[test]
+fn objects_of_one_shape_share_a_pool_and_their_secrets_go_to_its_pods() {
+    let built = |spec: &str, flags: &str| {
+        let job: Job = object(&format!("{{metadata: {{name: j, namespace: lab}}, spec: {spec}}}"));
+        build::build(job, Referenced::default(), &settings(flags)).unwrap()
+    };
+    let rich = "{template: {image: 'ghcr.io/lab/self-play:2', command: [play], env: [{name: KEY, valueFrom: {secretKeyRef: {name: s3, key: k}}}]},
+                 resources: {cpu: 2, memory: 1Gi, gpu: 250m}, placement: {nodeLabels: {zone: a}}}";
+    let build::Built { submit, pool } = built(rich, "");
+    let (pool, RunSpec::Job(job)) = (pool.unwrap(), submit.spec) else { panic!("a job") };
+    assert!(
+        submit.pool.as_ref().unwrap().starts_with("lab:selfplay-")
+            && job.env.is_empty()
+            && job.labels.is_empty()
+    );
+    assert_eq!(
+        (pool.spec.slots_per_runner, pool.spec.env.len(), pool.spec.node_selector.len()),
+        (4, 1, 1)
+    );
+    assert_eq!(
+        serde_json::json!(pool.spec.resources),
+        serde_json::json!({ "cpu": "8000m", "memory": "4224Mi", "nvidia.com/gpu": "1" })
+    );
+    assert_eq!(built(&rich.replace("[play]", "[train]"), "").submit.pool, submit.pool);
+    assert_ne!(built(&rich.replace("1Gi", "2Gi"), "").submit.pool, submit.pool);
+
+    let plain = "{template: {command: [x]}}";
+    assert_eq!(built(plain, "").submit.pool, None, "the agents run it");
+    assert_eq!(built(plain, "--default-image ours").pool.unwrap().spec.image, "ours");
+    let named = built("{template: {command: [x]}, runnerPoolName: gpu}", "--default-image ours");
+    assert_eq!((named.submit.pool.as_deref(), named.pool), (Some("lab:gpu"), None));
+}
+
+#[test]
+fn contestants_take_what_they_lack_from_their_engines() {
+    let given: Tournament = object(
+        "{metadata: {name: t}, spec: {contestants: [{name: a, engineName: one, options: {Hash: '1'}, limit: {nodes: 1}},
+                                                    {name: b, engineName: two, limit: {nodes: 1}}]}}",
+    );
+    let built = |images: [&str; 2]| {
+        let engine = |image| {
+            serde_json::from_value(serde_json::json!({ "image": image, "command": ["fish"], "options": { "Hash": "9", "Threads": "2" } })).unwrap()
+        };
+        let engines =
+            [("one".to_owned(), engine(images[0])), ("two".to_owned(), engine(images[1]))].into();
+        build::build(given.clone(), Referenced { engines, ..Referenced::default() }, &settings(""))
+    };
+    let build::Built { submit, pool } = built(["sea", "sea"]).unwrap();
+    let RunSpec::Tournament(spec) = submit.spec else { panic!("a tournament") };
+    let first = &spec.contestants[0];
+    assert_eq!(
+        (&*first.argv[0], &*first.options["Hash"], &*first.options["Threads"]),
+        ("fish", "1", "2")
+    );
+    assert_eq!(pool.unwrap().spec.image, "sea");
+    assert_eq!(built(["sea", "lake"]).unwrap_err().field, "spec.image");
+}

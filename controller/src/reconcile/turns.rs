@@ -1,0 +1,148 @@
+//! Decides when an object is looked at again. A look writes at most one status, so this bounds the writes of progress for all
+//! objects together.
+//!
+//! Example: with 10 active objects, each has its turn every 2 s. With 1,000 it is every 50 s, so there are still only 20 looks a
+//! second. An object whose spec has changed, or whose run has ended, does not wait for its turn.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use kube::api::ObjectMeta;
+
+/// The shortest time between two turns of one object.
+const PERIOD_MIN: Duration = Duration::from_secs(2);
+/// The mean time between two turns of any objects, at least.
+const SPACING: Duration = Duration::from_millis(50);
+/// The shortest time between two new messages of a run that waits for the same reason. Its forecast changes each second.
+const REWORDING_PERIOD_MIN: Duration = Duration::from_secs(60);
+/// Objects that are remembered. Beyond it all are forgotten, which costs one look each.
+const OBJECTS_MAX: usize = 100_000;
+
+#[derive(Debug, Default)]
+struct Turn {
+    /// The namespace and the name of the object.
+    object: (String, String),
+    /// The generation that the last look saw, and the time of the next one.
+    booked: Option<(Option<i64>, Duration)>,
+    /// Whether its run has ended since the last look began.
+    is_woken: bool,
+    reworded: Option<Duration>,
+}
+
+/// The turns of all active objects, by the ids of their runs.
+#[derive(Debug, Default)]
+pub(crate) struct Turns(Mutex<HashMap<String, Turn>>);
+
+impl Turns {
+    /// Begins a look, or returns the time until the object's turn.
+    pub(super) fn begin(
+        &self,
+        run_id: &str,
+        metadata: &ObjectMeta,
+        now: Duration,
+    ) -> Result<(), Duration> {
+        let mut turns = self.turns();
+        if turns.len() >= OBJECTS_MAX {
+            turns.clear();
+        }
+        let turn = turns.entry(run_id.to_owned()).or_default();
+        match turn.booked {
+            Some((generation, due))
+                if generation == metadata.generation && now < due && !turn.is_woken =>
+            {
+                Err(due - now)
+            }
+            Some(_) | None => {
+                let object = (
+                    metadata.namespace.clone().unwrap_or_default(),
+                    metadata.name.clone().unwrap_or_default(),
+                );
+                *turn = Turn { object, reworded: turn.reworded, ..Turn::default() };
+                Ok(())
+            }
+        }
+    }
+
+    /// Ends a look, and returns the time until the next turn.
+    pub(super) fn book(&self, run_id: &str, generation: Option<i64>, now: Duration) -> Duration {
+        let mut turns = self.turns();
+        let period =
+            SPACING.saturating_mul(u32::try_from(turns.len()).unwrap_or(u32::MAX)).max(PERIOD_MIN);
+        if let Some(turn) = turns.get_mut(run_id) {
+            turn.booked = Some((generation, now.saturating_add(period)));
+        }
+        period
+    }
+
+    /// Lets the next look at the object of a run begin at once. Returns its namespace and its name.
+    pub(super) fn wake(&self, run_id: &str) -> Option<(String, String)> {
+        let mut turns = self.turns();
+        let turn = turns.get_mut(run_id)?;
+        turn.is_woken = true;
+        Some(turn.object.clone())
+    }
+
+    /// Returns whether a new message may be written now, and records that.
+    pub(super) fn may_reword(&self, run_id: &str, now: Duration) -> bool {
+        let mut turns = self.turns();
+        let is_due = |turn: &&mut Turn| {
+            turn.reworded.is_none_or(|last| now.saturating_sub(last) >= REWORDING_PERIOD_MIN)
+        };
+        turns.get_mut(run_id).filter(is_due).map(|turn| turn.reworded = Some(now)).is_some()
+    }
+
+    /// The object has ended, or was deleted.
+    pub(super) fn forget(&self, run_id: &str) {
+        self.turns().remove(run_id);
+    }
+
+    /// The number of active objects.
+    pub(super) fn len(&self) -> usize {
+        self.turns().len()
+    }
+
+    fn turns(&self) -> MutexGuard<'_, HashMap<String, Turn>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const AT: fn(u64) -> Duration = Duration::from_millis;
+
+    fn object(generation: i64) -> ObjectMeta {
+        ObjectMeta { generation: Some(generation), ..ObjectMeta::default() }
+    }
+
+    #[test]
+    fn an_object_waits_for_its_turn_unless_it_changed_or_its_run_ended() {
+        let turns = Turns::default();
+        turns.begin("a", &object(1), AT(0)).unwrap();
+        turns.book("a", Some(1), AT(0));
+        assert_eq!(turns.begin("a", &object(1), AT(300)), Err(AT(1_700)));
+        assert_eq!(turns.begin("a", &object(2), AT(300)), Ok(()));
+        assert!(turns.wake("a").is_some(), "the run ends during the look");
+        turns.book("a", Some(2), AT(300));
+        assert_eq!(turns.begin("a", &object(2), AT(301)), Ok(()));
+    }
+
+    #[test]
+    fn a_thousand_objects_get_twenty_turns_a_second() {
+        let turns = Turns::default();
+        let mut looks = 0;
+        // Each of them changes every second, for ten minutes.
+        for second in 0..600 {
+            let now = Duration::from_secs(second);
+            for id in (0..1_000).map(|number: u32| number.to_string()) {
+                if turns.begin(&id, &object(1), now).is_ok() {
+                    turns.book(&id, Some(1), now);
+                    looks += u32::from(now >= AT(100_000));
+                }
+            }
+        }
+        assert_eq!(looks, 20 * 500);
+    }
+}

@@ -1,0 +1,180 @@
+//! The calls to the API server that several kinds need: watches, and writes of statuses and finalizers.
+
+use std::fmt::Debug;
+use std::future::Future;
+use std::time::Duration;
+
+use futures::{Stream, StreamExt as _};
+use k8s_openapi::NamespaceResourceScope;
+use kube::Resource;
+use kube::api::{
+    Api, DeleteParams, ObjectMeta, PartialObjectMeta, Patch, PatchParams, Preconditions,
+};
+use kube::runtime::reflector::{self, Store};
+use kube::runtime::{WatchStreamExt as _, watcher};
+use ringrift_crds::FINALIZER;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use tracing::warn;
+
+/// Owns the fields that the controller writes.
+pub(crate) const FIELD_MANAGER: &str = "ringrift-controller";
+/// Longest time of one call. A slow API server must not hold up the looks at other objects.
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// Objects that are read at once when the controller starts. One with a book of openings has 240 KiB, so a
+/// page has 6 MiB at most.
+const PAGE_OBJECTS: u32 = 25;
+/// The annotation in which `kubectl apply` keeps a second copy of the spec.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// A kind of object that can be watched.
+pub(crate) trait Stored:
+    Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static
+{
+}
+
+impl<K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static>
+    Stored for K
+{
+}
+
+/// Why a call failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ServerError {
+    #[error("the API server did not answer within {} s", CALL_TIMEOUT.as_secs())]
+    Timeout,
+    #[error("{0}")]
+    Api(#[from] kube::Error),
+}
+
+/// Bounds the time of a call.
+pub(crate) async fn in_time<T>(
+    call: impl Future<Output = kube::Result<T>>,
+) -> Result<T, ServerError> {
+    Ok(tokio::time::timeout(CALL_TIMEOUT, call)
+        .await
+        .map_err(|_elapsed| ServerError::Timeout)??)
+}
+
+/// The objects of one namespace, or of all.
+pub(crate) fn within<K: Stored<Scope = NamespaceResourceScope>>(
+    kube: &kube::Client,
+    namespace: Option<&str>,
+) -> Api<K> {
+    match namespace {
+        Some(namespace) => Api::namespaced(kube.clone(), namespace),
+        None => Api::all(kube.clone()),
+    }
+}
+
+/// The objects of the object's own namespace, by their metadata.
+pub(crate) fn beside<K: Stored<Scope = NamespaceResourceScope>>(
+    kube: &kube::Client,
+    metadata: &ObjectMeta,
+) -> Api<PartialObjectMeta<K>> {
+    Api::namespaced(kube.clone(), namespace_of(metadata))
+}
+
+pub(crate) fn namespace_of(metadata: &ObjectMeta) -> &str {
+    metadata.namespace.as_deref().unwrap_or("default")
+}
+
+pub(crate) fn name_of(metadata: &ObjectMeta) -> &str {
+    metadata.name.as_deref().unwrap_or_default()
+}
+
+/// A copy of the objects with a label, or of all, and the stream of changed objects that keeps it fresh. The copy leaves out the
+/// large parts of the metadata.
+pub(crate) fn watch<K: Stored>(
+    api: Api<K>,
+    label: Option<&str>,
+) -> (Store<K>, impl Stream<Item = Result<K, watcher::Error>> + Send + use<K>) {
+    let (store, writer) = reflector::store();
+    let config = watcher::Config {
+        label_selector: label.map(str::to_owned),
+        ..watcher::Config::default().page_size(PAGE_OBJECTS)
+    };
+    let lighten = |object: &mut K| {
+        object.meta_mut().managed_fields = None;
+        object
+            .meta_mut()
+            .annotations
+            .as_mut()
+            .and_then(|annotations| annotations.remove(LAST_APPLIED));
+    };
+    (
+        store,
+        watcher(api, config).default_backoff().modify(lighten).reflect(writer).applied_objects(),
+    )
+}
+
+/// Drives a stream of [`watch`].
+pub(crate) async fn follow<K: Stored>(changes: impl Stream<Item = Result<K, watcher::Error>>) {
+    let errors = changes.filter_map(async |change| change.err());
+    errors.for_each(async |error| warn!(kind = %K::kind(&()), %error, "watch interrupted")).await;
+}
+
+/// Writes a status by server-side apply, and only onto the version of the object that was read. So a replica that was paused does
+/// not overwrite newer data.
+pub(crate) async fn write_status<K: Stored>(
+    api: &Api<PartialObjectMeta<K>>,
+    metadata: &ObjectMeta,
+    field_manager: &str,
+    status: &(impl Serialize + Sync),
+) -> Result<(), ServerError> {
+    let body = json!({
+        "apiVersion": K::api_version(&()),
+        "kind": K::kind(&()),
+        "metadata": { "name": metadata.name, "resourceVersion": metadata.resource_version },
+        "status": status,
+    });
+    let how = PatchParams::apply(field_manager).force();
+    in_time(api.patch_status(name_of(metadata), &how, &Patch::Apply(&body))).await.map(drop)
+}
+
+/// Whether the object has our finalizer.
+pub(crate) fn is_held(metadata: &ObjectMeta) -> bool {
+    metadata.finalizers.iter().flatten().any(|one| one == FINALIZER)
+}
+
+/// Sets our finalizer, or removes it. An object that has gone is no error.
+pub(crate) async fn hold<K: Stored>(
+    api: &Api<PartialObjectMeta<K>>,
+    metadata: &ObjectMeta,
+    holds: bool,
+) -> Result<(), ServerError> {
+    let others =
+        metadata.finalizers.iter().flatten().map(String::as_str).filter(|one| *one != FINALIZER);
+    let finalizers: Vec<&str> = others.chain(holds.then_some(FINALIZER)).collect();
+    // With the version that was read: a list is replaced whole, and another finalizer may have come.
+    let patch = Patch::Merge(
+        json!({ "metadata": { "finalizers": finalizers, "resourceVersion": metadata.resource_version } }),
+    );
+    unless_gone(
+        in_time(api.patch(name_of(metadata), &PatchParams::default(), &patch)).await.map(drop),
+    )
+}
+
+/// Deletes the version of the object that was read.
+pub(crate) async fn delete<K: Stored>(
+    api: &Api<PartialObjectMeta<K>>,
+    metadata: &ObjectMeta,
+) -> Result<(), ServerError> {
+    let same = Preconditions {
+        uid: metadata.uid.clone(),
+        resource_version: metadata.resource_version.clone(),
+    };
+    unless_gone(
+        in_time(api.delete(name_of(metadata), &DeleteParams::default().preconditions(same)))
+            .await
+            .map(drop),
+    )
+}
+
+fn unless_gone(outcome: Result<(), ServerError>) -> Result<(), ServerError> {
+    match outcome {
+        Err(ServerError::Api(kube::Error::Api(status))) if status.is_not_found() => Ok(()),
+        outcome => outcome,
+    }
+}

@@ -1,0 +1,39 @@
+# A pool that you write yourself, a Job that runs in it, and a Job that comes after that one. Put your own image in
+# the place of Python's.
+#
+#   kubectl apply -f examples/kubernetes/pool.yaml
+#   kubectl get rrp,rrj --watch
+apiVersion: ringrift.dev/v1alpha1
+kind: RunnerPool
+metadata:
+  name: python
+spec:
+  image: docker.io/library/python:3.13-slim
+  runners: {min: 0, max: 2, idleSeconds: 10}
+  slotsPerRunner: 2
+  # Of each pod. With a device plugin, add `nvidia.com/gpu: 1`.
+  resources: {cpu: 100m, memory: 256Mi}
+---
+apiVersion: ringrift.dev/v1alpha1
+kind: Job
+metadata:
+  name: sweep
+spec:
+  runnerPoolName: python
+  template:
+    command: [python3, -c, 'import json; print(json.dumps(dict(loss=({lr} - 0.1) ** 2)))']
+    each: [{lr: 0.03}, {lr: 0.1}, {lr: 0.3}]
+  maxAttempts: 2
+  retryOn: [memory, "exit:75"]
+---
+apiVersion: ringrift.dev/v1alpha1
+kind: Job
+metadata:
+  name: report
+spec:
+  after: [{kind: Job, name: sweep}]
+  template:
+    # With an image and no pool, the controller makes the pool.
+    image: docker.io/library/python:3.13-slim
+    command: [python3, -c, 'print("the sweep is complete")']
+  ttlSecondsAfterSucceeded: 86400

@@ -1,0 +1,76 @@
+//! Ten thousand objects at once.
+
+use std::time::{Duration, Instant};
+
+use futures::{StreamExt as _, TryStreamExt as _};
+use ringrift_tests::agents::wait_for;
+
+use crate::world::{Checked, Trace, USERS, World};
+
+const OBJECTS: usize = 10_000;
+/// kubectl sends one request after the other, so several of them create the objects.
+const CREATORS: usize = 4;
+const MIB_MAX: u64 = 200;
+const LIMIT: Duration = Duration::from_secs(1_800);
+/// For how long nothing may be written.
+const REST: Duration = Duration::from_secs(30);
+
+pub(crate) async fn run_once_and_rest(world: &World) -> Checked<()> {
+    let (begin, trace) = (Instant::now(), Trace::new(world, "many"));
+    let names: Vec<String> = (0..OBJECTS).map(|number| format!("many-{number:05}")).collect();
+    futures::stream::iter(names.chunks(OBJECTS / CREATORS))
+        .map(async |names| {
+            let manifests: Vec<String> = names.iter().map(|name| trace.job(name, 1)).collect();
+            for some in manifests.chunks(25) {
+                world
+                    .api
+                    .kubectl_with(
+                        &["create", "--namespace", USERS, "--filename=-"],
+                        Some(&some.join("---\n")),
+                    )
+                    .await?;
+            }
+            Checked::Ok(())
+        })
+        .buffer_unordered(CREATORS)
+        .try_collect::<()>()
+        .await?;
+    println!("{OBJECTS} objects were created in {:.0?}", begin.elapsed());
+    wait_for("all tasks have run, and the agents keep no run for its object", LIMIT, async || {
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        let (lines, owned) = (
+            trace.lines().len(),
+            world.agent.client.owned_runs().await.map_err(|error| error.to_string())?.runs.len(),
+        );
+        if lines >= OBJECTS && owned == 0 {
+            Ok(Some(()))
+        } else {
+            Err(format!("{lines} lines, {owned} runs"))
+        }
+    })
+    .await?;
+    println!("all had ended after {:.0?}", begin.elapsed());
+    let versions = [
+        "get",
+        "rrj",
+        "--namespace",
+        USERS,
+        "--output=jsonpath={range .items[*]}{.status.state} {.metadata.resourceVersion}{\"\\n\"}{end}",
+    ];
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let before = world.api.kubectl(&versions).await?;
+    assert_eq!(before.matches("Complete ").count(), OBJECTS);
+    tokio::time::sleep(REST).await;
+    assert!(before == world.api.kubectl(&versions).await?, "something was written at rest");
+    assert!(trace.lines() == names, "each task must run once");
+    let (peak, writes) = (
+        world.peak_mib("first")?,
+        world.metric("first", "ringrift_controller_status_writes_total").await?,
+    );
+    println!(
+        "{} lines; {writes} statuses written, none in {REST:?} of rest; the controller had at most {peak} MiB",
+        names.len()
+    );
+    assert!(peak < MIB_MAX);
+    Ok(())
+}

@@ -1,0 +1,102 @@
+//! An administrator changes a cluster that is at work.
+
+use serde_json::json;
+
+use crate::faults::{ends_whole, under_way};
+use crate::lab::{Checked, IMAGE, LIMIT, Lab};
+
+/// The chart of the version before this one, and its image: `tests/image/build-for-day-two` makes both.
+const PREVIOUS: &str = "\"$STATE/previous/charts/ringrift\" --values \"$STATE/previous/tests/cluster/values.yaml\" --set image.tag=previous";
+const PRESENT: &str = "charts/ringrift --values tests/cluster/values.yaml";
+const RELEASE: &str = "--namespace ringrift --wait --timeout 240s";
+/// Asks the first voter for the path that follows. Both versions understand this.
+const ASK: &str = "curl --silent --fail --retry 20 --retry-all-errors --retry-delay 1 --header 'Authorization: Bearer end-to-end' \
+    http://$(kubectl get pod --namespace ringrift ringrift-voter-0 --output jsonpath={.status.podIP}):8770";
+
+/// The previous version has no pools, so its DaemonSet runs the load.
+pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<()> {
+    let job = json!({ "argv": ["/bin/sleep", "0.2"], "completions": 100_000, "parallelism": 6, "max_attempts": 1 });
+    let load = json!({ "run_id": "load", "spec": { "job": job } });
+    lab.shell(&format!(
+        "mkdir $STATE/previous; git archive $(cat tests/previous) charts tests/cluster | tar --extract --directory $STATE/previous
+         helm3 install ringrift-crds $STATE/previous/charts/ringrift-crds
+         helm3 install ringrift {PREVIOUS} {RELEASE} --create-namespace
+         {ASK}/runs --json '{load}'"
+    ))?;
+    let upgrade = format!(
+        "helm3 upgrade ringrift {PRESENT} {RELEASE} --set agents.enabled=true --set agents.slots=1
+         helm3 upgrade ringrift-crds charts/ringrift-crds"
+    );
+    let mut before = 0;
+    for step in [
+        upgrade.as_str(),
+        &format!("helm3 rollback ringrift-crds; helm3 rollback ringrift {RELEASE}"),
+        &upgrade,
+    ] {
+        lab.shell(&format!("{step}; kubectl rollout status --namespace ringrift statefulset/ringrift-voter daemonset/ringrift-agent"))?;
+        let images = lab.shell("kubectl get pods --namespace ringrift --output jsonpath='{range .items[*]}{.spec.containers[0].image}{\"\\n\"}{end}' | sort | uniq -c")?;
+        let run: serde_json::Value =
+            serde_json::from_str(&lab.shell(&format!("{ASK}/runs/load"))?)?;
+        println!("{step}\n{images}{} tasks are done, {} have failed", run["done"], run["failed"]);
+        let done = run["done"].as_u64().unwrap_or_default();
+        assert!(done > before && run["failed"] == 0 && run["phase"] == "active", "{run}");
+        before = done;
+    }
+    lab.shell("helm3 test ringrift --namespace ringrift").map(drop)
+}
+
+/// The three upgrades that the values describe. Each waits until the kubelets have renewed the files of the Secret.
+pub(crate) fn a_new_secret_locks_nobody_out(lab: &Lab) -> Checked<()> {
+    let (old, new) = ("end-to-end", "the-new-secret");
+    under_way(lab, "secret", "0.5", 1_500)?;
+    for (step, (token, other)) in [(old, new), (new, old), (new, "")].into_iter().enumerate() {
+        // A change of a pod lets its kubelet read the Secret at once, and not within a minute.
+        lab.shell(&format!(
+            "helm upgrade ringrift {PRESENT} {RELEASE} --set auth.token={token} --set auth.otherToken={other}
+             kubectl annotate pods --namespace ringrift --all --overwrite step={step}; sleep 20"
+        ))?;
+        let name = format!("secret-{step}");
+        lab.job(&name, "secret", &["/bin/true"], 1)?;
+        lab.complete(&format!("rrj/{name}"))?;
+    }
+    assert!(
+        lab.shell(&format!("kubectl ringrift --token {old} ls")).is_err(),
+        "the old secret must be refused"
+    );
+    ends_whole(lab, "secret", 1_500)
+}
+
+const QUOTA: &str = "
+{apiVersion: kueue.x-k8s.io/v1beta2, kind: ResourceFlavor, metadata: {name: any}}
+---
+{apiVersion: kueue.x-k8s.io/v1beta2, kind: ClusterQueue, metadata: {name: shared}, spec: {namespaceSelector: {},
+  resourceGroups: [{coveredResources: [cpu], flavors: [{name: any, resources: [{name: cpu, nominalQuota: CPU}]}]}]}}
+---
+{apiVersion: kueue.x-k8s.io/v1beta2, kind: LocalQueue, metadata: {name: team, namespace: lab}, spec: {clusterQueue: shared}}
+---
+{apiVersion: ringrift.dev/v1alpha1, kind: WorkQueue, metadata: {name: team}, spec: {namespaces: {}, kueueQueueName: team}}";
+
+pub(crate) fn kueue_admits_pods_and_its_reason_is_on_the_job(lab: &Lab) -> Checked<()> {
+    lab.shell(
+        "helm install kueue \"$(dirname \"$(command -v kueue)\")/kueue-chart\" --namespace kueue-system --create-namespace --wait --timeout 240s \\
+         --set-json 'controllerManager.manager={\"image\": {\"repository\": \"docker.io/local/kueue\", \"tag\": \"1\", \"pullPolicy\": \"Never\"}}'",
+    )?;
+    // The webhook of Kueue takes a moment.
+    let quota = |cpu| {
+        lab.wait_for_none(&format!(
+            "echo '{}' | kubectl apply --filename - >/dev/null",
+            QUOTA.replace("CPU", cpu)
+        ))
+    };
+    quota("100m")?;
+    let template = json!({ "image": IMAGE, "command": ["/bin/sleep", "2"] });
+    lab.apply("Job", "admitted", &json!({ "queueName": "team", "template": template, "completions": 10, "resources": { "cpu": "200m" } }))?;
+    lab.trouble("admitted", "KueueWaiting", "quota for cpu")?;
+    quota("200m")?;
+    lab.wait("rrj/admitted", LIMIT, |status| status["active"] == 1)?;
+    let pods = lab.show(
+        "anna get pods --selector kueue.x-k8s.io/managed; kubectl get workloads --namespace lab",
+    )?;
+    assert_eq!(pods.matches(" Running ").count(), 1, "the quota has room for one pod");
+    lab.complete("rrj/admitted").map(drop)
+}

@@ -1,0 +1,76 @@
+//! From the commands of the README to the examples, a mistake, and the uninstall.
+
+use ringrift_tests::documents::blocks;
+use serde_json::json;
+
+use crate::lab::{Checked, Lab, holds};
+
+/// With the commands of the README.
+pub(crate) fn install(lab: &Lab) -> Checked<()> {
+    let blocks = blocks(&lab.root, "README.md")?;
+    let block = blocks.iter().find(|block| block.place == "kubernetes").ok_or("no commands")?;
+    let output = lab.show(&format!(". tests/documents/operator\n{}", block.commands))?;
+    assert!(output.contains("CandidatePromoted"), "{output}");
+    lab.show("helm test ringrift --namespace ringrift | grep Phase").map(drop)
+}
+
+pub(crate) fn a_namespace_admin_applies_every_example(lab: &Lab) -> Checked<()> {
+    assert!(
+        lab.shell("anna get secrets --namespace ringrift").is_err(),
+        "Anna has her namespace only"
+    );
+    assert!(
+        lab.shell("anna auth can-i create workqueues").is_err(),
+        "queues are the administrator's"
+    );
+    let applied = lab.show("anna apply --recursive --filename examples --output name")?;
+    for object in applied
+        .lines()
+        .filter(|name| !name.starts_with("engine") && !name.starts_with("runnerpool"))
+    {
+        let status = lab.complete(object)?;
+        if object.starts_with("gauntlet") {
+            assert_eq!(status["verdict"], "Promote", "the candidate searches more nodes: {status}");
+        } else {
+            assert_eq!(status["succeeded"], status["desired"], "{status}");
+        }
+    }
+    lab.show("anna get rrj,rrg,rrt,rrp")?;
+    let results = lab.show("kubectl ringrift --namespace lab results job/sweep")?;
+    assert!(results.contains("LOSS") && results.contains("0.03"), "{results}");
+    lab.show("kubectl ringrift top").map(drop)
+}
+
+/// The Job has the same words as `ringrift why`, and goes on when the pool is corrected.
+pub(crate) fn a_wrong_image_is_named_on_the_job(lab: &Lab) -> Checked<()> {
+    lab.apply("RunnerPool", "typo", &json!({ "image": "127.0.0.1:9/lab/pyhton:3" }))?;
+    lab.job("typo", "typo", &["/bin/sh", "-c", "echo at last"], 1)?;
+    let status = lab.trouble("typo", "ImagePullFailed", "lab/pyhton:3")?;
+    assert!(holds(&status, "Stalled"), "{status}");
+    let why = lab.show("kubectl ringrift -n lab why job/typo")?;
+    assert!(why.contains("lacks runners") && why.contains("lab/pyhton:3"), "{why}");
+    lab.apply("RunnerPool", "typo", &json!({ "image": crate::lab::IMAGE }))?;
+    lab.complete("rrj/typo")?;
+    assert_eq!(lab.show("kubectl ringrift logs -n lab job/typo/0")?, "at last\n");
+    lab.shell("anna delete rrp/typo").map(drop)
+}
+
+/// In the order that the chart's notes give.
+pub(crate) fn uninstall(lab: &Lab) -> Checked<()> {
+    lab.shell("kubectl delete runnerpools --all --all-namespaces")?;
+    lab.wait_for_none("kubectl get rrj,rrg,rrt --all-namespaces --output jsonpath='{.items[*].metadata.finalizers}'")?;
+    lab.shell("helm uninstall ringrift --namespace ringrift --wait --timeout 180s")?;
+    lab.wait_for_none(
+        "kubectl get --all-namespaces --output name --selector 'app.kubernetes.io/name in (ringrift, ringrift-runner)' \\
+         all,configmaps,secrets,serviceaccounts,roles,rolebindings,networkpolicies,pdb,clusterroles,clusterrolebindings,priorityclasses,validatingadmissionpolicies",
+    )?;
+    // Objects stay with their results, and can be deleted while no controller runs.
+    assert_eq!(
+        lab.shell("kubectl get rrg nodes-2000 --output jsonpath={.status.verdict}")?,
+        "Promote"
+    );
+    lab.shell("kubectl delete rrj,rrg,rrt --all --all-namespaces --timeout 30s; helm uninstall ringrift-crds --wait")?;
+    // Removing a definition deletes every object of its kind: that is left to a person.
+    assert_eq!(lab.shell("kubectl get crd --output name | grep -c ringrift.dev")?.trim(), "6");
+    Ok(())
+}

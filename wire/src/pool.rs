@@ -1,0 +1,64 @@
+//! Pools of pods that run work, as the Kubernetes controller and the agents speak of them.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use utoipa::ToSchema;
+
+/// The audience of the tokens that let a pod serve a pool of its namespace, such as `ringrift:ringrift-5b1c09ae:gpu`.
+#[must_use]
+pub fn audience(cluster_id: &str, pool: &str) -> String {
+    format!("ringrift:{cluster_id}:{pool}")
+}
+
+/// Reply of `GET /pools` and `PUT /pools`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Pools {
+    /// The cluster of these agents.
+    pub cluster_id: String,
+    /// The pools that have an active run or a runner, by names such as `lab:gpu`.
+    pub pools: BTreeMap<String, PoolLoad>,
+}
+
+/// The work and the runners of a pool.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct PoolLoad {
+    /// Active runs.
+    pub runs: u64,
+    /// Slots that the work could use now.
+    pub slots: u64,
+    /// Of these, the slots of runs whose tasks take an unknown time.
+    pub slots_untimed: u64,
+    /// Milliseconds that one slot would need for the remaining tasks of the other runs.
+    pub work_ms: u64,
+    /// The runners, each with the number of items that it holds.
+    pub runners: BTreeMap<String, u64>,
+}
+
+/// Body of `PUT /pools`. The leader keeps it in memory until the next one comes, to explain why items wait.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PoolObstacles {
+    /// The pools that have fewer runners than their work needs, by name.
+    pub obstacles: BTreeMap<String, PoolObstacle>,
+}
+
+/// The cause for which a pool lacks runners.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PoolObstacle {
+    /// One word, such as `ImagePullFailed`.
+    pub reason: String,
+    /// A sentence.
+    pub message: String,
+}
+
+/// Body and reply of `PUT /pools/keys`: the public keys with which Kubernetes signs the tokens of pods, as its
+/// `/openid/v1/jwks` has them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct PodKeys {
+    /// JSON Web Keys: RSA, or elliptic curves of 256 or 384 bits.
+    #[schema(value_type = Vec<Object>)]
+    pub keys: Vec<Value>,
+}

@@ -1,0 +1,183 @@
+//! The tokens that Kubernetes gives to pods: JSON Web Tokens, which name the namespace and the pod.
+//!
+//! Agents check them with the public keys of Kubernetes, and never ask its API server.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ring::signature::{
+    ECDSA_P256_SHA256_FIXED, ECDSA_P384_SHA384_FIXED, RSA_PKCS1_2048_8192_SHA256,
+    RsaPublicKeyComponents, UnparsedPublicKey,
+};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+/// Such a token has about 1,200 bytes.
+const TOKEN_BYTES_MAX: usize = 8 * 1024;
+
+/// The content of a token whose signature is good.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PodToken {
+    /// The namespace of the pod.
+    pub namespace: String,
+    /// The name of the pod.
+    pub pod: String,
+    /// The only audience of the token.
+    pub audience: String,
+}
+
+/// Why a token is not accepted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum PodTokenError {
+    /// None of the keys has signed it.
+    #[error("no key that the controller has reported has signed the token of this pod")]
+    Signature,
+    /// It names no pod, or several audiences.
+    #[error("the token must be a projected service-account token of a pod, with one audience")]
+    Content,
+    /// Its time is over.
+    #[error(
+        "the token of this pod has expired; the kubelet renews it when it reaches the API server"
+    )]
+    Expired,
+}
+
+#[derive(Deserialize)]
+struct KeySet {
+    keys: Vec<serde_json::Value>,
+}
+
+/// The key decides about the algorithm. The header of a token is never read, since its sender writes it.
+#[derive(Deserialize)]
+#[serde(tag = "kty")]
+enum PublicKey {
+    #[serde(rename = "RSA")]
+    Rsa { n: String, e: String },
+    #[serde(rename = "EC")]
+    Curve { crv: String, x: String, y: String },
+}
+
+#[derive(Deserialize)]
+struct Claims {
+    aud: [String; 1],
+    exp: u64,
+    #[serde(rename = "kubernetes.io")]
+    place: PodPlace,
+}
+
+#[derive(Deserialize)]
+struct PodPlace {
+    namespace: String,
+    pod: Named,
+}
+
+#[derive(Deserialize)]
+struct Named {
+    name: String,
+}
+
+/// Whether a bearer token has the form of a JSON Web Token.
+#[must_use]
+pub fn has_form(token: &str) -> bool {
+    token.len() <= TOKEN_BYTES_MAX && token.starts_with("eyJ") && token.split('.').count() == 3
+}
+
+impl PodToken {
+    /// Checks a token against a JSON Web Key Set, at the Unix time `now`.
+    ///
+    /// # Errors
+    /// [`PodTokenError`] names the fault.
+    pub fn check(token: &str, keys: &str, now: Duration) -> Result<Self, PodTokenError> {
+        let (signed, signature) = token.rsplit_once('.').ok_or(PodTokenError::Signature)?;
+        let signature = decode(signature).ok_or(PodTokenError::Signature)?;
+        let keys = serde_json::from_str::<KeySet>(keys).map(|set| set.keys).unwrap_or_default();
+        let mut keys =
+            keys.into_iter().filter_map(|key| serde_json::from_value::<PublicKey>(key).ok());
+        if !keys.any(|key| key.verify(signed.as_bytes(), &signature).is_some()) {
+            return Err(PodTokenError::Signature);
+        }
+        let Claims { aud: [audience], exp, place } = signed
+            .split_once('.')
+            .and_then(|(_header, claims)| json(claims))
+            .ok_or(PodTokenError::Content)?;
+        if now.as_secs() >= exp {
+            return Err(PodTokenError::Expired);
+        }
+        Ok(Self { namespace: place.namespace, pod: place.pod.name, audience })
+    }
+}
+
+impl PublicKey {
+    fn verify(&self, message: &[u8], signature: &[u8]) -> Option<()> {
+        match self {
+            Self::Rsa { n, e } => {
+                let key = RsaPublicKeyComponents { n: decode(n)?, e: decode(e)? };
+                key.verify(&RSA_PKCS1_2048_8192_SHA256, message, signature).ok()
+            }
+            Self::Curve { crv, x, y } => {
+                let algorithm = match crv.as_str() {
+                    "P-256" => &ECDSA_P256_SHA256_FIXED,
+                    "P-384" => &ECDSA_P384_SHA384_FIXED,
+                    _ => return None,
+                };
+                let uncompressed = [vec![4], decode(x)?, decode(y)?].concat();
+                UnparsedPublicKey::new(algorithm, uncompressed).verify(message, signature).ok()
+            }
+        }
+    }
+}
+
+fn decode(text: &str) -> Option<Vec<u8>> {
+    URL_SAFE_NO_PAD.decode(text).ok()
+}
+
+fn json<T: DeserializeOwned>(text: &str) -> Option<T> {
+    serde_json::from_slice(&decode(text)?).ok()
+}
+
+#[cfg(test)]
+#[path = "../../../tests/issuer.rs"]
+mod issuer;
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::issuer::Issuer;
+    use super::*;
+
+    const NOW: Duration = Duration::from_secs(1_000);
+
+    #[test]
+    fn a_token_names_its_pod_until_it_expires() {
+        let issuer = Issuer::new();
+        let (token, keys) = (issuer.token("lab", "p-1", "pool"), issuer.keys().to_string());
+        let expected =
+            PodToken { namespace: "lab".into(), pod: "p-1".into(), audience: "pool".into() };
+        assert!(has_form(&token));
+        assert_eq!(PodToken::check(&token, &keys, NOW), Ok(expected));
+        assert_eq!(PodToken::check(&token, &keys, Duration::MAX), Err(PodTokenError::Expired));
+    }
+
+    #[test]
+    fn forged_tokens_and_tokens_without_a_pod_are_refused() {
+        let issuer = Issuer::new();
+        let check =
+            |token: &str| PodToken::check(token, &issuer.keys().to_string(), NOW).unwrap_err();
+        let [ours, theirs] = ["lab", "other"].map(|namespace| issuer.token(namespace, "p", "pool"));
+        let [(_, signature), (content, _)] =
+            [&ours, &theirs].map(|token| token.rsplit_once('.').unwrap());
+        for forged in [
+            format!("{content}.{signature}"),
+            format!("{content}."),
+            Issuer::new().token("lab", "p", "pool"),
+        ] {
+            assert_eq!(check(&forged), PodTokenError::Signature);
+        }
+        assert_eq!(PodToken::check(&ours, "", NOW), Err(PodTokenError::Signature));
+        let of_account =
+            json!({ "aud": ["pool"], "exp": 9_999, "kubernetes.io": { "namespace": "lab" } });
+        assert_eq!(check(&issuer.sign(&of_account)), PodTokenError::Content);
+    }
+}
