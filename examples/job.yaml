@@ -20,5 +20,5 @@ spec:
   parallelism: 4
   maxAttempts: 3
   taskTimeoutSeconds: 60
-  # What each task reserves. A quarter of a GPU would be `gpu: 250m`.
+  # Each task reserves these resources. A quarter of a GPU would be `gpu: 250m`.
   # resources: {cpu: 500m, memory: 256Mi}

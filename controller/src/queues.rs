@@ -19,7 +19,7 @@ use tracing::{debug, warn};
 
 use crate::context::Context;
 use crate::server::{self, FIELD_MANAGER, ServerError, name_of};
-use crate::summary::{Summing, count, is_news};
+use crate::summary::{Summing, count, is_news, whole};
 
 /// Time between two rounds.
 const ROUND_PERIOD: Duration = Duration::from_secs(1);
@@ -153,7 +153,6 @@ async fn look(
 }
 
 fn settings(spec: &WorkQueueSpec) -> QueueSettings {
-    let whole = |number: i32| u32::try_from(number).unwrap_or(0);
     QueueSettings {
         weight: whole(spec.weight),
         max_running: if spec.stop_policy == StopPolicy::Hold {

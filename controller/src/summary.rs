@@ -93,6 +93,11 @@ pub(crate) fn count(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }
 
+/// A number of a spec as the agents take it. The schema refuses negative ones.
+pub(crate) fn whole(number: i32) -> u32 {
+    u32::try_from(number).unwrap_or(0)
+}
+
 /// The text, or its beginning in at most `bytes_max` bytes.
 pub(crate) fn cut(text: &str, bytes_max: usize) -> String {
     const MARK: &str = " ...";

@@ -98,7 +98,7 @@ impl Kubernetes {
     /// Kills all processes of a pod, as the kernel does when memory runs out.
     ///
     /// # Errors
-    /// What the script said.
+    /// The error has the output of the script.
     pub fn kill_pod(&self, uid: &str) -> Result<(), KubernetesError> {
         self.script(&["kill-pod"], &[uid]).map(drop)
     }

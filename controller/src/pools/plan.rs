@@ -15,7 +15,7 @@ use ringrift_wire::pool::PoolLoad;
 
 use super::full_name;
 use crate::server::name_of;
-use crate::summary::{Summing, count};
+use crate::summary::{Summing, count, whole};
 
 /// A pool that the controller has made is deleted after this time without a run.
 const UNUSED_MAX: Duration = Duration::from_secs(3_600);
@@ -159,9 +159,4 @@ pub(super) fn status(
         runners: RunnerCounts { desired: replicas.into(), ready: ready.into(), busy: busy.into() },
         backlog: count(sight.load.slots),
     }
-}
-
-/// The schema allows no negative number.
-fn whole(number: i32) -> u32 {
-    u32::try_from(number).unwrap_or(0)
 }
