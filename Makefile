@@ -52,7 +52,7 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 	@$(RELEASE)/ringrift-chaos $(CHAOS)
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 4500 --switches 10)
 
-bench: bench-queue bench-tasks ## both of these
+bench: bench-queue bench-tasks kills ## all three of these
 
 bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part, no page: BENCH="--only ours --part failover"
 	@tests/packages rabbitmq-server
@@ -68,7 +68,7 @@ bench-tasks: wheel ## programs and functions beside HyperQueue, Ray and GNU para
 
 kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, leashes and programs get SIGKILL; KILLS="--minutes 5"
 	@tests/packages python3-venv
-	@tests/programs/run $(TARGET)/wheel kills.py $(TARGET)/kills $(KILLS)
+	@tests/programs/run $(TARGET)/wheel kills.py $(if $(KILLS),$(TARGET)/kills,docs/benchmarks) $(KILLS)
 
 gossip: wheel ## thirty agents in network namespaces under faults, beside Serf
 	@tests/packages python3 util-linux mount iproute2 nftables serf

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 pub use resources::Given;
 use ring::digest::{SHA256, digest};
+use ringrift_cluster::bully::BullyTimes;
 use ringrift_cluster::membership::Profile as MembershipProfile;
 use ringrift_cluster::voters::Rules;
 use ringrift_consensus::{ModeSettings, Profile, VoterCount, VoterPolicy};
@@ -208,8 +209,17 @@ impl Config {
     pub fn hash_of_shared_settings(&self) -> String {
         let MembershipProfile { probe_period, suspicion, heartbeat_interval, peer_timeout, .. } =
             self.membership;
-        let times =
-            [probe_period, suspicion, heartbeat_interval, peer_timeout, self.restarts_within];
+        let BullyTimes { election_timeout, lease, fallback_after } = self.modes.bully;
+        let times = [
+            probe_period,
+            suspicion,
+            heartbeat_interval,
+            peer_timeout,
+            self.restarts_within,
+            election_timeout,
+            lease,
+            fallback_after,
+        ];
         let voters = (self.voters.wanted.get(), self.voters.rules.silence.map(|span| span.0));
         let text =
             format!("{:?} {voters:?} {:?}", times.map(|time| time.as_millis()), self.profile);

@@ -70,16 +70,28 @@ fn the_check_of_settings_names_their_sources_and_hides_the_token() {
     agent
         .args(["--check-config", "--token", "s3cret", "--voters", "5"])
         .env("RINGRIFT_SWIM_PING_INTERVAL", "1");
-    let checked = agent.output().unwrap();
+    let of_the_seeds = [
+        ("RINGRIFT_RAFT_PORT", "4400"),
+        ("RINGRIFT_SWIM_PORT", "7900"),
+        ("RINGRIFT_P2P_HEARTBEAT_INTERVAL", "10"),
+        ("RINGRIFT_P2P_PEER_TIMEOUT", "45"),
+        ("RINGRIFT_P2P_ELECTION_TIMEOUT", "4"),
+        ("RINGRIFT_P2P_LEADER_LEASE_DURATION", "80"),
+        ("RINGRIFT_RAFT_FALLBACK_AFTER", "20"),
+    ];
+    let checked = agent.envs(of_the_seeds).output().unwrap();
     let said =
         String::from_utf8_lossy(&checked.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
     for part in [
         "--voters 5 flag",
         "-interval 1 RINGRIFT_SWIM_PING_INTERVAL",
-        "7947 default",
+        "8770 default",
         "failure timeout 8s",
     ] {
         assert!(said.contains(part), "{part}: {said}");
+    }
+    for (name, value) in of_the_seeds {
+        assert!(said.contains(&format!(" {value} {name}")), "{name}: {said}");
     }
     assert!(checked.status.success() && !said.contains("s3cret"), "{checked:?}");
     let mut without_file = std::process::Command::new(agent.get_program());

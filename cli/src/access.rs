@@ -16,11 +16,23 @@ pub(crate) async fn token(
     let tokens: Tokens = match command {
         args::Token::Create(args::NewToken { name, role, queue, ttl }) => {
             let ttl_seconds = ttl.map(|ttl| ttl.as_secs_f64());
-            let usage = "Its holder gives it with --token-file, or as `Authorization: Bearer`.";
+            let in_queue = queue
+                .as_ref()
+                .map(|queue| format!(" Each submission needs --queue {queue}."))
+                .unwrap_or_default();
+            let role = role.into();
+            let warning = if role == TokenRole::Submit {
+                " Its tasks can read the cluster's secret, unless the agents run with --task-user."
+            } else {
+                ""
+            };
+            let usage = format!(
+                "Its holder gives it with --token-file, or as `Authorization: Bearer`.{in_queue}{warning}"
+            );
             return create(
                 client,
-                &NewToken { name: Some(name), role: role.into(), queue, ttl_seconds },
-                usage,
+                &NewToken { name: Some(name), role, queue, ttl_seconds },
+                &usage,
                 json,
             )
             .await;

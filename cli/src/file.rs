@@ -197,4 +197,21 @@ spec: {template: {command: [train]}, maxAttempts: 2, queueName: research}
         assert!(json_lines("{}\n[1]").unwrap_err().starts_with("line 2: "));
         assert!(csv_rows("a,b\n1\n").is_err());
     }
+
+    #[test]
+    fn fuzzed_resources_and_tables_are_read_or_refused() {
+        let resources = [
+            include_str!("../../examples/job.yaml"),
+            include_str!("../../examples/gauntlet.yaml"),
+            include_str!("../../examples/tournament.yaml"),
+        ];
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        crate::fuzz::check(&resources, 3_000, |bytes| RunFile::parse(&text(bytes)).is_ok());
+        crate::fuzz::check(&["lr,name\n0.1,\"a, b\"\n"], 3_000, |bytes| {
+            csv_rows(&text(bytes)).is_ok()
+        });
+        crate::fuzz::check(&["{\"lr\": 0.1}\n{}\n"], 3_000, |bytes| {
+            json_lines(&text(bytes)).is_ok()
+        });
+    }
 }

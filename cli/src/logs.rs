@@ -36,7 +36,7 @@ pub(crate) async fn run(
     let work_id = args.id.as_str();
     if !is_work_id(work_id) && !work_id.contains('/') {
         let status = client.run(work_id).await?;
-        if !status.kind.has_games() && status.total > 1 {
+        if !status.kind.has_games() && (status.total > 1 || args.failed) {
             return of_run(client, args, json).await;
         }
     }

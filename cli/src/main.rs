@@ -15,6 +15,9 @@ mod events;
 mod file;
 mod folder;
 mod forget;
+#[cfg(test)]
+#[path = "../../tests/fuzz.rs"]
+mod fuzz;
 mod games;
 mod gauntlet;
 mod get;

@@ -82,6 +82,16 @@ pub(crate) async fn register(
     }
     match client.submit(submit).await {
         Err(ClientError::Refused(problem)) if problem.code == Code::RunConflict => {
+            // A token of one queue does not see the runs of the others.
+            if client
+                .run(run_id)
+                .await
+                .is_err_and(|error| error.problem().is_some_and(|it| it.code == Code::RunUnknown))
+            {
+                return Err(Failure::failed(format!(
+                    "the id {run_id} is taken in another queue; choose another --run-id"
+                )));
+            }
             Err(Failure::failed(format!(
                 "run {run_id} exists and does something else; see it with `ringrift get {run_id}`. Choose another \
                  --run-id, or replace the run with --again when it has ended"

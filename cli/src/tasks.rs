@@ -108,10 +108,11 @@ pub(crate) async fn results(
     }
     // The columns are known only at the end. Asking twice needs less memory than a million results.
     let mut columns = BTreeSet::new();
-    let mut count = 0;
+    let (mut count, mut without_json) = (0, 0);
     let parameters = each(client, run_id, |result| {
         columns.extend(fields(&result.result).into_iter().map(|(name, _)| name));
         count += 1;
+        without_json += usize::from(result.result.get("output_tail").is_some());
         Ok(columns.len() <= COLUMNS_MAX)
     })
     .await?;
@@ -123,6 +124,11 @@ pub(crate) async fn results(
     if count == 0 {
         output::note(&format!("{run_id} has no results yet: see ringrift get {run_id}"));
         return Ok(ExitCode::SUCCESS);
+    }
+    if without_json > 0 {
+        output::note(&format!(
+            "the last line of {without_json} of {count} tasks is not a JSON object, so their rows show the end of their output"
+        ));
     }
     // The parameters stand before what the programs printed.
     let others = columns.iter().filter(|name| !parameters.contains(name));

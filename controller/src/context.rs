@@ -14,6 +14,8 @@ use crate::metrics::Metrics;
 
 /// Time between two questions whether the agents are there.
 const PROBE_PERIOD: Duration = Duration::from_secs(1);
+/// A shorter outage of the agents is written into no status. An election takes a second or two.
+const OUTAGE_TOLD_AFTER: Duration = Duration::from_secs(5);
 
 /// An installation of the controller: all replicas that share one Lease.
 #[derive(Debug, Clone)]
@@ -53,6 +55,8 @@ pub(crate) struct Context {
     pub(crate) outage: Outage,
     /// Wakes the loop of the pools when a run was given to one of them.
     pub(crate) pool_has_work: Notify,
+    /// Held while a large object is in memory whole.
+    pub(crate) large_object: tokio::sync::Mutex<()>,
 }
 
 impl Context {
@@ -96,6 +100,11 @@ impl Outage {
     pub(crate) fn check(&self) -> Result<(), ClientError> {
         let outage = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         outage.as_ref().map_or(Ok(()), |(_, error)| Err(error.clone()))
+    }
+
+    /// Whether the agents reply, or have been away too briefly for a status to say so.
+    pub(crate) fn is_brief(&self, now: Duration) -> bool {
+        self.length(now) < OUTAGE_TOLD_AFTER
     }
 
     /// For how long it has lasted; zero while the agents reply.

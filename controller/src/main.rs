@@ -6,7 +6,8 @@ use clap::Parser as _;
 use ringrift_controller::args::Arguments;
 use ringrift_controller::run;
 
-#[tokio::main]
+// Each further thread would keep the memory of the largest object that it has read.
+#[tokio::main(flavor = "current_thread")]
 #[expect(
     clippy::print_stderr,
     reason = "what ends the program is told to the person who started it"

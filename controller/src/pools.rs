@@ -6,8 +6,10 @@
 mod deployment;
 mod diagnosis;
 mod plan;
+mod seen;
 #[cfg(test)]
 mod tests;
+mod trouble;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,18 +17,18 @@ use std::time::Duration;
 
 use deployment::LABEL;
 use futures::StreamExt as _;
-use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::{Pod, PodTemplate};
+use k8s_openapi::api::core::v1::{PodTemplate, PodTemplateSpec};
 use kube::api::{Api, Patch, PatchParams};
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{ObjectRef, Store};
-use plan::{Memory, Plan, Sight, Trouble};
-use ringrift_client::ClientError;
+use plan::{Memory, Plan, Sight, Write};
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
 use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacle, PoolObstacles, Pools};
+use seen::{DELETION_COST, SeenDeployment, SeenPod};
 use serde_json::json;
 use tracing::{debug, info, warn};
+use trouble::{MESSAGE_BYTES_MAX, Trouble};
 
 use crate::context::Context;
 use crate::server::{self, FIELD_MANAGER, ServerError, in_time, name_of, namespace_of};
@@ -42,17 +44,14 @@ const POOLS_AT_ONCE_MAX: usize = 8;
 const KEYS_PERIOD: Duration = Duration::from_secs(60);
 /// Time between two statuses of a pool with the same state and reason, and between two tries of a call that was refused.
 const CALM_PERIOD: Duration = Duration::from_secs(10);
-/// Obstacles that the agents are told, and the bytes of each sentence: together they fit into one request.
+/// Obstacles that the agents are told. Together they fit into one request.
 const OBSTACLES_MAX: usize = 1_000;
-const MESSAGE_BYTES_MAX: usize = 700;
-/// Kubernetes deletes the pod with the lowest cost first when a Deployment shrinks.
-const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 
 struct Keeper<'a> {
     context: &'a Context,
     pools: Store<DeserializeGuard<RunnerPool>>,
-    deployments: Store<Deployment>,
-    pods: Store<Pod>,
+    deployments: Store<SeenDeployment>,
+    pods: Store<SeenPod>,
     /// By the uids of the pools.
     memories: BTreeMap<String, Memory>,
     obstacles: PoolObstacles,
@@ -84,10 +83,7 @@ impl Keeper<'_> {
             self.pods.wait_until_ready()
         );
         while filled.is_ok() {
-            // The probe and the statuses of the runs tell of agents that are away.
-            if let Err(error) = self.round().await {
-                debug!(%error, "cannot read the work of the pools");
-            }
+            self.round().await;
             tokio::time::sleep(ROUND_PAUSE_MIN).await;
             let _is_due = tokio::time::timeout(
                 ROUND_PERIOD - ROUND_PAUSE_MIN,
@@ -97,9 +93,18 @@ impl Keeper<'_> {
         }
     }
 
-    async fn round(&mut self) -> Result<(), ClientError> {
-        let Pools { cluster_id, pools: mut loads } =
-            self.context.agents.put("/pools", &self.obstacles).await?;
+    async fn round(&mut self) {
+        let (Pools { cluster_id, pools: mut loads }, outage) =
+            match self.context.agents.put("/pools", &self.obstacles).await {
+                Ok(pools) => (pools, None),
+                Err(error) if self.context.outage.is_brief(self.context.clock.monotonic()) => {
+                    return debug!(%error, "cannot read the work of the pools");
+                }
+                Err(error) => (
+                    Pools::default(),
+                    Some(Trouble::new(Reason::AgentsUnreachable, error.to_string())),
+                ),
+            };
         let mut pools: Vec<RunnerPool> =
             self.pools.state().iter().filter_map(|pool| pool.0.clone().ok()).collect();
         pools.retain(|pool| {
@@ -109,23 +114,12 @@ impl Keeper<'_> {
         });
         // Without keys a runner ends after its start, and its pool shows that. Pools must still shrink.
         if !pools.is_empty()
+            && outage.is_none()
             && let Err(error) = self.tell_keys(&cluster_id).await
         {
             warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
         }
-        let mut pods: BTreeMap<String, Vec<Arc<Pod>>> = BTreeMap::new();
-        for pod in
-            self.pods.state().into_iter().filter(|pod| pod.metadata.deletion_timestamp.is_none())
-        {
-            let pool = pod
-                .metadata
-                .labels
-                .as_ref()
-                .and_then(|labels| labels.get(LABEL))
-                .cloned()
-                .unwrap_or_default();
-            pods.entry(format!("{}:{pool}", namespace_of(&pod.metadata))).or_default().push(pod);
-        }
+        let mut pods = self.pods_by_pool();
         let mut memories = std::mem::take(&mut self.memories);
         let mut looks = Vec::new();
         for pool in pools {
@@ -138,7 +132,13 @@ impl Keeper<'_> {
                 (loads.remove(&name).unwrap_or_default(), pods.remove(&name).unwrap_or_default());
             looks.push(look(
                 self.context,
-                Sight { deployment: self.deployments.get(&object), pool, pods, load },
+                Sight {
+                    deployment: self.deployments.get(&object),
+                    pool,
+                    pods,
+                    load,
+                    outage: outage.clone(),
+                },
                 memory,
                 &cluster_id,
             ));
@@ -161,7 +161,19 @@ impl Keeper<'_> {
             )
         };
         self.obstacles.obstacles = troubles.into_iter().take(OBSTACLES_MAX).map(obstacle).collect();
-        Ok(())
+    }
+
+    /// The pods that are not being deleted, by the [`full_name`] of their pool.
+    fn pods_by_pool(&self) -> BTreeMap<String, Vec<Arc<SeenPod>>> {
+        let mut pods: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for pod in
+            self.pods.state().into_iter().filter(|pod| pod.metadata.deletion_timestamp.is_none())
+        {
+            pods.entry(format!("{}:{}", namespace_of(&pod.metadata), pod.pool))
+                .or_default()
+                .push(pod);
+        }
+        pods
     }
 
     /// Gives the agents the keys with which they check the tokens of runners.
@@ -220,13 +232,13 @@ async fn look(
     let is_ours = pool.status.as_ref().is_some_and(|status| status.summary.controller.is_some());
     if is_ours && !memory.refusal.as_ref().is_some_and(|(at, _)| is_calm(at)) {
         let applied = scale(context, &sight, &plan, &mut memory, cluster_id).await;
-        memory.refusal = applied.err().map(|error| (now, diagnosis::refusal(&error)));
+        memory.refusal = applied.err().map(|trouble| (now, trouble));
     }
     let mut trouble = memory
         .refusal
         .as_ref()
         .map(|(_, it)| it.clone())
-        .or_else(|| diagnosis::diagnose(&sight, &plan));
+        .or_else(|| diagnosis::diagnose(&sight, &plan, context.clock.wall()));
     if let Some(trouble) = trouble.as_mut().filter(|trouble| trouble.reason == Reason::KueueWaiting)
     {
         if !memory.of_kueue.as_ref().is_some_and(|(at, _)| is_calm(at)) {
@@ -255,83 +267,81 @@ async fn look(
     (sight.pool, memory, trouble)
 }
 
-/// Applies the Deployment if it differs from the plan.
+/// Writes the Deployment if it differs from the plan.
 async fn scale(
     context: &Context,
     sight: &Sight,
     plan: &Plan,
     memory: &mut Memory,
     cluster_id: &str,
-) -> Result<(), ServerError> {
-    let (pool, namespace, now) =
-        (&sight.pool, namespace_of(&sight.pool.metadata), context.clock.monotonic());
-    let deployments: Api<Deployment> = Api::namespaced(context.kube.clone(), namespace);
-    let base = match (&pool.spec.pod_template_name, &memory.base) {
-        (None, _) => None,
-        (Some(name), Some((at, base)))
-            if name == name_of(&base.metadata) && now.saturating_sub(*at) < CALM_PERIOD =>
-        {
-            base.template.clone()
-        }
-        (Some(name), _) => {
-            let base =
-                in_time(Api::<PodTemplate>::namespaced(context.kube.clone(), namespace).get(name))
-                    .await;
-            // A pool whose template has gone must still give its GPUs back.
-            if base.is_err() && plan.replicas < sight.replicas() {
-                let fewer = Patch::Merge(json!({ "spec": { "replicas": plan.replicas } }));
-                in_time(deployments.patch(
-                    &deployment::name(pool),
-                    &PatchParams::default(),
-                    &fewer,
-                ))
-                .await?;
-            }
-            let base = base?;
-            memory.base.insert((now, base)).1.template.clone()
-        }
-    };
-    let mut runner = deployment::RunnerSetup {
+) -> Result<(), Trouble> {
+    let pool = &sight.pool;
+    let runner = deployment::RunnerSetup {
         image: &context.settings.pools.runner_image,
         agents: context.settings.agents.join(","),
         authorities: &context.authorities,
         cluster_id,
         log_format: context.settings.log_format.to_string(),
     };
-    // An upgrade of RingRift must not stop a task of a month, so a busy pool keeps its runner.
-    if let Some(present) = sight.deployment.as_deref().filter(|_| plan.busy > 0) {
-        runner.keep(present);
+    // A pool whose PodTemplate has gone must still give its GPUs back.
+    let base = base(context, pool, memory).await;
+    let wanted = base.as_ref().ok().filter(|_| sight.outage.is_none());
+    let (whole, digests) =
+        wanted.map(|base| deployment::build(pool, base.clone(), &runner, plan.replicas)).unzip();
+    if let Some(write) = plan::write(sight, plan, memory, digests) {
+        if (1..sight.replicas()).contains(&plan.replicas) {
+            mark_busy(context, sight).await.map_err(trouble::refusal)?;
+        }
+        let how = PatchParams::apply(FIELD_MANAGER);
+        let (how, patch) = match write {
+            Write::Replicas => {
+                (how, Patch::Merge(json!({ "spec": { "replicas": plan.replicas } })))
+            }
+            Write::Whole => (how.force(), Patch::Apply(whole.unwrap_or_default())),
+        };
+        let deployments: Api<SeenDeployment> =
+            Api::namespaced(context.kube.clone(), namespace_of(&pool.metadata));
+        let written = in_time(deployments.patch(&deployment::name(pool), &how, &patch))
+            .await
+            .map_err(trouble::refusal)?;
+        if write == Write::Whole {
+            memory.template = Some(written.template);
+        }
+        info!(pool = full_name(pool), replicas = plan.replicas, ?write, "deployment written");
     }
-    let wanted = deployment::build(pool, base, &runner, plan.replicas);
-    if sight.deployment.as_deref().is_some_and(|present| deployment::is_as(present, &wanted)) {
-        return Ok(());
+    base.map(drop)
+}
+
+/// The content of the pool's PodTemplate; `None` if it names none.
+async fn base(
+    context: &Context,
+    pool: &RunnerPool,
+    memory: &mut Memory,
+) -> Result<Option<PodTemplateSpec>, Trouble> {
+    let Some(name) = &pool.spec.pod_template_name else {
+        return Ok(None);
+    };
+    let now = context.clock.monotonic();
+    let is_fresh = |(at, base): &&(Duration, PodTemplate)| {
+        name == name_of(&base.metadata) && now.saturating_sub(*at) < CALM_PERIOD
+    };
+    if let Some((_, base)) = memory.base.as_ref().filter(is_fresh) {
+        return Ok(base.template.clone());
     }
-    if (1..sight.replicas()).contains(&plan.replicas) {
-        mark_busy(context, sight).await?;
-    }
-    in_time(deployments.patch(
-        &deployment::name(pool),
-        &PatchParams::apply(FIELD_MANAGER).force(),
-        &Patch::Apply(&wanted),
-    ))
-    .await?;
-    info!(pool = full_name(pool), replicas = plan.replicas, "pool applied");
-    Ok(())
+    let text =
+        server::text_of::<PodTemplate>(&context.kube, namespace_of(&pool.metadata), name).await;
+    let template = deployment::template(name, &text.map_err(trouble::refusal)?)?;
+    Ok(memory.base.insert((now, template)).1.template.clone())
 }
 
 /// Lets Kubernetes delete idle pods first. A busy pod that it deletes anyway gives its items back.
 async fn mark_busy(context: &Context, sight: &Sight) -> Result<(), ServerError> {
-    let pods: Api<Pod> = Api::namespaced(context.kube.clone(), namespace_of(&sight.pool.metadata));
+    let pods: Api<SeenPod> =
+        Api::namespaced(context.kube.clone(), namespace_of(&sight.pool.metadata));
     for pod in &sight.pods {
-        let cost = if sight.held_by(pod) > Some(0) { "1" } else { "0" };
-        if pod
-            .metadata
-            .annotations
-            .as_ref()
-            .and_then(|it| it.get(DELETION_COST))
-            .map_or("0", String::as_str)
-            != cost
-        {
+        let is_busy = sight.held_by(pod) > Some(0);
+        if pod.is_marked != is_busy {
+            let cost = if is_busy { "1" } else { "0" };
             let patch =
                 Patch::Merge(json!({ "metadata": { "annotations": { DELETION_COST: cost } } }));
             in_time(pods.patch_metadata(name_of(&pod.metadata), &PatchParams::default(), &patch))

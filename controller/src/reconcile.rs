@@ -14,6 +14,7 @@
 
 mod apply;
 mod build;
+mod cached;
 mod claim;
 mod deadline;
 mod dereference;
@@ -33,12 +34,12 @@ mod turns;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cached::Cached;
 use claim::Claim;
 use events::Events;
 use futures::StreamExt as _;
 pub(crate) use kind::Kind;
 use kube::api::{ObjectMeta, Resource as _};
-use kube::core::DeserializeGuard;
 use kube::runtime::controller::{Action, Config, Controller, Error as ControllerError};
 pub(crate) use orphans::cancel_orphans;
 use retry::Retries;
@@ -62,8 +63,6 @@ const LOOK_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of objects of one kind that are handled at the same time. The agents reply in milliseconds, so
 /// this allows thousands of looks a second, and many new objects cannot overload them.
 const LOOKS_MAX: u16 = 16;
-/// A shorter outage of the agents is written into no status. An election takes a second or two.
-const OUTAGE_TOLD_AFTER: Duration = Duration::from_secs(5);
 
 /// The memory that the looks at all objects share.
 pub(crate) struct Runs {
@@ -94,14 +93,11 @@ pub(crate) enum LookError {
     Timeout,
 }
 
-/// The metadata of an object that cannot be read is still metadata.
-type Guarded<K> = DeserializeGuard<K>;
-
 /// Looks after all objects of one kind, until dropped.
 pub(crate) async fn look_after<K: Kind>(runs: Arc<Runs>) {
     let namespace = runs.context.settings.watch_namespace.as_deref();
     let (store, changes) =
-        server::watch(server::within::<Guarded<K>>(&runs.context.kube, namespace), None);
+        server::watch(server::within::<Cached<K>>(&runs.context.kube, namespace), None);
     Controller::for_stream(changes, store)
         .reconcile_on(ends::ended::<K>(runs.clone()))
         .with_config(Config::default().concurrency(LOOKS_MAX))
@@ -124,13 +120,13 @@ pub(crate) async fn look_after<K: Kind>(runs: Arc<Runs>) {
         .await;
 }
 
-async fn look<K: Kind>(object: Arc<Guarded<K>>, runs: Arc<Runs>) -> Result<Action, LookError> {
+async fn look<K: Kind>(object: Arc<Cached<K>>, runs: Arc<Runs>) -> Result<Action, LookError> {
     let Context { clock, metrics, .. } = &*runs.context;
     let began = clock.monotonic();
     let outcome = tokio::time::timeout(LOOK_TIMEOUT, attend::<K>(&object, &runs))
         .await
         .unwrap_or(Err(LookError::Timeout));
-    let label = match (&outcome, &object.0) {
+    let label = match (&outcome, &object.0.0) {
         (Err(_), _) => Outcome::Error,
         (Ok(_), Err(_)) => Outcome::Malformed,
         (Ok(_), Ok(_)) => Outcome::Success,
@@ -144,7 +140,7 @@ async fn look<K: Kind>(object: Arc<Guarded<K>>, runs: Arc<Runs>) -> Result<Actio
 
 /// Called for every failed look: waits longer each time, with a spread over objects.
 #[expect(clippy::needless_pass_by_value, reason = "the signature is the controller's")]
-fn retry<K: Kind>(object: Arc<Guarded<K>>, _error: &LookError, runs: Arc<Runs>) -> Action {
+fn retry<K: Kind>(object: Arc<Cached<K>>, _error: &LookError, runs: Arc<Runs>) -> Action {
     Action::requeue(runs.retries.next(&run_id::<K>(object.meta()), runs.context.clock.monotonic()))
 }
 
@@ -155,7 +151,7 @@ fn is_live(metadata: &ObjectMeta) -> bool {
 
 /// Does what the object's state requires. The finalizer is set before anything is done, and removed after everything is undone.
 /// Metadata is enough for that, so an object that cannot be read can still be deleted.
-async fn attend<K: Kind>(object: &Guarded<K>, runs: &Runs) -> Result<Action, LookError> {
+async fn attend<K: Kind>(Cached(object): &Cached<K>, runs: &Runs) -> Result<Action, LookError> {
     let (metadata, context) = (object.meta(), &runs.context);
     let run_id = run_id::<K>(metadata);
     let claim =
@@ -236,7 +232,7 @@ async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<
     let is_brief = matches!(
         finding,
         Finding::Away { reason: Reason::AgentsUnreachable | Reason::AgentsUnavailable, .. }
-    ) && context.outage.length(context.clock.monotonic()) < OUTAGE_TOLD_AFTER;
+    ) && context.outage.is_brief(context.clock.monotonic());
     let has_ended = !is_brief && status::write(object, runs, &finding).await?;
     let is_submitted = matches!(claim, Claim::Ours(claim) if claim.submitted);
     match progress {

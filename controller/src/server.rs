@@ -7,12 +7,15 @@ use std::time::Duration;
 use futures::{Stream, StreamExt as _};
 use k8s_openapi::NamespaceResourceScope;
 use kube::Resource;
+use kube::api::GetParams;
 use kube::api::{
     Api, DeleteParams, ObjectMeta, PartialObjectMeta, Patch, PatchParams, Preconditions,
 };
+use kube::core::Request;
 use kube::runtime::reflector::{self, Store};
 use kube::runtime::{WatchStreamExt as _, watcher};
 use ringrift_crds::FINALIZER;
+use ringrift_crds::pool::AUTOMATIC;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -22,11 +25,8 @@ use tracing::warn;
 pub(crate) const FIELD_MANAGER: &str = "ringrift-controller";
 /// Longest time of one call. A slow API server must not hold up the looks at other objects.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// Objects that are read at once when the controller starts. One with a book of openings has 240 KiB, so a
-/// page has 6 MiB at most.
+/// Objects that are read at once when the controller starts. One may have 1.5 MB, so a page has 38 MB at most.
 const PAGE_OBJECTS: u32 = 25;
-/// The annotation in which `kubectl apply` keeps a second copy of the spec.
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// A kind of object that can be watched.
 pub(crate) trait Stored:
@@ -55,6 +55,16 @@ pub(crate) async fn in_time<T>(
     Ok(tokio::time::timeout(CALL_TIMEOUT, call)
         .await
         .map_err(|_elapsed| ServerError::Timeout)??)
+}
+
+/// Reads an object as JSON, so that the caller can check its size before it decodes it.
+pub(crate) async fn text_of<K: Stored>(
+    kube: &kube::Client,
+    namespace: &str,
+    name: &str,
+) -> Result<String, ServerError> {
+    let request = Request::new(K::url_path(&(), Some(namespace))).get(name, &GetParams::default());
+    in_time(kube.request_text(request.map_err(kube::Error::BuildRequest)?)).await
 }
 
 /// The objects of one namespace, or of all.
@@ -96,12 +106,12 @@ pub(crate) fn watch<K: Stored>(
         ..watcher::Config::default().page_size(PAGE_OBJECTS)
     };
     let lighten = |object: &mut K| {
-        object.meta_mut().managed_fields = None;
-        object
-            .meta_mut()
-            .annotations
-            .as_mut()
-            .and_then(|annotations| annotations.remove(LAST_APPLIED));
+        let metadata = object.meta_mut();
+        (metadata.managed_fields, metadata.annotations, metadata.owner_references) =
+            (None, None, None);
+        if let Some(labels) = &mut metadata.labels {
+            labels.retain(|label, _| label == AUTOMATIC);
+        }
     };
     (
         store,

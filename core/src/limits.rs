@@ -117,8 +117,9 @@ pub const RUN_OUTSTANDING_MAX: u32 = 20_000;
 pub const JOB_WAITING_FEW: u64 = 64;
 /// Contestants of one run: a round robin of 64 has 2,016 match-ups.
 pub const CONTESTANTS_MAX: usize = 64;
-/// Bytes of the results and errors that Jobs keep, all runs together. The oldest ended Jobs go first, and a
-/// result that still finds no room is kept without its text. A million results of 200 bytes fit.
+/// Bytes of the results and errors that Jobs keep, and of the specs of runs in pools, all together. Ended runs go first, and
+/// a result that still finds no room is kept without its text. A million results of 200 bytes fit, also into the three
+/// quarters that one namespace may fill.
 pub const TASK_ENDS_BYTES_MAX: u64 = 512 * 1024 * 1024;
 /// Estimated memory of the end of one task without its text.
 pub const TASK_END_BYTES: u64 = 144;

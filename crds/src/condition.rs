@@ -230,6 +230,7 @@ impl Reason {
                 | Self::QueueForbidden
                 | Self::EngineUnknown
                 | Self::PoolMissing
+                | Self::PoolSuspended
                 | Self::ImagePullFailed
                 | Self::ContainerRefused
                 | Self::RunnerCannotStart

@@ -180,7 +180,7 @@ pub struct Toleration {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RunnerPoolStatus {
-    /// Its state is `Idle`, `Scaling`, `Steady`, `Stalled` or `Suspended`, and its conditions are `Available` and `Stalled`.
+    /// Its state is `Idle`, `Scaling`, `Steady`, `Stalled` or `Suspended`, and its conditions are `Available`, `Stalled` and `Observed`.
     #[serde(flatten)]
     pub summary: Summary,
     /// Its pods.

@@ -14,6 +14,8 @@ import doctest
 import os
 import random
 import signal
+import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -34,6 +36,8 @@ SAMPLE_SECONDS = 5.0
 RESTART_SECONDS = 0.5
 # Leases end within 30 s, and with them whatever no agent holds.
 ORPHANS_SECONDS = 45.0
+# The sweep takes five seconds.
+SWEEP_SECONDS_MAX = 120.0
 MARK = "KILLS_MARK"
 # This agent is never killed; its leashes and programs are.
 SPARED = NODES - 1
@@ -169,6 +173,23 @@ def one_run(agents: Agents, count: int, mark: str) -> None:
     run.forget()
 
 
+def sweep_of_the_documentation(agents: Agents) -> None:
+    """Runs the first program of the package's README, and kills the agent that it asks."""
+    root = Path(__file__).parents[2]
+    program = (root / "clients/python/README.md").read_text().split("```python\n")[1].split("```")[0]
+    slow = "import time; time.sleep(0.3)\n" + (root / "tests/documents/files/train.py").read_text()
+    (agents.folder / "train.py").write_text(slow)
+    token = agents.folder / "0/ringrift/token"
+    settings = {**os.environ, "RINGRIFT_AGENTS": ",".join(agents.addresses), "RINGRIFT_CLUSTER_AUTH_TOKEN_FILE": str(token)}
+    sweep = subprocess.Popen([sys.executable, "-c", program], cwd=agents.folder, env=settings, stdout=subprocess.PIPE, text=True)
+    wait_for("the sweep runs", ORPHANS_SECONDS, lambda: agents.client.status()["local_jobs"] > 0)
+    agents.kill_and_restart(0, RESTART_SECONDS)
+    assert sweep.poll() is None, "the sweep ended before the kill"
+    output, _ = sweep.communicate(timeout=SWEEP_SECONDS_MAX)
+    print(f"the sweep of the documentation, with n0 killed meanwhile:\n{output}", flush=True)
+    assert sweep.returncode == 0 and "all 60 tasks done" in output and "0.03" in output
+
+
 def draw(rows: List[Dict[str, float]], out: Path) -> None:
     figure, plots = pyplot.subplots(2, 1, sharex=True, figsize=(9, 6))
     for plot, unit in zip(plots, ("MiB", "files")):
@@ -198,6 +219,7 @@ def main() -> None:
     rests: List[Rest] = []
     with tempfile.TemporaryDirectory(prefix="kills") as folder:
         with Agents(Path(folder), {"RINGRIFT_RESTARTS_WITHIN": "15"}) as agents:
+            sweep_of_the_documentation(agents)
             killer, meter = Killer(agents, args.seed), Meter(agents)
             killer.start()
             meter.start()

@@ -21,6 +21,8 @@ mod old_agents;
 mod once;
 #[path = "api/outage.rs"]
 mod outage;
+#[path = "api/pools.rs"]
+mod pools;
 #[path = "../specs.rs"]
 mod specs;
 #[path = "api/world.rs"]
@@ -48,10 +50,14 @@ async fn scenarios(world: &mut World) -> Checked<()> {
     control::a_job_is_suspended_scaled_and_deleted_after_its_time(world).await?;
     control::a_failure_passes_to_the_job_after_it_and_a_deadline_ends_a_job(world).await?;
     control::a_work_queue_admits_only_its_namespaces(world).await?;
+    control::the_work_queue_default_guards_every_installation(world).await?;
+    many::large_jobs_leave_the_controller_small(world).await?;
     lifecycle::a_spec_that_the_agents_refuse_fails(world).await?;
     lifecycle::a_deleted_object_cancels_its_run(world).await?;
     lifecycle::a_killed_controller_goes_on_with_the_same_run(world).await?;
     lifecycle::objects_that_cannot_be_read_stop_nobody(world).await?;
+    pools::a_large_pod_template_stalls_only_its_own_pool(world).await?;
+    pools::a_pool_is_scaled_and_an_edit_of_its_deployment_is_undone(world).await?;
     outage::work_goes_on_without_agents_or_api_server(world).await?;
     once::more_objects_than_kept_runs_run_once(world).await?;
     once::two_installations_share_no_object(world).await?;

@@ -24,6 +24,7 @@ const DOCUMENTS: &[&str] = &[
     "docs/operations.md",
     "docs/security.md",
     "docs/migration.md",
+    "docs/kubernetes.md",
 ];
 /// Texts that no command of a document may print.
 const MISTAKES: &[&str] = &[
@@ -70,6 +71,18 @@ fn no_document_with_commands_is_left_out() {
     found.sort();
     expected.sort();
     assert_eq!(found, expected);
+}
+
+/// The guide's commands run here, and `e2e.rs` applies the whole folder.
+#[test]
+fn the_guide_submits_every_example() {
+    let guide: String =
+        blocks(&root(), "docs/guide.md").unwrap().into_iter().map(|block| block.commands).collect();
+    for entry in fs::read_dir(root().join("examples")).unwrap() {
+        let command =
+            format!("ringrift submit --wait -f examples/{}", entry.unwrap().file_name().display());
+        assert!(guide.contains(&command), "{command}");
+    }
 }
 
 /// The blocks for one machine, then those for several, in the order of the documents.

@@ -26,6 +26,7 @@ fn from_apply_to_verdict_through_an_outage_to_uninstall() {
     Lab::run(None, |lab| {
         first_day::install(lab)?;
         first_day::a_namespace_admin_applies_every_example(lab)?;
+        first_day::the_commands_of_the_page_for_users_do_what_is_shown(lab)?;
         first_day::a_wrong_image_is_named_on_the_job(lab)?;
         faults::work_goes_on_without_the_api_server(lab, Duration::from_secs(20))?;
         first_day::uninstall(lab)

@@ -401,6 +401,9 @@ pub struct JobStats {
     pub failed: u64,
     /// All of them.
     pub total: u64,
+    /// Runs that have not ended.
+    #[serde(default)]
+    pub active_runs: u64,
     /// By node.
     pub by_node: BTreeMap<String, NodeJobs>,
 }

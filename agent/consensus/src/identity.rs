@@ -11,8 +11,9 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use ringrift_system::data_dir::{sync_directory, write_durably};
+
 use crate::ConsensusError;
-use crate::durable::{sync_directory, write_durably};
 use crate::log::{OwnedLog, files};
 use crate::runtime;
 

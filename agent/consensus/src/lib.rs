@@ -15,7 +15,6 @@ mod barrier;
 mod blob;
 mod bully;
 mod compaction;
-mod durable;
 mod electorate;
 mod entry;
 mod errors;

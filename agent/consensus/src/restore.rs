@@ -14,9 +14,9 @@ use openraft::vote::RaftLeaderId as _;
 use ringrift_core::command::{FORMAT, Refusal};
 use ringrift_core::id::{NodeId, Position};
 use ringrift_core::time::Moment;
+use ringrift_system::data_dir::sync_directory;
 use ringrift_wire::backup::{BackupError, Head, Reader};
 
-use crate::durable::sync_directory;
 use crate::log::OwnedLog as _;
 use crate::log::wal::Wal;
 use crate::log::{self, APPEND_BYTES_MAX, Done, Log as _};

@@ -155,6 +155,7 @@ pub(crate) async fn jobs(State(requests): State<Arc<Requests>>) -> Answer<RaftSt
             completed,
             failed: dead,
             total: claimed + running + completed + dead,
+            active_runs: machine.active_runs().count() as u64,
             by_node: by_node.collect(),
         }
     })

@@ -8,8 +8,8 @@ use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
 use ringrift_core::mode::ConsensusMode;
 use ringrift_wire::status::{
-    HybridStatus, LowDisk, RaftSection, RaftStats, RaftStatus, Role, Status, SwimRaft, SwimSection,
-    SwimSummary, WorkStats,
+    HybridStatus, JobStats, LowDisk, RaftSection, RaftStats, RaftStatus, Role, Status, SwimRaft,
+    SwimSection, SwimSummary, WorkStats,
 };
 
 use super::{Doors, VERSION, forward, modes, swim};
@@ -145,12 +145,16 @@ async fn of_client(doors: &Doors) -> Picture {
     };
     let work = forward::ask_replica::<RaftStats<WorkStats>>(doors, "/raft/work").await;
     let unfinished = work.map(|work| work.stats.pending + work.stats.claimed + work.stats.running);
+    let jobs = forward::ask_replica::<RaftStats<JobStats>>(doors, "/raft/jobs").await;
+    let jobs = jobs.map(|jobs| jobs.stats).unwrap_or_default();
     Picture {
         leader_id: status.leader_id,
         leader_address: status.work_queue.leader_address,
         initialized: status.raft_initialized,
         voters: status.voters,
         unfinished: unfinished.unwrap_or(0),
+        active_runs: jobs.active_runs,
+        local_jobs: jobs.by_node.get(doors.requests.node_id.as_str()).map_or(0, |own| own.active),
         ..unknown()
     }
 }

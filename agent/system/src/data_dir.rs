@@ -282,7 +282,12 @@ pub fn write_durably(directory: &Path, name: &str, content: &[u8]) -> io::Result
     file.write_all(content)?;
     file.sync_all()?;
     fs::rename(&partial, directory.join(name))?;
-    File::open(directory)?.sync_all()
+    sync_directory(directory)
+}
+
+/// Returns when the names in a directory are on the disk.
+pub fn sync_directory(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
 }
 
 #[cfg(test)]

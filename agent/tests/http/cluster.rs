@@ -196,6 +196,17 @@ async fn a_client_serves_every_route_without_a_log() {
     assert_eq!((&status["role"], &status["leader_id"]), (&json!("client"), &json!("n1")));
     assert_eq!(status["voter_node_ids"], json!(["n1"]));
     assert_eq!(client.get("/raft/work").await.ok()["stats"]["pending"], 1);
+    client.post("/work/claim", &json!({ "node_id": "c1" })).await.ok();
+    client
+        .post("/runs", &json!({ "run_id": "r", "spec": { "job": { "argv": ["true"] } } }))
+        .await
+        .ok();
+    let status = client.get("/status").await.ok();
+    assert_eq!(
+        [&status["local_jobs"], &status["swim_raft"]["raft"]["pending_jobs"]],
+        [1, 1],
+        "it does not seem idle"
+    );
     client.stop().await;
     first.stop().await;
 }

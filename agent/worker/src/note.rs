@@ -60,5 +60,6 @@ mod tests {
             serde_json::from_slice::<Note>(&serde_json::to_vec(&note).unwrap()).unwrap(),
             note
         );
+        crate::fuzz::check(&[text], 20_000, |bytes| serde_json::from_slice::<Note>(bytes).is_ok());
     }
 }

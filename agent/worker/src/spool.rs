@@ -241,4 +241,13 @@ mod tests {
         };
         golden::check("spool", write, read, &[]);
     }
+
+    #[test]
+    fn fuzzed_results_are_kept_or_removed() {
+        let directory = tempfile::tempdir().unwrap();
+        crate::fuzz::check(&[serde_json::to_vec(&body("0.1.2.3")).unwrap()], 2_000, |bytes| {
+            std::fs::write(directory.path().join("w7@0.1.2.3.result"), bytes).unwrap();
+            !kept(directory.path()).unwrap().is_empty()
+        });
+    }
 }

@@ -5,7 +5,7 @@ kind: {{ $kind }}Binding
 metadata:
   name: {{ .Release.Namespace }}-{{ include "ringrift.fullname" . }}-controller
   {{- with .Values.controller.watchNamespace }}
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   {{- end }}
   labels:
     {{- include "ringrift.labels" (dict "root" . "component" "controller") | nindent 4 }}

@@ -15,6 +15,10 @@ rules:
   - apiGroups: [ringrift.dev]
     resources: [gauntlets/scale, jobs/scale, runnerpools/scale, tournaments/scale]
     verbs: [get, update, patch]
+  # A pool gets its volumes from a PodTemplate, and the roles of Kubernetes lack that kind.
+  - apiGroups: [""]
+    resources: [podtemplates]
+    verbs: [create, update, patch, delete, deletecollection]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -26,5 +30,8 @@ metadata:
 rules:
   - apiGroups: [ringrift.dev]
     resources: [engines, gauntlets, jobs, runnerpools, tournaments]
+    verbs: [get, list, watch]
+  - apiGroups: [""]
+    resources: [podtemplates]
     verbs: [get, list, watch]
 {{- end }}

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::PodTemplateSpec;
+use k8s_openapi::api::core::v1::{PodTemplate, PodTemplateSpec};
 use kube::Resource as _;
+use kube::api::ObjectMeta;
 use ringrift_crds::RunnerPool;
+use ringrift_crds::condition::Reason;
 use ringrift_crds::pool::{KUEUE_QUEUE, RunnerPoolSpec};
 use ringrift_trust::pin::digest_of;
 use ringrift_wire::manifest::number;
@@ -13,17 +14,20 @@ use ringrift_wire::pool::audience;
 use serde_json::{Value, json};
 
 use super::full_name;
+use super::trouble::Trouble;
 use crate::server::name_of;
 
 /// The label of Deployments and pods, with the name of their pool.
 pub(super) const LABEL: &str = "ringrift.dev/pool";
-/// The annotation with the digest of all that the controller has applied, but for the replicas.
+/// The annotation with the [`Digests`].
 const DIGEST: &str = "ringrift.dev/digest";
-const INSTALLER: &str = "install-runner";
 /// The user of pods whose pool names none: that of distroless images.
 const USER: i64 = 65_532;
 /// The kubelet renews a token after four fifths of its life. So an outage of the API server may last almost five hours.
 const TOKEN_SECONDS: u32 = 86_400;
+
+/// The JSON of a PodTemplate. The controller merges it into each Deployment once a second, on the thread that serves all tenants.
+const TEMPLATE_BYTES_MAX: usize = 32 * 1024;
 
 /// The settings that come from the installation.
 pub(super) struct RunnerSetup<'a> {
@@ -39,33 +43,49 @@ pub(super) fn name(pool: &RunnerPool) -> String {
     format!("ringrift-{}", name_of(&pool.metadata))
 }
 
-impl<'a> RunnerSetup<'a> {
-    /// Takes over the setup of a Deployment, so that its pods stay. Only the authorities cannot stay: without the new ones,
-    /// its runners would lose the voters when the secret changes.
-    pub(super) fn keep(&mut self, present: &'a Deployment) {
-        let Some(pod) = present.spec.as_ref().and_then(|spec| spec.template.spec.as_ref()) else {
-            return;
-        };
-        let installer =
-            pod.init_containers.iter().flatten().find(|container| container.name == INSTALLER);
-        self.image = installer.and_then(|it| it.image.as_deref()).unwrap_or(self.image);
-        let runner = pod.containers.iter().filter(|container| container.name == "runner");
-        for word in runner.flat_map(|container| container.command.iter().flatten()) {
-            match word.split_once('=') {
-                Some(("--agents", agents)) => agents.clone_into(&mut self.agents),
-                Some(("--log-format", format)) => format.clone_into(&mut self.log_format),
-                Some(_) | None => {}
-            }
-        }
+/// Decodes a PodTemplate, unless it is too large.
+pub(super) fn template(name: &str, json: &str) -> Result<PodTemplate, Trouble> {
+    let refuse =
+        |cause| Trouble::new(Reason::PodsRefused, format!("the PodTemplate {name} {cause}"));
+    if json.len() > TEMPLATE_BYTES_MAX {
+        return Err(refuse(format!(
+            "has {} bytes of at most {TEMPLATE_BYTES_MAX}; put large values into a ConfigMap",
+            json.len()
+        )));
+    }
+    serde_json::from_str(json).map_err(|error| refuse(format!("cannot be read: {error}")))
+}
+
+/// Two digests of a Deployment that [`build`] has returned.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Digests {
+    /// It covers the changes that must reach busy pods: those of the pool's spec, of its PodTemplate, and of the keys and
+    /// the cluster that its runners trust. A new version of RingRift leaves it as it is.
+    pub(super) inputs: u64,
+    /// It covers the whole Deployment, but for the replicas.
+    pub(super) whole: u64,
+}
+
+impl Digests {
+    pub(super) fn read(metadata: &ObjectMeta) -> Option<Self> {
+        let (inputs, whole) = metadata.annotations.as_ref()?.get(DIGEST)?.split_once('-')?;
+        let parse = |text| u64::from_str_radix(text, 16).ok();
+        Some(Self { inputs: parse(inputs)?, whole: parse(whole)? })
     }
 }
 
-/// Whether a Deployment is the one that [`build`] has returned.
-pub(super) fn is_as(present: &Deployment, wanted: &Value) -> bool {
-    let digest =
-        present.metadata.annotations.as_ref().and_then(|annotations| annotations.get(DIGEST));
-    json!(digest) == wanted["metadata"]["annotations"][DIGEST]
-        && json!(present.spec.as_ref().and_then(|spec| spec.replicas)) == wanted["spec"]["replicas"]
+pub(super) fn digest(value: &Value) -> u64 {
+    digest_of(value.to_string().as_bytes())
+        .first_chunk()
+        .map_or(0, |bytes| u64::from_be_bytes(*bytes))
+}
+
+fn inputs(pool: &RunnerPool, base: Option<&PodTemplateSpec>, runner: &RunnerSetup<'_>) -> u64 {
+    let mut spec = json!(pool.spec);
+    for of_size in ["runners", "suspend", "targetWaitSeconds"] {
+        spec[of_size] = Value::Null;
+    }
+    digest(&json!([spec, base, runner.authorities, runner.cluster_id]))
 }
 
 /// `base` is the content of the pool's PodTemplate.
@@ -74,7 +94,8 @@ pub(super) fn build(
     base: Option<PodTemplateSpec>,
     runner: &RunnerSetup<'_>,
     replicas: u32,
-) -> Value {
+) -> (Value, Digests) {
+    let inputs = inputs(pool, base.as_ref(), runner);
     let selector = json!({ LABEL: name_of(&pool.metadata) });
     let mut labels = json!({ "app.kubernetes.io/name": "ringrift-runner", "app.kubernetes.io/managed-by": "ringrift-controller" });
     merge(&mut labels, selector.clone());
@@ -104,12 +125,12 @@ pub(super) fn build(
             "spec": { "selector": { "matchLabels": selector }, "strategy": { "type": "Recreate" }, "revisionHistoryLimit": 0, "template": template },
         }),
     );
-    let digest = hex::encode(&digest_of(deployment.to_string().as_bytes())[..8]);
+    let whole = digest(&deployment);
     merge(
         &mut deployment,
-        json!({ "metadata": { "annotations": { DIGEST: digest } }, "spec": { "replicas": replicas } }),
+        json!({ "metadata": { "annotations": { DIGEST: format!("{inputs:016x}-{whole:016x}") } }, "spec": { "replicas": replicas } }),
     );
-    deployment
+    (deployment, Digests { inputs, whole })
 }
 
 fn pod(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Value {
@@ -136,7 +157,7 @@ fn pod(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Value {
         "resourceClaims": claim.map(|name| [json!({ "name": "devices", "resourceClaimTemplateName": name })]),
         "securityContext": { "runAsNonRoot": user != 0, "runAsUser": user, "seccompProfile": { "type": "RuntimeDefault" } },
         "initContainers": [{
-            "name": INSTALLER,
+            "name": "install-runner",
             "image": runner.image,
             "command": ["/bin/ringrift-agent", "runner", "install", "/ringrift/bin"],
             // A quota demands them of every container, and those of an init container do not add to the others.

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::{Pod, PodTemplate};
+use k8s_openapi::api::core::v1::PodTemplate;
 use k8s_openapi::jiff::Timestamp;
 use ringrift_core::queue::pool::{self, Backlog, Sizing};
 use ringrift_core::time::Span;
@@ -13,7 +12,10 @@ use ringrift_crds::condition::{ConditionType, Reason, State};
 use ringrift_crds::pool::{AUTOMATIC, RunnerCounts, RunnerPoolStatus, Runners};
 use ringrift_wire::pool::PoolLoad;
 
+use super::deployment::Digests;
 use super::full_name;
+use super::seen::{SeenDeployment, SeenPod};
+use super::trouble::Trouble;
 use crate::server::name_of;
 use crate::summary::{Summing, count, whole};
 
@@ -23,36 +25,25 @@ const UNUSED_MAX: Duration = Duration::from_secs(3_600);
 /// A pool as the API server and the agents show it now.
 pub(super) struct Sight {
     pub(super) pool: RunnerPool,
-    pub(super) deployment: Option<Arc<Deployment>>,
+    pub(super) deployment: Option<Arc<SeenDeployment>>,
     /// Without those that are being deleted.
-    pub(super) pods: Vec<Arc<Pod>>,
+    pub(super) pods: Vec<Arc<SeenPod>>,
     pub(super) load: PoolLoad,
+    /// The reason why the agents do not reply. The load is then unknown, and empty here.
+    pub(super) outage: Option<Trouble>,
 }
 
 impl Sight {
     pub(super) fn replicas(&self) -> u32 {
-        self.deployment.as_ref().and_then(|it| it.spec.as_ref()?.replicas).map_or(0, whole)
+        self.deployment.as_ref().map_or(0, |it| it.replicas)
     }
 
     /// The items that the runner of a pod holds; `None` if the agents do not know it.
-    pub(super) fn held_by(&self, pod: &Pod) -> Option<u64> {
+    pub(super) fn held_by(&self, pod: &SeenPod) -> Option<u64> {
         self.load
             .runners
             .get(pool::runner(&full_name(&self.pool), name_of(&pod.metadata))?.as_str())
             .copied()
-    }
-}
-
-/// A cause in one word and one sentence.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Trouble {
-    pub(super) reason: Reason,
-    pub(super) message: String,
-}
-
-impl Trouble {
-    pub(super) fn new(reason: Reason, message: impl Into<String>) -> Self {
-        Self { reason, message: message.into() }
     }
 }
 
@@ -67,6 +58,8 @@ pub(super) struct Memory {
     /// Kueue's reason for a pod that waits.
     pub(super) of_kueue: Option<(Duration, String)>,
     pub(super) base: Option<(Duration, PodTemplate)>,
+    /// [`SeenDeployment::template`] after the last apply, or at the first look.
+    pub(super) template: Option<u64>,
 }
 
 impl Memory {
@@ -78,6 +71,7 @@ impl Memory {
             refusal: None,
             of_kueue: None,
             base: None,
+            template: None,
         }
     }
 }
@@ -92,7 +86,8 @@ pub(super) struct Plan {
     pub(super) is_forsaken: bool,
 }
 
-/// A pool grows at once. Pods that have not started go at once too, and ready ones after `idleSeconds`.
+/// A pool grows at once. Pods that have not started go at once too, and ready ones after `idleSeconds`. While the agents
+/// are away, a pool keeps its size unless it is suspended.
 pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
     let (spec, PoolLoad { runs, slots, slots_untimed, work_ms, runners: _ }) =
         (&sight.pool.spec, &sight.load);
@@ -107,6 +102,14 @@ pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
         target_wait: Span::seconds(whole(spec.target_wait_seconds).into()),
         start_together: whole(start_together),
     };
+    if sight.outage.is_some() {
+        (memory.needed, memory.used) = (now, now);
+        let replicas = if sizing.max == 0 { 0 } else { sight.replicas() };
+        let last = sight.pool.status.as_ref().map(|status| status.runners).unwrap_or_default();
+        let [ready, busy] =
+            [last.ready, last.busy].map(|pods| u32::try_from(pods).unwrap_or(0).min(replicas));
+        return Plan { replicas, ready, busy, is_forsaken: false };
+    }
     let backlog =
         Backlog { runs: *runs, slots: *slots, slots_untimed: *slots_untimed, work: Span(*work_ms) };
     let (needed, present) = (sizing.runners(&backlog, ready, busy), ready.min(sight.replicas()));
@@ -128,6 +131,39 @@ pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
     }
 }
 
+/// A write to the Deployment of a pool.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Write {
+    /// Only the number of pods changes.
+    Replicas,
+    /// The whole Deployment is applied, which may replace its pods.
+    Whole,
+}
+
+/// Returns the write that the Deployment needs. `wanted` is `None` if the Deployment cannot be built now.
+///
+/// An upgrade of RingRift must not stop a task of a month. So a busy pool keeps its pods, unless the inputs have changed
+/// or somebody has edited the Deployment.
+pub(super) fn write(
+    sight: &Sight,
+    plan: &Plan,
+    memory: &mut Memory,
+    wanted: Option<Digests>,
+) -> Option<Write> {
+    let Some(present) = sight.deployment.as_deref() else {
+        return wanted.map(|_| Write::Whole);
+    };
+    let is_edited = *memory.template.get_or_insert(present.template) != present.template;
+    let is_due = |wanted: Digests| {
+        present.applied.is_some_and(|applied| applied.inputs != wanted.inputs)
+            || present.applied != Some(wanted) && plan.busy == 0
+    };
+    if wanted.is_some_and(|wanted| is_edited || is_due(wanted)) {
+        return Some(Write::Whole);
+    }
+    (present.replicas != plan.replicas).then_some(Write::Replicas)
+}
+
 pub(super) fn status(
     sight: &Sight,
     plan: &Plan,
@@ -143,9 +179,19 @@ pub(super) fn status(
         None if ready < replicas => (State::Scaling, Reason::RunnersStarting),
         None => (State::Steady, Reason::RunnersReady),
     };
-    let cause = trouble.map(|trouble| format!("; {}", trouble.message)).unwrap_or_default();
+    let reason = sight.outage.as_ref().map_or(reason, |outage| outage.reason);
+    let cause = sight
+        .outage
+        .as_ref()
+        .or(trouble)
+        .map(|trouble| format!("; {}", trouble.message))
+        .unwrap_or_default();
     let message = format!("{ready} of {replicas} runners are ready{cause}");
     let before = sight.pool.status.clone().unwrap_or_default();
+    // An outage hides the causes for which pods are missing, and does not end them.
+    let earlier = before.summary.state.as_deref().and_then(State::parse);
+    let state =
+        earlier.filter(|_| sight.outage.is_some() && state != State::Suspended).unwrap_or(state);
     let mut summing = Summing::new(
         &before.summary,
         sight.pool.metadata.generation,
@@ -154,9 +200,13 @@ pub(super) fn status(
     );
     summing.tell(ConditionType::Available, Some(ready > 0));
     summing.flag(ConditionType::Stalled, state == State::Stalled);
+    match sight.outage {
+        Some(_) => summing.tell(ConditionType::Observed, None),
+        None => summing.plain(ConditionType::Observed, true, Reason::AsExpected),
+    }
     RunnerPoolStatus {
         summary: summing.summary,
         runners: RunnerCounts { desired: replicas.into(), ready: ready.into(), busy: busy.into() },
-        backlog: count(sight.load.slots),
+        backlog: if sight.outage.is_some() { before.backlog } else { count(sight.load.slots) },
     }
 }

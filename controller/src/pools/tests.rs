@@ -1,5 +1,6 @@
 //! The size of a pool over time, its troubles, and its pods.
 
+use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;
 
 use super::*;
@@ -12,16 +13,17 @@ fn sight(spec: Value, replicas: u32, pods: &[(Option<u64>, Value)], slots: u64) 
         PoolLoad { runs: slots.min(1), slots, slots_untimed: slots, ..PoolLoad::default() };
     let mut listed = Vec::new();
     for (at, (held, pod)) in pods.iter().enumerate() {
-        let mut pod: Pod = serde_json::from_value(pod.clone()).unwrap();
-        pod.metadata.name = Some(format!("p{at}"));
+        let mut pod = pod.clone();
+        pod["metadata"]["name"] = json!(format!("p{at}"));
         load.runners.extend(held.map(|held| (format!("pool:lab:gpu:p{at}"), held)));
-        listed.push(Arc::new(pod));
+        listed.push(Arc::new(serde_json::from_value(pod).unwrap()));
     }
     Sight {
         pool,
         deployment: Some(Arc::new(serde_json::from_value(deployment).unwrap())),
         pods: listed,
         load,
+        outage: None,
     }
 }
 
@@ -70,7 +72,7 @@ fn each_failure_of_a_pod_is_one_word_and_a_sentence() {
         let pods: Vec<_> = pods.iter().map(|pod| (None, pod.clone())).collect();
         let sight = sight(plain(), 2, &pods, 2);
         let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
-        diagnosis::diagnose(&sight, &plan)
+        diagnosis::diagnose(&sight, &plan, "2026-01-01T00:20:00Z".parse().unwrap())
             .map(|trouble| format!("{}: {}", trouble.reason, trouble.message))
     };
     for (pod, expected) in [
@@ -92,7 +94,13 @@ fn each_failure_of_a_pod_is_one_word_and_a_sentence() {
     }
     let gated = json!({ "spec": { "containers": [], "schedulingGates": [{ "name": "kueue.x-k8s.io/admission" }] } });
     assert_eq!(found(&[gated]).as_deref(), Some("KueueWaiting: Kueue has not admitted a pod"));
-    assert_eq!(found(&[waiting("ContainerCreating")]), None);
+    let pending = |since: &str| json!({ "status": { "phase": "Pending", "startTime": since } });
+    assert_eq!(found(&[waiting("ContainerCreating"), pending("2026-01-01T00:06:00Z")]), None);
+    assert!(
+        found(&[pending("2026-01-01T00:05:00Z")])
+            .unwrap()
+            .starts_with("RunnerCannotStart: the pod p0 has not started")
+    );
 }
 
 #[test]
@@ -105,24 +113,9 @@ fn a_pod_gets_its_resources_its_claim_and_the_volumes_of_its_template() {
         "containers": [{ "name": "runner", "image": "unused", "volumeMounts": [{ "name": "data", "mountPath": "/data" }] }],
         "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": "games" } }],
     } });
-    let runner = deployment::RunnerSetup {
-        image: "ringrift",
-        agents: "voter-0".to_owned(),
-        authorities: &[],
-        cluster_id: "ring",
-        log_format: "json".to_owned(),
-    };
-    let build = |replicas| {
-        deployment::build(
-            &sight(spec.clone(), 0, &[], 0).pool,
-            serde_json::from_value(base.clone()).unwrap(),
-            &runner,
-            replicas,
-        )
-    };
-    let built = build(3);
-    let present: Deployment = serde_json::from_value(built.clone()).unwrap();
-    assert!(deployment::is_as(&present, &built) && !deployment::is_as(&present, &build(4)));
+    let pool = sight(spec, 0, &[], 0).pool;
+    let (built, _) =
+        deployment::build(&pool, serde_json::from_value(base).unwrap(), &setup("1"), 3);
     assert_eq!(built["metadata"]["labels"]["kueue.x-k8s.io/queue-name"], "research");
     let pod = &built["spec"]["template"]["spec"];
     let [container] = &pod["containers"].as_array().unwrap()[..] else { panic!("{pod}") };
@@ -144,20 +137,81 @@ fn a_pod_gets_its_resources_its_claim_and_the_volumes_of_its_template() {
     );
 }
 
-#[test]
-fn an_upgrade_does_not_change_the_pods_of_a_busy_pool() {
-    let pool = sight(plain(), 0, &[], 0).pool;
-    let setup = |version: &'static str| deployment::RunnerSetup {
+fn setup(version: &'static str) -> deployment::RunnerSetup<'static> {
+    deployment::RunnerSetup {
         image: version,
         agents: version.to_owned(),
         authorities: &[],
         cluster_id: "ring",
         log_format: version.to_owned(),
+    }
+}
+
+#[test]
+fn a_busy_pool_keeps_its_pods_through_an_upgrade_but_not_through_a_change_of_its_inputs() {
+    let build =
+        |spec: Value, setup| deployment::build(&sight(spec, 0, &[], 0).pool, None, &setup, 2);
+    let (present, same) = build(plain(), setup("1"));
+    let write = |present: &Value, replicas, busy, wanted, memory: &mut Memory| {
+        let deployment = Some(Arc::new(serde_json::from_value(present.clone()).unwrap()));
+        let plan = Plan { replicas, ready: 2, busy, is_forsaken: false };
+        plan::write(&Sight { deployment, ..sight(plain(), 0, &[], 0) }, &plan, memory, wanted)
     };
-    let present: Deployment =
-        serde_json::from_value(deployment::build(&pool, None, &setup("old"), 1)).unwrap();
-    let mut upgraded = setup("new");
-    assert!(!deployment::is_as(&present, &deployment::build(&pool, None, &upgraded, 1)));
-    upgraded.keep(&present);
-    assert!(deployment::is_as(&present, &deployment::build(&pool, None, &upgraded, 1)));
+    let upgraded = build(json!({ "image": "selfplay", "runners": { "max": 3 } }), setup("2")).1;
+    let other_image = build(json!({ "image": "other" }), setup("1")).1;
+    let keys = ["new".to_owned()];
+    let other_keys = build(plain(), deployment::RunnerSetup { authorities: &keys, ..setup("1") }).1;
+    assert_eq!(
+        same.inputs, 16_708_567_263_852_808_855,
+        "other inputs for the same spec would replace all busy pods at an upgrade"
+    );
+    let memory = &mut Memory::new(Duration::ZERO);
+    for (replicas, busy, wanted, expected) in [
+        (2, 0, Some(same), None),
+        (2, 1, Some(upgraded), None),
+        (3, 1, Some(upgraded), Some(Write::Replicas)),
+        (2, 0, Some(upgraded), Some(Write::Whole)),
+        (2, 1, Some(other_image), Some(Write::Whole)),
+        (2, 1, Some(other_keys), Some(Write::Whole)),
+        (1, 1, None, Some(Write::Replicas)),
+    ] {
+        assert_eq!(
+            write(&present, replicas, busy, wanted, memory),
+            expected,
+            "{replicas} {busy} {wanted:?}"
+        );
+    }
+    let mut edited = present.clone();
+    edited["spec"]["template"]["spec"]["containers"][0]["image"] = json!("by-hand");
+    assert_eq!(write(&edited, 2, 1, Some(same), memory), Some(Write::Whole));
+}
+
+#[test]
+fn without_the_agents_a_pool_keeps_its_size_unless_it_is_suspended() {
+    let look = |spec| {
+        let outage = Some(Trouble::new(Reason::AgentsUnreachable, "no reply"));
+        let mut sight = Sight { outage, ..sight(spec, 2, &[], 0) };
+        sight.pool.status = serde_json::from_value(json!({ "state": "Stalled" })).unwrap();
+        let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::from_secs(9_000));
+        let status = plan::status(&sight, &plan, None, Timestamp::UNIX_EPOCH);
+        (plan.replicas, status.summary.state.unwrap(), status.summary.reason.unwrap())
+    };
+    assert_eq!(look(plain()), (2, "Stalled".to_owned(), "AgentsUnreachable".to_owned()));
+    assert_eq!(look(json!({ "image": "x", "suspend": true })).0, 0);
+}
+
+#[test]
+fn a_large_pod_or_deployment_takes_little_memory() {
+    let large = "x".repeat(100_000);
+    let metadata = json!({ "name": "p", "annotations": { "a": large, "ringrift.dev/digest": large }, "finalizers": [large] });
+    let spec = json!({ "containers": [{ "name": "c", "args": [large] }] });
+    let status =
+        json!({ "conditions": [{ "type": "PodScheduled", "status": "False", "message": large }] });
+    let pod: SeenPod =
+        serde_json::from_value(json!({ "metadata": metadata, "spec": spec, "status": status }))
+            .unwrap();
+    let spec = json!({ "selector": {}, "template": { "spec": spec } });
+    let deployment: SeenDeployment =
+        serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).unwrap();
+    assert!(format!("{pod:?}{deployment:?}").len() < 3_000);
 }

@@ -6,12 +6,13 @@ use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
 use ringrift_wire::problem::Code;
 use ringrift_wire::run::{ChangeRun, Phase, RunStatus, Submit};
+use tokio::sync::MutexGuard;
 use tracing::info;
 
 use super::build::{Built, build};
 use super::claim::Ours;
 use super::dereference::dereference;
-use super::{Kind, StageError, digest, run_id};
+use super::{Kind, StageError, cached, digest, run_id};
 use crate::context::Context;
 use crate::server::{ServerError, in_time, name_of, namespace_of};
 
@@ -50,11 +51,8 @@ pub(super) async fn apply<K: Kind>(
         Err(_) => {}
     }
     let owner = Some(context.installation.owner(namespace_of(object.meta())));
-    let submit = Submit {
-        owner,
-        cluster_id: Some(claim.cluster_id.to_owned()),
-        ..prepare(object, None, context).await?
-    };
+    let (submit, _turn) = prepare(object, None, context).await?;
+    let submit = Submit { owner, cluster_id: Some(claim.cluster_id.to_owned()), ..submit };
     // Submitting twice is harmless, so it does not matter whether an earlier attempt took effect.
     match context.agents.submit(&submit).await {
         Ok(submitted) => info!(run_id, status = %submitted.status, "run submitted"),
@@ -68,16 +66,16 @@ pub(super) async fn apply<K: Kind>(
 }
 
 /// Builds the run, and creates its pool if the controller makes that. A run that is there keeps `pool_name`, even
-/// if its Engines or the settings of pools have changed since.
-async fn prepare<K: Kind>(
+/// if its Engines or the settings of pools have changed since. Returns the guard of [`cached::whole`] too.
+async fn prepare<'a, K: Kind>(
     object: &K,
     pool_name: Option<&str>,
-    context: &Context,
-) -> Result<Submit, StageError> {
-    let mut object = object.clone();
-    let referenced = dereference(&mut object, context).await?;
-    let Built { submit, pool } = build(object, referenced, &context.settings)?;
-    let Some(mut pool) = pool else { return Ok(submit) };
+    context: &'a Context,
+) -> Result<(Submit, Option<MutexGuard<'a, ()>>), StageError> {
+    let referenced = dereference(&mut object.clone(), context).await?;
+    let (whole, turn) = cached::whole::<K>(object.meta(), context).await?;
+    let Built { submit, pool } = build(whole, referenced, &context.settings)?;
+    let Some(mut pool) = pool else { return Ok((submit, turn)) };
     pool.metadata.name = pool_name.map(str::to_owned).or(pool.metadata.name);
     let pools: Api<RunnerPool> =
         Api::namespaced(context.kube.clone(), namespace_of(&pool.metadata));
@@ -88,7 +86,7 @@ async fn prepare<K: Kind>(
             created => drop(created?),
         }
     }
-    Ok(submit)
+    Ok((submit, turn))
 }
 
 /// Gives an active run the settings that may change. The object wins over `ringrift suspend` and `ringrift update`.

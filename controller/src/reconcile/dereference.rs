@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::Api;
-use kube::core::DeserializeGuard;
 use ringrift_crds::condition::Reason;
 use ringrift_crds::control::{self, Predecessor, PredecessorKind};
 use ringrift_crds::engine::EngineSpec;
 use ringrift_crds::{Engine, Gauntlet, Job, Tournament, WorkQueue};
 
+use super::cached::Cached;
 use super::claim::{Claim, claim_of};
 use super::{Kind, StageError, run_id, status};
 use crate::context::Context;
@@ -66,12 +66,17 @@ async fn admit(
     context: &Context,
 ) -> Result<Option<String>, StageError> {
     let queue = in_time(Api::<WorkQueue>::all(context.kube.clone()).get_opt(name)).await?;
-    let Some(queue) =
-        queue.filter(|queue| queue.spec.cluster_name == context.settings.cluster_name)
-    else {
+    // All installations have a queue `default`, and there is only one object of that name. So it guards them all.
+    let is_for_us = |queue: &WorkQueue| {
+        name == control::DEFAULT || queue.spec.cluster_name == context.settings.cluster_name
+    };
+    let Some(queue) = queue.filter(is_for_us) else {
         let missing = StageError::Waits(
             Reason::QueueUnknown,
-            format!("the WorkQueue {name} does not exist; ask an administrator for it"),
+            format!(
+                "the installation {} has no WorkQueue {name}; ask an administrator for it",
+                context.settings.cluster_name
+            ),
         );
         return if name == control::DEFAULT { Ok(None) } else { Err(missing) };
     };
@@ -101,7 +106,7 @@ async fn predecessor<K: Kind>(
     name: &str,
     context: &Context,
 ) -> Result<Option<String>, StageError> {
-    let objects: Api<DeserializeGuard<K>> = Api::namespaced(context.kube.clone(), namespace);
+    let objects: Api<Cached<K>> = Api::namespaced(context.kube.clone(), namespace);
     let kind = K::kind(&());
     let waits = |why| {
         StageError::Waits(
@@ -110,7 +115,7 @@ async fn predecessor<K: Kind>(
         )
     };
     let object = in_time(objects.get_opt(name)).await?.ok_or_else(|| waits("does not exist"))?;
-    let object = object.0.map_err(|_malformed| waits("cannot be read"))?;
+    let object = object.0.0.map_err(|_malformed| waits("cannot be read"))?;
     match (status::end_of(&object), claim_of(&object, &context.installation)) {
         (Some(true), _) => Ok(None),
         (Some(false), _) => Err(StageError::Fails(

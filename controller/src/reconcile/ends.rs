@@ -8,14 +8,14 @@ use kube::runtime::reflector::ObjectRef;
 use ringrift_wire::event::Events;
 use tracing::debug;
 
-use super::{Guarded, Kind, Runs};
+use super::{Cached, Kind, Runs};
 
 /// The agents hold a request for this time, which is less than the controller waits for a reply.
 const WAIT_SECONDS: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// The objects of one kind whose runs end.
-pub(super) fn ended<K: Kind>(runs: Arc<Runs>) -> impl Stream<Item = ObjectRef<Guarded<K>>> + Send {
+pub(super) fn ended<K: Kind>(runs: Arc<Runs>) -> impl Stream<Item = ObjectRef<Cached<K>>> + Send {
     let pages =
         futures::stream::unfold((runs, String::new(), 0), async |(runs, cluster_id, after)| {
             let path = format!(

@@ -31,6 +31,9 @@ pub(crate) trait Kind:
         Vec::new()
     }
 
+    /// Removes the large fields, which only the submission needs.
+    fn lighten(&mut self);
+
     /// Removes the parts that pods carry out, and not agents: variables with a source, and the choice of nodes.
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
         (Vec::new(), None)
@@ -50,6 +53,11 @@ impl Kind for Job {
 
     fn image(&self) -> Option<&String> {
         self.spec.template.image.as_ref()
+    }
+
+    fn lighten(&mut self) {
+        let template = &mut self.spec.template;
+        (template.command, template.env, template.each) = Default::default();
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
@@ -74,6 +82,11 @@ impl Kind for Gauntlet {
         self.spec.image.as_ref()
     }
 
+    fn lighten(&mut self) {
+        self.spec.play.openings = Vec::new();
+        self.contestants().into_iter().for_each(lighten);
+    }
+
     fn contestants(&mut self) -> Vec<&mut Contestant> {
         std::iter::once(&mut self.spec.candidate).chain(&mut self.spec.baselines).collect()
     }
@@ -94,7 +107,16 @@ impl Kind for Tournament {
         self.spec.image.as_ref()
     }
 
+    fn lighten(&mut self) {
+        self.spec.play.openings = Vec::new();
+        self.contestants().into_iter().for_each(lighten);
+    }
+
     fn contestants(&mut self) -> Vec<&mut Contestant> {
         self.spec.contestants.iter_mut().collect()
     }
+}
+
+fn lighten(contestant: &mut Contestant) {
+    (contestant.command, contestant.options) = Default::default();
 }

@@ -235,10 +235,10 @@ pub enum Refusal {
     /// The run has ended.
     #[error("run {0} has ended")]
     RunEnded(RunId),
-    /// Every place is taken by a run that is active or whose owner has yet to learn of its end.
+    /// The runs that cannot be forgotten are too many, or too large.
     #[error(
-        "there is no room for another run: {0} runs are active, or their owner has not confirmed their \
-         end; retry later, or cancel some"
+        "there is no room for another run: {0} runs are active, wait for others, or have an owner that has not \
+         confirmed their end; retry later, or cancel some"
     )]
     TooManyRuns(u64),
     /// Workers are still stopping tasks of the run, which was cancelled.

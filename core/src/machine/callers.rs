@@ -74,6 +74,14 @@ impl Machine {
             {
                 Err(format!("{name} has not opened the session {session}"))
             }
+            // Its session then keeps one reply, so one namespace cannot take the room for replies from the others.
+            (Command::InSession { seq, acknowledged, .. }, _)
+                if *role == Role::Runner && acknowledged < seq =>
+            {
+                Err(format!(
+                    "the runner {name} must acknowledge all earlier replies with each request"
+                ))
+            }
             (Command::InSession { command, .. }, _) => self.check_rights(caller, command),
             (Command::Complete { then, .. }, _) if !then.is_empty() => {
                 Err(format!("{name} may complete items, but not add others"))

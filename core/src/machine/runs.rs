@@ -17,6 +17,7 @@ use crate::cow_map::CowMap;
 use crate::event::Event;
 use crate::id::{Owner, QueueName, RunId, WorkId};
 use crate::limits;
+use crate::machine::state::index::results::{self, ResultRoom};
 use crate::plan::plan;
 use crate::queue::item::{Lease, NewItem, Origin, Payload};
 use crate::run::report::RunKind;
@@ -49,6 +50,9 @@ impl Machine {
         let awaited = self.check_awaited_runs(after)?;
         // A full queue accepts a run; the run's items wait until there is room.
         self.check_room(queue, 0)?;
+        if spec.pool().is_some() && !self.make_room(spec.pool(), spec.bytes()) {
+            return Err(Refusal::TooManyRuns(self.facts.runs.len() as u64));
+        }
         if self.facts.runs.len() >= self.bounds.runs && !self.forget_oldest_run() {
             return Err(Refusal::TooManyRuns(self.facts.runs.len() as u64));
         }
@@ -73,6 +77,7 @@ impl Machine {
             outcome: None,
         };
         self.index.insert_run(&run, owner.is_some());
+        self.index.results.resize(&run, 0, results::bytes_of(&run));
         self.facts.runs.insert(id.clone(), Arc::new(run));
         if !awaited.is_empty() {
             self.facts.awaited_runs.insert(id.clone(), awaited);
@@ -240,6 +245,18 @@ impl Machine {
         }
     }
 
+    /// Forgets ended runs while all runs keep too much. Returns whether `more` bytes of a run of this pool have room then.
+    fn make_room(&mut self, pool: Option<&str>, more: u64) -> bool {
+        // Each round forgets a run.
+        loop {
+            match self.index.results.room(pool, more, self.bounds.task_bytes) {
+                ResultRoom::Enough => return true,
+                ResultRoom::After(oldest) => self.drop_run(&oldest),
+                ResultRoom::None => return false,
+            }
+        }
+    }
+
     fn forget_oldest_run(&mut self) -> bool {
         let Some((_, id)) = self.index.ended.first().cloned() else {
             return false;
@@ -264,8 +281,7 @@ impl Machine {
             self.facts.changed_runs.remove(id);
             self.facts.authors.runs.remove(id);
             self.facts.awaited_runs.remove(id);
-            let freed = run.ledger.tasks.bytes;
-            self.index.task_bytes = self.index.task_bytes.saturating_sub(freed);
+            self.index.results.resize(&run, results::bytes_of(&run), 0);
         }
         self.remember_past_run(id);
     }

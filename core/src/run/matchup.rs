@@ -1,5 +1,6 @@
 //! Match-ups: the pairings of a run, their largest number of pairs, and the needs of their items.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 
 use crate::limits;
@@ -7,7 +8,9 @@ use crate::queue::capability;
 use crate::queue::item::Needs;
 use crate::queue::pool;
 use crate::queue::work_type;
-use crate::run::spec::{Contestant, Play, RunSpec};
+use crate::run::spec::{
+    Contestant, GauntletSpec, JobSpec, Openings, Play, RunSpec, TournamentSpec,
+};
 use crate::time::Span;
 
 impl RunSpec {
@@ -89,6 +92,31 @@ impl RunSpec {
             Self::Gauntlet(spec) => &spec.play.capabilities,
             Self::Tournament(spec) => &spec.play.capabilities,
         })
+    }
+
+    /// Estimated memory of its texts. A Job with 100,000 rows of one digit has 9.7 MB.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        /// A text or a list without its content, with the allocator's share.
+        const HEAD_BYTES: u64 = 48;
+        fn of<'a>(texts: impl IntoIterator<Item = &'a String>) -> u64 {
+            texts.into_iter().map(|text| HEAD_BYTES + text.len() as u64).sum()
+        }
+        let of_command = |argv: &[String], settings: &BTreeMap<String, String>| {
+            of(argv) + of(settings.keys()) + of(settings.values())
+        };
+        let own = match self {
+            Self::Job(JobSpec { task, .. }) => {
+                of_command(&task.argv, &task.env)
+                    + task.each.rows.iter().map(|row| HEAD_BYTES + of(row)).sum::<u64>()
+            }
+            Self::Gauntlet(GauntletSpec { play, .. })
+            | Self::Tournament(TournamentSpec { play, .. }) => match &play.openings {
+                Openings::Book(positions) => of(positions.iter()),
+                Openings::Quiet(_) => 0,
+            },
+        };
+        own + self.players().map(|player| of_command(&player.argv, &player.options)).sum::<u64>()
     }
 
     /// All contestants; none for a Job.

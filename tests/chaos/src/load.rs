@@ -13,13 +13,13 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use ringrift_core::id::WorkId;
-use ringrift_core::limits;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use self::door::Door;
 use self::session::Caller;
 use self::worker::Worker;
+use crate::checker::ends::KEPT_COMPLETIONS_MIN;
 use crate::clock;
 use crate::history::{Answer, Ask, Outcome, Recorder};
 
@@ -37,8 +37,6 @@ const DOUBTS_MAX: usize = 1_024;
 const DOUBT_PAUSE: Duration = Duration::from_secs(2);
 /// Looks that are taken in the end, of those that no doubt asks for.
 const SAMPLE_MAX: usize = 400;
-/// That sample comes from so many of the last completions. The queue forgets older items, and cancelled ones take places too.
-const SAMPLED_FROM_MAX: usize = limits::ITEMS_FINISHED_MAX * 3 / 4;
 /// The end of all waiting for an answer, once everything is healed.
 const ANSWER_LIMIT: Duration = Duration::from_secs(60);
 
@@ -152,7 +150,7 @@ pub(crate) async fn look_at(
     ended: &[WorkId],
 ) -> Result<(), String> {
     let door = Arc::new(Door::open(addresses, "chaos-look")?);
-    let ended = &ended[ended.len().saturating_sub(SAMPLED_FROM_MAX)..];
+    let ended = &ended[ended.len().saturating_sub(KEPT_COMPLETIONS_MIN)..];
     let step = (ended.len() / SAMPLE_MAX).max(1);
     let ids = open.iter().chain(ended.iter().rev().step_by(step).take(SAMPLE_MAX));
     let (_phase, watched) = watch::channel(Phase::Drain);

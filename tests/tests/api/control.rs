@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 
 use crate::world::{Checked, SOON, USERS, World, holds};
 
-async fn apply(world: &World, kind: &str, name: &str, spec: Value) -> Checked<()> {
+pub(crate) async fn apply(world: &World, kind: &str, name: &str, spec: Value) -> Checked<()> {
     world.apply(&json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": kind, "metadata": { "name": name }, "spec": spec }).to_string()).await
 }
 
-async fn has_reason(world: &World, object: &str, reason: &str) -> Checked<Value> {
+pub(crate) async fn has_reason(world: &World, object: &str, reason: &str) -> Checked<Value> {
     world.wait(object, reason, SOON, |object| object["status"]["reason"] == reason).await
 }
 
@@ -112,4 +112,14 @@ pub(crate) async fn a_work_queue_admits_only_its_namespaces(world: &World) -> Ch
     world.api.kubectl(&["delete", "workqueue", "research", "--timeout=30s"]).await?;
     assert!(!world.agent.client.get_text("/queues").await?.contains("research"));
     Ok(())
+}
+
+pub(crate) async fn the_work_queue_default_guards_every_installation(world: &World) -> Checked<()> {
+    let closed =
+        json!({ "clusterName": "west", "namespaces": { "matchLabels": { "team": "west" } } });
+    apply(world, "WorkQueue", "default", closed).await?;
+    apply(world, "Job", "outsider", json!({ "template": { "command": ["/bin/true"] } })).await?;
+    has_reason(world, "rrj/outsider", "QueueForbidden").await?;
+    world.api.kubectl(&["delete", "workqueue", "default"]).await?;
+    world.complete("rrj/outsider").await.map(drop)
 }

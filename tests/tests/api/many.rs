@@ -1,9 +1,10 @@
-//! Ten thousand objects at once.
+//! Ten thousand objects at once, and a few large ones.
 
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_tests::agents::wait_for;
+use serde_json::json;
 
 use crate::world::{Checked, Trace, USERS, World};
 
@@ -72,5 +73,28 @@ pub(crate) async fn run_once_and_rest(world: &World) -> Checked<()> {
         names.len()
     );
     assert!(peak < MIB_MAX);
+    Ok(())
+}
+
+/// Each of them would take 33 MiB of a controller that kept it whole.
+pub(crate) async fn large_jobs_leave_the_controller_small(world: &World) -> Checked<()> {
+    let rows = vec![json!({ "s": 7 }); 50_000];
+    for name in (0..6).map(|number| format!("large-{number}")) {
+        let spec = json!({ "template": { "command": ["/bin/true"], "each": rows }, "placement": { "nodeLabels": { "no": "node" } } });
+        let job = json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": "Job", "metadata": { "name": name, "labels": { "size": "large" } }, "spec": spec });
+        world
+            .api
+            .kubectl_with(&["create", "--namespace", USERS, "--filename=-"], Some(&job.to_string()))
+            .await?;
+    }
+    let all = ["--namespace", USERS, "rrj", "--selector=size=large", "--timeout=120s"];
+    world
+        .api
+        .kubectl(&[&["wait", "--for=jsonpath={.status.desired}=50000"], &all[..]].concat())
+        .await?;
+    let peak = world.peak_mib("first")?;
+    println!("with six Jobs of 50,000 rows the controller had at most {peak} MiB");
+    assert!(peak < MIB_MAX);
+    world.api.kubectl(&[&["delete"], &all[..]].concat()).await?;
     Ok(())
 }

@@ -35,6 +35,7 @@ pub(crate) async fn work_goes_on_without_agents_or_api_server(world: &mut World)
         "figures stay: {}",
         told["status"]
     );
+    crate::pools::a_pool_can_be_suspended_without_the_agents(world).await?;
     world.start_agent().await?;
     let job = world.complete("rrj/outage").await?;
     assert_eq!(job["status"]["succeeded"].as_i64(), Some(50), "{}", job["status"]);

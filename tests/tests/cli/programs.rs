@@ -32,8 +32,16 @@ async fn a_secret_reaches_its_task_and_no_backup() {
     let said = task(&agent, "good", &flags, "echo ${#KEY} $KEY").await;
     assert!(said.contains("11 [secret]"), "{said}");
     assert_eq!(text(&ringrift(&agent, &["logs", "good"]).await), "11 ***********\n");
+    assert_eq!(text(&ringrift(&agent, &["logs", "good", "--failed"]).await), "");
+    let table = ringrift(&agent, &["results", "good"]).await;
+    assert!(
+        String::from_utf8_lossy(&table.stderr).contains("1 of 1 tasks is not a JSON object"),
+        "{table:?}"
+    );
     assert!(ringrift(&agent, &["wait", "early"]).await.status.success());
     let said = task(&agent, "bad", &flags, "set -x; false $KEY").await;
+    let failed = text(&ringrift(&agent, &["logs", "bad", "--failed"]).await);
+    assert!(failed.starts_with("==> bad/0 failed <==\n+ false ***"), "{failed}");
     assert!(said.contains("false [secret]"), "{said}");
     let stays = r#"while read -r task; do echo "${task%%,*},\"result\":[\"$KEY\"]}"; done"#;
     let said = task(&agent, "stays", &["--secret", "KEY", "--persistent"], stays).await;

@@ -11,7 +11,8 @@ pub(crate) fn install(lab: &Lab) -> Checked<()> {
     let block = blocks.iter().find(|block| block.place == "kubernetes").ok_or("no commands")?;
     let output = lab.show(&format!(". tests/documents/operator\n{}", block.commands))?;
     assert!(output.contains("CandidatePromoted"), "{output}");
-    lab.show("helm test ringrift --namespace ringrift | grep Phase").map(drop)
+    assert!(output.contains("Phase:          Succeeded"), "{output}");
+    Ok(())
 }
 
 pub(crate) fn a_namespace_admin_applies_every_example(lab: &Lab) -> Checked<()> {
@@ -23,11 +24,12 @@ pub(crate) fn a_namespace_admin_applies_every_example(lab: &Lab) -> Checked<()> 
         lab.shell("anna auth can-i create workqueues").is_err(),
         "queues are the administrator's"
     );
-    let applied = lab.show("anna apply --recursive --filename examples --output name")?;
-    for object in applied
-        .lines()
-        .filter(|name| !name.starts_with("engine") && !name.starts_with("runnerpool"))
-    {
+    let applied = lab.show(
+        "anna apply --recursive --filename examples --filename docs/examples --output name",
+    )?;
+    for object in applied.lines().filter(|name| {
+        !["engine", "runnerpool", "podtemplate"].iter().any(|kind| name.starts_with(kind))
+    }) {
         let status = lab.complete(object)?;
         if object.starts_with("gauntlet") {
             assert_eq!(status["verdict"], "Promote", "the candidate searches more nodes: {status}");
@@ -35,10 +37,18 @@ pub(crate) fn a_namespace_admin_applies_every_example(lab: &Lab) -> Checked<()> 
             assert_eq!(status["succeeded"], status["desired"], "{status}");
         }
     }
-    lab.show("anna get rrj,rrg,rrt,rrp")?;
-    let results = lab.show("kubectl ringrift --namespace lab results job/sweep")?;
-    assert!(results.contains("LOSS") && results.contains("0.03"), "{results}");
-    lab.show("kubectl ringrift top").map(drop)
+    lab.show("anna get rrj,rrg,rrt,rrp").map(drop)
+}
+
+pub(crate) fn the_commands_of_the_page_for_users_do_what_is_shown(lab: &Lab) -> Checked<()> {
+    for block in blocks(&lab.root, "docs/kubernetes.md")? {
+        let output = lab.show(&format!(
+            "export HOME=$STATE/home PATH=$STATE/home/.local/bin:$PATH\n{}",
+            block.commands
+        ))?;
+        assert_eq!(block.missing(&output), None, "docs/kubernetes.md:{}", block.line);
+    }
+    Ok(())
 }
 
 /// The Job has the same words as `ringrift why`, and goes on when the pool is corrected.

@@ -180,4 +180,22 @@ mod tests {
             json!({ "aud": ["pool"], "exp": 9_999, "kubernetes.io": { "namespace": "lab" } });
         assert_eq!(check(&issuer.sign(&of_account)), PodTokenError::Content);
     }
+
+    #[test]
+    fn fuzzed_tokens_claims_and_keys_are_read_or_refused() {
+        let issuer = Issuer::new();
+        let (token, keys) = (issuer.token("lab", "p-1", "pool"), issuer.keys().to_string());
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        crate::fuzz::check(&[&token], 2_000, |bytes| {
+            PodToken::check(&text(bytes), &keys, NOW).is_ok()
+        });
+        crate::fuzz::check(&[&keys], 2_000, |bytes| {
+            PodToken::check(&token, &text(bytes), NOW).is_ok()
+        });
+        // Behind the signature, which refuses all changed tokens.
+        let claims = token.split('.').nth(1).and_then(decode).unwrap();
+        crate::fuzz::check(&[claims], 20_000, |bytes| {
+            json::<Claims>(&URL_SAFE_NO_PAD.encode(bytes)).is_some()
+        });
+    }
 }

@@ -175,3 +175,16 @@ fn a_journal_that_somebody_has_changed_is_refused() {
         assert!(error.to_string().contains("is damaged"), "{damage}: {error}");
     }
 }
+
+#[test]
+fn fuzzed_journals_are_read_or_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("journal.sqlite");
+    let mut log = journal::Journal::open(directory.path()).unwrap();
+    Expected::default().append(&mut log, 40, &mut StdRng::seed_from_u64(1));
+    drop(log);
+    crate::fuzz::check(&[fs::read(&file).unwrap()], 300, |bytes| {
+        fs::write(&file, bytes).unwrap();
+        journal::Journal::open(directory.path()).is_ok()
+    });
+}

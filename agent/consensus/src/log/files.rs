@@ -8,8 +8,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use ringrift_core::mode::Protocol;
+use ringrift_system::data_dir::{sync_directory, write_durably};
 
-use crate::durable::{sync_directory, write_durably};
 use crate::log::journal::Journal;
 use crate::log::wal::Wal;
 use crate::log::{APPEND_BYTES_MAX, Done, Log, LogStore, OwnedLog, closed};

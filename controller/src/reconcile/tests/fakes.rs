@@ -41,7 +41,7 @@ impl Server {
         let of_jobs = "/apis/ringrift.dev/v1alpha1/namespaces/lab/jobs/{name}";
         let none = || get(async || Json(json!({ "metadata": {}, "items": [] })));
         let routes = Router::new()
-            .route(of_jobs, patch(change))
+            .route(of_jobs, patch(change).get(one))
             .route(&format!("{of_jobs}/status"), patch(change))
             .route("/apis/ringrift.dev/v1alpha1/jobs", get(list))
             .route("/apis/ringrift.dev/v1alpha1/gauntlets", none())
@@ -102,6 +102,7 @@ impl Server {
             clock: Clock::start(),
             outage: Default::default(),
             pool_has_work: Default::default(),
+            large_object: tokio::sync::Mutex::default(),
         };
         Arc::new(Runs::new(Arc::new(context)))
     }
@@ -110,6 +111,13 @@ impl Server {
 async fn list(State(jobs): State<Arc<Mutex<BTreeMap<String, Value>>>>) -> Json<Value> {
     let items: Vec<Value> = jobs.lock().unwrap().values().cloned().collect();
     Json(json!({ "metadata": {}, "items": items }))
+}
+
+async fn one(
+    State(jobs): State<Arc<Mutex<BTreeMap<String, Value>>>>,
+    Path(name): Path<String>,
+) -> Json<Value> {
+    Json(jobs.lock().unwrap()[&name].clone())
 }
 
 fn refused(code: StatusCode, reason: &str) -> Answer {

@@ -197,3 +197,26 @@ async fn an_object_of_another_cluster_name_is_left_alone() {
     look_at(&before, &runs).await.unwrap();
     assert_eq!(server.read("j"), before);
 }
+
+#[tokio::test]
+async fn a_new_object_is_submitted_without_waiting_for_a_turn() {
+    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let runs = server.controller("a/ringrift", &agents, LostRuns::Hold);
+    server.create("j", job());
+    for _ in 0..3 {
+        look::<Job>(Arc::new(serde_json::from_value(server.read("j")).unwrap()), runs.clone())
+            .await
+            .unwrap();
+    }
+    assert_eq!(agents.begun(), 1);
+}
+
+#[tokio::test]
+async fn during_an_outage_a_deletion_does_not_ask_the_agents() {
+    let (server, agents, runs) = one_submitted().await;
+    let error = ClientError::Unreachable { tried: "a:1".to_owned(), cause: "silence".to_owned() };
+    runs.context.outage.note(runs.context.clock.monotonic(), Some(error));
+    server.delete("j");
+    let _postponed = look_at(&server.read("j"), &runs).await;
+    assert!(agents.known.lock().unwrap().disowned.is_empty());
+}

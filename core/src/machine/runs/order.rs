@@ -25,9 +25,7 @@ impl Machine {
             return Err(invalid("after", problem));
         }
         if !after.is_empty() && self.facts.awaited_runs.len() >= limits::RUNS_WAITING_MAX {
-            let problem =
-                format!("would be one more than {} waiting runs", limits::RUNS_WAITING_MAX);
-            return Err(invalid("after", problem));
+            return Err(Refusal::TooManyRuns(self.facts.awaited_runs.len() as u64));
         }
         let mut open = Vec::new();
         for id in after {

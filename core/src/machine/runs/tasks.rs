@@ -85,7 +85,8 @@ impl Machine {
         if self.facts.format < FORMAT_WITH_TASKS {
             return;
         }
-        let has_room = self.make_room_for_task(text);
+        let of_run = self.item(id).and_then(Item::origin).map(|origin| origin.run.clone());
+        let has_room = of_run.is_some_and(|run| self.make_room_for_task(&run, text));
         let Some(item) = self.item(id) else { return };
         let Some(Origin { run, index, replay, matchup: _ }) = item.origin().cloned() else {
             return;
@@ -105,24 +106,16 @@ impl Machine {
 
     fn keep_end(&mut self, id: &RunId, index: u32, end: TaskEnd, is_done: bool) {
         if let Some(run) = self.facts.run_mut(id) {
-            let tasks = &mut run.ledger.tasks;
-            let before = tasks.bytes;
-            tasks.end(index, end, is_done);
-            self.index.task_bytes = self.index.task_bytes.saturating_sub(before) + tasks.bytes;
+            let before = run.ledger.tasks.bytes;
+            run.ledger.tasks.end(index, end, is_done);
+            self.index.results.resize(run, before, run.ledger.tasks.bytes);
         }
     }
 
-    /// Forgets the oldest ended Jobs while the ends of tasks take too much. Returns whether this text has
-    /// room then.
-    fn make_room_for_task(&mut self, text: &str) -> bool {
-        let more = limits::TASK_END_BYTES.saturating_add(text.len() as u64);
-        while self.index.task_bytes.saturating_add(more) > self.bounds.task_bytes {
-            let Some((_, oldest)) = self.index.ended_with_tasks.first().cloned() else {
-                return false;
-            };
-            self.drop_run(&oldest);
-        }
-        true
+    /// Returns whether the end of a task with this text has room, after older runs have gone for it.
+    fn make_room_for_task(&mut self, id: &RunId, text: &str) -> bool {
+        let pool: Option<Box<str>> = self.run(id).and_then(|run| run.spec.pool()).map(Box::from);
+        self.make_room(pool.as_deref(), limits::TASK_END_BYTES.saturating_add(text.len() as u64))
     }
 
     /// A task that was cancelled with its run is added again if somebody retries the run.
@@ -166,7 +159,7 @@ impl Machine {
         }
         let replay = replay.unwrap_or(0);
         let text =
-            if self.make_room_for_task(CANCELLED) { CANCELLED.into() } else { Box::default() };
+            if self.make_room_for_task(id, CANCELLED) { CANCELLED.into() } else { Box::default() };
         let (work_id, at) = (TaskEnd::NO_ITEM, self.facts.now);
         let end = TaskEnd { work_id, replay, node: None, attempts: 0, took: Span(0), at, text };
         self.keep_end(id, index, end, false);
@@ -208,8 +201,7 @@ impl Machine {
         self.index.remove_run(run);
         let before = run.ledger.tasks.bytes;
         let retried = run.ledger.tasks.retry(index, run.plan.next_task());
-        let freed = before.saturating_sub(run.ledger.tasks.bytes);
-        self.index.task_bytes = self.index.task_bytes.saturating_sub(freed);
+        self.index.results.resize(run, before, run.ledger.tasks.bytes);
         reopen(run, retried);
         self.index.insert_run(run, owned);
         let tasks = retried.saturating_add(unfinished);

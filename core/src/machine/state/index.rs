@@ -1,12 +1,14 @@
 //! Data that is computed from the facts and stored beside them, so that no command must scan all items.
 
 mod keys;
+pub(in crate::machine) mod results;
 mod upkeep;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 
 use self::keys::Keys;
+use self::results::KeptResults;
 pub(in crate::machine) use self::upkeep::group_of;
 use crate::command::session::Answer;
 use crate::id::{GroupName, LockName, NodeId, QueueName, RunId, SessionId, WorkId};
@@ -180,10 +182,8 @@ pub(in crate::machine) struct Index {
     pub(in crate::machine) active: BTreeSet<RunId>,
     /// Ended runs that may be forgotten, by their end: no owner has yet to learn of it.
     pub(in crate::machine) ended: BTreeSet<(Moment, RunId)>,
-    /// Those of them that keep the ends of tasks.
-    pub(in crate::machine) ended_with_tasks: BTreeSet<(Moment, RunId)>,
-    /// Bytes of the ended tasks that Jobs keep.
-    pub(in crate::machine) task_bytes: u64,
+    /// The ended tasks that Jobs keep.
+    pub(in crate::machine) results: KeptResults,
     /// The numbers of [`Facts::past_runs`].
     pub(in crate::machine) past_runs: BTreeMap<RunId, u64>,
 }
@@ -226,7 +226,7 @@ impl Index {
         }
         for run in facts.runs.values() {
             index.insert_run(run, facts.owners.contains_key(&run.id));
-            index.task_bytes += run.ledger.tasks.bytes;
+            index.results.resize(run, 0, results::bytes_of(run));
         }
         for (number, run) in &facts.past_runs {
             index.past_runs.insert(run.clone(), number);

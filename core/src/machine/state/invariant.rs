@@ -86,8 +86,7 @@ impl Machine {
             submitted,
             active,
             ended,
-            ended_with_tasks,
-            task_bytes,
+            results,
             past_runs,
         } = Index::of(&self.facts);
         let kept = &self.index;
@@ -95,7 +94,7 @@ impl Machine {
             ("counts", kept.counts == counts),
             ("in_ranges", kept.in_ranges == in_ranges),
             ("bytes", [kept.bytes, kept.finished_bytes] == [bytes, finished_bytes]),
-            ("ended bytes", [kept.dead_bytes, kept.task_bytes] == [dead_bytes, task_bytes]),
+            ("ended bytes", kept.dead_bytes == dead_bytes && kept.results == results),
             ("types", kept.types == types),
             ("classes", kept.classes == classes),
             ("due", kept.due == due),
@@ -118,7 +117,7 @@ impl Machine {
             ("dead", kept.dead == dead),
             ("submitted", kept.submitted == submitted),
             ("active", kept.active == active),
-            ("ended", [&kept.ended, &kept.ended_with_tasks] == [&ended, &ended_with_tasks]),
+            ("ended", kept.ended == ended),
             ("past_runs", kept.past_runs == past_runs),
         ];
         for (part, same) in parts {

@@ -22,7 +22,7 @@ fn job_of(pool: &str) -> RunSpec {
     RunSpec::Job(spec)
 }
 
-fn claim(node: &str, pools: &[&str]) -> Claim {
+pub(super) fn claim(node: &str, pools: &[&str]) -> Claim {
     Claim {
         capabilities: pools.iter().map(|name| pool::capability(name)).collect(),
         limit: 99,
@@ -151,4 +151,23 @@ fn work_that_is_too_large_for_its_pool_asks_for_one_runner() {
     assert_eq!(bench.machine.backlogs()["lab:gpu"].slots, 10);
     bench.apply(offer(OURS)).expect("offered");
     assert_eq!(bench.machine.backlogs()["lab:gpu"].slots, 1);
+}
+
+#[test]
+fn the_session_of_a_runner_keeps_one_reply() {
+    let mut bench = two_tenants();
+    let runner = Principal { name: OURS.parse().unwrap(), role: Role::Runner, queue: None };
+    let Ok(crate::command::Reply::SessionOpened(session)) =
+        bench.apply(Command::OpenSession.by(&runner.name))
+    else {
+        panic!("no session")
+    };
+    let allows = |acknowledged| {
+        let command = Command::Claim(claim(OURS, &["lab:gpu"])).into();
+        bench
+            .machine
+            .check_rights(&runner, &Command::InSession { session, seq: 5, acknowledged, command })
+            .is_ok()
+    };
+    assert!(allows(5) && !allows(4));
 }

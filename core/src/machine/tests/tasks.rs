@@ -9,6 +9,7 @@ use crate::limits;
 use crate::machine::{Machine, PageBounds, TaskState};
 use crate::plan::next_command;
 use crate::queue::item::{Cause, State, Status};
+use crate::queue::pool;
 use crate::run::change::RunChange;
 use crate::run::{RunOutcome, RunSpec};
 
@@ -408,4 +409,83 @@ fn no_slots_are_wanted_for_cancelled_tasks() {
         bench.cancel_task(index).expect("cancelled");
     }
     assert_eq!(bench.machine.wanted()[&QueueName::default()].slots, 1);
+}
+
+/// Runs a Job of a namespace, whose results have 10,000 bytes each. Returns the number of results that it keeps.
+fn kept_of(bench: &mut Bench, namespace: &str, name: &str, completions: u32) -> usize {
+    let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
+    (spec.completions, spec.parallelism) = (completions, completions);
+    spec.needs.capabilities.insert(pool::capability(&format!("{namespace}:p")));
+    let run: RunId = name.parse().expect("a name");
+    let submit = Command::SubmitRun {
+        run: run.clone(),
+        queue: QueueName::default(),
+        spec: RunSpec::Job(spec),
+    };
+    bench.apply(submit).expect("submitted");
+    while let Some(step) = bench
+        .machine
+        .run(&run)
+        .and_then(|it| next_command(it, bench.machine.room_to_plan(it, 0), FORMAT))
+    {
+        bench.apply(step).expect("stepped");
+        for (work_id, token) in bench.claim_as(super::pools::claim(
+            &format!("pool:{namespace}:p:1"),
+            &[&format!("{namespace}:p")],
+        )) {
+            let result = WorkResult {
+                text: "x".repeat(10_000 - usize::try_from(limits::TASK_END_BYTES).expect("small")),
+                pair: None,
+            };
+            bench
+                .apply(Command::Complete { work_id, token, result, then: Vec::new() })
+                .expect("reported");
+        }
+    }
+    (0..completions)
+        .filter(|index| bench.machine.task(&run, *index).expect("a task").text.is_some())
+        .count()
+}
+
+#[test]
+fn the_namespace_that_keeps_most_gives_room_and_none_fills_all() {
+    let mut bench = Bench::default();
+    bench.apply(Command::RaiseFormat { format: FORMAT }).expect("raised");
+    bench.machine.bounds.task_bytes = 125_000;
+    let is_kept =
+        |bench: &Bench, name: &str| bench.machine.run(&name.parse().expect("a name")).is_some();
+    assert_eq!(kept_of(&mut bench, "small", "first", 1), 1);
+    assert_eq!(kept_of(&mut bench, "large", "flood", 14), 9, "three quarters");
+    assert!(is_kept(&bench, "first"));
+    assert_eq!(kept_of(&mut bench, "small", "second", 4), 4);
+    assert!(is_kept(&bench, "first") && !is_kept(&bench, "flood"));
+}
+
+#[test]
+fn the_specs_of_a_namespace_that_creates_and_deletes_large_jobs_stay_bounded() {
+    let mut bench = Bench::default();
+    bench.apply(Command::RaiseFormat { format: FORMAT }).expect("raised");
+    bench.machine.bounds.task_bytes = 400_000;
+    let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
+    spec.needs.capabilities.insert(pool::capability("lab:p"));
+    (spec.completions, spec.task.persistent) = (1_000, true);
+    spec.task.each.names = vec!["s".into()];
+    spec.task.each.rows = vec![vec!["7".to_owned()]; 1_000].into();
+    let id = |number: u32| format!("r{number}").parse::<RunId>().expect("a name");
+    let submit = |number| Command::SubmitRun {
+        run: id(number),
+        queue: QueueName::default(),
+        spec: RunSpec::Job(spec.clone()),
+    };
+    for number in 0..10 {
+        bench.apply(submit(number)).expect("submitted");
+        bench.apply(Command::CancelRun { run: id(number) }).expect("cancelled");
+    }
+    assert_eq!(
+        (0..10).filter(|number| bench.machine.run(&id(*number)).is_some()).count(),
+        3,
+        "each has 97 KB"
+    );
+    assert!((10..13).all(|number| bench.apply(submit(number)).is_ok()));
+    assert_eq!(bench.apply(submit(13)), Err(Refusal::TooManyRuns(3)));
 }

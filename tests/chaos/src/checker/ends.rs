@@ -1,11 +1,15 @@
 //! Ends: each acknowledged item has ended once, as its last holder said, or as its bounds say.
 
 use ringrift_core::id::{Token, WorkId};
+use ringrift_core::limits;
 
 use super::adds::{Item, Items};
 use super::ops::Op;
 use super::{Kind, Verdict};
 use crate::history::{Answer, Ask, Call, Outcome, Seen};
+
+/// After its end, an item is kept for at least so many further completions. Cancelled items take the other places.
+pub(crate) const KEPT_COMPLETIONS_MIN: usize = limits::ITEMS_FINISHED_MAX * 3 / 4;
 
 /// How an item ended, as far as is known.
 #[derive(Default)]
@@ -19,16 +23,26 @@ struct End<'a> {
 }
 
 pub(super) fn check(items: &Items<'_>, verdict: &mut Verdict) {
-    for (id, item) in items {
-        let end = end_of(item);
-        once(*id, &end, verdict);
+    let ends: Vec<End<'_>> = items.values().map(end_of).collect();
+    let mut completions: Vec<u64> =
+        ends.iter().filter_map(|end| Some(end.completed.first()?.1.window.lo)).collect();
+    completions.sort_unstable();
+    for ((id, item), end) in items.iter().zip(&ends) {
+        once(*id, end, verdict);
+        let mut is_forgotten = false;
         for look in &item.looks {
-            if let Some(Answer::Seen(seen)) = look.answer() {
-                agrees(*id, item, &end, look, seen, verdict);
+            match look.answer() {
+                Some(Answer::Seen(Seen { status: None, .. }))
+                    if may_be_forgotten(item, look, &completions) =>
+                {
+                    is_forgotten = true
+                }
+                Some(Answer::Seen(seen)) => agrees(*id, item, end, look, seen, verdict),
+                Some(_) | None => {}
             }
         }
         let exists = item.acknowledged || !item.claims.is_empty();
-        if exists && !has_ended(item, &end) {
+        if exists && !is_forgotten && !has_ended(item, end) {
             let text = format!(
                 "{id} ({}) was acknowledged, and nobody knows of its end",
                 item.spec.map_or("no name", |spec| spec.name.as_str())
@@ -36,6 +50,16 @@ pub(super) fn check(items: &Items<'_>, verdict: &mut Verdict) {
             verdict.find(Kind::Lost, text);
         }
     }
+}
+
+/// Whether a request may have ended the item so long before the look that the queue has forgotten it. `completions` has the
+/// sorted indices of all completions.
+fn may_be_forgotten(item: &Item<'_>, look: &Op<'_>, completions: &[u64]) -> bool {
+    let completing = item.said.values().flatten().filter(|op| result_of(op).is_some());
+    let end =
+        completing.chain(&item.cancels).filter(|op| op.may_be_done()).map(|op| op.window.lo).min();
+    let until = |index| completions.partition_point(|at| *at <= index);
+    end.is_some_and(|end| until(look.window.hi).saturating_sub(until(end)) >= KEPT_COMPLETIONS_MIN)
 }
 
 fn end_of<'a>(item: &'a Item<'a>) -> End<'a> {

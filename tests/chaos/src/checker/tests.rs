@@ -501,3 +501,23 @@ fn findings_are_counted_by_what_they_mean() {
     assert_eq!(kinds(&verdict), [Kind::Doubled, Kind::Lost]);
     assert_eq!((verdict.lost, verdict.doubled, verdict.disorder), (1, 1, 0));
 }
+
+#[test]
+fn only_an_item_with_many_later_completions_may_be_forgotten() {
+    let after = |later: u64| {
+        let mut history = life();
+        for id in 2..2 + later {
+            let (index, name) = (100 * id, id.to_string());
+            history.extend([
+                add(index, id, &name),
+                claim(index + 1, id, &name, 0),
+                complete(index + 2, hold(id, index + 1)),
+            ]);
+        }
+        history.push(look(100 * (later + 2), 1, None, None));
+        history
+    };
+    let kept = super::ends::KEPT_COMPLETIONS_MIN as u64;
+    breaks(&after(kept - 1), Kind::Lost, "not there");
+    holds(&after(kept));
+}

@@ -363,8 +363,8 @@ impl Index {
             None => self.active.insert(run.id.clone()),
             Some(_) if owned => false,
             Some(at) => {
-                if run.ledger.tasks.bytes > 0 {
-                    self.ended_with_tasks.insert((at, run.id.clone()));
+                if run.ledger.tasks.bytes > 0 || run.spec.pool().is_some() {
+                    self.results.insert_ended(run, at);
                 }
                 self.ended.insert((at, run.id.clone()))
             }
@@ -377,7 +377,7 @@ impl Index {
         match run.ended {
             None => self.active.remove(&run.id),
             Some(at) => {
-                self.ended_with_tasks.remove(&(at, run.id.clone()));
+                self.results.remove_ended(run, at);
                 self.ended.remove(&(at, run.id.clone()))
             }
         };

@@ -1,7 +1,7 @@
 # An engine of your own image, described once, and a gauntlet of two strengths of it. Put the name of your image in
 # the place of this one.
 #
-#   kubectl apply -f examples/kubernetes/engines.yaml
+#   kubectl apply -f docs/examples/engines.yaml
 #   kubectl wait --for=condition=Finished rrg/more-nodes --timeout=10m
 apiVersion: ringrift.dev/v1alpha1
 kind: Engine

@@ -1,0 +1,93 @@
+//! The parts of pods and Deployments that the controller keeps in memory.
+//!
+//! A tenant can put the label of a pool on any object of a megabyte. So each object shrinks to a few fields when it is read.
+
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::jiff::Timestamp;
+use kube::Resource;
+use kube::api::ObjectMeta;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::deployment::{Digests, LABEL, digest};
+use super::trouble::{self, Trouble};
+use crate::summary::whole;
+
+/// Kubernetes deletes the pod with the lowest cost first when a Deployment shrinks.
+pub(super) const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
+
+/// A pod with the label of a pool.
+#[derive(Debug, Clone, Deserialize, Resource)]
+#[resource(inherit = Pod)]
+#[serde(from = "Pod")]
+pub(super) struct SeenPod {
+    pub(super) metadata: ObjectMeta,
+    /// The name of its pool in its namespace.
+    pub(super) pool: String,
+    /// Whether its deletion cost marks it as busy.
+    pub(super) is_marked: bool,
+    /// The time at which its node took it; `None` before that, and once it runs.
+    pub(super) starting_since: Option<Timestamp>,
+    /// The reason for which it does not run.
+    pub(super) trouble: Option<Trouble>,
+}
+
+impl From<Pod> for SeenPod {
+    fn from(pod: Pod) -> Self {
+        let (labels, annotations) = (&pod.metadata.labels, &pod.metadata.annotations);
+        let pending =
+            pod.status.as_ref().filter(|status| status.phase.as_deref() == Some("Pending"));
+        Self {
+            starting_since: pending.and_then(|status| Some(status.start_time.as_ref()?.0)),
+            pool: labels.as_ref().and_then(|it| it.get(LABEL)).cloned().unwrap_or_default(),
+            is_marked: annotations
+                .as_ref()
+                .and_then(|it| it.get(DELETION_COST))
+                .is_some_and(|cost| cost != "0"),
+            trouble: trouble::of_pod(&pod),
+            metadata: identity(pod.metadata),
+        }
+    }
+}
+
+/// A Deployment with the label of a pool.
+#[derive(Debug, Clone, Deserialize, Resource)]
+#[resource(inherit = Deployment)]
+#[serde(from = "Deployment")]
+pub(super) struct SeenDeployment {
+    pub(super) metadata: ObjectMeta,
+    pub(super) replicas: u32,
+    /// The digests that the controller has written on it.
+    pub(super) applied: Option<Digests>,
+    /// The digest of its pod template as the API server stores it, with all defaults.
+    pub(super) template: u64,
+    /// The reason for which it cannot create pods.
+    pub(super) trouble: Option<Trouble>,
+}
+
+impl From<Deployment> for SeenDeployment {
+    fn from(deployment: Deployment) -> Self {
+        let spec = deployment.spec.as_ref();
+        Self {
+            replicas: spec.and_then(|spec| spec.replicas).map_or(0, whole),
+            applied: Digests::read(&deployment.metadata),
+            template: digest(&json!(spec.map(|spec| &spec.template))),
+            trouble: trouble::of_deployment(&deployment),
+            metadata: identity(deployment.metadata),
+        }
+    }
+}
+
+/// The fields of the metadata whose size Kubernetes bounds.
+fn identity(metadata: ObjectMeta) -> ObjectMeta {
+    ObjectMeta {
+        name: metadata.name,
+        namespace: metadata.namespace,
+        uid: metadata.uid,
+        resource_version: metadata.resource_version,
+        creation_timestamp: metadata.creation_timestamp,
+        deletion_timestamp: metadata.deletion_timestamp,
+        ..ObjectMeta::default()
+    }
+}

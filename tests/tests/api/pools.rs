@@ -1,0 +1,91 @@
+//! The Deployment of a pool. No kubelet runs here, so it has no pods.
+
+use serde_json::{Value, json};
+
+use crate::control::{apply, has_reason};
+use crate::world::{Checked, SOON, USERS, World, condition};
+
+const DEPLOYMENT: &str = "deployment/ringrift-kept";
+
+fn image(deployment: &Value) -> &Value {
+    &deployment["spec"]["template"]["spec"]["containers"][0]["image"]
+}
+
+pub(crate) async fn a_pool_is_scaled_and_an_edit_of_its_deployment_is_undone(
+    world: &World,
+) -> Checked<()> {
+    apply(
+        world,
+        "RunnerPool",
+        "kept",
+        json!({ "image": "selfplay", "runners": { "min": 0, "max": 0 } }),
+    )
+    .await?;
+    has_reason(world, "rrp/kept", "PoolSuspended").await?;
+    apply(
+        world,
+        "Job",
+        "pooled",
+        json!({ "runnerPoolName": "kept", "template": { "command": ["x"] }, "completions": 9 }),
+    )
+    .await?;
+    assert_eq!(
+        condition(&has_reason(world, "rrj/pooled", "PoolSuspended").await?, "Stalled")["status"],
+        "True"
+    );
+    world.api.kubectl(&["scale", "--namespace", USERS, "rrp/kept", "--replicas=2"]).await?;
+    world.wait(DEPLOYMENT, "has two replicas", SOON, |it| it["spec"]["replicas"] == 2).await?;
+    has_reason(world, "rrp/kept", "RunnersStarting").await?;
+    let columns = world.api.kubectl(&["get", "--namespace", USERS, "rrp"]).await?;
+    let columns = columns.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(columns.contains("kept Scaling 0 2 0 RunnersStarting selfplay"), "{columns}");
+    world
+        .api
+        .kubectl(&["set", "image", "--namespace", USERS, DEPLOYMENT, "runner=by-hand"])
+        .await?;
+    world
+        .wait(DEPLOYMENT, "has the pool's image again", SOON, |it| image(it) == "selfplay")
+        .await
+        .map(drop)
+}
+
+/// The agents are away when this begins.
+pub(crate) async fn a_pool_can_be_suspended_without_the_agents(world: &World) -> Checked<()> {
+    let told = has_reason(world, "rrp/kept", "AgentsUnreachable").await?;
+    assert_eq!(condition(&told, "Observed")["status"], "Unknown");
+    assert_eq!(world.object(DEPLOYMENT).await?["spec"]["replicas"], 2);
+    let suspend = r#"--patch={"spec":{"suspend":true}}"#;
+    world
+        .api
+        .kubectl(&["patch", "--namespace", USERS, "rrp/kept", "--type=merge", suspend])
+        .await?;
+    world.wait(DEPLOYMENT, "has no replicas", SOON, |it| it["spec"]["replicas"] == 0).await?;
+    world
+        .api
+        .kubectl(&["delete", "--namespace", USERS, "rrp/kept", "rrj/pooled", "--wait=false"])
+        .await?;
+    Ok(())
+}
+
+pub(crate) async fn a_large_pod_template_stalls_only_its_own_pool(world: &World) -> Checked<()> {
+    let env: Vec<Value> =
+        (0..20_000).map(|number| json!({ "name": format!("V{number}") })).collect();
+    let spec = json!({ "containers": [{ "name": "runner", "image": "unused", "env": env }] });
+    let template = json!({ "apiVersion": "v1", "kind": "PodTemplate", "metadata": { "name": "large" }, "template": { "spec": spec } });
+    world
+        .api
+        .kubectl_with(
+            &["create", "--namespace", USERS, "--filename=-"],
+            Some(&template.to_string()),
+        )
+        .await?;
+    apply(world, "RunnerPool", "large", json!({ "image": "selfplay", "podTemplateName": "large" }))
+        .await?;
+    let pool = has_reason(world, "rrp/large", "PodsRefused").await?;
+    assert!(
+        condition(&pool, "Stalled")["message"].to_string().contains("of at most 32768"),
+        "{pool}"
+    );
+    world.api.kubectl(&["delete", "--namespace", USERS, "rrp/large", "podtemplate/large"]).await?;
+    Ok(())
+}
