@@ -6,7 +6,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_tests::agents::wait_for;
 use serde_json::json;
 
-use crate::world::{Checked, Trace, USERS, World};
+use crate::world::{Checked, SOON, Trace, USERS, World};
 
 const OBJECTS: usize = 10_000;
 /// kubectl sends one request after the other, so several of them create the objects.
@@ -76,25 +76,30 @@ pub(crate) async fn run_once_and_rest(world: &World) -> Checked<()> {
     Ok(())
 }
 
-/// Each of them would take 33 MiB of a controller that kept it whole.
+/// Each of six Jobs for another installation would take 33 MiB of a controller that kept it whole. The API server needs
+/// seconds for each write of such an object, so the Job that is submitted is smaller.
 pub(crate) async fn large_jobs_leave_the_controller_small(world: &World) -> Checked<()> {
-    let rows = vec![json!({ "s": 7 }); 50_000];
-    for name in (0..6).map(|number| format!("large-{number}")) {
-        let spec = json!({ "template": { "command": ["/bin/true"], "each": rows }, "placement": { "nodeLabels": { "no": "node" } } });
-        let job = json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": "Job", "metadata": { "name": name, "labels": { "size": "large" } }, "spec": spec });
+    for (number, (cluster, rows)) in
+        [("west", 50_000); 6].into_iter().chain([("default", 3_000)]).enumerate()
+    {
+        let template =
+            json!({ "command": ["/bin/echo", "{s}"], "each": vec![json!({ "s": 7 }); rows] });
+        let spec = json!({ "clusterName": cluster, "template": template, "placement": { "nodeLabels": { "no": "node" } } });
+        let metadata = json!({ "name": format!("large-{number}"), "labels": { "size": "large" } });
+        let job = json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": "Job", "metadata": metadata, "spec": spec });
         world
             .api
             .kubectl_with(&["create", "--namespace", USERS, "--filename=-"], Some(&job.to_string()))
             .await?;
     }
-    let all = ["--namespace", USERS, "rrj", "--selector=size=large", "--timeout=120s"];
     world
-        .api
-        .kubectl(&[&["wait", "--for=jsonpath={.status.desired}=50000"], &all[..]].concat())
+        .wait("rrj/large-6", "is submitted with all rows", SOON, |job| {
+            job["status"]["desired"] == 3_000
+        })
         .await?;
     let peak = world.peak_mib("first")?;
     println!("with six Jobs of 50,000 rows the controller had at most {peak} MiB");
-    assert!(peak < MIB_MAX);
-    world.api.kubectl(&[&["delete"], &all[..]].concat()).await?;
+    assert!(peak < MIB_MAX / 2);
+    world.api.kubectl(&["delete", "--namespace", USERS, "rrj", "--selector=size=large"]).await?;
     Ok(())
 }
