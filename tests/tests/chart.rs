@@ -62,8 +62,9 @@ async fn helm_finds_no_fault() {
 /// A Service for all voters would send the controller to one that is down.
 #[tokio::test]
 async fn the_controller_knows_each_voter_by_name() {
-    let text =
-        rendered(&Tools::locate().unwrap(), &["--set=auth.token=x".to_owned()]).await.unwrap();
+    let text = rendered(&Tools::locate().unwrap(), &["--set=auth.token=a-secret".to_owned()])
+        .await
+        .unwrap();
     let flag = text.lines().find(|line| line.contains("--agents=")).unwrap();
     assert!(
         (0..3).all(|voter| flag.contains(&format!("https://ringrift-voter-{voter}."))),
