@@ -12,6 +12,8 @@ CACHE = $(or $(RINGRIFT_CACHE),$(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ringrift)
 SEEDS ?= 200
 # Import groups are unstable in rustfmt.toml; as an argument they work on the stable toolchain.
 FORMAT = cargo fmt --all -- --config group_imports=StdExternalCrate
+# The tests on Kubernetes measure the static programs. They need no optimised build of their own.
+TEST_CARGO = . tests/level && RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) cargo
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' Makefile
@@ -34,14 +36,14 @@ fix: ## rewrite what can be rewritten: format, lints, generated files
 	cargo xtask modules
 
 e2e: tools image ## a real three-node Kubernetes: the chart, the examples, tenants, the rate of a pool, drains and kills
-	cargo build --release --workspace --bins
-	RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) cargo test --release --workspace --test e2e -- --nocapture beyond_ci::pools
+	$(TEST_CARGO) build --release --workspace --bins
+	$(TEST_CARGO) test --release --workspace --test e2e -- --nocapture beyond_ci::pools
 
 e2e-long: tools image ## 10,000 objects; then Kueue, an upgrade and back, a new secret, five minutes without the API server
 	@tests/cluster/build-kubernetes neighbours >/dev/null
-	cargo build --release --workspace --bins
-	RINGRIFT_BIN_DIR=$(abspath $(STATIC)) cargo test --release --workspace --test api -- --nocapture beyond_ci
-	RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) cargo test --release --workspace --test e2e -- --nocapture --test-threads 1 beyond_ci::day_two
+	$(TEST_CARGO) build --release --workspace --bins
+	export RINGRIFT_BIN_DIR=$(abspath $(STATIC)); $(TEST_CARGO) test --release --workspace --test api -- --nocapture beyond_ci
+	$(TEST_CARGO) test --release --workspace --test e2e -- --nocapture --test-threads 1 beyond_ci::day_two
 
 sim: ## the core, and consensus under it, in seeded worlds; SEEDS=200
 	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)

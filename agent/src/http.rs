@@ -35,6 +35,7 @@ mod routes;
 mod runs;
 pub(crate) mod serve;
 mod sessions;
+mod shares;
 mod status;
 mod stream;
 mod swim;

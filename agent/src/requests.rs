@@ -57,9 +57,11 @@ pub(crate) struct Requests {
     pub(crate) obstacles: watch::Sender<Arc<BTreeMap<String, Obstacle>>>,
     /// Places for requests that wait.
     pub(crate) waits: Semaphore,
-    /// The shares of namespaces: of those places, of connections, and of the streams of runners.
+    /// The shares of namespaces: of those places, of connections, of requests in progress (as many as all waits), of memory for bodies, and of the streams of runners.
     pub(crate) wait_shares: admission::Shares,
     pub(crate) connection_shares: admission::Shares,
+    pub(crate) request_shares: admission::Shares,
+    pub(crate) body_shares: admission::Shares,
     pub(crate) stream_shares: admission::Shares,
     /// Why the agent is not part of a cluster yet; `None` once it is.
     pub(crate) joining: watch::Receiver<Option<String>>,

@@ -39,7 +39,7 @@ use crate::leader;
 use crate::metrics::Metrics;
 use crate::peers::Peers;
 use crate::requests::Requests;
-use crate::requests::admission::{NAMESPACE_CONNECTIONS_MAX, Shares};
+use crate::requests::admission::{NAMESPACE_BODIES_KIB_MAX, NAMESPACE_CONNECTIONS_MAX, Shares};
 use crate::requests::claim::ClaimQueue;
 use crate::requests::lock::LockWaits;
 
@@ -249,6 +249,8 @@ impl Agent {
             waits: Semaphore::new(config.waits_max),
             wait_shares: Shares::new("waiting requests", config.waits_max / 2),
             connection_shares: Shares::new("connections", NAMESPACE_CONNECTIONS_MAX),
+            request_shares: Shares::new("requests", config.waits_max),
+            body_shares: Shares::new("KiB of uploads", NAMESPACE_BODIES_KIB_MAX),
             stream_shares: Shares::new("streams", ringrift_core::limits::NAMESPACE_RUNNERS_MAX),
             joining: joining_seen,
             stopping: CancellationToken::new(),

@@ -29,7 +29,7 @@ use ringrift_wire::problem::Code;
 use ringrift_wire::{CALLER_HEADER, TOKEN_HEADER};
 use tokio_util::sync::CancellationToken;
 
-use super::{Doors, rights};
+use super::{Doors, rights, shares};
 use crate::convert;
 use crate::peers::REVOKED_FIELD;
 use crate::requests::admission::Share;
@@ -138,6 +138,7 @@ pub(crate) async fn demand(
         let text = format!("{name} has the role {role}{queue}, which does not allow {route}");
         return Err(Failure::problem(Code::Forbidden, text));
     }
+    let (body, _shares) = shares::take(&doors.requests, &caller, &parts, body).await?;
     // Only the first agent writes the line.
     let is_first =
         parts.extensions.get::<Caller>().is_none_or(|it| it.certificate == Certificate::None);
@@ -221,7 +222,7 @@ async fn authenticate(doors: &Doors, parts: &Parts) -> Result<Option<Principal>,
     };
     if let Some(connection) = connection {
         if connection.share.get().is_none() {
-            let share = doors.requests.connection_shares.take(caller.as_ref())?;
+            let share = doors.requests.connection_shares.take(caller.as_ref(), 1)?;
             connection.share.get_or_init(|| share);
         }
         connection.place.keep();

@@ -42,7 +42,8 @@ pub(crate) async fn open(
             format!("this agent holds the streams of {RELAYED_MAX} agents behind NAT already");
         return Err(Failure::problem(Code::Unavailable, text));
     }
-    let share = doors.requests.stream_shares.take(crate::requests::caller::current().as_ref())?;
+    let share =
+        doors.requests.stream_shares.take(crate::requests::caller::current().as_ref(), 1)?;
     tokio::spawn(async move {
         let _held = share;
         let end = async {

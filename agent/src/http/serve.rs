@@ -49,6 +49,8 @@ const WITHDRAWAL_PATIENCE: Duration = Duration::from_secs(10);
 /// Bytes of responses that the system keeps for a caller that does not read them. Without this bound it
 /// keeps up to 4 MB.
 const UNSENT_BYTES_MAX: u32 = 128 * 1024;
+/// The head of a request. A stranger can hold this much in each connection, so all of them take 256 MiB.
+const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// Connections at once, if the system allows so many open files.
 const CONNECTIONS_MAX: usize = 16_384;
 /// Of the files that this process may open, the part that connections may take, in quarters. The log, the
@@ -230,6 +232,7 @@ impl Port {
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(REQUEST_PATIENCE)
+            .max_buf_size(HEAD_BYTES_MAX)
             .serve_connection(TokioIo::new(io), service)
             .with_upgrades();
         let mut connection = pin!(connection);

@@ -17,6 +17,8 @@ use super::{Requests, caller};
 pub(crate) const WAITS_MAX: usize = 2_048;
 /// Connections of the runners of one namespace. A runner has about five, and some more while it reports many results.
 pub(crate) const NAMESPACE_CONNECTIONS_MAX: usize = 8 * NAMESPACE_RUNNERS_MAX;
+/// KiB that the bodies of the requests of one namespace take in memory: eight of the largest.
+pub(crate) const NAMESPACE_BODIES_KIB_MAX: usize = 64 * 1024;
 
 /// Limits what the runners of one namespace hold of something that all callers need. A tenant can invent runners, so a limit
 /// for each runner would not do.
@@ -28,7 +30,7 @@ pub(crate) struct Shares {
     held: Mutex<BTreeMap<String, Arc<Semaphore>>>,
 }
 
-/// One unit of a share, until it is dropped. Callers that are no runners need none.
+/// Units of a share, until it is dropped. Callers that are no runners need none.
 pub(crate) type Share = Option<OwnedSemaphorePermit>;
 
 impl Shares {
@@ -36,7 +38,7 @@ impl Shares {
         Self { what, most, held: Mutex::default() }
     }
 
-    pub(crate) fn take(&self, caller: Option<&Principal>) -> Result<Share, Failure> {
+    pub(crate) fn take(&self, caller: Option<&Principal>, units: u32) -> Result<Share, Failure> {
         let Some(namespace) = caller.and_then(|it| pool::namespace_of(it.name.as_str())) else {
             return Ok(None);
         };
@@ -44,7 +46,7 @@ impl Shares {
         held.retain(|_, share| Arc::strong_count(share) > 1);
         let share =
             held.entry(namespace.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(self.most)));
-        Arc::clone(share).try_acquire_owned().map(Some).map_err(|_full| {
+        Arc::clone(share).try_acquire_many_owned(units).map(Some).map_err(|_full| {
             let text = format!("the runners of the namespace {namespace} have {} {} at this agent already; use fewer, larger pods", self.most, self.what);
             Failure::problem(Code::Unavailable, text).retry_after(1)
         })
@@ -54,7 +56,7 @@ impl Shares {
 impl Requests {
     /// A place for a request that is about to wait.
     pub(crate) fn place_to_wait(&self) -> Result<(SemaphorePermit<'_>, Share), Failure> {
-        let share = self.wait_shares.take(caller::current().as_ref())?;
+        let share = self.wait_shares.take(caller::current().as_ref(), 1)?;
         let place = self.waits.try_acquire().map_err(|_full| {
             let text = "too many requests wait at this agent already; retry later, or do not wait";
             Failure::problem(Code::Unavailable, text).retry_after(1)

@@ -7,6 +7,7 @@ use ringrift_trust::{Secrets, Trust};
 use ringrift_wire::pool::audience;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_util::sync::CancellationToken;
 
 use super::harness::{Running, launch_set, send, start, until};
@@ -162,5 +163,72 @@ async fn a_namespace_leaves_places_to_wait_for_the_others() {
     assert!(refused.text.contains("namespace lab have 2 waiting requests"), "{}", refused.text);
     assert_eq!(wait("other", 1).await.status, 200);
     drop(waiting);
+    agent.stop().await;
+}
+
+/// Sends this text on so many connections. Returns the beginning of the first reply, and the other connections.
+async fn unfinished(agent: &Running, count: usize, text: &str) -> (String, impl Sized + use<>) {
+    let mut replies = Vec::new();
+    for _ in 0..count {
+        let mut connection = tokio::net::TcpStream::connect(&agent.address).await.unwrap();
+        connection.write_all(text.as_bytes()).await.unwrap();
+        replies.push(Box::pin(async move {
+            let mut status = [0; 12];
+            connection.read_exact(&mut status).await.unwrap();
+            String::from_utf8_lossy(&status).into_owned()
+        }));
+    }
+    let (first, _, others) = futures::future::select_all(replies).await;
+    (first, others)
+}
+
+fn head_of_upload(token: &str, bytes: usize) -> String {
+    format!(
+        "POST /work/complete_batch HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\
+         content-type: application/json\r\ncontent-length: {bytes}\r\n\r\n"
+    )
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn small_uploads_of_a_namespace_and_heads_of_strangers_are_bounded() {
+    let flags = format!("--slots 0 --token {SECRET}");
+    let agent = launch_set(&flags, TempDir::new().unwrap(), |config| config.waits_max = 4).await;
+    agent.until_healthy().await;
+    let issuer = Issuer::new();
+    agent.put("/pools/keys", &issuer.keys()).await.ok();
+    let audience = audience(agent.get("/pools").await.ok()["cluster_id"].as_str().unwrap(), "gpu");
+    let head = head_of_upload(&issuer.token("lab", "p", &audience), 100);
+    assert_eq!(unfinished(&agent, 5, &head).await.0, "HTTP/1.1 503");
+    let endless = format!("GET /health HTTP/1.1\r\nx: {}", "x".repeat(16 * 1024));
+    assert_eq!(unfinished(&agent, 1, &endless).await.0, "HTTP/1.1 431");
+    agent.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn uploads_of_a_namespace_take_a_bounded_share_of_memory() {
+    let (agent, issuer, token) = voter().await;
+    let maps = json!({ "items": [{ "work_id": "w1", "result": vec![json!({ "": 0 }); 100_000] }] });
+    let request = agent.bare_request(Method::POST, "/work/complete_batch").bearer_auth(&token);
+    assert_eq!(send(request.json(&maps)).await.status, 413);
+
+    let (first_reply, unfinished) =
+        unfinished(&agent, 9, &head_of_upload(&token, 8 * 1024 * 1024)).await;
+    assert_eq!(first_reply, "HTTP/1.1 503");
+    let post = |token: &str, spaces: usize| {
+        let request = agent.bare_request(Method::POST, "/work/complete_batch").bearer_auth(token);
+        let body = format!("{{\"items\":[]}}{}", " ".repeat(spaces));
+        send(request.header("content-type", "application/json").body(body))
+    };
+    let refused = post(&token, 33_000).await;
+    assert!(refused.text.contains("namespace lab have 65536 KiB of uploads"), "{}", refused.text);
+    assert_ne!(post(&token, 0).await.status, 503, "a small request needs no share");
+    let cluster = agent.get("/pools").await.ok()["cluster_id"].as_str().unwrap().to_owned();
+    let other = issuer.token("other", "pod-1", &audience(&cluster, "gpu"));
+    assert_ne!(post(&other, 33_000).await.status, 503);
+    drop(unfinished);
+    until("the share is free again", || async {
+        (post(&token, 33_000).await.status != 503).then_some(())
+    })
+    .await;
     agent.stop().await;
 }

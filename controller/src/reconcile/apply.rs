@@ -6,13 +6,13 @@ use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
 use ringrift_wire::problem::Code;
 use ringrift_wire::run::{ChangeRun, Phase, RunStatus, Submit};
-use tokio::sync::MutexGuard;
 use tracing::info;
 
 use super::build::{Built, build};
+use super::cached::Reader;
 use super::claim::Ours;
 use super::dereference::dereference;
-use super::{Kind, StageError, cached, digest, run_id};
+use super::{Kind, StageError, digest, run_id};
 use crate::context::Context;
 use crate::server::{ServerError, in_time, name_of, namespace_of};
 
@@ -51,7 +51,9 @@ pub(super) async fn apply<K: Kind>(
         Err(_) => {}
     }
     let owner = Some(context.installation.owner(namespace_of(object.meta())));
-    let (submit, _turn) = prepare(object, None, context).await?;
+    // The reader keeps its lock until the submission has been sent.
+    let mut reader = Reader::new(context);
+    let submit = prepare(object, None, &mut reader, context).await?;
     let submit = Submit { owner, cluster_id: Some(claim.cluster_id.to_owned()), ..submit };
     // Submitting twice is harmless, so it does not matter whether an earlier attempt took effect.
     match context.agents.submit(&submit).await {
@@ -66,16 +68,17 @@ pub(super) async fn apply<K: Kind>(
 }
 
 /// Builds the run, and creates its pool if the controller makes that. A run that is there keeps `pool_name`, even
-/// if its Engines or the settings of pools have changed since. Returns the guard of [`cached::whole`] too.
-async fn prepare<'a, K: Kind>(
+/// if its Engines or the settings of pools have changed since.
+async fn prepare<K: Kind>(
     object: &K,
     pool_name: Option<&str>,
-    context: &'a Context,
-) -> Result<(Submit, Option<MutexGuard<'a, ()>>), StageError> {
-    let referenced = dereference(&mut object.clone(), context).await?;
-    let (whole, turn) = cached::whole::<K>(object.meta(), context).await?;
+    reader: &mut Reader<'_>,
+    context: &Context,
+) -> Result<Submit, StageError> {
+    let referenced = dereference(&mut object.clone(), reader, context).await?;
+    let whole = reader.whole::<K>(object.meta()).await?;
     let Built { submit, pool } = build(whole, referenced, &context.settings)?;
-    let Some(mut pool) = pool else { return Ok((submit, turn)) };
+    let Some(mut pool) = pool else { return Ok(submit) };
     pool.metadata.name = pool_name.map(str::to_owned).or(pool.metadata.name);
     let pools: Api<RunnerPool> =
         Api::namespaced(context.kube.clone(), namespace_of(&pool.metadata));
@@ -86,7 +89,7 @@ async fn prepare<'a, K: Kind>(
             created => drop(created?),
         }
     }
-    Ok((submit, turn))
+    Ok(submit)
 }
 
 /// Gives an active run the settings that may change. The object wins over `ringrift suspend` and `ringrift update`.
@@ -102,7 +105,7 @@ async fn adjust<K: Kind>(
     {
         // Somebody has deleted a pool that the controller made. If it cannot be made again, the status says that it is missing.
         let name = run.pool.as_deref().and_then(|pool| pool.split_once(':')).map(|(_, name)| name);
-        if let Err(error) = prepare(object, name, context).await {
+        if let Err(error) = prepare(object, name, &mut Reader::new(context), context).await {
             info!(run_id = run.run_id, %error, "cannot make the pool of a run again");
         }
     }

@@ -17,10 +17,12 @@ use tokio::sync::MutexGuard;
 
 use super::{Kind, StageError};
 use crate::context::Context;
-use crate::server::{self, name_of, namespace_of};
+use crate::server::{self, ServerError, Stored, name_of, namespace_of};
 
-/// Larger objects are submitted one after the other. One of this size takes about 2 MiB meanwhile.
+/// Larger submissions are made one after the other. One of this size takes about 2 MiB meanwhile.
 const SMALL_BYTES_MAX: usize = 16 * 1024;
+/// The JSON of an object and of the Engine of each contestant: twice what the agents take as one run.
+const SUBMISSION_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// An object without its large fields, or the error and the metadata of one that cannot be read.
 #[derive(Debug, Clone)]
@@ -79,23 +81,52 @@ impl<K: Kind> Resource for Cached<K> {
     }
 }
 
-/// Reads the whole of an object. For a large one it returns a guard too, which keeps other large ones waiting.
-pub(super) async fn whole<'a, K: Kind>(
-    metadata: &ObjectMeta,
+/// Reads whole objects for one submission. Once they are large together, other large submissions wait until this is dropped.
+pub(super) struct Reader<'a> {
     context: &'a Context,
-) -> Result<(K, Option<MutexGuard<'a, ()>>), StageError> {
-    let text =
-        server::text_of::<K>(&context.kube, namespace_of(metadata), name_of(metadata)).await?;
-    let turn =
-        if text.len() > SMALL_BYTES_MAX { Some(context.large_object.lock().await) } else { None };
-    let object: K = serde_json::from_str(&text).map_err(|error| {
-        StageError::Waits(Reason::SpecInvalid, format!("the object cannot be read: {error}"))
-    })?;
-    if object.meta().uid != metadata.uid {
-        return Err(StageError::Waits(
-            Reason::Submitting,
-            "another object has taken its name".to_owned(),
-        ));
+    bytes: usize,
+    turn: Option<MutexGuard<'a, ()>>,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn new(context: &'a Context) -> Self {
+        Self { context, bytes: 0, turn: None }
     }
-    Ok((object, turn))
+
+    /// Returns `None` if there is no such object.
+    pub(super) async fn read<K: Stored>(
+        &mut self,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<K>, StageError> {
+        let text = match server::text_of::<K>(&self.context.kube, namespace, name).await {
+            Err(ServerError::Api(kube::Error::Api(status))) if status.is_not_found() => {
+                return Ok(None);
+            }
+            text => text?,
+        };
+        let invalid = |why| {
+            StageError::Waits(Reason::SpecInvalid, format!("the {} {name} {why}", K::kind(&())))
+        };
+        self.bytes = self.bytes.saturating_add(text.len());
+        if self.bytes > SUBMISSION_BYTES_MAX {
+            return Err(invalid(format!(
+                "is too large: an object and the Engine of each contestant may have {SUBMISSION_BYTES_MAX} bytes together"
+            )));
+        }
+        if self.bytes > SMALL_BYTES_MAX && self.turn.is_none() {
+            self.turn = Some(self.context.large_object.lock().await);
+        }
+        serde_json::from_str(&text)
+            .map(Some)
+            .map_err(|error| invalid(format!("cannot be read: {error}")))
+    }
+
+    /// Reads the whole of a cached object.
+    pub(super) async fn whole<K: Kind>(&mut self, metadata: &ObjectMeta) -> Result<K, StageError> {
+        let object = self.read::<K>(namespace_of(metadata), name_of(metadata)).await?;
+        object.filter(|object| object.meta().uid == metadata.uid).ok_or_else(|| {
+            StageError::Waits(Reason::Submitting, "it was deleted meanwhile".to_owned())
+        })
+    }
 }

@@ -9,7 +9,7 @@ use ringrift_crds::control::{self, Predecessor, PredecessorKind};
 use ringrift_crds::engine::EngineSpec;
 use ringrift_crds::{Engine, Gauntlet, Job, Tournament, WorkQueue};
 
-use super::cached::Cached;
+use super::cached::{Cached, Reader};
 use super::claim::{Claim, claim_of};
 use super::{Kind, StageError, run_id, status};
 use crate::context::Context;
@@ -29,6 +29,7 @@ pub(super) struct Referenced {
 /// [`StageError::Waits`] while one of the objects is missing or not ready, and [`StageError::Fails`] when one has failed.
 pub(super) async fn dereference<K: Kind>(
     object: &mut K,
+    reader: &mut Reader<'_>,
     context: &Context,
 ) -> Result<Referenced, StageError> {
     let namespace = namespace_of(object.meta()).to_owned();
@@ -43,7 +44,6 @@ pub(super) async fn dereference<K: Kind>(
             }
         });
     }
-    let engines: Api<Engine> = Api::namespaced(context.kube.clone(), &namespace);
     let names: Vec<String> =
         object.contestants().into_iter().filter_map(|one| one.engine_name.clone()).collect();
     for name in names {
@@ -53,7 +53,7 @@ pub(super) async fn dereference<K: Kind>(
                 format!("the Engine {name} does not exist in this namespace"),
             )
         };
-        let engine = in_time(engines.get_opt(&name)).await?.ok_or_else(missing)?;
+        let engine = reader.read::<Engine>(&namespace, &name).await?.ok_or_else(missing)?;
         found.engines.insert(name, engine.spec);
     }
     Ok(found)

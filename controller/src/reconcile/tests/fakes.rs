@@ -50,6 +50,7 @@ impl Server {
                 "/apis/ringrift.dev/v1alpha1/workqueues/{name}",
                 get(async || refused(StatusCode::NOT_FOUND, "NotFound")),
             )
+            .route("/apis/ringrift.dev/v1alpha1/namespaces/lab/engines/{name}", get(engine))
             // Events.
             .fallback(async |body: String| body)
             .with_state(jobs.clone());
@@ -118,6 +119,13 @@ async fn one(
     Path(name): Path<String>,
 ) -> Json<Value> {
     Json(jobs.lock().unwrap()[&name].clone())
+}
+
+/// The name of an Engine is the length of its command. Other names do not exist.
+async fn engine(Path(name): Path<String>) -> Answer {
+    let Ok(bytes) = name.parse() else { return refused(StatusCode::NOT_FOUND, "NotFound") };
+    let spec = json!({ "command": ["x".repeat(bytes)] });
+    (StatusCode::OK, Json(json!({ "metadata": { "name": name }, "spec": spec })))
 }
 
 fn refused(code: StatusCode, reason: &str) -> Answer {
@@ -190,6 +198,7 @@ impl Agents {
             .route("/runs/{run_id}", get(run))
             .route("/runs/{run_id}/disown", post(disown))
             .route("/owned_runs", get(owned))
+            .route("/events", get(ends))
             .with_state(known.clone());
         Self { known, address: serve(routes).await }
     }
@@ -256,4 +265,15 @@ async fn owned(State(known): Shared) -> Json<Value> {
     let known = known.lock().unwrap();
     let line = |(run_id, owner): (&String, &String)| json!({ "run_id": run_id, "owner": owner });
     Json(json!({ "runs": known.owners.iter().map(line).collect::<Vec<_>>() }))
+}
+
+async fn ends(State(known): Shared) -> Json<Value> {
+    let known = known.lock().unwrap();
+    let event = |run: &RunStatus| json!({ "seq": 1, "id": "1", "time": 0, "kind": "run_ended", "version": 1, "data": { "run_id": run.run_id } });
+    let events: Vec<_> =
+        known.runs.values().filter(|run| run.phase != Phase::Active).map(event).collect();
+    Json(json!({
+        "events": events, "next": 1, "first_kept": 1, "gap": false,
+        "cluster_id": known.cluster_id, "applied_index": 1,
+    }))
 }

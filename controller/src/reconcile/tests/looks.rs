@@ -220,3 +220,45 @@ async fn during_an_outage_a_deletion_does_not_ask_the_agents() {
     let _postponed = look_at(&server.read("j"), &runs).await;
     assert!(agents.known.lock().unwrap().disowned.is_empty());
 }
+
+#[tokio::test]
+async fn the_event_of_an_end_gives_an_object_its_turn_at_once() {
+    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let context = server.controller("a/ringrift", &agents, LostRuns::Hold);
+    server.create("j", job());
+    submitted(&server, &context).await;
+    // Its next turn is in an hour.
+    let in_an_hour = context.context.clock.monotonic() + Duration::from_secs(3_600);
+    context.turns.book("job-uid-j", Some(1), in_an_hour);
+    let reason_after_a_look = async || {
+        let object = serde_json::from_value(server.read("j")).unwrap();
+        look::<Job>(Arc::new(object), context.clone()).await.unwrap();
+        server.read("j")["status"]["reason"].clone()
+    };
+    agents.finish();
+    assert_eq!(reason_after_a_look().await, "ItemsRunning");
+    let mut ended = std::pin::pin!(ends::ended::<Job>(context.clone()));
+    let woken = tokio::time::timeout(Duration::from_secs(30), ended.next()).await.unwrap().unwrap();
+    assert_eq!((woken.namespace.as_deref(), woken.name.as_str()), (Some("lab"), "j"));
+    assert_eq!(reason_after_a_look().await, "TasksSucceeded");
+}
+
+#[tokio::test]
+async fn large_engines_are_read_for_one_object_at_a_time_and_up_to_a_bound() {
+    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let runs = server.controller("a/ringrift", &agents, LostRuns::Hold);
+    // Returns whether other large submissions would wait.
+    let read = async |engines: &[&str]| {
+        let contestant = |name| json!({ "name": "c", "engineName": name, "limit": { "nodes": 1 } });
+        let spec = json!({ "contestants": engines.iter().map(contestant).collect::<Vec<_>>() });
+        let object = json!({ "metadata": { "name": "t", "namespace": "lab" }, "spec": spec });
+        let mut object: Tournament = serde_json::from_value(object).unwrap();
+        let mut reader = cached::Reader::new(&runs.context);
+        let found = dereference::dereference(&mut object, &mut reader, &runs.context).await;
+        found.map(|_| runs.context.large_object.try_lock().is_err()).map_err(|it| it.to_string())
+    };
+    assert_eq!(read(&["10000"]).await, Ok(false));
+    assert_eq!(read(&["10000", "10001"]).await, Ok(true));
+    assert!(read(&["1000000"; 5]).await.unwrap_err().contains("Engine 1000000 is too large"));
+    assert!(read(&["absent"]).await.unwrap_err().contains("Engine absent does not exist"));
+}
