@@ -6,6 +6,7 @@ mod drain;
 mod games;
 mod mode;
 mod rules;
+mod stats;
 mod tournament;
 mod ui;
 
@@ -28,6 +29,7 @@ use ringrift_core::queue::process;
 use ringrift_wire::pair::Contestant;
 use ringrift_wire::run::{Hypotheses, Verdict};
 pub(crate) use rules::Rules;
+pub(crate) use stats::{Elo, Schedule, Stats, System, TestFlags};
 pub(crate) use tournament::{Tournament, TournamentRun};
 pub(crate) use ui::Ui;
 
@@ -160,6 +162,11 @@ pub(crate) enum Command {
     Tournament(Tournament),
     /// Print the games of a gauntlet or a tournament as PGN.
     Games(RunId),
+    /// Rate all players of runs and files together.
+    Elo(Elo),
+    /// Compute statistics, without a cluster.
+    #[command(subcommand)]
+    Stats(Stats),
     /// Show and change the members of the log; take backups.
     #[command(subcommand)]
     Cluster(Cluster),
@@ -267,7 +274,13 @@ pub(crate) enum Cluster {
 impl Command {
     /// Whether the command asks an agent.
     pub(crate) const fn needs_agent(&self) -> bool {
-        !matches!(self, Self::Completions { .. } | Self::Man { .. } | Self::Node(_))
+        match self {
+            Self::Elo(elo) => !elo.runs.is_empty(),
+            other => !matches!(
+                other,
+                Self::Completions { .. } | Self::Man { .. } | Self::Node(_) | Self::Stats(_)
+            ),
+        }
     }
 
     /// The run, task or item that the command is about; `None` if it ends or forgets it. The newest run may be that of

@@ -11,6 +11,7 @@ mod connection;
 mod contestant;
 mod crosstable;
 mod drain;
+mod elo;
 mod events;
 mod file;
 mod folder;
@@ -32,8 +33,10 @@ mod output;
 mod parameters;
 mod patience;
 mod queues;
+mod record;
 mod resources;
 mod retry;
+mod stats;
 mod status;
 mod submit;
 mod tasks;
@@ -114,6 +117,8 @@ async fn carry_out(
         args::Command::Drain(drain) => drain::run(connection, &drain, json).await,
         args::Command::Undrain(node) => drain::undo(connection, &node.node_id, json).await,
         args::Command::Games(run) => games::run(connection, &run.run_id, json).await,
+        args::Command::Elo(elo) => elo::run(connection, elo, json).await,
+        args::Command::Stats(stats) => stats::run(stats, json),
         args::Command::Man { folder } => completions::write_manual(&folder),
         args::Command::Completions { shell } => {
             completions::print(shell);

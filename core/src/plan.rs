@@ -24,8 +24,6 @@ mod pairs;
 mod tournament;
 
 #[cfg(test)]
-pub(crate) mod chance;
-#[cfg(test)]
 pub(crate) mod tests;
 
 use crate::command::{Command, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS};

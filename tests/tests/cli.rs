@@ -300,6 +300,13 @@ async fn a_gauntlet_is_watched_to_its_verdict() {
     assert!(shown.contains("strong v weak") && shown.contains("verdict: PROMOTE"), "{shown}");
     let written = std::fs::read_to_string(&games).unwrap();
     assert!(written.matches("[White \"weak\"]").count() >= 8, "{written}");
+    // The file and the run have the same pairs, or the file some that came after the verdict.
+    let of_run = json(&ringrift(&agent, &["elo", "strong", "--anchor", "weak=0", "--json"]).await);
+    let of_file = json(&ringrift(&agent, &["elo", "--file", pgn, "--export", "--json"]).await);
+    let first = &of_run["pools"][0]["ratings"][0];
+    assert!(first["name"] == "strong" && first["elo"].as_f64() > Some(100.0), "{of_run}");
+    let pairs = ["ll", "ld", "level", "wd", "ww"].map(|count| of_file[count].as_u64().unwrap());
+    assert!(Some(2 * pairs.iter().sum::<u64>()) >= first["games"].as_u64(), "{of_file} {of_run}");
     // The same run again is only looked at; another expectation is exit status 5.
     assert_eq!(run("reject").await.status.code(), Some(5));
     assert_eq!(cluster.stop().await, Vec::<String>::new());

@@ -18,6 +18,7 @@ use ringrift_tests::documents::{Block, blocks};
 const DOCUMENTS: &[&str] = &[
     "README.md",
     "docs/guide.md",
+    "docs/ratings.md",
     "docs/http.md",
     "docs/events.md",
     "clients/python/README.md",

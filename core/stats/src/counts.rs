@@ -46,6 +46,12 @@ impl<const K: usize> Counts<K> {
         self.0.iter().copied().map(u64::from).sum()
     }
 
+    /// The points of all games, times two.
+    #[must_use]
+    pub fn half_points(&self) -> u64 {
+        (0..).zip(self.0).map(|(half_points, count)| half_points * u64::from(count)).sum()
+    }
+
     /// Points per game, 0 to 1; `None` if there are no counts.
     #[must_use]
     pub fn score(&self) -> Option<f64> {

@@ -6,14 +6,13 @@
 //! - [`Test::estimate`](super::Test::estimate): a sequential test has stopped it.
 //! - [`Estimate::fixed`]: its length was fixed beforehand.
 
-use libm::{erfc, log10, pow, sqrt};
+use libm::{log10, pow, sqrt};
 
 use super::NELO_SCALE;
 use super::betting::{highest_score, lowest_score};
 use super::counts::Counts;
+use super::normal::{self, Z95};
 
-/// Half the width of a 95 % interval of the normal distribution, in standard deviations.
-const Z95: f64 = 1.959_963_984_540_054;
 /// Fewer units than this are too few for the central limit theorem: from 8 pairs its "95 %" interval
 /// covers the truth in 88 % of cases, from 20 in 93 %.
 const FIXED_UNITS_MIN: u64 = 20;
@@ -54,7 +53,7 @@ impl Estimate {
         let score = counts.score()?;
         let error = counts.deviation().map(|deviation| deviation / sqrt(counts.total() as f64));
         let bound = |side: f64| elo_of_score(score + side * Z95 * error?);
-        let los = error.map(|error| 0.5 * erfc((0.5 - score) / error / core::f64::consts::SQRT_2));
+        let los = error.map(|error| normal::below((score - 0.5) / error));
         let estimate =
             Self { elo: elo_of_score(score), lower: bound(-1.0), upper: bound(1.0), los };
         estimate.for_any_record(counts)
@@ -99,6 +98,19 @@ impl Estimate {
 pub fn nelo<const K: usize>(counts: &Counts<K>) -> Option<f64> {
     let per_game = counts.deviation()? * sqrt(Counts::<K>::games_per_unit());
     Some((counts.score()? - 0.5) / per_game * NELO_SCALE)
+}
+
+/// Half the width of the 95 % interval of [`nelo`], for a number of units that was fixed in advance; `None` for a few units.
+#[must_use]
+pub fn nelo_error<const K: usize>(counts: &Counts<K>) -> Option<f64> {
+    (counts.total() >= FIXED_UNITS_MIN)
+        .then(|| Z95 * NELO_SCALE / sqrt(counts.total() as f64 * Counts::<K>::games_per_unit()))
+}
+
+/// The Elo that a small difference in nElo is worth, if the openings are balanced and this part of the games is drawn.
+#[must_use]
+pub fn elo_of_nelo(nelo: f64, draw_rate: f64) -> f64 {
+    nelo * sqrt((1.0 - draw_rate).max(0.0))
 }
 
 /// Expected score of a player who is `elo` stronger (A. Elo, "The Rating of Chessplayers").

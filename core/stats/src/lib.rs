@@ -1,4 +1,4 @@
-//! The statistics of match results: differences in strength with their intervals, and sequential tests.
+//! The statistics of match results: differences in strength with their intervals, sequential tests, ratings, and searches for parameters.
 //!
 //! The unit of evidence is the pair: two games from one opening with sides swapped. Games of a pair
 //! are correlated, so counting pairs gives the right intervals where counting games does not.
@@ -8,13 +8,22 @@
 //! bits.
 #![cfg_attr(not(test), no_std)]
 
+extern crate alloc;
+
+pub mod bayeselo;
 pub mod betting;
+pub mod chance;
 pub mod counts;
 pub mod estimate;
 pub mod likelihood;
+mod matrix;
+mod normal;
+pub mod rating;
 mod root;
+pub mod schedule;
 pub mod sprt;
 mod stopped;
+pub mod tuning;
 
 pub use counts::{Counts, Pentanomial, Score};
 pub use estimate::{Estimate, nelo};

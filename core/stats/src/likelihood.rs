@@ -74,6 +74,15 @@ pub fn closed_form_llr<const K: usize>(model: SprtModel, elo: [f64; 2], counts: 
     Record::new(counts).closed_form(model, targets::<K>(model, elo))
 }
 
+/// The approximation of [`llr`] that takes the mean score as normal, for hypotheses in plain Elo. c-chess-cli uses it.
+#[must_use]
+pub fn normal_llr<const K: usize>(elo: [f64; 2], counts: &Counts<K>) -> f64 {
+    let (record, [lower, upper]) = (Record::new(counts), elo.map(score_of_elo));
+    let observed = moments(&record.scores, &record.probabilities);
+    record.total * (upper - lower) * (observed.mean - f64::midpoint(lower, upper))
+        / observed.variance
+}
+
 /// A record with unseen outcomes filled in.
 struct Record<const K: usize> {
     scores: [f64; K],

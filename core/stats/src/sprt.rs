@@ -90,8 +90,22 @@ impl Test {
         let Sprt { model, elo0_milli, elo1_milli, alpha_ppm, beta_ppm } = *sprt;
         let elo = [elo0_milli, elo1_milli].map(|milli| f64::from(milli) / 1e3);
         let beta = f64::from(beta_ppm) / matchups.max(1) as f64;
-        let bounds = Bounds::wald(f64::from(alpha_ppm) / 1e6, beta / 1e6).ok_or(InvalidTest)?;
-        if elo[0] < elo[1] { Ok(Self { model, elo, bounds }) } else { Err(InvalidTest) }
+        Self::between(model, elo, Bounds::wald(f64::from(alpha_ppm) / 1e6, beta / 1e6))
+    }
+
+    /// The test of two hypotheses with the result of [`Bounds::wald`].
+    ///
+    /// # Errors
+    /// When no record could decide the test.
+    pub fn between(
+        model: SprtModel,
+        elo: [f64; 2],
+        bounds: Option<Bounds>,
+    ) -> Result<Self, InvalidTest> {
+        bounds
+            .filter(|_| elo[0] < elo[1])
+            .map(|bounds| Self { model, elo, bounds })
+            .ok_or(InvalidTest)
     }
 
     /// Its bounds.

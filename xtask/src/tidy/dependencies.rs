@@ -30,7 +30,14 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("ringrift-carried", &[]),
     (
         "ringrift-cli",
-        &["ringrift-client", "ringrift-core", "ringrift-match", "ringrift-trust", "ringrift-wire"],
+        &[
+            "ringrift-client",
+            "ringrift-core",
+            "ringrift-match",
+            "ringrift-stats",
+            "ringrift-trust",
+            "ringrift-wire",
+        ],
     ),
     ("ringrift-client", &["ringrift-core", "ringrift-trust", "ringrift-wire"]),
     ("ringrift-cluster", &["ringrift-core"]),
@@ -62,7 +69,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("ringrift-leash", &[]),
     ("ringrift-match", &["ringrift-wire", "ringrift-core"]),
     ("ringrift-nvml", &[]),
-    ("ringrift-stats", &[]),
+    // Only in the test of its cases: `PURE` keeps both out of the crate itself.
+    ("ringrift-stats", &["ringrift-core", "ringrift-match"]),
     ("ringrift-system", &["ringrift-core", "ringrift-trust"]),
     ("ringrift-telemetry", &[]),
     ("ringrift-trust", &[]),

@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use proptest::prelude::*;
+use ringrift_stats::chance::Chance;
 use ringrift_stats::{Pentanomial, Status};
 
 use super::rounds::{Reading, read};
 use super::world::{Script, World};
 use super::{gauntlet, tournament};
-use crate::plan::chance::Chance;
 use crate::run::{RunOutcome, RunSpec, Score, Sprt, SprtModel, Verdict};
 
 /// The verdict of one machine that plays round by round.
@@ -121,7 +121,7 @@ impl Race {
             [Score::Win, Score::Win | Score::Draw] => true,
             [Score::Win | Score::Draw | Score::Loss, _] => false,
         };
-        let length = 200 + self.chance.next() % 1_600;
+        let length = 200 + self.chance.bits() % 1_600;
         let length = if won { length * 2 / 5 } else { length };
         self.finishes.push(Reverse((now + length, index)));
     }

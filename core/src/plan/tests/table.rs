@@ -5,6 +5,7 @@
 //! arrival is held by [`super::order`] for the rule, and by
 //! [`the_quick_judge_agrees_with_the_planner`] for the short cut that is taken here.
 
+use ringrift_stats::chance::{Chance, SELF_PLAY, law_at};
 use ringrift_stats::counts::{Moments, moments};
 use ringrift_stats::estimate::elo_of_score;
 use ringrift_stats::likelihood::closed_form_llr;
@@ -12,8 +13,8 @@ use ringrift_stats::{Estimate, Pentanomial, Test};
 
 use super::gauntlet;
 use super::rounds::{Reading, read_with};
+use super::world::pair_of;
 use super::world::{Script, World};
-use crate::plan::chance::{Chance, SELF_PLAY, law_at};
 use crate::plan::gauntlet::judge;
 use crate::run::{Decision, GauntletSpec, RunSpec, Stop};
 
@@ -45,7 +46,7 @@ fn play(surpasses: &[f64], mut each: impl FnMut(Reading)) {
     let laws: Vec<_> = surpasses.iter().map(|nelo| law_at(&SELF_PLAY, *nelo)).collect();
     let mut chance = Chance::new(20_261_217);
     for _ in 0..RUNS {
-        let pair = |matchup: usize, _| chance.pair_of(&laws[matchup]);
+        let pair = |matchup: usize, _| pair_of(&mut chance, &laws[matchup]);
         each(read_with(&spec, pair, quick));
     }
 }
@@ -129,7 +130,7 @@ fn the_live_interval_is_ever_wrong_within_2_000_pairs_in_at_most_5_of_100_record
     for _ in 0..RUNS {
         let mut counts = Pentanomial::default();
         wrong += u32::from((1..=2_000).any(|pairs| {
-            counts.add(chance.pair_of(&law));
+            counts.add(pair_of(&mut chance, &law));
             // No interval of 95 % excludes what is nearer than this.
             let error = (variance / f64::from(pairs)).sqrt();
             let near = (counts.score().unwrap() - mean).abs() < 1.9 * error;

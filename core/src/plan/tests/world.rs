@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use ringrift_stats::chance::{Chance, SELF_PLAY};
+
 use crate::id::{NodeId, WorkId};
 use crate::limits;
-use crate::plan::chance::{Chance, SELF_PLAY};
 use crate::plan::plan;
 use crate::queue::item::{Origin, Payload};
 use crate::run::{
@@ -31,7 +32,7 @@ impl Script {
     pub(crate) fn pair(&self, matchup: u16, index: u32) -> [Score; 2] {
         let place = (u64::from(matchup) << 32) | u64::from(index);
         let mut chance = Chance::new(self.seed ^ place.wrapping_mul(0xd6e8_feb8_6659_fd93));
-        chance.pair_of(&self.law)
+        pair_of(&mut chance, &self.law)
     }
 }
 
@@ -199,4 +200,11 @@ impl World {
         }
         panic!("the run never ended: {:?}", self.run.plan);
     }
+}
+
+/// A pair drawn from `law`.
+pub(super) fn pair_of(chance: &mut Chance, law: &[f64; 5]) -> [Score; 2] {
+    let half_points = chance.among(law);
+    [half_points.div_ceil(2), half_points / 2]
+        .map(|points| [Score::Loss, Score::Draw, Score::Win][points])
 }

@@ -1,0 +1,195 @@
+//! `ringrift elo`: one fit of all games of some runs and files.
+
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+
+use ringrift_client::Client;
+use ringrift_stats::rating::{Fit, Meeting, Pool, PoolError, Rating, Results, Transitivity};
+use ringrift_wire::run::{MatchupStatus, Phase, RunKind};
+use serde_json::{Value, json};
+
+use crate::args::Elo;
+use crate::last;
+use crate::output::{self, Failure};
+use crate::record::{self, Entry, Names, ResultRow, Tally};
+
+/// One-sided meetings that are named.
+const SWEEPS_SHOWN_MAX: usize = 5;
+
+impl From<PoolError> for Failure {
+    fn from(error: PoolError) -> Self {
+        Self::failed(error.to_string())
+    }
+}
+
+pub(crate) async fn run(client: &Client, args: Elo, json: bool) -> Result<ExitCode, Failure> {
+    let (mut tally, mut runs) = (Tally::default(), BTreeSet::new());
+    for mut run_id in args.runs {
+        last::resolve(client, &mut run_id).await?;
+        if runs.insert(run_id.clone()) {
+            add_run(client, &run_id, &mut tally).await?;
+        }
+    }
+    for path in record::distinct(&args.files) {
+        record::read(path, &mut |entry| tally.add(entry))?;
+        tally.end_pairs();
+    }
+    let (names, meetings) = tally.finish();
+    if args.export {
+        return export(&names, &meetings, json);
+    }
+    let anchor = |(name, elo): &(String, f64)| match names.find(name) {
+        Some(player) => Ok((player, *elo)),
+        None => Err(Failure::usage(format!("the anchor {name} has no games here"))),
+    };
+    let anchors = args.anchors.iter().map(anchor).collect::<Result<Vec<_>, _>>()?;
+    if anchors.iter().map(|(player, _)| player).collect::<BTreeSet<_>>().len() < anchors.len() {
+        return Err(Failure::usage("--anchor names a player twice".to_owned()));
+    }
+    let pools = pools(meetings)?;
+    let fits = pools.iter().map(|pool| pool.fit(&anchors, true)).collect::<Result<Vec<_>, _>>()?;
+    if pools.iter().zip(&fits).any(|(pool, fit)| pool.single_games() > 0 && fit.advantage.is_none())
+    {
+        output::note(
+            "the single games do not show what the first move is worth, so it counts as 0",
+        );
+    }
+    if json {
+        output::json(
+            &json!({ "pools": fits.iter().map(|fit| as_json(fit, &names.all)).collect::<Vec<_>>() }),
+        )?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    for (number, fit) in fits.iter().enumerate() {
+        if number > 0 {
+            output::line("");
+        }
+        output::print_table(&table(fit, &names.all));
+        remarks(fit, &names.all).iter().for_each(|remark| output::line(remark));
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Divides results into pools, of which there is at least one.
+pub(crate) fn pools(meetings: Vec<Meeting>) -> Result<Vec<Pool>, Failure> {
+    let pools = Pool::split(meetings)?;
+    match pools.len() {
+        0 => {
+            return Err(Failure::failed(
+                "there is no game between two different players yet".to_owned(),
+            ));
+        }
+        1 => {}
+        count => output::note(&format!(
+            "no games link these {count} pools of players, so each has ratings of its own"
+        )),
+    }
+    Ok(pools)
+}
+
+async fn add_run(client: &Client, run_id: &str, tally: &mut Tally) -> Result<(), Failure> {
+    let status = client.run(run_id).await?;
+    if !status.kind.has_games() {
+        return Err(Failure::failed(format!("{run_id} is a Job without games")));
+    }
+    if status.kind == RunKind::Gauntlet {
+        output::note(&format!(
+            "the gauntlet {run_id} stops when its record looks extreme, so its games exaggerate; `ringrift get {run_id}` corrects for that"
+        ));
+    } else if status.phase == Phase::Active {
+        output::note(&format!(
+            "{run_id} is still played; the errors hold for one look, and not for the best of many"
+        ));
+    }
+    let counted =
+        |it: MatchupStatus| Entry::Counted(it.contestants, Results::Pairs(it.pentanomial.into()));
+    status
+        .matchups
+        .into_iter()
+        .try_for_each(|matchup| tally.add(counted(matchup)))
+        .map_err(Failure::failed)
+}
+
+fn export(names: &Names, meetings: &[Meeting], json: bool) -> Result<ExitCode, Failure> {
+    let mut rows = meetings.iter().map(|it| {
+        ResultRow::counted(it.players.map(|player| names.all[player].as_str()), it.results)
+    });
+    if json {
+        rows.try_for_each(|row| output::json_line(&row))?;
+    } else {
+        let mut text = Vec::new();
+        let mut writer = csv::Writer::from_writer(&mut text);
+        rows.try_for_each(|row| writer.serialize(row))
+            .map_err(|error| Failure::failed(error.to_string()))?;
+        drop(writer);
+        output::part_of_log(&String::from_utf8_lossy(&text));
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn table(fit: &Fit, names: &[String]) -> comfy_table::Table {
+    let mut table =
+        output::table(&["", "player", "elo (95 %)", "score", "games", "above the next"]);
+    for (place, line) in (1..).zip(&fit.ratings) {
+        let error =
+            if line.error > 0.0 { format!("± {:.1}", line.error) } else { "(anchor)".to_owned() };
+        table.add_row([
+            format!("{place}"),
+            names[line.player].clone(),
+            format!("{:+.1} {error}", line.elo),
+            format!("{:.1} %", 100.0 * line.points / line.games as f64),
+            line.games.to_string(),
+            match line.above_next {
+                Some(0.999..) => "> 99.9 %".to_owned(),
+                Some(chance) => format!("{:.1} %", 100.0 * chance),
+                None => "-".to_owned(),
+            },
+        ]);
+    }
+    table
+}
+
+fn remarks(fit: &Fit, names: &[String]) -> Vec<String> {
+    let mut remarks: Vec<String> =
+        fit.advantage.iter().map(|elo| format!("the first move is worth {elo:+.1} Elo")).collect();
+    if !fit.sweeps.is_empty() {
+        let named = fit
+            .sweeps
+            .iter()
+            .take(SWEEPS_SHOWN_MAX)
+            .map(|[won, lost]| format!("{} over {}", names[*won], names[*lost]));
+        let more = (fit.sweeps.len() > SWEEPS_SHOWN_MAX)
+            .then(|| format!("{} more", fit.sweeps.len() - SWEEPS_SHOWN_MAX));
+        remarks.push(format!(
+            "these players won every game, so their leads may be far larger: {}. Add an opponent between them",
+            named.chain(more).collect::<Vec<_>>().join(", ")
+        ));
+    }
+    remarks.extend(fit.transitivity.map(|check| {
+        let Transitivity { chi_squared, freedom, p, surprise } = check;
+        let figures = format!("chi-squared {chi_squared:.1}, {freedom} degrees of freedom, p {p:.3}");
+        let [better, worse] = surprise.map(|player| &names[player]);
+        if check.has_cycle() {
+            format!("the ratings do NOT explain the results ({figures}): {better} does too well against {worse}")
+        } else {
+            format!("the results do not contradict the ratings ({figures})")
+        }
+    }));
+    remarks
+}
+
+fn as_json(fit: &Fit, names: &[String]) -> Value {
+    let Fit { ratings, advantage, draw_rate, sweeps, transitivity } = fit;
+    let line = |&Rating { player, elo, error, coin_error, games, points, above_next }| {
+        json!({
+            "name": names[player], "elo": elo, "error": error, "coin_error": coin_error, "games": games, "points": points,
+            "above_next": above_next,
+        })
+    };
+    let named = |players: &[usize; 2]| players.map(|player| &names[player]);
+    let check = |Transitivity { chi_squared, freedom, p, surprise }| json!({ "chi_squared": chi_squared, "freedom": freedom, "p": p, "surprise": named(&surprise) });
+    json!({
+        "ratings": ratings.iter().map(line).collect::<Vec<_>>(), "advantage": advantage, "draw_rate": draw_rate,
+        "sweeps": sweeps.iter().map(named).collect::<Vec<_>>(), "transitivity": transitivity.map(check),
+    })
+}

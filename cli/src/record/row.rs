@@ -1,0 +1,124 @@
+//! A line of CSV or JSON: one game, or the counts of many.
+
+use std::collections::BTreeSet;
+
+use ringrift_stats::rating::Results;
+use serde::{Deserialize, Serialize};
+
+use super::{Entry, Game, Take};
+
+/// Players of one game. OpenSkill takes the cube of their number in time.
+const PLACES_MAX: usize = 256;
+
+/// Further columns are ignored.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct ResultRow {
+    first: Option<String>,
+    second: Option<String>,
+    /// The score of the first player in one game.
+    #[serde(skip_serializing)]
+    score: Option<f64>,
+    /// The end of one game of any number of players, such as `a > b = c`.
+    #[serde(skip_serializing)]
+    finish: Option<String>,
+    #[serde(skip_serializing)]
+    day: Option<u32>,
+    losses: Option<u32>,
+    draws: Option<u32>,
+    wins: Option<u32>,
+    ll: Option<u32>,
+    ld: Option<u32>,
+    level: Option<u32>,
+    wd: Option<u32>,
+    ww: Option<u32>,
+}
+
+impl ResultRow {
+    pub(crate) fn counted(names: [&str; 2], results: Results) -> Self {
+        let [first, second] = names.map(|name| Some(name.to_owned()));
+        let ([losses, draws, wins], [ll, ld, level, wd, ww]) = match results {
+            Results::Games(counts) => (<[u32; 3]>::from(counts).map(Some), [None; 5]),
+            Results::Pairs(counts) => ([None; 3], <[u32; 5]>::from(counts).map(Some)),
+        };
+        Self {
+            first,
+            second,
+            score: None,
+            finish: None,
+            day: None,
+            losses,
+            draws,
+            wins,
+            ll,
+            ld,
+            level,
+            wd,
+            ww,
+        }
+    }
+
+    pub(super) fn give(self, take: Take<'_>) -> Result<(), String> {
+        let Self { first, second, score, finish, day, losses, draws, wins, ll, ld, level, wd, ww } =
+            self;
+        let has_sides = finish.is_none();
+        let game = |places| Entry::Game(Game { places, has_sides, day, round: None });
+        let names = first.zip(second).map(<[String; 2]>::from);
+        take(
+            match (
+                finish,
+                names,
+                score,
+                counts([losses, draws, wins], "`losses`, `draws` and `wins`")?,
+                counts([ll, ld, level, wd, ww], "`ll`, `ld`, `level`, `wd` and `ww`")?,
+            ) {
+                (Some(finish), None, None, None, None) => game(places(&finish)?),
+                (None, Some(names), Some(score @ (0.0 | 0.5 | 1.0)), None, None) => game(
+                    names
+                        .into_iter()
+                        .zip([u32::from(score == 0.0), u32::from(score == 1.0)])
+                        .collect(),
+                ),
+                (None, Some(names), None, Some(games), None) => {
+                    Entry::Counted(names, Results::Games(games.into()))
+                }
+                (None, Some(names), None, None, Some(pairs)) => {
+                    Entry::Counted(names, Results::Pairs(pairs.into()))
+                }
+                _ => {
+                    return Err("give `first` and `second` with one of: `score` (0, 0.5 or 1); `losses`, `draws`, `wins`; \
+                            `ll`, `ld`, `level`, `wd`, `ww`. Or give `finish` alone, such as `a > b = c`"
+                    .to_owned());
+                }
+            },
+        )
+    }
+}
+
+/// `None` if all are absent.
+fn counts<const K: usize>(
+    given: [Option<u32>; K],
+    names: &str,
+) -> Result<Option<[u32; K]>, String> {
+    match given.iter().flatten().count() {
+        0 => Ok(None),
+        count if count == K => Ok(Some(given.map(Option::unwrap_or_default))),
+        _ => Err(format!("give all of {names}, or none of them")),
+    }
+}
+
+fn places(finish: &str) -> Result<Vec<(String, u32)>, String> {
+    let ranked = finish
+        .split('>')
+        .zip(0..)
+        .flat_map(|(tied, rank)| tied.split('=').map(move |name| (name.trim().to_owned(), rank)));
+    let places: Vec<(String, u32)> = ranked.take(PLACES_MAX + 1).collect();
+    let names: BTreeSet<&String> =
+        places.iter().map(|(name, _)| name).filter(|name| !name.is_empty()).collect();
+    if names.len() < places.len() || !(2..=PLACES_MAX).contains(&places.len()) {
+        return Err(format!(
+            "the finish {finish:?} must name 2 to {PLACES_MAX} different players, such as `a > b = c`"
+        ));
+    }
+    Ok(places)
+}

@@ -1,0 +1,87 @@
+use super::*;
+
+fn counted(text: &[u8]) -> Result<Vec<String>, String> {
+    let mut tally = Tally::default();
+    entries(text, &mut |entry| tally.add(entry))?;
+    let (names, meetings) = tally.finish();
+    let line = |it: ringrift_stats::rating::Meeting| {
+        let [first, second] = it.players.map(|player| &names.all[player]);
+        match it.results {
+            Results::Games(counts) => format!("{first} v {second} {:?}", <[u32; 3]>::from(counts)),
+            Results::Pairs(counts) => format!("{first} v {second} {:?}", <[u32; 5]>::from(counts)),
+        }
+    };
+    Ok(meetings.into_iter().map(line).collect())
+}
+
+fn pgn(games: &[[&str; 4]]) -> String {
+    let game = |[round, white, black, result]: &[&str; 4]| {
+        format!(
+            "[Round \"{round}\"]\r\n[White \"{white}\"]\n[Black \"{black}\"]\n[Result \"{result}\"]\n\n1. e4 {{\n[%clk 0:01]}} {result}\n\n"
+        )
+    };
+    games.iter().map(game).collect()
+}
+
+#[test]
+fn games_of_one_round_with_swapped_sides_are_a_pair_in_any_order() {
+    let text = pgn(&[
+        ["0.1", "a", "b", "1-0"],
+        ["1", "b", "a", "1-0"],
+        ["0.2", "b", "a", "0-1"],
+        ["2", "a", "b", "0-1"],
+        ["1", "a", "b", "1/2-1/2"],
+        ["2", "b", "a", "*"],
+        ["?", "b", "a \\\"x\\\"", "1-0"],
+    ]);
+    let all = counted(format!("\u{feff}{text}").as_bytes()).unwrap();
+    assert_eq!(all, ["a v b [0, 1, 0, 0, 1]", "a v b [1, 0, 0]", "b v a \"x\" [0, 0, 1]"]);
+}
+
+#[test]
+fn games_without_moves_tags_in_one_line_and_names_in_latin_1_are_read() {
+    let text = b"[White \"L\xe9ko\"]\n[Black \"b\"]\n[Result \"1-0\"]\n[White \"L\xe9ko\"] [ Black \"b\" ][Result \"0-1\"] 1. e4";
+    assert_eq!(counted(text).unwrap(), ["L\u{e9}ko v b [1, 0, 1]"]);
+}
+
+#[test]
+fn rows_have_games_or_counts() {
+    let csv = "first,second,score,losses,draws,wins,ll,ld,level,wd,ww,note\n1,b,0.5,,,,,,,,,x\n1,b,,0,0,3,,,,,,\nb,1,,,,,0,0,0,0,2,\n";
+    assert_eq!(counted(csv.as_bytes()).unwrap(), ["1 v b [2, 0, 0, 0, 0]", "1 v b [0, 1, 3]"]);
+    let json = "{\"first\":\"a\",\"second\":\"b\",\"score\":1}\n\n{\"first\":\"a\",\"second\":\"b\",\"score\":0.5}";
+    assert_eq!(counted(json.as_bytes()).unwrap(), ["a v b [0, 1, 1]"]);
+}
+
+#[test]
+fn a_fault_is_named_with_its_line() {
+    for (text, fault) in [
+        ("", "it has no finished game"),
+        ("[\n {\"first\": 1}]", "it is a JSON list"),
+        (
+            "first,second,wins,losses,draw\na,b,10,5,100",
+            "line 2: give all of `losses`, `draws` and `wins`",
+        ),
+        ("first,second,score\na,b,1\na,b,2\n", "line 3: give `first` and `second`"),
+        ("finish\na > a\n", "line 2: the finish \"a > a\" must name 2 to 256 different players"),
+        ("finish\na > b\n", "line 2: this rating must know which player moved first"),
+        ("finish\na > b > c\n", "line 2: this rating takes games of two players"),
+        (
+            "[White \"a\"]\n[Result \"1-0\"]\n1. e4",
+            "line 3: a game with a result lacks the tag White or Black",
+        ),
+        ("[Result \"2-0\"]", "the result \"2-0\" is none of"),
+    ] {
+        let refused = counted(text.as_bytes()).unwrap_err();
+        assert!(refused.starts_with(fault), "{refused}");
+    }
+}
+
+#[test]
+fn fuzzed_files_of_games_are_read_or_refused() {
+    let samples = [
+        pgn(&[["1", "a", "b", "1-0"], ["1", "b", "a", "0-1"]]),
+        "first,second,score,losses,draws,wins\na,b,1,,,\nb,a,,7,0,1".into(),
+        "{\"finish\":\"a>b\"}".into(),
+    ];
+    crate::fuzz::inputs(&samples, 2_000).for_each(|bytes| drop(counted(&bytes)));
+}

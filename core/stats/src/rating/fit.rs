@@ -1,0 +1,255 @@
+//! One rating for each player, such that each has as many points as its rating lets one expect (Bradley and Terry, with a draw
+//! as half a win).
+//!
+//! Example: A scores 64 % against B, and B scores 64 % against C. The ratings are +100, 0 and -100. If C then beats A, no ratings
+//! explain the three results, and [`Transitivity`] says so.
+
+use alloc::collections::BTreeSet;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use libm::{fabs, sqrt};
+
+use super::ELO_SCALE;
+use super::covariance::{Covariance, SQUARES_MIN, Scatter};
+use super::newton::{Link, expected, logistic, maximize};
+use super::pool::{Meeting, Pool, PoolError, Results};
+use crate::counts::Counts;
+use crate::normal::{self, Z95};
+use crate::root::crossing;
+
+/// A meeting's own variance is used from this many units on, times the root of the degrees of freedom. With fewer units, the
+/// errors of all these variances together would look like a cycle.
+const OWN_VARIANCE_UNITS_MIN: f64 = 20.0;
+
+/// A larger advantage of the first move, in Elo, comes from results that do not bound it.
+const ADVANTAGE_MAX: f64 = 1_200.0;
+/// Beyond this score, the variance of a meeting depends much on its luck.
+const LOPSIDED: f64 = 0.8;
+/// A pool is said to have a cycle if its results are less likely than this without one.
+const CYCLE_P_MAX: f64 = 0.001;
+
+/// A player's line of the table.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Rating {
+    /// Its number.
+    pub player: usize,
+    /// Its rating. Without anchors, the mean of the pool is 0.
+    pub elo: f64,
+    /// Half the width of the 95 % interval of its distance from the anchors, or from the mean.
+    pub error: f64,
+    /// The same if each game were the flip of a coin. Many programs print this one.
+    pub coin_error: f64,
+    /// Its games.
+    pub games: u64,
+    /// Its points in them.
+    pub points: f64,
+    /// The likelihood that it is stronger than the player of the next line; `None` for the last line, and between two anchors.
+    pub above_next: Option<f64>,
+}
+
+/// Tests whether one rating for each player explains all results.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Transitivity {
+    /// The sum of the squared distances of the meetings from their expected scores, in standard errors.
+    pub chi_squared: f64,
+    /// The mean of that sum if the ratings explain the results.
+    pub freedom: usize,
+    /// The chance of a sum so large if they do. If the meetings have few games, the true chance is smaller.
+    pub p: f64,
+    /// The players of the meeting that is furthest off. The first did better than expected.
+    pub surprise: [usize; 2],
+}
+
+impl Transitivity {
+    /// Whether the results contradict the ratings.
+    #[must_use]
+    pub fn has_cycle(&self) -> bool {
+        self.p < CYCLE_P_MAX
+    }
+}
+
+/// The ratings of a pool.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Fit {
+    /// The strongest player first.
+    pub ratings: Vec<Rating>,
+    /// The Elo that the first move is worth in single games; `None` if it was not fitted.
+    pub advantage: Option<f64>,
+    /// The share of single games that equals would draw, by the model of Ordo; `None` without such draws.
+    pub draw_rate: Option<f64>,
+    /// The winners and losers of meetings with one-sided results that no other games bound. One virtual draw stands in, so their
+    /// true distance may be any larger one.
+    pub sweeps: BTreeSet<[usize; 2]>,
+    /// `None` if the test is not possible, such as when the meetings have no circle.
+    pub transitivity: Option<Transitivity>,
+}
+
+impl Pool {
+    /// Fits the ratings. `anchors` fix the ratings of some players; those of other pools are ignored. With `fits_advantage`, the
+    /// advantage of the first move is fitted too, if the games show it.
+    ///
+    /// # Errors
+    /// [`PoolError::Diverges`] if anchors are so far apart that no arithmetic holds their expected scores.
+    pub fn fit(&self, anchors: &[(usize, f64)], fits_advantage: bool) -> Result<Fit, PoolError> {
+        let fits_advantage = fits_advantage && self.shows_advantage();
+        match self.fit_once(anchors, fits_advantage) {
+            // The advantage is as one-sided as a sweep. Without it, the test would take it for a cycle.
+            Err(_) if fits_advantage => {
+                Ok(Fit { transitivity: None, ..self.fit_once(anchors, false)? })
+            }
+            fit => fit,
+        }
+    }
+
+    fn fit_once(&self, anchors: &[(usize, f64)], fits_advantage: bool) -> Result<Fit, PoolError> {
+        let players = self.members.len();
+        let place = |(player, elo): &(usize, f64)| {
+            Some((self.members.binary_search(player).ok()?, elo / ELO_SCALE))
+        };
+        let anchors: Vec<(usize, f64)> = anchors.iter().filter_map(place).collect();
+        let is_centred = anchors.is_empty();
+        let anchors = if is_centred { vec![(0, 0.0)] } else { anchors };
+        let (mut unknowns, mut is_free) = (vec![anchors[0].1; players], vec![true; players]);
+        anchors
+            .into_iter()
+            .for_each(|(at, strength)| (unknowns[at], is_free[at]) = (strength, false));
+        unknowns.push(0.0);
+        is_free.push(fits_advantage);
+
+        let (links, draws): (Vec<Link>, _) =
+            (self.meetings.iter().map(Meeting::link).collect(), self.virtual_draws());
+        let total = |(meeting, draws): (&Meeting, &f64)| {
+            let (games, points) = meeting.results.games_and_points();
+            [points + draws / 2.0, games as f64 + draws]
+        };
+        let totals: Vec<[f64; 2]> = self.meetings.iter().zip(&draws).map(total).collect();
+        maximize(&links, &mut unknowns, &is_free, |at, difference| {
+            logistic(totals[at][0], totals[at][1], difference)
+        })
+        .filter(|()| fabs(unknowns[players]) * ELO_SCALE < ADVANTAGE_MAX)
+        .ok_or(PoolError::Diverges)?;
+        if is_centred {
+            centre(&mut unknowns[..players]);
+        }
+        let scores: Vec<f64> =
+            links.iter().map(|link| expected(link.difference(&unknowns))).collect();
+        let scatters: Vec<Scatter> = self
+            .meetings
+            .iter()
+            .zip(&scores)
+            .map(|(it, score)| scatter(&it.results, *score))
+            .collect();
+        let covariance =
+            Covariance::new(&links, &scatters, &is_free, is_centred).ok_or(PoolError::Diverges)?;
+        let swept = self.meetings.iter().zip(&draws).filter(|(_, draws)| **draws > 0.0);
+        Ok(Fit {
+            ratings: self.table(&unknowns, &covariance, is_centred),
+            advantage: is_free[players].then(|| unknowns[players] * ELO_SCALE),
+            draw_rate: self.draw_rate(&scores),
+            sweeps: swept
+                .map(|(it, _)| self.better_first(it, it.results.games_and_points().1))
+                .collect(),
+            transitivity: self
+                .transitivity(&scores, is_free.iter().filter(|is_free| **is_free).count()),
+        })
+    }
+
+    fn table(&self, strengths: &[f64], covariance: &Covariance, is_centred: bool) -> Vec<Rating> {
+        let mut totals = vec![(0, 0.0); self.members.len()];
+        for Meeting { players: [one, other], results } in &self.meetings {
+            let (games, points) = results.games_and_points();
+            for (at, points) in [(*one, points), (*other, games as f64 - points)] {
+                totals[at] = (totals[at].0 + games, totals[at].1 + points);
+            }
+        }
+        let mut order: Vec<usize> = (0..self.members.len()).collect();
+        order.sort_by(|one, other| strengths[*other].total_cmp(&strengths[*one]));
+        let error = |variance: f64| Z95 * ELO_SCALE * sqrt(variance.max(0.0));
+        let above = |one: usize, other: usize| {
+            let variance = covariance.of(one, one) + covariance.of(other, other)
+                - 2.0 * covariance.of(one, other);
+            (variance > 0.0)
+                .then(|| normal::below((strengths[one] - strengths[other]) / sqrt(variance)))
+        };
+        let line = |(line, &at): (usize, &usize)| Rating {
+            player: self.members[at],
+            elo: strengths[at] * ELO_SCALE,
+            error: error(covariance.of(at, at)),
+            coin_error: error(covariance.of_coins(at, is_centred)),
+            games: totals[at].0,
+            points: totals[at].1,
+            above_next: order.get(line + 1).and_then(|next| above(at, *next)),
+        };
+        order.iter().enumerate().map(line).collect()
+    }
+
+    /// The players of a meeting: the first one first if its `lead` is positive.
+    fn better_first(&self, meeting: &Meeting, lead: f64) -> [usize; 2] {
+        let [one, other] = meeting.players.map(|at| self.members[at]);
+        if lead > 0.0 { [one, other] } else { [other, one] }
+    }
+
+    fn transitivity(&self, scores: &[f64], free: usize) -> Option<Transitivity> {
+        let freedom = self.meetings.len().checked_sub(free).filter(|freedom| *freedom > 0)?;
+        let distances = self.meetings.iter().zip(scores).map(|(meeting, score)| {
+            let ((games, points), (units, own)) =
+                (meeting.results.games_and_points(), meeting.results.units_and_variance());
+            let (seen, most) = (points / games as f64, score * (1.0 - score));
+            let variance = match seen.max(1.0 - seen) {
+                _ if units < OWN_VARIANCE_UNITS_MIN * sqrt(freedom as f64) => most,
+                ..LOPSIDED => own,
+                1.0.. => most,
+                // A lucky score near 1 scatters little, and so would look very far off.
+                _ => own * f64::max(1.0, most / (seen * (1.0 - seen))),
+            };
+            (meeting, units * (seen - score) / sqrt(f64::max(units * variance, SQUARES_MIN)))
+        });
+        let chi_squared = distances.clone().map(|(_, distance)| distance * distance).sum();
+        let (furthest, distance) =
+            distances.max_by(|one, other| fabs(one.1).total_cmp(&fabs(other.1)))?;
+        let p = normal::chi_squared_above(chi_squared, freedom);
+        Some(Transitivity {
+            chi_squared,
+            freedom,
+            p,
+            surprise: self.better_first(furthest, distance),
+        })
+    }
+
+    /// The rate between equals at which the single games would have as many draws as they have.
+    fn draw_rate(&self, scores: &[f64]) -> Option<f64> {
+        let single = |(meeting, score): (&Meeting, &f64)| match &meeting.results {
+            Results::Games(counts) => Some((*counts, 4.0 * score * (1.0 - score))),
+            Results::Pairs(_) => None,
+        };
+        let games: Vec<(Counts<3>, f64)> =
+            self.meetings.iter().zip(scores).filter_map(single).collect();
+        let seen: f64 = games.iter().map(|(counts, _)| counts.weights(0.0)[1]).sum();
+        let excess = |rate: f64| {
+            let bend = (1.0 - 2.0 * rate) / (rate * rate);
+            let draws = |(counts, evenness): &(Counts<3>, f64)| {
+                counts.total() as f64 * evenness / (1.0 + sqrt((1.0 + bend * evenness).max(0.0)))
+            };
+            games.iter().map(draws).sum::<f64>() - seen
+        };
+        (seen > 0.0).then(|| crossing(excess, 1e-9, 1.0, 0.25, 1e-5))?
+    }
+}
+
+fn scatter(results: &Results, score: f64) -> Scatter {
+    let ((games, points), (units, variance)) =
+        (results.games_and_points(), results.units_and_variance());
+    let distance = points / games as f64 - score;
+    Scatter {
+        games_per_unit: games as f64 / units,
+        squares: units * (variance + distance * distance),
+        squares_max: units * score * (1.0 - score),
+    }
+}
+
+/// Moves the strengths so that their mean is 0.
+pub(super) fn centre(strengths: &mut [f64]) {
+    let mean = strengths.iter().sum::<f64>() / strengths.len() as f64;
+    strengths.iter_mut().for_each(|strength| *strength -= mean);
+}

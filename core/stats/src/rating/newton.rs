@@ -1,0 +1,132 @@
+//! Finds the strengths that make the results most likely. Strengths are in natural logarithms of the odds.
+//!
+//! In every model the log-likelihood is a sum of terms, and each term depends on one difference of two strengths. So a step of
+//! Newton's method needs no matrix: conjugate gradients find it in a few passes over the terms.
+
+use alloc::vec;
+use alloc::vec::Vec;
+
+use libm::{exp, fabs, log1p};
+
+use crate::matrix::{add, dot};
+
+/// Steps of Newton's method. Pools from practice need fewer than 20.
+const STEPS_MAX: usize = 500;
+/// A step that changes no difference by more is the last. The next would be a thousand times smaller.
+const CHANGE_MIN: f64 = 1e-6;
+/// Conjugate gradients end when the square of the residual has fallen to this part.
+const RESIDUAL_MIN: f64 = 1e-6;
+/// Passes of conjugate gradients for each unknown. Exact arithmetic would need one.
+const PASSES_MAX: usize = 4;
+
+/// The difference that a term depends on. The last unknown is the advantage of the first move.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Link {
+    pub(super) ends: [usize; 2],
+    pub(super) has_advantage: bool,
+}
+
+impl Link {
+    pub(super) fn difference(&self, unknowns: &[f64]) -> f64 {
+        let advantage = unknowns.last().filter(|_| self.has_advantage);
+        unknowns[self.ends[0]] - unknowns[self.ends[1]] + advantage.unwrap_or(&0.0)
+    }
+
+    /// The unknowns of the difference with their signs, of `size` unknowns.
+    pub(super) fn parts(&self, size: usize) -> impl Iterator<Item = (usize, f64)> + Clone + use<> {
+        let advantage = self.has_advantage.then(|| (size - 1, 1.0));
+        [(self.ends[0], 1.0), (self.ends[1], -1.0)].into_iter().chain(advantage)
+    }
+
+    /// Adds the derivatives of `value` times the difference to `sums`.
+    fn spread(&self, value: f64, sums: &mut [f64]) {
+        self.parts(sums.len()).for_each(|(at, sign)| sums[at] += sign * value);
+    }
+}
+
+/// The first derivative of a term, and its second one with the sign changed.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Slope {
+    pub(super) gradient: f64,
+    pub(super) curvature: f64,
+}
+
+/// The expected score at a difference.
+pub(super) fn expected(difference: f64) -> f64 {
+    1.0 / (1.0 + exp(-difference))
+}
+
+/// The term of so many points in so many games, where a draw is half a win.
+pub(super) fn logistic(points: f64, games: f64, difference: f64) -> Slope {
+    // The smaller of the two expected scores keeps its digits.
+    let small = expected(-fabs(difference));
+    let gradient =
+        if difference < 0.0 { points - games * small } else { points - games + games * small };
+    Slope { gradient, curvature: games * small * (1.0 - small) }
+}
+
+/// Moves the free unknowns to the maximum; `None` if there is none. `term` gets the index of a link and its difference.
+pub(super) fn maximize(
+    links: &[Link],
+    unknowns: &mut [f64],
+    is_free: &[bool],
+    term: impl Fn(usize, f64) -> Slope,
+) -> Option<()> {
+    let mut curvatures = vec![0.0; links.len()];
+    for _ in 0..STEPS_MAX {
+        let mut gradient = vec![0.0; unknowns.len()];
+        for (index, link) in links.iter().enumerate() {
+            let slope = term(index, link.difference(unknowns));
+            link.spread(slope.gradient, &mut gradient);
+            curvatures[index] = slope.curvature;
+        }
+        let step = solve(links, &curvatures, gradient, is_free);
+        if !step.iter().all(|value| value.is_finite()) {
+            return None;
+        }
+        let change = links.iter().map(|link| fabs(link.difference(&step))).fold(0.0, f64::max);
+        if change < CHANGE_MIN {
+            add(unknowns, 1.0, &step);
+            return Some(());
+        }
+        // A curvature changes at most e-fold in one unit of its difference, so a step of this length always gains (F. Bach,
+        // "Self-concordant analysis for logistic regression").
+        add(unknowns, log1p(change) / change, &step);
+    }
+    None
+}
+
+/// The step of Newton's method, by conjugate gradients that are scaled with the diagonal.
+fn solve(links: &[Link], curvatures: &[f64], mut residual: Vec<f64>, is_free: &[bool]) -> Vec<f64> {
+    let size = residual.len();
+    let mut diagonal = vec![0.0; size];
+    for (link, curvature) in links.iter().zip(curvatures) {
+        link.parts(size).for_each(|(at, _)| diagonal[at] += curvature);
+    }
+    let scaled = |residual: &[f64]| -> Vec<f64> {
+        (0..size).map(|at| if is_free[at] { residual[at] / diagonal[at] } else { 0.0 }).collect()
+    };
+    let (mut step, mut direction) = (vec![0.0; size], scaled(&residual));
+    let mut square = dot(&residual, &direction);
+    let enough = square * RESIDUAL_MIN;
+    for _ in 0..PASSES_MAX * size {
+        if square <= enough {
+            break;
+        }
+        let mut image = vec![0.0; size];
+        for (link, curvature) in links.iter().zip(curvatures) {
+            link.spread(curvature * link.difference(&direction), &mut image);
+        }
+        let length = square / dot(&direction, &image);
+        add(&mut step, length, &direction);
+        if !length.is_finite() {
+            break;
+        }
+        add(&mut residual, -length, &image);
+        let mut next = scaled(&residual);
+        let next_square = dot(&residual, &next);
+        add(&mut next, next_square / square, &direction);
+        (direction, square) = (next, next_square);
+    }
+    step
+}
