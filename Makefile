@@ -35,9 +35,9 @@ fix: ## rewrite what can be rewritten: format, lints, generated files
 	cargo xtask crds
 	cargo xtask modules
 
-e2e: tools image ## a real three-node Kubernetes: the chart, the examples, tenants, the rate of a pool, drains and kills
+e2e: tools image ## a real three-node Kubernetes: the chart, the examples, tenants, GPUs, the rate of a pool, drains and kills
 	$(TEST_CARGO) build --release --workspace --bins
-	$(TEST_CARGO) test --release --workspace --test e2e -- --nocapture beyond_ci::pools
+	$(TEST_CARGO) test --release --workspace --test e2e -- --nocapture --test-threads 1 beyond_ci::pools
 
 e2e-long: tools image ## 10,000 objects; then Kueue, an upgrade and back, a new secret, five minutes without the API server
 	@tests/cluster/build-kubernetes neighbours >/dev/null

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use ringrift_client::{Client as Agents, ClientError};
 use ringrift_crds::status::Summary;
+use ringrift_wire::pool::PoolObstacles;
 use ringrift_wire::problem::Retry;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 use crate::args::Settings;
 use crate::clock::Clock;
@@ -55,6 +56,8 @@ pub(crate) struct Context {
     pub(crate) outage: Outage,
     /// Wakes the loop of the pools when a run was given to one of them.
     pub(crate) pool_has_work: Notify,
+    /// The obstacles of pools that the agents know. The loop of the pools sends them in each round.
+    pub(crate) obstacles: watch::Sender<Arc<PoolObstacles>>,
     /// Held while a large object is in memory whole.
     pub(crate) large_object: tokio::sync::Mutex<()>,
 }

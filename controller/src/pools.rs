@@ -96,7 +96,10 @@ impl Keeper<'_> {
     async fn round(&mut self) {
         let (Pools { cluster_id, pools: mut loads }, outage) =
             match self.context.agents.put("/pools", &self.obstacles).await {
-                Ok(pools) => (pools, None),
+                Ok(pools) => {
+                    self.context.obstacles.send_replace(Arc::new(self.obstacles.clone()));
+                    (pools, None)
+                }
                 Err(error) if self.context.outage.is_brief(self.context.clock.monotonic()) => {
                     return debug!(%error, "cannot read the work of the pools");
                 }

@@ -10,7 +10,7 @@
 //!
 //! [`release`] is the way back: what a deleted object needs before it may go. [`orphans`] finds runs whose object went without it.
 //!
-//! Progress is polled in [`turns`], and the [`ends`] of runs come by events. An ended object is not looked at any more.
+//! Progress is polled in [`turns`], and [`news`] does not wait for a turn. An ended object is not looked at any more.
 
 mod apply;
 mod build;
@@ -19,9 +19,9 @@ mod claim;
 mod deadline;
 mod dereference;
 mod digest;
-mod ends;
 mod events;
 mod kind;
+mod news;
 mod orphans;
 mod release;
 mod retry;
@@ -51,7 +51,7 @@ use ringrift_wire::run::{Phase, RunStatus};
 use status::Finding;
 use told::Told;
 use tracing::{debug, warn};
-use turns::Turns;
+use turns::{PoolSeen, Turns};
 
 use crate::args::LostRuns;
 use crate::context::Context;
@@ -99,7 +99,8 @@ pub(crate) async fn look_after<K: Kind>(runs: Arc<Runs>) {
     let (store, changes) =
         server::watch(server::within::<Cached<K>>(&runs.context.kube, namespace), None);
     Controller::for_stream(changes, store)
-        .reconcile_on(ends::ended::<K>(runs.clone()))
+        .reconcile_on(news::ended::<K>(runs.clone()))
+        .reconcile_on(news::of_pools::<K>(runs.clone()))
         .with_config(Config::default().concurrency(LOOKS_MAX))
         .run(look::<K>, retry::<K>, runs)
         .for_each(|outcome| async move {
@@ -215,6 +216,8 @@ async fn expire<K: Kind>(
 /// Claims the object or applies its run, and writes the result into the status.
 async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<Action, LookError> {
     let (context, lost_runs) = (&runs.context, runs.context.settings.lost_runs);
+    // It is read before the run, so a change during this look causes another one.
+    let obstacles = context.obstacles.borrow().clone();
     let progress = match progress(object, claim, context).await {
         Err(StageError::Lost(lost)) if lost_runs == LostRuns::Restart => {
             claim::claim(context, Some(lost.to_string()))
@@ -235,6 +238,8 @@ async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<
     ) && context.outage.is_brief(context.clock.monotonic());
     let has_ended = !is_brief && status::write(object, runs, &finding).await?;
     let is_submitted = matches!(claim, Claim::Ours(claim) if claim.submitted);
+    let pool = if let Finding::Seen(run) = finding { run.pool.as_deref() } else { None };
+    let pool = pool.map(|name| PoolSeen::new(name, &obstacles));
     match progress {
         // The write has changed the object, so the next look follows at once.
         Ok(Progress::Claimed(_)) => Ok(Action::await_change()),
@@ -244,7 +249,7 @@ async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<
         Err(StageError::Server(error)) => Err(error.into()),
         Ok(Progress::Applied(_)) | Err(_) => {
             let (run_id, now) = (run_id::<K>(object.meta()), context.clock.monotonic());
-            Ok(Action::requeue(runs.turns.book(&run_id, object.meta().generation, now)))
+            Ok(Action::requeue(runs.turns.book(&run_id, object.meta().generation, pool, now)))
         }
     }
 }

@@ -166,6 +166,7 @@ async fn run_with_token(settings: &Settings, identity: String) -> Result<End, Ru
         clock,
         outage: Outage::default(),
         pool_has_work: Notify::new(),
+        obstacles: watch::Sender::default(),
         large_object: tokio::sync::Mutex::default(),
     };
     let outcome = tokio::select! {

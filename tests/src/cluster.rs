@@ -103,6 +103,14 @@ impl Kubernetes {
         self.script(&["kill-pod"], &[uid]).map(drop)
     }
 
+    /// Gives the first node two GPUs that do not exist.
+    ///
+    /// # Errors
+    /// The error has the output of the script.
+    pub fn add_gpus(&self) -> Result<(), KubernetesError> {
+        self.script(&["add-gpus"], &[]).map(drop)
+    }
+
     /// Starts the API server again, as it was, and waits until it serves.
     ///
     /// # Errors

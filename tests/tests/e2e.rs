@@ -1,6 +1,6 @@
 //! The whole path on a real three-node Kubernetes. Needs root: the cluster's nodes are network namespaces.
 //!
-//! `make test` runs the first test, `make e2e` the second, and `make e2e-long` the others.
+//! `make test` runs the first test, `make e2e` those of pools, and `make e2e-long` those of day two.
 #![expect(clippy::disallowed_methods, reason = "a test of a running product waits by the clock")]
 #![expect(clippy::print_stdout, reason = "the test shows what a person would see")]
 
@@ -10,6 +10,8 @@ mod day_two;
 mod faults;
 #[path = "e2e/first_day.rs"]
 mod first_day;
+#[path = "e2e/gpus.rs"]
+mod gpus;
 #[path = "e2e/lab.rs"]
 mod lab;
 #[path = "e2e/speed.rs"]
@@ -52,6 +54,18 @@ mod beyond_ci {
             faults::a_drain_costs_no_attempt(lab)?;
             tenants::a_deleted_namespace_goes(lab)?;
             first_day::uninstall(lab)
+        })
+        .unwrap();
+    }
+
+    #[test]
+    fn pools_get_gpus_and_name_their_trouble_on_every_job() {
+        Lab::run(None, |lab| {
+            day_two::voters_keep_their_log_on_claims(lab)?;
+            gpus::tasks_share_the_cards_of_a_device_plugin(lab)?;
+            gpus::a_preemption_costs_no_attempt(lab)?;
+            gpus::a_task_gets_the_card_of_a_claim(lab)?;
+            speed::a_thousand_jobs_name_the_trouble_of_their_pool(lab)
         })
         .unwrap();
     }

@@ -2,13 +2,14 @@
 //! objects together.
 //!
 //! Example: with 10 active objects, each has its turn every 2 s. With 1,000 it is every 50 s, so there are still only 20 looks a
-//! second. An object whose spec has changed, or whose run has ended, does not wait for its turn.
+//! second. An object does not wait for its turn if its spec has changed, its run has ended, or the obstacle of its pool has changed.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use kube::api::ObjectMeta;
+use ringrift_wire::pool::PoolObstacles;
 
 /// The shortest time between two turns of one object.
 const PERIOD_MIN: Duration = Duration::from_secs(2);
@@ -16,8 +17,27 @@ const PERIOD_MIN: Duration = Duration::from_secs(2);
 const SPACING: Duration = Duration::from_millis(50);
 /// The shortest time between two new messages of a run that waits for the same reason. Its forecast changes each second.
 const REWORDING_PERIOD_MIN: Duration = Duration::from_secs(60);
+/// The shortest time between two looks that a pool causes at one object. A pod that crashes changes the obstacle every few seconds.
+const POOL_NEWS_PERIOD_MIN: Duration = Duration::from_secs(10);
 /// Objects that are remembered. Beyond it all are forgotten, which costs one look each.
 const OBJECTS_MAX: usize = 100_000;
+
+/// The pool of a run, and the reason of its obstacle when a look began.
+#[derive(Debug)]
+pub(super) struct PoolSeen {
+    name: String,
+    reason: Option<String>,
+}
+
+impl PoolSeen {
+    pub(super) fn new(name: &str, obstacles: &PoolObstacles) -> Self {
+        Self { name: name.to_owned(), reason: reason(name, obstacles).cloned() }
+    }
+}
+
+fn reason<'a>(pool: &str, obstacles: &'a PoolObstacles) -> Option<&'a String> {
+    obstacles.obstacles.get(pool).map(|obstacle| &obstacle.reason)
+}
 
 #[derive(Debug, Default)]
 struct Turn {
@@ -25,8 +45,10 @@ struct Turn {
     object: (String, String),
     /// The generation that the last look saw, and the time of the next one.
     booked: Option<(Option<i64>, Duration)>,
-    /// Whether its run has ended since the last look began.
+    pool: Option<PoolSeen>,
+    /// Whether there has been news since the last look began.
     is_woken: bool,
+    woken_by_pool: Option<Duration>,
     reworded: Option<Duration>,
 }
 
@@ -58,19 +80,27 @@ impl Turns {
                     metadata.namespace.clone().unwrap_or_default(),
                     metadata.name.clone().unwrap_or_default(),
                 );
-                *turn = Turn { object, reworded: turn.reworded, ..Turn::default() };
+                let Turn { reworded, woken_by_pool, .. } = *turn;
+                *turn = Turn { object, reworded, woken_by_pool, ..Turn::default() };
                 Ok(())
             }
         }
     }
 
     /// Ends a look, and returns the time until the next turn.
-    pub(super) fn book(&self, run_id: &str, generation: Option<i64>, now: Duration) -> Duration {
+    pub(super) fn book(
+        &self,
+        run_id: &str,
+        generation: Option<i64>,
+        pool: Option<PoolSeen>,
+        now: Duration,
+    ) -> Duration {
         let mut turns = self.turns();
         let period =
             SPACING.saturating_mul(u32::try_from(turns.len()).unwrap_or(u32::MAX)).max(PERIOD_MIN);
         if let Some(turn) = turns.get_mut(run_id) {
             turn.booked = Some((generation, now.saturating_add(period)));
+            turn.pool = pool;
         }
         period
     }
@@ -81,6 +111,31 @@ impl Turns {
         let turn = turns.get_mut(run_id)?;
         turn.is_woken = true;
         Some(turn.object.clone())
+    }
+
+    /// Like [`Self::wake`], for the objects of one kind whose pool has another obstacle than their last look saw.
+    pub(super) fn wake_by_pools(
+        &self,
+        kind: &str,
+        obstacles: &PoolObstacles,
+        now: Duration,
+    ) -> Vec<(String, String)> {
+        let has_news = |turn: &Turn| {
+            turn.pool
+                .as_ref()
+                .is_some_and(|pool| pool.reason.as_ref() != reason(&pool.name, obstacles))
+                && turn
+                    .woken_by_pool
+                    .is_none_or(|last| now.saturating_sub(last) >= POOL_NEWS_PERIOD_MIN)
+        };
+        let mut turns = self.turns();
+        let due =
+            turns.iter_mut().filter(|(run_id, turn)| run_id.starts_with(kind) && has_news(turn));
+        due.map(|(_, turn)| {
+            (turn.is_woken, turn.woken_by_pool) = (true, Some(now));
+            turn.object.clone()
+        })
+        .collect()
     }
 
     /// Returns whether a new message may be written now, and records that.
@@ -109,6 +164,8 @@ impl Turns {
 
 #[cfg(test)]
 mod tests {
+    use ringrift_wire::pool::PoolObstacle;
+
     use super::*;
 
     const AT: fn(u64) -> Duration = Duration::from_millis;
@@ -121,12 +178,37 @@ mod tests {
     fn an_object_waits_for_its_turn_unless_it_changed_or_its_run_ended() {
         let turns = Turns::default();
         turns.begin("a", &object(1), AT(0)).unwrap();
-        turns.book("a", Some(1), AT(0));
+        turns.book("a", Some(1), None, AT(0));
         assert_eq!(turns.begin("a", &object(1), AT(300)), Err(AT(1_700)));
         assert_eq!(turns.begin("a", &object(2), AT(300)), Ok(()));
         assert!(turns.wake("a").is_some(), "the run ends during the look");
-        turns.book("a", Some(2), AT(300));
+        turns.book("a", Some(2), None, AT(300));
         assert_eq!(turns.begin("a", &object(2), AT(301)), Ok(()));
+    }
+
+    fn with_obstacle(pool: &str, reason: &str) -> PoolObstacles {
+        let obstacle = PoolObstacle { reason: reason.to_owned(), message: String::new() };
+        PoolObstacles { obstacles: [(pool.to_owned(), obstacle)].into() }
+    }
+
+    #[test]
+    fn a_pool_wakes_its_objects_when_its_obstacle_changes_but_not_more_often_than_every_ten_seconds()
+     {
+        let (turns, none) = (Turns::default(), PoolObstacles::default());
+        let look = |obstacles, at| {
+            turns.begin("job-a", &object(1), AT(at)).unwrap();
+            turns.book("job-a", Some(1), Some(PoolSeen::new("lab:gpu", obstacles)), AT(at));
+        };
+        let woken = |kind, obstacles: &_, at| turns.wake_by_pools(kind, obstacles, AT(at)).len();
+        let typo = with_obstacle("lab:gpu", "ImagePullFailed");
+        look(&none, 0);
+        assert_eq!(woken("job", &with_obstacle("lab:cpu", "ImagePullFailed"), 100), 0);
+        assert_eq!(woken("gauntlet", &typo, 100), 0);
+        assert_eq!(woken("job", &typo, 100), 1);
+        look(&typo, 200);
+        assert_eq!(woken("job", &none, 10_099), 0);
+        assert_eq!(woken("job", &typo, 10_100), 0);
+        assert_eq!(woken("job", &none, 10_100), 1);
     }
 
     #[test]
@@ -138,7 +220,7 @@ mod tests {
             let now = Duration::from_secs(second);
             for id in (0..1_000).map(|number: u32| number.to_string()) {
                 if turns.begin(&id, &object(1), now).is_ok() {
-                    turns.book(&id, Some(1), now);
+                    turns.book(&id, Some(1), None, now);
                     looks += u32::from(now >= AT(100_000));
                 }
             }

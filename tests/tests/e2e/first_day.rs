@@ -59,6 +59,8 @@ pub(crate) fn a_wrong_image_is_named_on_the_job(lab: &Lab) -> Checked<()> {
     assert!(holds(&status, "Stalled"), "{status}");
     let why = lab.show("kubectl ringrift -n lab why job/typo")?;
     assert!(why.contains("lacks runners") && why.contains("lab/pyhton:3"), "{why}");
+    let top = lab.show("kubectl ringrift top")?;
+    assert!(top.contains("job-"), "{top}");
     lab.apply("RunnerPool", "typo", &json!({ "image": crate::lab::IMAGE }))?;
     lab.complete("rrj/typo")?;
     assert_eq!(lab.show("kubectl ringrift logs -n lab job/typo/0")?, "at last\n");

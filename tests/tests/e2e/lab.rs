@@ -14,7 +14,7 @@ pub(crate) const IMAGE: &str = "docker.io/library/python:3.13-slim";
 /// Two cores share three nodes, the control plane and the engines.
 pub(crate) const LIMIT: Duration = Duration::from_secs(240);
 /// The time within which a Job must name the trouble of its pods.
-const TROUBLE_LIMIT: Duration = Duration::from_secs(30);
+pub(crate) const TROUBLE_LIMIT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Lab {
     pub(crate) cluster: Kubernetes,

@@ -1,11 +1,11 @@
-//! How a pool follows its work, and what a task costs beside a pod. Times are printed, and only counts are checked.
+//! How a pool follows its work, and what a task costs beside a pod. Speeds are printed, and not checked.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 use serde_json::{Value, json};
 
-use crate::lab::{Checked, IMAGE, LIMIT, Lab};
+use crate::lab::{Checked, IMAGE, LIMIT, Lab, TROUBLE_LIMIT};
 
 const TASKS: u32 = 10_000;
 const PODS: u32 = 150;
@@ -25,6 +25,36 @@ pub(crate) fn a_pool_grows_to_six_and_shrinks_to_zero(lab: &Lab) -> Checked<()> 
     let end = Instant::now();
     lab.wait_for_none("anna get pods --selector ringrift.dev/pool=tide --output name")?;
     println!("the last pod was gone {:.1?} after the Job's end", end.elapsed());
+    Ok(())
+}
+
+/// With so many Jobs, each has its turn only every 50 s.
+pub(crate) fn a_thousand_jobs_name_the_trouble_of_their_pool(lab: &Lab) -> Checked<()> {
+    let pool = |suspend| {
+        lab.apply(
+            "RunnerPool",
+            "crowd",
+            &json!({ "image": "127.0.0.1:9/pyhton:3", "suspend": suspend }),
+        )
+    };
+    let wait_for_all = |reason| {
+        lab.wait_for_none(&format!(
+            "sleep 1; anna get rrj --selector crowd --no-headers | {{ grep -vc {reason} || true; }} | sed '/^0$/d'"
+        ))
+    };
+    pool(true)?;
+    let spec = json!({ "runnerPoolName": "crowd", "template": { "command": ["/bin/true"] } });
+    let job = json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": "Job", "spec": spec,
+        "metadata": { "generateName": "crowd-", "labels": { "crowd": "" } } });
+    lab.shell(&format!(
+        "for _ in $(seq 1000); do echo '{job}'; done | anna create --validate=false --filename -"
+    ))?;
+    wait_for_all("PoolSuspended")?;
+    let begin = Instant::now();
+    pool(false)?;
+    wait_for_all("ImagePullFailed")?;
+    println!("all 1000 Jobs said ImagePullFailed after {:.1?}", begin.elapsed());
+    assert!(begin.elapsed() < TROUBLE_LIMIT);
     Ok(())
 }
 

@@ -229,7 +229,7 @@ async fn the_event_of_an_end_gives_an_object_its_turn_at_once() {
     submitted(&server, &context).await;
     // Its next turn is in an hour.
     let in_an_hour = context.context.clock.monotonic() + Duration::from_secs(3_600);
-    context.turns.book("job-uid-j", Some(1), in_an_hour);
+    context.turns.book("job-uid-j", Some(1), None, in_an_hour);
     let reason_after_a_look = async || {
         let object = serde_json::from_value(server.read("j")).unwrap();
         look::<Job>(Arc::new(object), context.clone()).await.unwrap();
@@ -237,7 +237,7 @@ async fn the_event_of_an_end_gives_an_object_its_turn_at_once() {
     };
     agents.finish();
     assert_eq!(reason_after_a_look().await, "ItemsRunning");
-    let mut ended = std::pin::pin!(ends::ended::<Job>(context.clone()));
+    let mut ended = std::pin::pin!(news::ended::<Job>(context.clone()));
     let woken = tokio::time::timeout(Duration::from_secs(30), ended.next()).await.unwrap().unwrap();
     assert_eq!((woken.namespace.as_deref(), woken.name.as_str()), (Some("lab"), "j"));
     assert_eq!(reason_after_a_look().await, "TasksSucceeded");

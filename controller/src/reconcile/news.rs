@@ -1,4 +1,5 @@
-//! Learns of the ends of runs from the agents' events. An end that this misses is found at the object's next turn.
+//! Finds the objects that must not wait for their turn: their run has ended, or the obstacle of their pool has changed. News that
+//! this misses is found at the object's next turn.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +15,25 @@ use super::{Cached, Kind, Runs};
 const WAIT_SECONDS: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// The objects of one kind whose runs end.
+/// The objects of one kind whose pools get or lose an obstacle.
+pub(super) fn of_pools<K: Kind>(
+    runs: Arc<Runs>,
+) -> impl Stream<Item = ObjectRef<Cached<K>>> + Send {
+    let told = runs.context.obstacles.subscribe();
+    let rounds = futures::stream::unfold((runs, told), async |(runs, mut told)| {
+        told.changed().await.ok()?;
+        let woken =
+            runs.turns.wake_by_pools(K::NAME, &told.borrow(), runs.context.clock.monotonic());
+        Some((woken, (runs, told)))
+    });
+    rounds.flat_map(futures::stream::iter).map(reference)
+}
+
+fn reference<K: Kind>((namespace, name): (String, String)) -> ObjectRef<Cached<K>> {
+    ObjectRef::new(&name).within(&namespace)
+}
+
+/// The objects of one kind whose runs end, by the agents' events.
 pub(super) fn ended<K: Kind>(runs: Arc<Runs>) -> impl Stream<Item = ObjectRef<Cached<K>>> + Send {
     let pages =
         futures::stream::unfold((runs, String::new(), 0), async |(runs, cluster_id, after)| {
@@ -31,9 +50,7 @@ pub(super) fn ended<K: Kind>(runs: Arc<Runs>) -> impl Stream<Item = ObjectRef<Ca
                     let woken = ids
                         .filter(|id| id.starts_with(K::NAME))
                         .filter_map(|id| runs.turns.wake(id));
-                    let objects = woken
-                        .map(|(namespace, name)| ObjectRef::new(&name).within(&namespace))
-                        .collect();
+                    let objects = woken.map(reference).collect();
                     Some((objects, (runs, cluster_id, next)))
                 }
                 Err(error) => {
