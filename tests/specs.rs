@@ -375,7 +375,23 @@ fn tournaments() -> Vec<Case> {
     let pairs = |pairs: u32| [json!({ "pairs": pairs }), json!({ "pairs": pairs })];
     let defaults = || [json!({}), json!({})];
     let refusal = Some(["contestants", "contestants"]);
+    let by_runner = |openings: u32, book: &[&str]| {
+        ["command", "argv"].map(|words| {
+            json!({ "pairs": 30, "play": { "runner": { words: ["hexzero"], "openings": openings }, "openings": book } })
+        })
+    };
     vec![
+        (Part::Tournament, among(2, by_runner(30, &[])), None),
+        (
+            Part::Tournament,
+            among(2, by_runner(29, &[])),
+            Some(["runner.openings", "play.runner.openings"]),
+        ),
+        (
+            Part::Tournament,
+            among(2, by_runner(30, &["4k3/8/8/8/8/8/4P3/4K3 w - -"])),
+            Some(["with runner", "play.openings"]),
+        ),
         (Part::Tournament, among(1, defaults()), refusal),
         (Part::Tournament, among(65, defaults()), refusal),
         (Part::Tournament, among(36, defaults()), None),

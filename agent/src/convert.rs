@@ -395,7 +395,10 @@ pub(crate) fn work_result(
     let pair = match pair_index {
         None => None,
         Some(trial::INDEX) => pair::of_trial(&json::parse_field("result", result)?)?,
-        Some(index) => Some(pair::result(&json::parse_field("result", result)?, index)?),
+        Some(index) => Some(match result.get(ringrift_wire::any_game::REPORT_FIELD) {
+            Some(report) => pair::of_own_runner(report)?,
+            None => pair::result(&json::parse_field("result", result)?, index)?,
+        }),
     };
     Ok(command::WorkResult { text, pair })
 }

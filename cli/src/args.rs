@@ -160,7 +160,7 @@ pub(crate) enum Command {
     /// Let several contestants play against each other.
     #[command(subcommand)]
     Tournament(Tournament),
-    /// Print the games of a gauntlet or a tournament as PGN.
+    /// Print the games of a gauntlet or a tournament: chess as PGN, other games as JSON.
     Games(RunId),
     /// Rate all players of runs and files together.
     Elo(Elo),

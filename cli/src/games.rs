@@ -1,4 +1,4 @@
-//! `ringrift games`: all games of a run as PGN.
+//! `ringrift games`: all games of a run, as PGN for chess, and as lines of JSON for other games.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
@@ -7,8 +7,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use ringrift_client::Client;
+use ringrift_wire::any_game::RunnerReport;
 use ringrift_wire::pair::PairReport;
 use ringrift_wire::run::{LedgerPage, LedgerPair, RunStatus};
+use serde_json::Value;
 
 use crate::output::{self, Failure};
 
@@ -17,14 +19,22 @@ const PAGE: u32 = 1_000;
 /// Time for reading pairs until one has a fault.
 const FAULT_SEARCH_MAX: Duration = Duration::from_secs(3);
 
+/// The report on a pair.
+enum Played {
+    Chess(PairReport),
+    /// The result of the user's own runner, with `matchup` and `index` added.
+    Other(Value),
+}
+
 /// Prints the games in the order of the ledger.
 pub(crate) async fn run(client: &Client, run_id: &str, json: bool) -> Result<ExitCode, Failure> {
-    let pairs = each(client, run_id, |report| {
-        if json {
-            return output::json_line(&report);
+    let pairs = each(client, run_id, |report| match report {
+        Played::Chess(report) if json => output::json_line(&report),
+        Played::Chess(report) => {
+            report.games.iter().for_each(|game| output::log(&game.pgn));
+            Ok(())
         }
-        report.games.iter().for_each(|game| output::log(&game.pgn));
-        Ok(())
+        Played::Other(report) => output::json_line(&report),
     });
     if pairs.await? == 0 {
         if !client.run(run_id).await?.kind.has_games() {
@@ -50,9 +60,17 @@ pub(crate) async fn tell_a_fault(client: &Client, status: &RunStatus) {
             .await
             .ok()?;
         for pair in page.pairs {
-            let games = report(client, &pair).await.into_iter().flat_map(|it| it.games);
-            if let Some(detail) = games.filter(|it| it.at_fault.is_some()).find_map(|it| it.detail)
-            {
+            let detail = match report(client, &pair).await {
+                Some(Played::Chess(report)) => report
+                    .games
+                    .into_iter()
+                    .filter(|it| it.at_fault.is_some())
+                    .find_map(|it| it.detail),
+                Some(Played::Other(report)) => (0..2)
+                    .find_map(|game| report["games"][game]["detail"].as_str().map(str::to_owned)),
+                None => None,
+            };
+            if let Some(detail) = detail {
                 return Some(format!("a fault in pair {} on {}: {detail}", pair.index, pair.node));
             }
         }
@@ -83,9 +101,11 @@ pub(crate) async fn save(client: &Client, run_id: &str, file: File) -> Result<()
     };
     file.set_len(0).map_err(cannot)?;
     let mut file = BufWriter::new(file);
-    each(client, run_id, |report| {
-        let mut games = report.games.iter();
-        games.try_for_each(|game| writeln!(file, "{}", game.pgn)).map_err(cannot)
+    each(client, run_id, |report| match report {
+        Played::Chess(report) => {
+            report.games.iter().try_for_each(|game| writeln!(file, "{}", game.pgn)).map_err(cannot)
+        }
+        Played::Other(report) => writeln!(file, "{report}").map_err(cannot),
     })
     .await?;
     file.flush().map_err(cannot)
@@ -96,7 +116,7 @@ pub(crate) async fn save(client: &Client, run_id: &str, file: File) -> Result<()
 async fn each(
     client: &Client,
     run_id: &str,
-    mut take: impl FnMut(PairReport) -> Result<(), Failure>,
+    mut take: impl FnMut(Played) -> Result<(), Failure>,
 ) -> Result<u32, Failure> {
     let (mut offset, mut missing, mut found) = (Some(0), 0, 0);
     while let Some(from) = offset {
@@ -122,8 +142,17 @@ async fn each(
     Ok(found + missing)
 }
 
-/// The report is the last line that the game runner printed.
-async fn report(client: &Client, pair: &LedgerPair) -> Option<PairReport> {
+/// The report is the last line of the pair's output.
+async fn report(client: &Client, pair: &LedgerPair) -> Option<Played> {
     let text = client.get_text(&format!("/work/{}/logs", pair.work_id)).await.ok()?;
-    serde_json::from_str(text.lines().rfind(|line| !line.trim().is_empty())?).ok()
+    let line = text.lines().rfind(|line| !line.trim().is_empty())?;
+    if let Ok(report) = serde_json::from_str(line) {
+        return Some(Played::Chess(report));
+    }
+    let mut report: Value = serde_json::from_str(line).ok()?;
+    RunnerReport::read(&report).ok()?;
+    let place =
+        [("matchup".to_owned(), pair.matchup.into()), ("index".to_owned(), pair.index.into())];
+    report.as_object_mut()?.extend(place);
+    Some(Played::Other(report))
 }

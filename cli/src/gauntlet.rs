@@ -97,13 +97,12 @@ fn spec(
         elo.checked_mul(1_000).ok_or_else(|| Failure::usage(format!("{elo} Elo is out of range")))
     };
     spec.resources = args.run.resources.over(spec.resources);
-    spec.play.seed = args.run.seed.or(spec.play.seed);
     spec.stop.pairs_max = args.pairs_max.unwrap_or(spec.stop.pairs_max);
     spec.stop.pairs_min = args.pairs_min.or(spec.stop.pairs_min);
     spec.stop.elo0_milli = args.elo0.map_or(Ok(spec.stop.elo0_milli), milli)?;
     spec.stop.elo1_milli = args.elo1.map_or(Ok(spec.stop.elo1_milli), milli)?;
     spec.stop.alpha_ppm = args.alpha.unwrap_or(spec.stop.alpha_ppm);
-    args.run.openings.put_into(&mut spec.play, run_id, spec.stop.pairs_max)?;
+    args.run.play.put_into(&mut spec.play, run_id, spec.stop.pairs_max)?;
     spec.stop.baselines.extend(args.against);
     Ok(spec)
 }

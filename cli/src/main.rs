@@ -19,6 +19,7 @@ mod forget;
 #[cfg(test)]
 #[path = "../../tests/fuzz.rs"]
 mod fuzz;
+mod game_runner;
 mod games;
 mod gauntlet;
 mod get;

@@ -16,13 +16,13 @@ pub(crate) async fn run(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let TournamentRun { mut contestants, pairs, run } = args;
-    let GamesRun { openings, options, seed, run_id, again, queue, folder, resources, detach, pgn } =
+    let GamesRun { play: flags, options, run_id, again, queue, folder, resources, detach, pgn } =
         run;
     let pgn = games::create(pgn.as_deref())?;
     contestant::set_options(&options, &mut contestants.iter_mut().collect::<Vec<_>>())?;
     let run_id = run_id.unwrap_or_else(|| submit::fresh_id("tournament"));
-    let mut play = Play { seed, cwd: folder.of_typed()?, ..Play::default() };
-    openings.put_into(&mut play, &run_id, pairs)?;
+    let mut play = Play { cwd: folder.of_typed()?, ..Play::default() };
+    flags.put_into(&mut play, &run_id, pairs)?;
     let resources = resources.over(work::Resources::default());
     let spec = RunSpec::Tournament(TournamentSpec { contestants, play, pairs, resources });
     let submit = Submit::new(run_id, queue.unwrap_or_else(default_queue), spec);

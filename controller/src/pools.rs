@@ -154,15 +154,6 @@ impl Keeper<'_> {
             self.memories.insert(pool.metadata.uid.unwrap_or_default(), memory);
         }
         self.context.metrics.pools_seen(troubles.iter().map(|(_, trouble)| trouble.reason));
-        let obstacle = |(name, Trouble { reason, message })| {
-            (
-                name,
-                PoolObstacle {
-                    reason: reason.to_string(),
-                    message: cut(&message, MESSAGE_BYTES_MAX),
-                },
-            )
-        };
         self.obstacles.obstacles = troubles.into_iter().take(OBSTACLES_MAX).map(obstacle).collect();
     }
 
@@ -204,6 +195,10 @@ impl Keeper<'_> {
 /// The name of a pool among the agents, such as `lab:gpu`.
 fn full_name(pool: &RunnerPool) -> String {
     format!("{}:{}", namespace_of(&pool.metadata), name_of(&pool.metadata))
+}
+
+fn obstacle((pool, Trouble { reason, message }): (String, Trouble)) -> (String, PoolObstacle) {
+    (pool, PoolObstacle { reason: reason.to_string(), message: cut(&message, MESSAGE_BYTES_MAX) })
 }
 
 /// The troubles of pools that have runs and no object.

@@ -12,7 +12,8 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 pub use self::format::{
-    FORMAT, FORMAT_WITH_MODES, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS, in_first_format,
+    FORMAT, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS,
+    in_first_format,
 };
 pub use self::reply::{Refusal, Reply};
 use crate::access::AccessChange;

@@ -14,9 +14,13 @@ pub(crate) const ONE_IMAGE: &str = "!has(self.image) || !has(self.runnerPoolName
 /// A command must begin with a program.
 pub(crate) const PROGRAM: &str = r"self[0].matches('\\S')";
 
-/// The opening must be shorter than the game. With a book, `openingPlies` is not used.
-pub(crate) const GAME_GOES_ON: &str = "self.openingPlies < self.pliesMax \
+/// The opening must be shorter than the game. With a book or a runner, `openingPlies` is not used.
+pub(crate) const GAME_GOES_ON: &str = "self.openingPlies < self.pliesMax || has(self.runner) \
                                        || has(self.openings) && size(self.openings) > 0";
+
+/// A book has positions of chess.
+pub(crate) const NO_BOOK_WITH_RUNNER: &str =
+    "!has(self.runner) || !has(self.openings) || size(self.openings) == 0";
 
 /// Number of different openings with 0, 1, 2, ... plies, if both sides move only pawns and knights.
 const OPENINGS: &str = "[1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 3118756, 5672392, 10316944, \
@@ -25,7 +29,8 @@ const OPENINGS: &str = "[1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 311875
 /// Each pair of a match-up needs its own opening. `pairs` is the field with the number of pairs.
 pub(crate) fn openings_suffice(pairs: &str) -> String {
     format!(
-        "{pairs} <= (has(self.play.openings) && size(self.play.openings) > 0 \
+        "{pairs} <= (has(self.play.runner) ? self.play.runner.openings \
+         : has(self.play.openings) && size(self.play.openings) > 0 \
          ? size(self.play.openings) : {OPENINGS}[self.play.openingPlies])"
     )
 }
@@ -119,8 +124,8 @@ pub struct Play {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub seed: Option<i64>,
-    /// Plies of each random opening; both sides move only pawns and knights. Ignored if `openings` is
-    /// given.
+    /// Plies of each random opening; both sides move only pawns and knights. Ignored if `openings` or
+    /// `runner` is given.
     #[schemars(range(min = 0, max = 18))]
     pub opening_plies: i32,
     /// Start positions from a book, as FEN or EPD; they replace the random openings. Duplicates count once.
@@ -142,6 +147,27 @@ pub struct Play {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 4095), regex(pattern = r"^/[^\x00]*$"))]
     pub working_dir: Option<String>,
+    /// Your own program for the pairs, in any game. Without it they are chess between UCI engines.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub runner: Option<GameRunner>,
+}
+
+/// A program of the image that reads pairs as lines of JSON, and replies with their games.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct GameRunner {
+    /// Program and arguments; no shell.
+    #[schemars(schema_with = "command")]
+    pub command: Vec<String>,
+    /// Number of its openings. Each pair of a match-up gets another number below this one.
+    #[serde(default = "runner_openings")]
+    #[schemars(range(min = 1))]
+    pub openings: i32,
+}
+
+const fn runner_openings() -> i32 {
+    1_000_000_000
 }
 
 impl Default for Play {
@@ -154,6 +180,7 @@ impl Default for Play {
             reply_timeout_seconds: 10,
             time_margin_milliseconds: 10,
             working_dir: None,
+            runner: None,
         }
     }
 }

@@ -31,7 +31,7 @@ pub struct EngineSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512), regex(pattern = IMAGE))]
     pub image: Option<String>,
-    /// Program and arguments; no shell. It speaks UCI.
+    /// Program and arguments; no shell. For chess it speaks UCI, or XBoard with the option `Protocol: xboard`.
     #[schemars(schema_with = "command")]
     pub command: Vec<String>,
     /// Engine options, by name.

@@ -7,8 +7,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 
 use crate::contest::{
-    Contestant, GAME_GOES_ON, ONE_IMAGE, Play, is_in_time, openings_suffice, parallelism,
-    text_bytes,
+    Contestant, GAME_GOES_ON, NO_BOOK_WITH_RUNNER, ONE_IMAGE, Play, is_in_time, openings_suffice,
+    parallelism, text_bytes,
 };
 use crate::control::{Control, IMAGE};
 use crate::resources::{Amount, amount};
@@ -59,7 +59,7 @@ const RATE: &str = r"^(([1-9]|[1-4][0-9])(\.[0-9]{1,4})?|0\.([1-9][0-9]{0,3}|0[1
 #[x_kube(validation = Rule::new("self.test.pairsMax * size(self.baselines) <= 1000000")
     .message("test.pairsMax must be at most 1000000 against all baselines together"))]
 #[x_kube(validation = Rule::new(openings_suffice("self.test.pairsMax"))
-    .message("test.pairsMax must not be more than there are openings: raise play.openingPlies, or give more play.openings"))]
+    .message("test.pairsMax must not be more than there are openings: raise play.openingPlies or play.runner.openings, or give more play.openings"))]
 #[x_kube(validation = Rule::new("!has(self.test.baselines) || self.test.baselines.all(name, self.baselines.exists(one, one.name == name))")
     .message("test.baselines must name baselines of this gauntlet"))]
 #[x_kube(validation = Rule::new(format!(
@@ -80,6 +80,7 @@ pub struct GauntletSpec {
     /// How games are played.
     #[serde(default)]
     #[x_kube(validation = Rule::new(GAME_GOES_ON).message("pliesMax must be greater than openingPlies"))]
+    #[x_kube(validation = Rule::new(NO_BOOK_WITH_RUNNER).message("openings must be left out with runner, since they are positions of chess"))]
     pub play: Play,
     /// When a match-up ends.
     #[serde(default)]

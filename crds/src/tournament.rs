@@ -4,8 +4,8 @@ use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
 use crate::contest::{
-    Contestant, GAME_GOES_ON, ONE_IMAGE, Play, is_in_time, openings_suffice, parallelism,
-    text_bytes,
+    Contestant, GAME_GOES_ON, NO_BOOK_WITH_RUNNER, ONE_IMAGE, Play, is_in_time, openings_suffice,
+    parallelism, text_bytes,
 };
 use crate::control::{Control, IMAGE};
 use crate::status::Status;
@@ -51,7 +51,7 @@ use crate::status::Status;
 #[x_kube(validation = Rule::new("self.pairs * size(self.contestants) * (size(self.contestants) - 1) / 2 <= 1000000")
     .message("pairs must be at most 1000000 in all match-ups together"))]
 #[x_kube(validation = Rule::new(openings_suffice("self.pairs"))
-    .message("pairs must not be more than there are openings: raise play.openingPlies, or give more play.openings"))]
+    .message("pairs must not be more than there are openings: raise play.openingPlies or play.runner.openings, or give more play.openings"))]
 #[x_kube(validation = Rule::new(format!("self.contestants.all(one, {})", is_in_time("one")))
     .message("moveTimeMilliseconds must be below play.replyTimeoutSeconds"))]
 #[x_kube(validation = Rule::new(format!("self.contestants.map(one, {}).sum() <= 65536", text_bytes("one")))
@@ -64,6 +64,7 @@ pub struct TournamentSpec {
     /// How games are played.
     #[serde(default)]
     #[x_kube(validation = Rule::new(GAME_GOES_ON).message("pliesMax must be greater than openingPlies"))]
+    #[x_kube(validation = Rule::new(NO_BOOK_WITH_RUNNER).message("openings must be left out with runner, since they are positions of chess"))]
     pub play: Play,
     /// Pairs of each match-up.
     #[serde(default = "pairs")]

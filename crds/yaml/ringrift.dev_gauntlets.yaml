@@ -351,8 +351,8 @@ spec:
                   openingPlies:
                     default: 8
                     description: |-
-                      Plies of each random opening; both sides move only pawns and knights. Ignored if `openings` is
-                      given.
+                      Plies of each random opening; both sides move only pawns and knights. Ignored if `openings` or
+                      `runner` is given.
                     format: int32
                     maximum: 18
                     minimum: 0
@@ -383,6 +383,40 @@ spec:
                     maximum: 3600
                     minimum: 1
                     type: integer
+                  runner:
+                    description: >-
+                      Your own program for the pairs, in any game. Without it they are chess between
+                      UCI engines.
+                    nullable: true
+                    properties:
+                      command:
+                        description: Program and arguments; no shell.
+                        items:
+                          maxLength: 4096
+                          pattern: ^[^\x00]*$
+                          type: string
+                        maxItems: 64
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: command must begin with a program
+                          rule: self[0].matches('\\S')
+                        - message: "command must be own alone: the runner's own engine takes no arguments"
+                          rule: self[0] != 'own' || size(self) == 1
+                        - message: command must have at most 4096 bytes in one word
+                          rule: self.all(word, size(bytes(word)) <= 4096)
+                      openings:
+                        default: 1000000000
+                        description: >-
+                          Number of its openings. Each pair of a match-up gets another number below this
+                          one.
+                        format: int32
+                        minimum: 1
+                        type: integer
+                    required:
+                    - command
+                    type: object
                   seed:
                     description: |-
                       Seed that shuffles the openings. If absent, each object plays other openings. Give the seed from the
@@ -413,8 +447,10 @@ spec:
                 x-kubernetes-validations:
                 - message: pliesMax must be greater than openingPlies
                   rule: >-
-                    self.openingPlies < self.pliesMax || has(self.openings) && size(self.openings)
-                    > 0
+                    self.openingPlies < self.pliesMax || has(self.runner) || has(self.openings) &&
+                    size(self.openings) > 0
+                - message: openings must be left out with runner, since they are positions of chess
+                  rule: "!has(self.runner) || !has(self.openings) || size(self.openings) == 0"
               priority:
                 default: 50
                 description: Priority; larger numbers run first. It may change.
@@ -631,8 +667,8 @@ spec:
               rule: "!self.baselines.exists(b, b.name == self.candidate.name)"
             - message: test.pairsMax must be at most 1000000 against all baselines together
               rule: self.test.pairsMax * size(self.baselines) <= 1000000
-            - message: "test.pairsMax must not be more than there are openings: raise play.openingPlies, or give more play.openings"
-              rule: "self.test.pairsMax <= (has(self.play.openings) && size(self.play.openings) > 0 ? size(self.play.openings) : [1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 3118756, 5672392, 10316944, 12128512, 14258176, 10391552, 7573504, 3082240, 1254400, 215040, 36864][self.play.openingPlies])"
+            - message: "test.pairsMax must not be more than there are openings: raise play.openingPlies or play.runner.openings, or give more play.openings"
+              rule: "self.test.pairsMax <= (has(self.play.runner) ? self.play.runner.openings : has(self.play.openings) && size(self.play.openings) > 0 ? size(self.play.openings) : [1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 3118756, 5672392, 10316944, 12128512, 14258176, 10391552, 7573504, 3082240, 1254400, 215040, 36864][self.play.openingPlies])"
             - message: test.baselines must name baselines of this gauntlet
               rule: "!has(self.test.baselines) || self.test.baselines.all(name, self.baselines.exists(one, one.name == name))"
             - message: moveTimeMilliseconds must be below play.replyTimeoutSeconds

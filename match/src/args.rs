@@ -7,14 +7,14 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 
 use crate::misbehave::{self, Misbehaviour};
-use crate::{group, leash, opening, own, pair, spec};
+use crate::{group, gtp, leash, opening, own, pair, spec};
 
 /// Exit status if the spec of the pair is invalid.
 const EXIT_BAD_SPEC: u8 = 2;
 /// Exit status when standard input or output failed.
 const EXIT_BROKEN_PIPE: u8 = 1;
 
-/// Plays one pair of games between two UCI engines.
+/// Plays one pair of games between two engines.
 #[derive(Debug, Parser)]
 #[command(name = "ringrift-match", version, about)]
 pub struct Args {
@@ -26,6 +26,8 @@ pub struct Args {
 enum Command {
     /// Read a pair as JSON from standard input, play it, print the report as one line of JSON.
     Pair,
+    /// Play Go between engines that speak GTP. This is a program for `--runner`: see docs/games.md.
+    Gtp(gtp::GoRules),
     /// Run the built-in small UCI engine. Its strength depends on the number of nodes in `go nodes`.
     Engine {
         /// Break the protocol on purpose, to test how a runner reacts.
@@ -56,6 +58,13 @@ impl Args {
     pub fn run(self) -> ExitCode {
         match self.command {
             Command::Pair => play_pair(),
+            Command::Gtp(rules) => gtp::serve(rules).map_or_else(
+                |error| {
+                    complain(&error);
+                    ExitCode::from(EXIT_BROKEN_PIPE)
+                },
+                |()| ExitCode::SUCCESS,
+            ),
             Command::Engine { misbehave: None } => served(own::serve()),
             Command::Engine { misbehave: Some(kind) } => served(misbehave::serve(kind)),
             Command::Leash { parent, nice, argv } => leash::put_on(parent, nice, &argv),

@@ -223,5 +223,15 @@ pub fn is_dead(board: &Board) -> bool {
     }
 }
 
+/// Whether each side has at most one minor piece or two knights beside its king. Many engines claim a draw then.
+#[must_use]
+pub fn cannot_force_mate(board: &Board) -> bool {
+    Color::ALL.into_iter().all(|side| {
+        let [knights, bishops] =
+            [Piece::Knight, Piece::Bishop].map(|piece| board.colored_pieces(side, piece).len());
+        board.colors(side).len() == 1 + knights + bishops && knights + 2 * bishops <= 2
+    })
+}
+
 #[cfg(test)]
 mod tests;

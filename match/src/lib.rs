@@ -1,4 +1,4 @@
-//! The game runner: plays one pair of games between two UCI engines and prints a typed result.
+//! The game runner: plays one pair of games between two chess engines and prints a typed result. [`gtp`] plays Go.
 //!
 //! A pair is the unit of evidence: two games from one opening, with sides swapped. The runner does not know
 //! queues and clusters. A worker gives it a pair as JSON and gets a report back.
@@ -25,6 +25,8 @@ pub mod leash;
 
 pub mod engine;
 pub mod pair;
+
+pub mod gtp;
 
 pub mod misbehave;
 pub mod own;

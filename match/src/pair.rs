@@ -8,9 +8,9 @@ use ringrift_core::run::matchup::game_time;
 use ringrift_core::time::Span;
 use ringrift_wire::pair::{Contestant, Ending, GameReport, Limit, PairReport, PairSpec, Score};
 
-use crate::chess::Game;
+use crate::chess::{Game, cannot_force_mate};
 use crate::clock::now;
-use crate::engine::{Clock, Engine, Fault, Reply};
+use crate::engine::{CLAIMS_DRAW, Clock, Engine, Fault, RESIGNS, Reply};
 use crate::group::Group;
 use crate::leash::ENGINE_NICE;
 use crate::pgn::{self, Header, Winner};
@@ -219,8 +219,8 @@ impl<'a> Players<'a> {
     }
 
     fn quit(mut self) {
-        self.engines.iter_mut().for_each(Engine::ask_to_quit);
-        self.engines.iter_mut().for_each(Engine::await_end);
+        self.engines.iter_mut().for_each(|engine| engine.pipes().ask_to_quit());
+        self.engines.iter_mut().for_each(|engine| engine.pipes().await_end());
     }
 
     fn play_game(&mut self, number: u8, game: &mut Game) -> End {
@@ -274,6 +274,12 @@ impl<'a> Players<'a> {
                 // The time by which it was late within the margin is missing at the next move.
                 clock.left = (clock.left + clock.increment).saturating_sub(used);
             }
+        }
+        if reply.text == RESIGNS {
+            return Err(End::by_rule(Ending::Rules));
+        }
+        if reply.text == CLAIMS_DRAW && cannot_force_mate(game.board()) {
+            return Err(End::by_rule(Ending::InsufficientMaterial));
         }
         game.play(&reply.text).map_err(|refused| {
             End::by(player, Ending::IllegalMove, &format!("{}: {refused}", contestant.name))
@@ -399,7 +405,7 @@ fn report(spec: &PairSpec, number: u8, opening: &Game, game: &Game, end: End) ->
 /// those losses.
 fn score(ending: Ending, at_fault: Option<u8>, to_move: u8) -> Option<Score> {
     let loser = match ending {
-        Ending::Checkmate => Some(to_move),
+        Ending::Checkmate | Ending::Rules => Some(to_move),
         Ending::IllegalMove | Ending::TimeLoss | Ending::Crash | Ending::Hang => at_fault,
         Ending::Stalemate
         | Ending::Repetition

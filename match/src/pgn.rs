@@ -95,11 +95,15 @@ pub fn write(header: &Header<'_>, game: &Game) -> String {
 /// FNV-1a (64 bits) of the moves in UCI notation joined by spaces, the opening included.
 #[must_use]
 pub fn moves_hash(game: &Game) -> String {
-    let hash = game
-        .to_string()
+    format!("{:016x}", hash_of(&game.to_string()))
+}
+
+/// FNV-1a (64 bits) of the moves of any game.
+#[must_use]
+pub fn hash_of(moves: &str) -> u64 {
+    moves
         .bytes()
-        .fold(0xCBF2_9CE4_8422_2325_u64, |h, b| (h ^ u64::from(b)).wrapping_mul(0x0100_0000_01B3));
-    format!("{hash:016x}")
+        .fold(0xCBF2_9CE4_8422_2325_u64, |h, b| (h ^ u64::from(b)).wrapping_mul(0x0100_0000_01B3))
 }
 
 fn tag(text: &mut String, name: &str, value: &str) {
@@ -125,7 +129,8 @@ fn termination(ending: Ending) -> &'static str {
         | Ending::Stalemate
         | Ending::Repetition
         | Ending::FiftyMoves
-        | Ending::InsufficientMaterial => "normal",
+        | Ending::InsufficientMaterial
+        | Ending::Rules => "normal",
         Ending::PlyLimit => "adjudication",
         Ending::IllegalMove => "rules infraction",
         Ending::TimeLoss => "time forfeit",
@@ -138,6 +143,7 @@ fn comment(ending: Ending) -> &'static str {
     match ending {
         Ending::Checkmate => "{checkmate}",
         Ending::Stalemate => "{stalemate}",
+        Ending::Rules => "{resignation}",
         Ending::Repetition => "{threefold repetition}",
         Ending::FiftyMoves => "{fifty moves}",
         Ending::InsufficientMaterial => "{insufficient material}",

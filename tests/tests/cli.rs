@@ -1,6 +1,8 @@
 //! The CLI against one real agent: what it prints, and its exit statuses.
 #![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
+#[path = "cli/any_game.rs"]
+mod any_game;
 #[path = "cli/programs.rs"]
 mod programs;
 #[path = "cli/terminal.rs"]

@@ -19,6 +19,7 @@ const DOCUMENTS: &[&str] = &[
     "README.md",
     "docs/guide.md",
     "docs/ratings.md",
+    "docs/games.md",
     "docs/http.md",
     "docs/events.md",
     "clients/python/README.md",

@@ -6,6 +6,7 @@
 
 pub mod access;
 pub mod admin;
+pub mod any_game;
 pub mod backup;
 pub mod event;
 pub mod job;

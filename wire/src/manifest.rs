@@ -61,6 +61,8 @@ const PLAY: &[Field] = &[
     ("play.replyTimeoutSeconds", "play.reply_timeout_seconds", Ok),
     ("play.timeMarginMilliseconds", "play.time_margin_ms", Ok),
     ("play.workingDir", "play.cwd", Ok),
+    ("play.runner.command", "play.runner.argv", Ok),
+    ("play.runner.openings", "play.runner.openings", Ok),
 ];
 const GAUNTLET: &[Field] = &[
     ("candidate", "candidate", contestant),

@@ -229,6 +229,8 @@ pub enum Ending {
     /// The game was not finished for a reason outside of the engines: one could not be started, or the
     /// machine gave it no processor. The pair is played again.
     Infrastructure,
+    /// A rule ended it that has no word here: a resignation, or a rule of another game than chess.
+    Rules,
 }
 
 impl From<Ending> for run::Ending {
@@ -245,6 +247,7 @@ impl From<Ending> for run::Ending {
             Ending::Crash => Self::Crash,
             Ending::Hang => Self::Hang,
             Ending::Infrastructure => Self::Infrastructure,
+            Ending::Rules => Self::Rules,
         }
     }
 }

@@ -7,7 +7,8 @@ use ringrift_core::machine::Machine;
 use ringrift_core::queue::capability;
 use ringrift_core::queue::item::{Item, Origin, Payload};
 use ringrift_core::queue::work_type::{PAIR, PROCESS};
-use ringrift_core::run::{Contestant, JobSpec, Play, Run, RunSpec, Task};
+use ringrift_core::run::{Contestant, JobSpec, Play, Run, RunSpec, Task, opening};
+use ringrift_wire::any_game::RunnerPair;
 use ringrift_wire::pair::PairSpec;
 use ringrift_wire::process::ProcessSpec;
 use serde_json::Value;
@@ -89,17 +90,9 @@ fn part(run: &Run, origin: &Origin) -> Option<Value> {
                 .map(|(name, value)| (name.to_owned(), value.into()))
                 .collect();
             payload.insert("index".to_owned(), origin.index.into());
-            // A program gets only tasks with its own variables. So a later run or a retry starts a new program, which reads
-            // its code and its model again.
-            let mut env = env.clone();
-            env.insert("RINGRIFT_RUN".to_owned(), origin.run.to_string());
-            env.insert(
-                "RINGRIFT_ROUND".to_owned(),
-                format!("{}.{}", run.submitted.0, origin.replay),
-            );
             serde_json::to_value(ProcessSpec {
                 argv: argv.clone(),
-                env,
+                env: env.clone().into_iter().chain(round(run, origin)).collect(),
                 cwd: cwd.clone(),
                 payload: Some(payload.into()),
                 retry_on: retry_on.clone(),
@@ -124,6 +117,9 @@ fn part(run: &Run, origin: &Origin) -> Option<Value> {
             })
             .ok()
         }
+        RunSpec::Gauntlet(_) | RunSpec::Tournament(_) if spec.has_own_runner() => {
+            serde_json::to_value(for_own_runner(run, origin)?).ok()
+        }
         RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => {
             let contestants = spec.contestants(origin.matchup)?;
             let pair = if origin.is_trial() {
@@ -138,6 +134,36 @@ fn part(run: &Run, origin: &Origin) -> Option<Value> {
     }
 }
 
+/// A persistent program gets only tasks with its own variables. So a later run or a retry starts a new program, which reads its
+/// code and its model again.
+fn round(run: &Run, origin: &Origin) -> [(String, String); 2] {
+    [
+        ("RINGRIFT_RUN".to_owned(), origin.run.to_string()),
+        ("RINGRIFT_ROUND".to_owned(), format!("{}.{}", run.submitted.0, origin.replay)),
+    ]
+}
+
+/// A pair as the task of a persistent program.
+fn for_own_runner(run: &Run, origin: &Origin) -> Option<ProcessSpec> {
+    let play = run.spec.play()?;
+    let pair = RunnerPair {
+        index: origin.index,
+        opening: opening::place(play.seed, origin.index, play.openings.available()),
+        contestants: run.spec.contestants(origin.matchup)?.map(|one| one.clone().into()),
+        plies_max: play.plies_max,
+        reply_timeout_ms: play.reply_timeout.0,
+        time_margin_ms: play.time_margin.0,
+    };
+    Some(ProcessSpec {
+        argv: play.runner.clone(),
+        env: round(run, origin).into(),
+        // A persistent program gets no temporary folder.
+        cwd: Some(play.cwd.clone().unwrap_or_else(|| "/".to_owned())),
+        payload: Some(serde_json::to_value(pair).ok()?),
+        retry_on: [].into(),
+    })
+}
+
 fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec {
     let Play {
         seed,
@@ -150,6 +176,7 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         demand: _,
         cwd,
         capabilities: _,
+        runner: _,
     } = play;
     PairSpec {
         contestants: contestants.map(|one| one.clone().into()),

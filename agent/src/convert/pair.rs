@@ -2,7 +2,10 @@
 
 use ringrift_core::command::PairResult;
 use ringrift_core::run::{Ending, GameResult, Score};
+use ringrift_match::pgn;
+use ringrift_wire::any_game::{REPORT_FIELD, RunnerReport};
 use ringrift_wire::pair::{self, GameReport, PairReport};
+use serde_json::Value;
 
 use crate::requests::failure::Failure;
 
@@ -20,6 +23,26 @@ pub(crate) fn result(report: &PairReport, index: u32) -> Result<PairResult, Fail
     Ok(PairResult { games: [game(0, first)?, game(1, second)?] })
 }
 
+/// The two games of a report from the user's own runner.
+pub(crate) fn of_own_runner(report: &Value) -> Result<PairResult, Failure> {
+    let refuse = |problem| Failure::invalid(format!("result.{REPORT_FIELD}"), problem);
+    let games = RunnerReport::read(report).map_err(refuse)?.games.map(|game| GameResult {
+        score: Ok(score_of(game.score)),
+        ending: game.ending().into(),
+        plies: u16::try_from(game.moves.len()).unwrap_or(u16::MAX),
+        moves_hash: pgn::hash_of(&game.moves.join(" ")),
+    });
+    Ok(PairResult { games })
+}
+
+const fn score_of(score: pair::Score) -> Score {
+    match score {
+        pair::Score::Win => Score::Win,
+        pair::Score::Draw => Score::Draw,
+        pair::Score::Loss => Score::Loss,
+    }
+}
+
 /// The games of a report on the trial of the engines: it has none if all got ready.
 pub(crate) fn of_trial(report: &PairReport) -> Result<Option<PairResult>, Failure> {
     (!report.games.is_empty()).then(|| result(report, 0)).transpose()
@@ -31,12 +54,9 @@ fn game(at: usize, report: &GameReport) -> Result<GameResult, Failure> {
     if let Some(problem) = score.and_then(|score| contradiction(score, ending, *at_fault)) {
         return Err(Failure::invalid(format!("result.games[{at}].score"), problem));
     }
-    let score = match score {
-        Some(pair::Score::Win) => Ok(Score::Win),
-        Some(pair::Score::Draw) => Ok(Score::Draw),
-        Some(pair::Score::Loss) => Ok(Score::Loss),
-        None => Err(detail.clone().unwrap_or_else(|| format!("ended by {ending:?}"))),
-    };
+    let score = score
+        .map(score_of)
+        .ok_or_else(|| detail.clone().unwrap_or_else(|| format!("ended by {ending:?}")));
     let moves_hash = u64::from_str_radix(moves_hash, 16).map_err(|error| {
         let problem = format!("is {moves_hash:?}, not 16 hexadecimal digits: {error}");
         Failure::invalid(format!("result.games[{at}].moves_hash"), problem)
@@ -66,7 +86,8 @@ fn contradiction(score: pair::Score, ending: Ending, at_fault: Option<u8>) -> Op
         | Ending::Repetition
         | Ending::FiftyMoves
         | Ending::InsufficientMaterial
-        | Ending::PlyLimit => None,
+        | Ending::PlyLimit
+        | Ending::Rules => None,
     }
 }
 

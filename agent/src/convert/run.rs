@@ -154,13 +154,14 @@ fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<core::Play, F
         window,
         priority,
         cwd,
+        runner,
     } = play;
     Ok(core::Play {
         seed: seed.unwrap_or_else(|| opening::seed_of(id)),
-        openings: if openings.is_empty() {
-            Openings::Quiet(opening_plies)
-        } else {
-            positions(&openings)?
+        openings: match &runner {
+            _ if !openings.is_empty() => positions(&openings)?,
+            Some(runner) => Openings::Numbered(runner.openings),
+            None => Openings::Quiet(opening_plies),
         },
         plies_max,
         reply_timeout: Span::seconds(reply_timeout_seconds),
@@ -170,6 +171,7 @@ fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<core::Play, F
         demand,
         cwd,
         capabilities: [].into(),
+        runner: runner.map(|runner| runner.argv).unwrap_or_default(),
     })
 }
 

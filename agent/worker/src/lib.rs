@@ -10,6 +10,7 @@ mod batch;
 mod claim;
 mod completions;
 mod folders;
+mod games;
 #[cfg(test)]
 #[expect(dead_code, reason = "a kept result has no enum whose variants could be asked for")]
 #[path = "../../../tests/golden.rs"]

@@ -7,7 +7,7 @@
 //! ```
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ const FAILED: &str = "failed.log";
 /// The end of the name of the file with the use of the machine.
 pub(super) const USAGE: &str = "usage";
 /// A disk that hangs holds a result back for no longer than this.
-const USAGE_WAIT_MAX: Duration = Duration::from_secs(1);
+const WRITE_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Files looked at to find the last attempt of an item.
 const FILES_MAX: usize = 100_000;
 
@@ -53,8 +53,22 @@ pub(super) async fn write_usage(log: &Path, Usage { cpu, memory, output }: Usage
     };
     let json = serde_json::to_vec(&usage).unwrap_or_default();
     let written = tokio::fs::write(log.with_extension(USAGE), json);
-    if let Ok(Err(error)) = tokio::time::timeout(USAGE_WAIT_MAX, written).await {
+    if let Ok(Err(error)) = tokio::time::timeout(WRITE_WAIT_MAX, written).await {
         tracing::warn!(log = %log.display(), %error, "cannot keep the usage of an attempt");
+    }
+}
+
+/// Adds a line to the output of an attempt that has ended.
+pub(super) async fn append_line(log: &Path, line: String) {
+    let path = log.to_owned();
+    let written = tokio::task::spawn_blocking(move || {
+        let mut file = File::options().create(true).append(true).open(path)?;
+        // The output may end inside a line.
+        let gap = if file.metadata()?.len() > 0 { "\n" } else { "" };
+        file.write_all(format!("{gap}{line}\n").as_bytes())
+    });
+    if let Ok(Ok(Err(error))) = tokio::time::timeout(WRITE_WAIT_MAX, written).await {
+        tracing::warn!(log = %log.display(), %error, "cannot keep the games of a pair");
     }
 }
 

@@ -9,13 +9,12 @@ use ringrift_core::limits;
 use ringrift_core::queue::capability;
 use ringrift_core::queue::failure::is_retried;
 use ringrift_core::queue::work_type::{PAIR, PROCESS};
-use ringrift_leash::INPUT_BYTES_MAX;
-use ringrift_wire::pair::PairReport;
 use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 use serde::Deserialize as _;
 
 use super::folders::Folders;
+use super::games;
 use super::gpus::{self, GpuTasks};
 use super::lease::{Cause, Holding};
 use super::note::Note;
@@ -111,7 +110,10 @@ impl Runners {
             .map_err(|error| format!("timeout_seconds: {error}"))?;
         let mut env = self.environment.clone();
         let (mut reply, mut retry_on) = (None, BTreeSet::new());
-        let (argv, cwd, stdin) = match (item.work_type.as_str(), &self.match_program) {
+        // The user's own game runner is a persistent program.
+        let is_of_own_runner = item.work_type == PAIR && item.config.get("payload").is_some();
+        let work_type = if is_of_own_runner { PROCESS } else { item.work_type.as_str() };
+        let (argv, cwd, stdin) = match (work_type, &self.match_program) {
             (PROCESS, _) => {
                 let ProcessSpec { argv, env: asked, cwd, payload, retry_on: rules } =
                     process_spec(&item.config)?;
@@ -129,7 +131,7 @@ impl Runners {
             (PAIR, Some(program)) => {
                 let argv = vec![program.to_string_lossy().into_owned(), "pair".to_owned()];
                 let cwd = item.config.get("cwd").and_then(|cwd| cwd.as_str()).map(str::to_owned);
-                (argv, cwd, pair_input(&item.config)?)
+                (argv, cwd, games::input(&item.config)?)
             }
             (other, _) => {
                 return Err(format!("work_type: this node cannot run {other:?}"));
@@ -202,15 +204,6 @@ impl Runners {
             },
         }
     }
-}
-
-/// The standard input of the game runner.
-fn pair_input(config: &serde_json::Value) -> Result<Vec<u8>, String> {
-    let stdin = serde_json::to_vec(config).map_err(|error| format!("config: {error}"))?;
-    if stdin.len() > INPUT_BYTES_MAX {
-        return Err(format!("config: longer than {INPUT_BYTES_MAX} bytes"));
-    }
-    Ok(stdin)
 }
 
 /// Whether the item reserves processors, memory or GPUs.
@@ -503,7 +496,11 @@ async fn settle(
 ) -> ItemEnd {
     let retry = match &finished.ending {
         Ending::Exited { code: 0 } | Ending::Done { .. } => {
-            let result = if is_pair { pair_report(&finished) } else { Ok(finished.result()) };
+            let result = if is_pair {
+                games::report(&finished, &attempt.log).await
+            } else {
+                Ok(finished.result())
+            };
             match result {
                 Ok(result) => reporter.complete(work_id, holding, result, attempt.is_awaited).await,
                 Err(fault) => reporter.fail(work_id, holding, &fault, true).await,
@@ -539,14 +536,6 @@ async fn give_up(work_id: WorkId, holding: &Holding, cause: Cause, reporter: &Re
         }
         // No agent replies.
         Cause::LeaseEnds => {}
-    }
-}
-
-fn pair_report(finished: &Finished) -> Result<serde_json::Value, String> {
-    let object = finished.object().ok_or("the game runner printed no report")?;
-    match serde_path_to_error::deserialize::<_, PairReport>(&object) {
-        Ok(_well_formed) => Ok(object),
-        Err(error) => Err(format!("the game runner's report is invalid: {error}")),
     }
 }
 

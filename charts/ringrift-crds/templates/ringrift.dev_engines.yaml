@@ -36,7 +36,7 @@ spec:
             description: A program that plays. A run keeps the values that it was submitted with.
             properties:
               command:
-                description: Program and arguments; no shell. It speaks UCI.
+                description: "Program and arguments; no shell. For chess it speaks UCI, or XBoard with the option `Protocol: xboard`."
                 items:
                   maxLength: 4096
                   pattern: ^[^\x00]*$

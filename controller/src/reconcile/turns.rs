@@ -2,7 +2,7 @@
 //! objects together.
 //!
 //! Example: with 10 active objects, each has its turn every 2 s. With 1,000 it is every 50 s, so there are still only 20 looks a
-//! second. An object does not wait for its turn if its spec has changed, its run has ended, or the obstacle of its pool has changed.
+//! second. An object does not wait for its turn if its spec has changed, its run has ended, or its pool has a new obstacle.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -17,8 +17,9 @@ const PERIOD_MIN: Duration = Duration::from_secs(2);
 const SPACING: Duration = Duration::from_millis(50);
 /// The shortest time between two new messages of a run that waits for the same reason. Its forecast changes each second.
 const REWORDING_PERIOD_MIN: Duration = Duration::from_secs(60);
-/// The shortest time between two looks that a pool causes at one object. A pod that crashes changes the obstacle every few seconds.
-const POOL_NEWS_PERIOD_MIN: Duration = Duration::from_secs(10);
+/// The looks that a pool may cause at one object between two of its turns. A pod that crashes changes the obstacle every few
+/// seconds. With this bound, such pools at most triple the looks.
+const POOL_WAKES_MAX: u8 = 2;
 /// Objects that are remembered. Beyond it all are forgotten, which costs one look each.
 const OBJECTS_MAX: usize = 100_000;
 
@@ -48,7 +49,8 @@ struct Turn {
     pool: Option<PoolSeen>,
     /// Whether there has been news since the last look began.
     is_woken: bool,
-    woken_by_pool: Option<Duration>,
+    /// The looks that its pool has caused since its last turn.
+    pool_wakes: u8,
     reworded: Option<Duration>,
 }
 
@@ -80,8 +82,8 @@ impl Turns {
                     metadata.namespace.clone().unwrap_or_default(),
                     metadata.name.clone().unwrap_or_default(),
                 );
-                let Turn { reworded, woken_by_pool, .. } = *turn;
-                *turn = Turn { object, reworded, woken_by_pool, ..Turn::default() };
+                let pool_wakes = if turn.is_woken { turn.pool_wakes } else { 0 };
+                *turn = Turn { object, pool_wakes, reworded: turn.reworded, ..Turn::default() };
                 Ok(())
             }
         }
@@ -113,26 +115,24 @@ impl Turns {
         Some(turn.object.clone())
     }
 
-    /// Like [`Self::wake`], for the objects of one kind whose pool has another obstacle than their last look saw.
+    /// Like [`Self::wake`], for the objects of one kind whose pool has an obstacle that their last look did not see.
     pub(super) fn wake_by_pools(
         &self,
         kind: &str,
         obstacles: &PoolObstacles,
-        now: Duration,
     ) -> Vec<(String, String)> {
-        let has_news = |turn: &Turn| {
-            turn.pool
-                .as_ref()
-                .is_some_and(|pool| pool.reason.as_ref() != reason(&pool.name, obstacles))
-                && turn
-                    .woken_by_pool
-                    .is_none_or(|last| now.saturating_sub(last) >= POOL_NEWS_PERIOD_MIN)
+        let is_new = |pool: &PoolSeen| {
+            reason(&pool.name, obstacles).is_some_and(|now| pool.reason.as_ref() != Some(now))
         };
         let mut turns = self.turns();
-        let due =
-            turns.iter_mut().filter(|(run_id, turn)| run_id.starts_with(kind) && has_news(turn));
+        let due = turns.iter_mut().filter(|(run_id, turn)| {
+            run_id.starts_with(kind)
+                && !turn.is_woken
+                && turn.pool_wakes < POOL_WAKES_MAX
+                && turn.pool.as_ref().is_some_and(is_new)
+        });
         due.map(|(_, turn)| {
-            (turn.is_woken, turn.woken_by_pool) = (true, Some(now));
+            (turn.is_woken, turn.pool_wakes) = (true, turn.pool_wakes + 1);
             turn.object.clone()
         })
         .collect()
@@ -192,23 +192,25 @@ mod tests {
     }
 
     #[test]
-    fn a_pool_wakes_its_objects_when_its_obstacle_changes_but_not_more_often_than_every_ten_seconds()
-     {
-        let (turns, none) = (Turns::default(), PoolObstacles::default());
+    fn a_new_obstacle_wakes_the_objects_of_its_pool_at_most_twice_between_their_turns() {
+        let turns = Turns::default();
         let look = |obstacles, at| {
             turns.begin("job-a", &object(1), AT(at)).unwrap();
             turns.book("job-a", Some(1), Some(PoolSeen::new("lab:gpu", obstacles)), AT(at));
         };
-        let woken = |kind, obstacles: &_, at| turns.wake_by_pools(kind, obstacles, AT(at)).len();
-        let typo = with_obstacle("lab:gpu", "ImagePullFailed");
-        look(&none, 0);
-        assert_eq!(woken("job", &with_obstacle("lab:cpu", "ImagePullFailed"), 100), 0);
-        assert_eq!(woken("gauntlet", &typo, 100), 0);
-        assert_eq!(woken("job", &typo, 100), 1);
-        look(&typo, 200);
-        assert_eq!(woken("job", &none, 10_099), 0);
-        assert_eq!(woken("job", &typo, 10_100), 0);
-        assert_eq!(woken("job", &none, 10_100), 1);
+        let woken = |obstacles: &_| turns.wake_by_pools("job", obstacles).len();
+        let [typo, full] =
+            ["ImagePullFailed", "PodsUnschedulable"].map(|reason| with_obstacle("lab:gpu", reason));
+        look(&typo, 0);
+        assert_eq!([&typo, &with_obstacle("lab:cpu", "PodsRefused")].map(woken), [0, 0]);
+        assert_eq!(turns.wake_by_pools("gauntlet", &full), []);
+        for obstacles in [&full, &typo] {
+            assert_eq!([obstacles, obstacles].map(woken), [1, 0]);
+            look(obstacles, 100);
+        }
+        assert_eq!(woken(&full), 0);
+        look(&typo, 2_100);
+        assert_eq!(woken(&full), 1);
     }
 
     #[test]

@@ -8,14 +8,15 @@ use crate::queue::item::{NewItem, Payload};
 use crate::queue::pool;
 use crate::queue::resources::{Capacity, Demand};
 use crate::queue::work_type::PROCESS;
-use crate::run::{Contestant, Limit, RunSpec};
+use crate::run::validate::pair::is_xboard;
+use crate::run::{Contestant, Ending, Limit, RunSpec};
 
 /// The newest format of log entries, snapshots and messages between agents that this version knows.
 ///
 /// A version that adds a command, or a field to what is in an entry, raises this number. Its agents write the new
 /// format only when [`crate::machine::Machine::format`] has reached it: until then, agents of the version before can
 /// be members too.
-pub const FORMAT: u16 = 4;
+pub const FORMAT: u16 = 5;
 
 /// The first format in which Jobs keep how each task ended, failed tasks can be retried, tasks run in folders, a
 /// lost node costs a task no attempt, a claim can name its item, nodes name their GPUs, nodes can be drained or go away
@@ -28,6 +29,9 @@ pub const FORMAT_WITH_MODES: u16 = 3;
 /// The first format in which engines are tried before the first pair, and pools of pods run work.
 pub const FORMAT_WITH_POOLS: u16 = 4;
 
+/// The first format in which a program of the user plays pairs of any game, and chess engines may resign.
+pub const FORMAT_WITH_ANY_GAME: u16 = 5;
+
 impl Command {
     /// The first format that has the command. An older agent cannot read it.
     #[must_use]
@@ -36,6 +40,7 @@ impl Command {
             Self::ChangeAccess(AccessChange::TrustPods(_)) => FORMAT_WITH_POOLS,
             Self::By { command, .. } => command.format().max(FORMAT_WITH_MODES),
             Self::InSession { command, .. } => command.format(),
+            _ if self.has_new_endings() => FORMAT_WITH_ANY_GAME,
             _ if self.names_pool() => FORMAT_WITH_POOLS,
             Self::ChangeMode(_)
             | Self::ChangeAccess(_)
@@ -63,6 +68,23 @@ impl Command {
                 FORMAT_WITH_TASKS
             }
             _ => 1,
+        }
+    }
+
+    /// Whether it is about games that may end by [`Ending::Rules`].
+    fn has_new_endings(&self) -> bool {
+        match self {
+            Self::SubmitRun { spec, .. }
+            | Self::SubmitOwnedRun { spec, .. }
+            | Self::SubmitRunAfter { spec, .. } => {
+                spec.has_own_runner() || spec.players().any(|player| is_xboard(&player.options))
+            }
+            Self::Complete { result, .. } => result
+                .pair
+                .iter()
+                .flat_map(|pair| &pair.games)
+                .any(|game| game.ending == Ending::Rules),
+            _ => false,
         }
     }
 

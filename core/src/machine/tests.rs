@@ -88,6 +88,7 @@ pub(super) fn gauntlet() -> RunSpec {
             demand: Demand::default(),
             cwd: None,
             capabilities: [].into(),
+            runner: Vec::new(),
         },
         stop: Stop {
             pairs_min: 2,

@@ -25,7 +25,7 @@ use alloc::format;
 
 use ringrift_stats::{Pentanomial, Status, Test};
 
-use super::pairs::Step;
+use super::pairs::{Step, repeated_games};
 use crate::run::{
     Advance, Decision, DecisionKind, Faults, GauntletSpec, Hypotheses, Run, RunOutcome, Stop,
     Verdict,
@@ -71,6 +71,13 @@ pub(super) fn step(run: &Run, spec: &GauntletSpec, items_max: usize) -> Advance 
     if let Some(verdict) = verdict(&step.advance.plan.decided) {
         let unearned = broken_baseline(run, spec, &step.advance.plan.decided);
         let unearned = unearned.filter(|_| verdict != Verdict::Reject);
+        let used = step
+            .advance
+            .plan
+            .decided
+            .iter()
+            .map(|decision| decision.as_ref().map_or(0, |it| it.pairs));
+        let unearned = unearned.or_else(|| repeated_games(run, used));
         return step.end(unearned.unwrap_or(RunOutcome::Verdict(verdict)));
     }
     if let Some(outcome) = step.lost_to_machines() {

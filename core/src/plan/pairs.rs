@@ -7,6 +7,7 @@
 //! 2 ends without a score, it is added again before any new pair.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -26,6 +27,9 @@ const LEAD_WINDOWS_MAX: u32 = 4;
 /// A match-up counts as broken only if so many of its first pairs have failed. Failures come sooner than scores, so five
 /// of them prove little while an earlier pair is still played on a good node.
 const FIRST_PAIRS: u32 = 4;
+
+/// The user's runner may repeat two pairs, or one in so many. That makes the true error about 5 % larger than the shown one.
+const PAIRS_PER_REPEAT_MIN: usize = 20;
 
 /// The step that adds the [trial](crate::run::trial) of the engines; `None` for a Job.
 pub(super) fn trial(run: &Run) -> Option<Advance> {
@@ -92,6 +96,16 @@ impl<'a> Step<'a> {
         let last = self.run.fallen.last().or(self.run.failures.last())?;
         if last.origin.is_trial() {
             return Some(unplayable(&last.error, "no game was played"));
+        }
+        // The test cannot go past this pair, and the user's runner may fail in one opening only.
+        if self.run.spec.has_own_runner()
+            && u64::from(last.origin.replay) >= limits::SAME_ERROR_PLAYS_MAX
+        {
+            let (index, plays) = (last.origin.index, u32::from(last.origin.replay) + 1);
+            return Some(unplayable(
+                &last.error,
+                &format!("pair {index} has failed {plays} times"),
+            ));
         }
         let cause = cause(&last.error);
         let is_same = self.run.failures.iter().all(|failure| self::cause(&failure.error) == cause);
@@ -210,7 +224,12 @@ impl<'a> Step<'a> {
             priority: self.play.priority,
             payload: Payload::OfRun(origin),
             needs: self.play.needs(),
-            attempts_max: limits::PAIR_ATTEMPTS_MAX,
+            // A contestant may take the user's runner down in games that it would lose. So each failure must be counted.
+            attempts_max: if self.run.spec.has_own_runner() {
+                1
+            } else {
+                limits::PAIR_ATTEMPTS_MAX
+            },
             attempt_timeout: attempt_timeout(self.play),
             pending_timeout: None,
             total_timeout: None,
@@ -231,6 +250,28 @@ impl<'a> Step<'a> {
         self.advance.outcome = Some(outcome);
         self.advance
     }
+}
+
+/// The failure of a run whose own runner has played the same games again and again. They would count as new evidence. `used`
+/// has the number of pairs of each match-up that the result rests on.
+pub(super) fn repeated_games(run: &Run, used: impl Iterator<Item = u32>) -> Option<RunOutcome> {
+    run.ledger.pairs.iter().zip(used).filter(|_| run.spec.has_own_runner()).find_map(
+        |(accepted, used)| {
+            let pairs = accepted
+                .into_iter()
+                .take_while(|(index, _)| *index < used)
+                .map(|(_, pair)| &pair.games);
+            let with_moves = pairs.filter(|games| games.iter().any(|game| game.plies > 0));
+            let hashes: Vec<_> =
+                with_moves.map(|[first, second]| (first.moves_hash, second.moves_hash)).collect();
+            let repeats = hashes.len() - BTreeSet::from_iter(&hashes).len();
+            (repeats > (hashes.len() / PAIRS_PER_REPEAT_MIN).max(2)).then(|| {
+                let cause =
+                    format!("{repeats} of {used} pairs have the same moves as an earlier pair");
+                unplayable(&cause, "the runner must make different games from different openings")
+            })
+        },
+    )
 }
 
 /// The error of a pair without the node that played it: `on gpu-7: game 1: ...` is `game 1: ...`.

@@ -40,6 +40,7 @@ pub(crate) fn play(window: u32) -> Play {
         demand: Demand::default(),
         cwd: None,
         capabilities: [].into(),
+        runner: Vec::new(),
     }
 }
 

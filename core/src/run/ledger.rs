@@ -85,7 +85,8 @@ impl Faults {
             | Ending::FiftyMoves
             | Ending::InsufficientMaterial
             | Ending::PlyLimit
-            | Ending::Infrastructure => {}
+            | Ending::Infrastructure
+            | Ending::Rules => {}
         }
     }
 }
@@ -150,6 +151,8 @@ pub enum Ending {
     Hang,
     /// The game was not played to an end through no fault of a player: no score.
     Infrastructure,
+    /// A rule ended it that has no word here: a resignation, or a rule of another game than chess.
+    Rules,
 }
 
 #[cfg(test)]

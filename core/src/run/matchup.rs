@@ -114,6 +114,7 @@ impl RunSpec {
             | Self::Tournament(TournamentSpec { play, .. }) => match &play.openings {
                 Openings::Book(positions) => of(positions.iter()),
                 Openings::Quiet(_) => 0,
+                Openings::Numbered(_) => of(&play.runner),
             },
         };
         own + self.players().map(|player| of_command(&player.argv, &player.options)).sum::<u64>()
@@ -127,6 +128,12 @@ impl RunSpec {
             Self::Tournament(spec) => (None, &spec.contestants[..]),
         };
         first.into_iter().chain(others)
+    }
+
+    /// Whether a program of the user plays its pairs.
+    #[must_use]
+    pub fn has_own_runner(&self) -> bool {
+        self.play().is_some_and(|play| !play.runner.is_empty())
     }
 
     /// The work type of its items.

@@ -161,6 +161,9 @@ pub struct Play {
     /// Capabilities that a node needs to play the pairs: see [`crate::queue::capability`].
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub capabilities: BTreeSet<String>,
+    /// The user's own game runner: program and arguments. If it is empty, the pairs are chess.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub runner: Vec<String>,
 }
 
 /// The openings of a run. No two of them are the same position.
@@ -170,6 +173,8 @@ pub enum Openings {
     Quiet(u16),
     /// The positions of a book, each as the first four fields of its FEN.
     Book(Arc<[String]>),
+    /// So many openings of another game. The user's runner makes each one from its number.
+    Numbered(u32),
 }
 
 impl Openings {
@@ -179,6 +184,7 @@ impl Openings {
         match self {
             Self::Quiet(plies) => quiet::available(*plies),
             Self::Book(positions) => positions.len() as u64,
+            Self::Numbered(count) => u64::from(*count),
         }
     }
 
@@ -187,7 +193,7 @@ impl Openings {
     pub const fn plies(&self) -> u16 {
         match self {
             Self::Quiet(plies) => *plies,
-            Self::Book(_) => 0,
+            Self::Book(_) | Self::Numbered(_) => 0,
         }
     }
 
@@ -195,7 +201,7 @@ impl Openings {
     #[must_use]
     pub fn position(&self, seed: u64, index: u32) -> Option<&str> {
         match self {
-            Self::Quiet(_) => None,
+            Self::Quiet(_) | Self::Numbered(_) => None,
             Self::Book(positions) => {
                 let place = opening::place(seed, index, positions.len() as u64);
                 positions.get(usize::try_from(place).ok()?).map(String::as_str)

@@ -34,7 +34,8 @@ impl Origin {
 impl Run {
     pub(crate) fn trial(&self) -> Trial {
         match self.plan.next.get(self.spec.matchups()) {
-            _ if self.spec.play().is_none() => Trial::Over,
+            // Only the user's runner knows what a contestant of its game is.
+            _ if self.spec.play().is_none() || self.spec.has_own_runner() => Trial::Over,
             None if self.plan.next.iter().all(|next| *next == 0) => Trial::Due,
             Some(&ADDED) => Trial::Added,
             Some(_) | None => Trial::Over,

@@ -161,8 +161,10 @@ fn play(play: &Play) -> Checked {
         demand: asked,
         cwd,
         capabilities,
+        runner: argv,
     } = play;
     book(openings)?;
+    runner(argv, openings)?;
     pair::lengths("play.", openings.plies(), *plies_max)?;
     pair::reply_timeout("play.reply_timeout_seconds", *reply_timeout)?;
     pair::time_margin("play.time_margin_ms", *time_margin)?;
@@ -171,6 +173,16 @@ fn play(play: &Play) -> Checked {
     process::folder("play.cwd", cwd.as_ref())?;
     within("play.capabilities", capabilities.len(), 0..=limits::NEEDS_MAX)?;
     demand(asked)
+}
+
+/// The user's runner and numbered openings come together.
+fn runner(argv: &[String], openings: &Openings) -> Checked {
+    if matches!(openings, Openings::Numbered(_)) {
+        return process::command("play.runner.argv", argv);
+    }
+    refuse_if(!argv.is_empty(), "play.openings", || {
+        "must be left out with play.runner, since they are positions of chess".into()
+    })
 }
 
 /// The texts were parsed as positions before.
@@ -231,6 +243,7 @@ fn in_all(pairs_field: &str, spec: &RunSpec, play: &Play) -> Checked {
     let field = match &play.openings {
         Openings::Quiet(_) => "play.opening_plies",
         Openings::Book(_) => "play.openings",
+        Openings::Numbered(_) => "play.runner.openings",
     };
     refuse_if(u64::from(pairs) > available, field, || {
         format!("gives {available} different openings, but {pairs_field} asks for {pairs} pairs")

@@ -29,6 +29,7 @@ pub(crate) fn submission(words: &mut Words<'_>) -> Result<Command, String> {
         demand: Demand::default(),
         cwd: None,
         capabilities: [].into(),
+        runner: Vec::new(),
     };
     let (model, elo0_milli, elo1_milli) = (SprtModel::Normalized, 0, 200_000);
     let sprt = Sprt { model, elo0_milli, elo1_milli, alpha_ppm: 200_000, beta_ppm: 200_000 };

@@ -119,6 +119,7 @@ fn fresh() -> Run {
                 demand: Demand::default(),
                 cwd: None,
                 capabilities: [].into(),
+                runner: Vec::new(),
             },
             stop: Stop {
                 pairs_min: 20,

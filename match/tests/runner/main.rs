@@ -6,8 +6,10 @@
     reason = "what the tests share is test code too; clippy knows only the tests themselves"
 )]
 
+mod gtp;
 mod misbehaviour;
 mod orphans;
 mod play;
 mod program;
 mod stockfish;
+mod xboard;

@@ -206,6 +206,7 @@ fn gauntlet(chance: &mut Chance) -> RunSpec {
             demand: Demand::default(),
             cwd: None,
             capabilities: [].into(),
+            runner: Vec::new(),
         },
         stop: Stop {
             pairs_min: 2,

@@ -33,10 +33,10 @@ pub(crate) fn tasks_share_the_cards_of_a_device_plugin(lab: &Lab) -> Checked<()>
 
 /// A pod of a higher priority takes the card of a runner. The Job has one attempt for each task.
 pub(crate) fn a_preemption_costs_no_attempt(lab: &Lab) -> Checked<()> {
-    let (card, tasks) = (json!({ "nvidia.com/gpu": 1 }), 200);
+    let (card, tasks) = (json!({ "nvidia.com/gpu": 1 }), 4);
     lab.apply("RunnerPool", "preempted", &json!({ "image": IMAGE, "runners": { "min": 2, "max": 2 }, "slotsPerRunner": 2, "resources": card }))?;
     lab.wait("rrp/preempted", LIMIT, |status| status["state"] == "Steady")?;
-    lab.job("preempted", "preempted", &["/bin/sleep", "0.3"], tasks)?;
+    lab.job("preempted", "preempted", &["/bin/sleep", "15"], tasks)?;
     lab.wait("rrj/preempted", LIMIT, |status| status["active"] == 4)?;
     let container = json!({ "name": "urgent", "image": IMAGE, "command": ["/bin/sleep", "3600"], "resources": { "limits": card } });
     let pod = json!({ "spec": { "priorityClassName": "urgent", "terminationGracePeriodSeconds": 0, "containers": [container] } });
@@ -48,7 +48,11 @@ pub(crate) fn a_preemption_costs_no_attempt(lab: &Lab) -> Checked<()> {
     ))?;
     assert!(events.contains("pod/ringrift-preempted-"), "the scheduler has preempted a runner");
     let status = lab.wait("rrj/preempted", LIMIT, |_| true)?;
-    assert_eq!(status["state"], "Running", "the preemption must be over before the work is");
+    assert_eq!(
+        status["succeeded"].as_u64().unwrap_or(0),
+        0,
+        "the runner must go in the middle of its tasks"
+    );
     ends_whole(lab, "preempted", tasks)?;
     lab.shell("kubectl delete pod/urgent priorityclass/urgent").map(drop)
 }
@@ -79,6 +83,8 @@ pub(crate) fn a_task_gets_the_card_of_a_claim(lab: &Lab) -> Checked<()> {
     lab.trouble("claimed", "PodsUnschedulable", "device class")?;
     lab.shell(&format!("echo '{DEVICES}' | kubectl apply --filename -"))?;
     assert_eq!(cards_seen(lab, "claimed", 1)?, "GPU-c\n");
+    let of_container = "anna get pods --selector ringrift.dev/pool=claimed --output jsonpath={..resources.claims[0].name}";
+    assert_eq!(lab.shell(of_container)?, "devices");
     assert!(lab.show("anna get resourceclaims")?.contains("allocated,reserved"));
     lab.shell("anna delete rrp/claimed")?;
     lab.wait_for_none("anna get resourceclaims --output name")

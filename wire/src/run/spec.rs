@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
+use crate::any_game::GameRunner;
 use crate::pair::{self, Contestant};
 use crate::texts;
 use crate::work::Resources;
@@ -205,7 +206,7 @@ pub struct Play {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
     /// Plies of each random opening, 0 to 18; both sides move only pawns and knights. Ignored if `openings`
-    /// is given.
+    /// or `runner` is given.
     pub opening_plies: u16,
     /// Start positions from a book, as FEN or EPD, at most 10,000; they replace the random openings.
     /// Duplicates count once.
@@ -225,6 +226,9 @@ pub struct Play {
     /// gets an empty folder, which is deleted when the pair ends.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cwd: Option<String>,
+    /// Your own program for the pairs, in any game. Without it they are chess between UCI engines.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub runner: Option<GameRunner>,
 }
 
 impl Default for Play {
@@ -239,6 +243,7 @@ impl Default for Play {
             window: 32,
             priority: 50,
             cwd: None,
+            runner: None,
         }
     }
 }

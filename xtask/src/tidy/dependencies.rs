@@ -67,6 +67,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("ringrift-crds", &[]),
     ("ringrift-guard", &["ringrift-system", "ringrift-trust"]),
     ("ringrift-leash", &[]),
+    ("hexzero", &[]),
     ("ringrift-match", &["ringrift-wire", "ringrift-core"]),
     ("ringrift-nvml", &[]),
     // Only in the test of its cases: `PURE` keeps both out of the crate itself.

@@ -290,8 +290,27 @@ impl Story {
         let run: RunId = "tournament".parse().unwrap();
         self.act(Command::SubmitRun { run: run.clone(), queue: queue(), spec: tournament() });
         self.act(Command::CancelRun { run });
+        self.another_game();
         self.tasks();
         self.act(Command::DisownRun { run: "never-came".parse().unwrap() });
+    }
+
+    /// A tournament with the user's runner, and one pair of it.
+    fn another_game(&mut self) {
+        let run: RunId = "hex".parse().unwrap();
+        let spec = RunSpec::Tournament(TournamentSpec {
+            contestants: ["g0", "g1"].map(|name| contestant(name, Limit::Nodes(32))).into(),
+            play: Play { runner: vec!["hexzero".to_owned()], ..play(Openings::Numbered(1_000)) },
+            pairs: 1,
+        });
+        self.act(Command::SubmitRun { run: run.clone(), queue: "tenant".parse().unwrap(), spec });
+        self.step(&run);
+        let (work_id, token) = self.claim("pair");
+        let games = [Score::Win, Score::Loss]
+            .map(|score| GameResult { ending: Ending::Rules, ..game(score) });
+        let result = WorkResult { text: "{}".to_owned(), pair: Some(PairResult { games }) };
+        self.act(Command::Complete { work_id, token, result, then: Vec::new() });
+        self.step(&run);
     }
 
     /// The next step of a run, if it has one.
@@ -428,6 +447,7 @@ fn play(openings: Openings) -> Play {
         demand: Demand { cpu_milli: 1_000, ..Demand::default() },
         cwd: None,
         capabilities: [].into(),
+        runner: Vec::new(),
     }
 }
 

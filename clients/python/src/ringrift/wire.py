@@ -387,6 +387,14 @@ class Contestant(_Contestant, total=False):
     options: Dict[str, str]
 
 
+class _GameRunner(TypedDict):
+    argv: List[str]
+
+
+class GameRunner(_GameRunner, total=False):
+    openings: int
+
+
 class Play(TypedDict, total=False):
     cwd: Optional[str]
     opening_plies: int
@@ -394,6 +402,7 @@ class Play(TypedDict, total=False):
     plies_max: int
     priority: int
     reply_timeout_seconds: int
+    runner: Optional[GameRunner]
     seed: Optional[int]
     time_margin_ms: int
     window: int

@@ -3,7 +3,7 @@
 //! Example: format 2 added the ends of tasks. A snapshot of a cluster that uses format 1 ends with the facts, so an
 //! agent that knows only format 1 can read it. In format 2 the ends follow, by run, then the drained nodes, and
 //! the runs that were changed or wait for others. Format 3 adds the modes, the tokens with the identities, and the
-//! authors of events and runs. Format 4 adds the keys that sign the tokens of pods.
+//! authors of events and runs. Format 4 adds the keys that sign the tokens of pods, and format 5 adds no part.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -19,7 +19,7 @@ use crate::machine::state::facts::Facts;
 use crate::run::tasks::Tasks;
 
 /// Parts of a snapshot in each format, from format 1.
-const PARTS: [usize; FORMAT as usize] = [1, 5, 6, PARTS_MAX];
+const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, PARTS_MAX];
 const PARTS_MAX: usize = 7;
 
 /// Writes the facts in the format that the cluster uses.

@@ -2,9 +2,9 @@
 
 use super::changes::submit;
 use super::{Bench, gauntlet, pair_result};
-use crate::command::{Command, FORMAT_WITH_MODES, FORMAT_WITH_POOLS};
+use crate::command::{Command, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_POOLS};
 use crate::id::{Token, WorkId};
-use crate::run::RunOutcome;
+use crate::run::{Openings, RunOutcome, RunSpec};
 
 fn first_items(format: u16) -> (Bench, Vec<(WorkId, Token)>) {
     let mut bench = Bench::default();
@@ -50,4 +50,17 @@ fn a_trial_without_a_report_lets_the_pairs_begin() {
         .expect("failed");
     bench.plan("g");
     assert!(bench.claim("n", 99).len() > 1);
+}
+
+#[test]
+fn a_run_of_another_game_needs_its_format_and_has_no_trial() {
+    let RunSpec::Gauntlet(mut spec) = gauntlet() else { panic!("it is a gauntlet") };
+    (spec.play.runner, spec.play.openings) = (["hexzero".into()].into(), Openings::Numbered(1_000));
+    let command = submit("g", RunSpec::Gauntlet(spec), &[]);
+    assert_eq!(command.format(), FORMAT_WITH_ANY_GAME);
+    let mut bench = Bench::default();
+    bench.apply(Command::RaiseFormat { format: FORMAT_WITH_ANY_GAME }).expect("raised");
+    bench.apply(command).expect("submitted");
+    bench.plan("g");
+    assert_eq!(bench.claim("n", 99).len(), first_items(FORMAT_WITH_MODES).1.len());
 }

@@ -171,6 +171,7 @@ fn gauntlet(sprt: Sprt, [pairs_min, pairs_max]: [u32; 2], pairs: Vec<CowMap<u32,
             demand: Demand::default(),
             cwd: None,
             capabilities: [].into(),
+            runner: Vec::new(),
         },
         stop: Stop { pairs_min, pairs_max, sprt, baselines: BTreeMap::new() },
     });

@@ -1,0 +1,96 @@
+//! The Universal Chess Interface.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ringrift_wire::pair::Limit;
+
+use super::Clock;
+use super::fault::Fault;
+use super::option::{self, Announced};
+use super::pipes::Pipes;
+use crate::chess::Game;
+
+/// Characters of an engine's words that an error shows.
+const WORDS_SHOWN: usize = 200;
+
+pub(super) fn shake_hands(
+    pipes: &mut Pipes,
+    options: &BTreeMap<String, String>,
+) -> Result<(), Fault> {
+    let announced = await_uciok(pipes)?;
+    for (name, value) in options {
+        let line = announced
+            .iter()
+            .find(|option| option.is_named(name))
+            .ok_or_else(|| "it announces no such option".to_owned())
+            .and_then(|option| option.set(value))
+            .map_err(|reason| Fault::Option {
+                engine: pipes.name.clone(),
+                option: name.clone(),
+                value: value.clone(),
+                reason,
+            })?;
+        pipes.send(&line)?;
+    }
+    synchronise(pipes, pipes.first_patience())
+}
+
+fn await_uciok(pipes: &mut Pipes) -> Result<Vec<Announced>, Fault> {
+    let (mut announced, mut said) = (Vec::new(), None);
+    let outcome = pipes.greet("uci", "uciok", |line| {
+        if announced.len() < option::ANNOUNCED_MAX {
+            announced.extend(Announced::parse(&line.text));
+        }
+        if said.is_none() && !line.text.is_empty() {
+            said = Some(line.text.chars().take(WORDS_SHOWN).collect::<String>());
+        }
+        (line.text == "uciok").then_some(())
+    });
+    match (outcome, said) {
+        (Ok(()), _) => Ok(announced),
+        (Err(Fault::Hang { engine, .. }), Some(said)) => Err(Fault::NotUci { engine, said }),
+        (Err(fault), _) => Err(fault),
+    }
+}
+
+pub(super) fn new_game(pipes: &mut Pipes) -> Result<(), Fault> {
+    pipes.send("ucinewgame")?;
+    synchronise(pipes, pipes.patience)
+}
+
+/// Tells the engine the game, and returns the command that makes it think.
+pub(super) fn prepare(
+    pipes: &mut Pipes,
+    game: &Game,
+    limit: Limit,
+    clocks: [Clock; 2],
+) -> Result<String, Fault> {
+    let start = game.start().map_or_else(|| "startpos".to_owned(), |fen| format!("fen {fen}"));
+    let gap = if game.plies() == 0 { "" } else { " moves " };
+    pipes.send(&format!("position {start}{gap}{game}"))?;
+    // Reads all remaining output first, so that a late second reply to the previous question is not
+    // taken for the reply to this one.
+    synchronise(pipes, pipes.patience)?;
+    Ok(match limit {
+        Limit::Nodes(nodes) => format!("go nodes {nodes}"),
+        Limit::Depth(depth) => format!("go depth {depth}"),
+        Limit::MovetimeMs(ms) => format!("go movetime {ms}"),
+        Limit::Clock { .. } => {
+            let [white, black] = clocks.map(|clock| clock.left.as_millis().max(1));
+            let [more_white, more_black] = clocks.map(|clock| clock.increment.as_millis());
+            format!("go wtime {white} btime {black} winc {more_white} binc {more_black}")
+        }
+    })
+}
+
+/// The move in a line of the engine, if the line has one.
+pub(super) fn move_in(line: &str) -> Option<&str> {
+    let mut words = line.split_ascii_whitespace();
+    (words.next() == Some("bestmove")).then(|| words.next().unwrap_or_default())
+}
+
+fn synchronise(pipes: &mut Pipes, patience: Duration) -> Result<(), Fault> {
+    pipes.send("isready")?;
+    pipes.await_line("readyok", patience, |line| (line.text == "readyok").then_some(()))
+}

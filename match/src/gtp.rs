@@ -1,0 +1,250 @@
+//! Plays Go between engines that speak the Go Text Protocol. It serves the contract of [`ringrift_wire::any_game`].
+//!
+//! The runner does not know the rules. A third engine, the referee, refuses illegal moves and counts the score. All three stay
+//! from one pair to the next, since an engine with a large net needs many seconds to start.
+
+use std::collections::BTreeSet;
+use std::io::{self, BufRead as _, Write as _};
+use std::time::Duration;
+
+use clap::{Args, value_parser};
+use player::Player;
+use ringrift_core::run::opening;
+use ringrift_wire::any_game::{GameFault, RunnerGame, RunnerPair, RunnerReport};
+use ringrift_wire::pair::{Contestant, Ending, Score};
+use serde_json::{Value, json};
+
+use crate::engine::Fault;
+
+mod player;
+
+/// The letters of the columns. GTP leaves I out.
+const COLUMNS: &[u8; 25] = b"ABCDEFGHJKLMNOPQRSTUVWXYZ";
+const COLOURS: [&str; 2] = ["black", "white"];
+const PASS: &str = "PASS";
+const RESIGN: &str = "RESIGN";
+/// A referee may think long about dead stones.
+const REFEREE_PATIENCE: Duration = Duration::from_secs(300);
+
+/// The rules of the games, and their referee.
+#[derive(Debug, Args)]
+pub struct GoRules {
+    /// Lines of the board
+    #[arg(long, default_value_t = 19, value_parser = value_parser!(u8).range(5..=25))]
+    size: u8,
+    /// Points that White gets for moving second
+    #[arg(long, default_value_t = 7.5, allow_negative_numbers = true)]
+    komi: f32,
+    /// Random moves that begin both games of a pair. They avoid the edge
+    #[arg(long, default_value_t = 4, value_parser = value_parser!(u8).range(0..=7))]
+    opening_plies: u8,
+    /// The engine that refuses illegal moves and counts the score, such as `gnugo --mode gtp --chinese-rules`
+    #[arg(last = true, required = true, value_name = "REFEREE")]
+    referee: Vec<String>,
+}
+
+/// The engines that have played the last pair.
+struct Room {
+    referee: Player,
+    seats: Vec<Seat>,
+}
+
+/// A contestant, and its process if one runs.
+struct Seat {
+    contestant: Contestant,
+    player: Option<Player>,
+    /// Whether it has made a move on this machine. Some engines load their net with the first move. If the file is missing,
+    /// that must not promote their opponent.
+    has_played: bool,
+}
+
+/// Replies to each pair of the standard input.
+///
+/// # Errors
+/// A line is no pair, or the agent has gone.
+pub fn serve(rules: GoRules) -> io::Result<()> {
+    let mut room = None;
+    // The agent bounds its lines.
+    for line in io::stdin().lock().lines() {
+        let mut task: Value = serde_json::from_str(&line?)?;
+        let pair: RunnerPair =
+            serde_json::from_value(task.get_mut("payload").map(Value::take).unwrap_or_default())?;
+        let reply = match play(&rules, &pair, &mut room) {
+            Ok(report) => json!({ "id": task["id"], "result": report }),
+            Err(fault) => {
+                room = None;
+                json!({ "id": task["id"], "error": fault.to_string(), "retry": false })
+            }
+        };
+        writeln!(io::stdout(), "{reply}")?;
+    }
+    Ok(())
+}
+
+/// An error gives no score: the machine or a setting is at fault.
+fn play(
+    rules: &GoRules,
+    pair: &RunnerPair,
+    room: &mut Option<Room>,
+) -> Result<RunnerReport, Fault> {
+    let Room { referee, seats } = match room {
+        Some(room) => room,
+        None => room.insert(Room {
+            referee: Player::start("the referee", &rules.referee, REFEREE_PATIENCE)?,
+            seats: Vec::new(),
+        }),
+    };
+    let mut both = pair.contestants.clone().map(|contestant| {
+        match seats.iter().position(|seat| seat.contestant == contestant) {
+            Some(at) => seats.swap_remove(at),
+            None => Seat { contestant, player: None, has_played: false },
+        }
+    });
+    seats.clear();
+    let mut game = |first_colour| {
+        Board { rules, pair, referee, seats: &mut both, first_colour, moves: Vec::new() }.play()
+    };
+    let games = [game(0)?, game(1)?];
+    seats.extend(both);
+    Ok(RunnerReport { games })
+}
+
+/// The points of an opening. Those of each colour are sorted, so that equal positions have equal moves.
+fn opening(rules: &GoRules, number: u64) -> Vec<String> {
+    let (inner, plies) = (u64::from(rules.size - 2), u32::from(rules.opening_plies));
+    let by_colour = [0, 1].map(|colour| {
+        BTreeSet::from_iter(
+            (colour..plies).step_by(2).map(|ply| opening::place(number, ply, inner * inner)),
+        )
+    });
+    let mut by_colour = by_colour.map(IntoIterator::into_iter);
+    let places = (0..usize::from(rules.opening_plies)).filter_map(|ply| by_colour[ply % 2].next());
+    places.map(|place| name(place % inner + 1, place / inner + 1)).collect()
+}
+
+/// The name of a point, such as `D4`. Column and row count from 0.
+fn name(column: u64, row: u64) -> String {
+    format!("{}{}", char::from(COLUMNS[usize::try_from(column).unwrap_or(0)]), row + 1)
+}
+
+/// One game.
+struct Board<'a> {
+    rules: &'a GoRules,
+    pair: &'a RunnerPair,
+    referee: &'a mut Player,
+    /// In the order of the pair.
+    seats: &'a mut [Seat; 2],
+    /// The colour of the first contestant: 0 is Black.
+    first_colour: usize,
+    moves: Vec<String>,
+}
+
+/// The end of a game before the count. The numbers are indices of contestants.
+enum Stop {
+    Resigned(usize),
+    Failed(usize, GameFault, String),
+    NoScore(Fault),
+}
+
+impl From<Fault> for Stop {
+    fn from(fault: Fault) -> Self {
+        Self::NoScore(fault)
+    }
+}
+
+impl Board<'_> {
+    fn play(mut self) -> Result<RunnerGame, Fault> {
+        let (loser, fault, detail) = match self.play_moves() {
+            Ok(()) => (self.loser_by_count()?, None, None),
+            Err(Stop::Resigned(loser)) => (Some(loser), None, None),
+            Err(Stop::Failed(loser, fault, detail)) => {
+                // Its state is unknown, so the next game gets a new process.
+                self.seats[loser].player = None;
+                (Some(loser), Some(fault), Some(detail))
+            }
+            Err(Stop::NoScore(fault)) => return Err(fault),
+        };
+        let score =
+            loser.map_or(Score::Draw, |loser| if loser == 0 { Score::Loss } else { Score::Win });
+        Ok(RunnerGame { score, moves: self.moves, fault, detail })
+    }
+
+    /// Plays until both have passed, or the game has its longest length.
+    fn play_moves(&mut self) -> Result<(), Stop> {
+        let GoRules { size, komi, .. } = *self.rules;
+        // Away from the edge, a move is suicide only after four moves of the other side. So the first seven are legal.
+        self.moves = opening(self.rules, self.pair.opening);
+        let stones = self
+            .moves
+            .iter()
+            .zip(COLOURS.iter().cycle())
+            .map(|(point, colour)| format!("play {colour} {point}"));
+        let board = [format!("boardsize {size}"), "clear_board".to_owned(), format!("komi {komi}")];
+        for command in Vec::from_iter(board.into_iter().chain(stones)) {
+            self.referee.demand(&command)?;
+            self.tell(0, &command)?;
+            self.tell(1, &command)?;
+        }
+        while self.moves.len() < usize::from(self.pair.plies_max)
+            && !matches!(&self.moves[..], [.., one, two] if one == PASS && two == PASS)
+        {
+            self.make_move()?;
+        }
+        Ok(())
+    }
+
+    fn make_move(&mut self) -> Result<(), Stop> {
+        let (mover, colour) =
+            ((self.moves.len() % 2) ^ self.first_colour, COLOURS[self.moves.len() % 2]);
+        let point = self.tell(mover, &format!("genmove {colour}"))?.to_ascii_uppercase();
+        self.seats[mover].has_played = true;
+        if point == RESIGN {
+            return Err(Stop::Resigned(mover));
+        }
+        // A referee may accept `D4x`, and the opponent must not lose by refusing that.
+        let size = u64::from(self.rules.size);
+        let is_point = point == PASS
+            || (0..size * size).any(|place| name(place % size, place / size) == point);
+        let command = format!("play {colour} {point}");
+        if !is_point || self.referee.ask(&command)?.is_err() {
+            let detail = format!(
+                "{} played {point:.20}, which is no legal move",
+                self.seats[mover].contestant.name
+            );
+            return Err(Stop::Failed(mover, GameFault::IllegalMove, detail));
+        }
+        self.moves.push(point);
+        self.tell(1 - mover, &command).map(drop)
+    }
+
+    /// Sends a command to a contestant, which is started if needed. Returns the reply.
+    fn tell(&mut self, at: usize, command: &str) -> Result<String, Stop> {
+        let Seat { contestant, player, has_played } = &mut self.seats[at];
+        let reply = match player {
+            Some(player) => player.demand(command),
+            None => Player::of(contestant, Duration::from_millis(self.pair.reply_timeout_ms))
+                .and_then(|new| player.insert(new).demand(command)),
+        };
+        reply.map_err(|fault| {
+            let kind = match (&fault, fault.ending()) {
+                _ if !*has_played => return Stop::NoScore(fault),
+                (Fault::Unfit { .. }, _) => GameFault::IllegalMove,
+                (_, Ending::Crash) => GameFault::Crash,
+                (_, Ending::Hang) => GameFault::Hang,
+                _ => return Stop::NoScore(fault),
+            };
+            Stop::Failed(at, kind, fault.to_string())
+        })
+    }
+
+    /// The index of the contestant with fewer points; `None` for a draw.
+    fn loser_by_count(&mut self) -> Result<Option<usize>, Fault> {
+        let count = self.referee.demand("final_score")?;
+        match count.to_ascii_uppercase().as_bytes() {
+            [b'B', b'+', ..] => Ok(Some(1 - self.first_colour)),
+            [b'W', b'+', ..] => Ok(Some(self.first_colour)),
+            b"0" => Ok(None),
+            _ => Err(self.referee.refusal("final_score", &count)),
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! An engine that speaks GTP. It replies to `7 genmove black` with `=7 D4`, or with `?7` and an error.
+
+use std::time::Duration;
+
+use ringrift_wire::pair::{Contestant, Limit};
+
+use crate::engine::Fault;
+use crate::engine::output::Line;
+use crate::engine::pipes::Pipes;
+use crate::group::Group;
+use crate::leash::ENGINE_NICE;
+
+/// GTP has no command for nodes or depth. The number takes the place of this word in a contestant's command and options.
+const LIMIT: &str = "{limit}";
+
+/// A running engine. Dropping it kills all its processes.
+pub(super) struct Player {
+    pipes: Pipes,
+    /// The number of the last command.
+    asked: u32,
+    /// Whether this process has been asked for a move. Until its reply it may still load its net.
+    has_moved: bool,
+    _group: Group,
+}
+
+impl Player {
+    pub(super) fn start(name: &str, argv: &[String], patience: Duration) -> Result<Self, Fault> {
+        let group = Group::open(ENGINE_NICE);
+        let group = group.map_err(|error| Fault::CannotStart {
+            engine: name.to_owned(),
+            reason: error.to_string(),
+        })?;
+        let mut pipes = Pipes::start(&group, name, argv, patience)?;
+        let _version =
+            pipes.greet("1 protocol_version", "a reply in GTP", |line| reply_to(1, line))?;
+        Ok(Self { pipes, asked: 1, has_moved: false, _group: group })
+    }
+
+    /// Starts a contestant. Each of its options is a command with its arguments.
+    pub(super) fn of(contestant: &Contestant, patience: Duration) -> Result<Self, Fault> {
+        let Contestant { name, argv, options, limit } = contestant;
+        let unfit = |reason: String| Fault::Unfit { engine: name.clone(), reason };
+        let number = match *limit {
+            Limit::Nodes(nodes) => nodes.to_string(),
+            Limit::Depth(depth) => depth.to_string(),
+            Limit::MovetimeMs(_) | Limit::Clock { .. } => {
+                return Err(unfit("games by GTP are not timed; give nodes or a depth".to_owned()));
+            }
+        };
+        if !argv.iter().chain(options.values()).any(|word| word.contains(LIMIT)) {
+            return Err(unfit(format!(
+                "it would not get its limit; write {LIMIT} into its command or into an option"
+            )));
+        }
+        let argv: Vec<_> = argv.iter().map(|word| word.replace(LIMIT, &number)).collect();
+        let mut player = Self::start(name, &argv, patience)?;
+        for (command, arguments) in options {
+            player.demand(&format!("{command} {}", arguments.replace(LIMIT, &number)))?;
+        }
+        Ok(player)
+    }
+
+    /// Sends a command. Returns the first line of the reply, or of the engine's refusal.
+    pub(super) fn ask(&mut self, command: &str) -> Result<Result<String, String>, Fault> {
+        self.asked = self.asked.wrapping_add(1);
+        self.pipes.send(&format!("{} {command}", self.asked))?;
+        let patience =
+            if self.has_moved { self.pipes.patience } else { self.pipes.first_patience() };
+        self.has_moved |= command.starts_with("genmove");
+        self.pipes.await_line("a reply", patience, |line| reply_to(self.asked, line))
+    }
+
+    /// Sends a command that the engine must accept.
+    pub(super) fn demand(&mut self, command: &str) -> Result<String, Fault> {
+        self.ask(command)?.map_err(|words| self.refusal(command, &words))
+    }
+
+    pub(super) fn refusal(&self, command: &str, words: &str) -> Fault {
+        self.pipes.unfit(format!("it replies to `{command}` with: {words:.200}"))
+    }
+}
+
+fn reply_to(number: u32, line: &Line) -> Option<Result<String, String>> {
+    let (head, text) = line.text.split_once(char::is_whitespace).unwrap_or((&line.text, ""));
+    let (sign, _) = head.split_at_checked(1).filter(|(_, id)| id.parse() == Ok(number))?;
+    match sign {
+        "=" => Some(Ok(text.trim().to_owned())),
+        "?" => Some(Err(text.trim().to_owned())),
+        _ => None,
+    }
+}

@@ -1,0 +1,141 @@
+//! The contract with a user's own game runner: a pair in, a report out. `docs/games.md` explains it.
+//!
+//! The runner is a persistent program. The `payload` of each task is a [`RunnerPair`], and its `result` a [`RunnerReport`].
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::pair::{Contestant, Ending, Score};
+
+/// The number of openings of a runner that names none. Such a runner takes the number of an opening as a seed.
+pub const OPENINGS_DEFAULT: u32 = 1_000_000_000;
+/// The field of an item's result that holds a [`RunnerReport`]. A report on chess is the whole result.
+pub const REPORT_FIELD: &str = "of_runner";
+
+/// A program of the user that plays the pairs of a run, in any game.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GameRunner {
+    /// Program and arguments; no shell.
+    pub argv: Vec<String>,
+    /// Number of its openings. Each pair of a match-up gets another number below this one.
+    #[serde(default = "openings_default")]
+    pub openings: u32,
+}
+
+const fn openings_default() -> u32 {
+    OPENINGS_DEFAULT
+}
+
+/// One pair to play: two games from one opening. The first contestant has the first side in the first game.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunnerPair {
+    /// Index of the pair in its match-up.
+    pub index: u32,
+    /// Number of its opening.
+    pub opening: u64,
+    /// The two contestants. Only the runner knows what their `argv` means: a program, or the file of a model.
+    pub contestants: [Contestant; 2],
+    /// A game that reaches this number of plies should be a draw.
+    pub plies_max: u16,
+    /// Milliseconds after which a silent contestant should lose.
+    pub reply_timeout_ms: u64,
+    /// Milliseconds by which a contestant may exceed its time.
+    pub time_margin_ms: u64,
+}
+
+/// The result of a pair. Further fields are kept with the games, and mean nothing to the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunnerReport {
+    /// The two games in order of play.
+    pub games: [RunnerGame; 2],
+}
+
+/// One game.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunnerGame {
+    /// The score from the side of the pair's first contestant, in both games.
+    pub score: Score,
+    /// The moves, in any notation.
+    #[serde(default)]
+    pub moves: Vec<String>,
+    /// The fault by which the loser lost; absent if the rules ended the game.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<GameFault>,
+    /// The fault in words, for people.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
+}
+
+/// A fault of a contestant, which is its loss.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum GameFault {
+    /// It played a move that is not legal.
+    IllegalMove,
+    /// It exceeded its time.
+    TimeLoss,
+    /// Its process ended.
+    Crash,
+    /// It did not reply.
+    Hang,
+}
+
+impl RunnerReport {
+    /// Reads the result of a runner.
+    ///
+    /// # Errors
+    /// The first fault, with its field.
+    pub fn read(result: &serde_json::Value) -> Result<Self, String> {
+        let report: Self =
+            serde_path_to_error::deserialize(result).map_err(|error| error.to_string())?;
+        match report.games.iter().position(|game| game.score == Score::Draw && game.fault.is_some())
+        {
+            Some(at) => {
+                Err(format!("games[{at}]: a game with a fault is a loss, but its score is draw"))
+            }
+            None => Ok(report),
+        }
+    }
+}
+
+impl RunnerGame {
+    /// How the game ended.
+    #[must_use]
+    pub const fn ending(&self) -> Ending {
+        match self.fault {
+            None => Ending::Rules,
+            Some(GameFault::IllegalMove) => Ending::IllegalMove,
+            Some(GameFault::TimeLoss) => Ending::TimeLoss,
+            Some(GameFault::Crash) => Ending::Crash,
+            Some(GameFault::Hang) => Ending::Hang,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_report_needs_only_two_scores() {
+        let read = |second| {
+            RunnerReport::read(&json!({ "games": [{ "score": "win" }, second], "note": 1 }))
+        };
+        let endings = |second| read(second).unwrap().games.map(|game| game.ending());
+        assert_eq!(
+            endings(json!({ "score": "loss", "fault": "crash" })),
+            [Ending::Rules, Ending::Crash]
+        );
+        for (second, field) in [
+            (json!({ "score": 1 }), "games[1].score: "),
+            (json!({ "moves": [] }), "games[1]: missing field `score`"),
+            (json!({ "score": "draw", "fault": "hang" }), "games[1]: a game with a fault"),
+        ] {
+            let error = read(second).unwrap_err();
+            assert!(error.starts_with(field), "{error}");
+        }
+    }
+}
