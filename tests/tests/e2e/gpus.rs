@@ -83,7 +83,7 @@ pub(crate) fn a_task_gets_the_card_of_a_claim(lab: &Lab) -> Checked<()> {
     lab.trouble("claimed", "PodsUnschedulable", "device class")?;
     lab.shell(&format!("echo '{DEVICES}' | kubectl apply --filename -"))?;
     assert_eq!(cards_seen(lab, "claimed", 1)?, "GPU-c\n");
-    let of_container = "anna get pods --selector ringrift.dev/pool=claimed --output jsonpath={..resources.claims[0].name}";
+    let of_container = "anna get pods --selector ringrift.dev/pool=claimed --output jsonpath={.items[0].spec.containers[0].resources.claims[0].name}";
     assert_eq!(lab.shell(of_container)?, "devices");
     assert!(lab.show("anna get resourceclaims")?.contains("allocated,reserved"));
     lab.shell("anna delete rrp/claimed")?;
