@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo test verify fix e2e e2e-long static chaos bench bench-queue bench-tasks kills gossip systemd bench-docs wheel empty-root crds image tools sim clean-tools help
+.PHONY: demo demo-gauntlet test verify fix e2e e2e-long static chaos bench bench-queue bench-tasks kills gossip systemd bench-docs wheel empty-root crds image tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -18,10 +18,14 @@ TEST_CARGO = . tests/level && RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) cargo
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' Makefile
 
-demo: ## three agents and a gauntlet of chess engines; DEMO_ENGINE=own needs no package
-	@[ "$(DEMO_ENGINE)" = own ] || tests/packages stockfish
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-tests
+demo: ## three agents learn Hex while two of them are killed; SEED=7, GENERATIONS=40, SIDE=5 for a smaller board
+	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-tests -p hexzero $(if $(filter 5,$(SIDE)),--features hexzero/five)
 	@$(RELEASE)/demo
+
+demo-gauntlet: ## three agents and a gauntlet of chess engines; DEMO_ENGINE=own needs no package
+	@[ "$(DEMO_ENGINE)" = own ] || tests/packages stockfish
+	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-tests -p hexzero
+	@$(RELEASE)/demo-gauntlet
 
 test: ## everything that CI runs, in an order that fails fast
 	@tests/all

@@ -106,6 +106,10 @@ pub struct Args {
           value_parser = clap::value_parser!(u8).range(1..=100))]
     pub disk_limit: u8,
 
+    /// Mebibytes a second at which this agent fetches data from others, for all of its tasks together [default: no limit]
+    #[arg(long, env = "RINGRIFT_DATA_RATE", value_name = "MIB")]
+    pub data_rate: Option<std::num::NonZeroU32>,
+
     /// Machines without an agent
     #[command(flatten)]
     pub ssh: SshArgs,

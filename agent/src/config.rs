@@ -108,6 +108,8 @@ pub struct Config {
     pub given: Given,
     /// Percent of the disk that may be in use before this agent takes no new tasks.
     pub disk_limit: u8,
+    /// Mebibytes a second at which it fetches data; `None` for no limit.
+    pub data_rate: Option<std::num::NonZeroU32>,
     /// The program that finds GPUs: this one again, or `None` to look for none.
     pub gpu_probe: Option<PathBuf>,
     /// Machines without an agent that run tasks too.
@@ -181,6 +183,7 @@ impl Config {
             restarts_within: restarts_within_lease(args.restarts_within)?,
             given: resources::given(&args.resources)?,
             disk_limit: args.disk_limit,
+            data_rate: args.data_rate,
             gpu_probe: None,
             ssh: ssh::ssh(&args.ssh)?,
             task_user: args

@@ -10,6 +10,7 @@ pub(crate) mod mode;
 pub(crate) mod pair;
 pub(crate) mod run;
 pub(crate) mod task;
+pub(crate) mod training;
 
 use std::str::FromStr;
 use std::time::Duration;

@@ -10,6 +10,7 @@ mod backup;
 mod body;
 mod claims;
 mod cluster;
+mod data;
 mod election;
 mod events;
 pub(crate) mod forward;
@@ -42,6 +43,7 @@ mod swim;
 mod tasks;
 mod tenancy;
 mod tournament;
+mod trainings;
 mod work;
 
 use std::path::PathBuf;
@@ -53,12 +55,14 @@ use axum::http::Method;
 use axum::middleware;
 use ringrift_client::Client;
 use ringrift_guard::Guard;
+use ringrift_system::data_dir::DataDir;
 use ringrift_wire::problem::Code;
 use tokio::sync::{Mutex, Semaphore};
 use tower_http::catch_panic::CatchPanicLayer;
 
 use crate::checkout::Checkout;
 use crate::config::Config;
+use crate::data::{Data, Ways};
 use crate::facts::SharedFacts;
 use crate::gpus::Cards;
 use crate::peers::Peers;
@@ -95,6 +99,7 @@ pub(crate) struct HttpPort {
     pub(crate) checkout: Option<Mutex<Checkout>>,
     /// Where the output of attempts lies.
     pub(crate) spool: PathBuf,
+    pub(crate) data: Data,
     pub(crate) match_program: Option<PathBuf>,
     /// The binary streams that began here.
     pub(crate) streams: Arc<Streams>,
@@ -109,27 +114,35 @@ pub(crate) struct HttpPort {
 }
 
 impl Doors {
-    /// `names` are those by which people may call, and `spool` has the output of attempts.
+    /// `names` are those by which people may call.
     pub(crate) fn new(
         requests: Requests,
         config: &Config,
         names: &[String],
-        spool: PathBuf,
+        data_dir: &DataDir,
         peers: Peers,
         own_client: Client,
         gpus: Cards,
     ) -> Self {
         let requests = Arc::new(requests);
+        let relay = Arc::<Relay>::default();
+        let ways = Ways {
+            requests: Arc::clone(&requests),
+            peers: peers.clone(),
+            relay: Arc::clone(&relay),
+            own_client: own_client.clone(),
+        };
         let port = HttpPort {
             guard: peers.guard().clone(),
             hosts: auth::Hosts::new(names, &config.allowed_hosts),
             peers,
             last_answerer: forward::LastAnswerer::default(),
-            relay: Arc::default(),
+            relay,
             own_client,
             facts: SharedFacts::new(Arc::clone(&requests), config, gpus),
             checkout: config.checkout.clone().map(Checkout).map(Mutex::new),
-            spool,
+            spool: data_dir.spool(),
+            data: Data::new(ways, data_dir.data(), config.disk_limit, config.data_rate),
             match_program: config.match_program.clone(),
             streams: Arc::new(Streams::new()),
             places: observe::Places::new(),

@@ -5,11 +5,13 @@
 //! twice without harm: a tick only lets time pass, and a planner's step is valid for one version of
 //! its run only.
 
+mod blobs;
 mod format;
 mod missing;
 mod planner;
 mod runners;
 mod ticker;
+mod trainings;
 mod voters;
 
 use std::time::Duration;
@@ -18,6 +20,7 @@ use ringrift_consensus::Consensus;
 use ringrift_core::id::NodeId;
 use tokio_util::sync::CancellationToken;
 
+use crate::data::Data;
 use crate::gossip::Gossip;
 
 /// Does the leader's duties until `stop` is cancelled. `restarts_within` is how soon agents that ended are started again.
@@ -47,6 +50,17 @@ pub async fn run(
 /// Lets time pass and steps planners: the duties that look at nothing but the machine.
 pub async fn go_on(consensus: &Consensus) {
     tokio::join!(ticker::tick_when_due(consensus), planner::step_runs(consensus));
+}
+
+/// The duties that need the blobs of this node. An agent without consensus has none.
+pub(crate) async fn keep_data_and_trainings(consensus: Option<&Consensus>, data: &Data) {
+    if let Some(consensus) = consensus {
+        tokio::join!(
+            blobs::copy(consensus, data),
+            blobs::forget(consensus, data),
+            trainings::step(consensus, data)
+        );
+    }
 }
 
 /// Waits until this agent leads; false when consensus has stopped.

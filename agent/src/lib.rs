@@ -9,6 +9,7 @@ mod checkout;
 pub mod cluster_file;
 pub mod config;
 mod convert;
+mod data;
 mod facts;
 pub mod gossip;
 pub mod gpus;

@@ -256,7 +256,7 @@ impl Agent {
             stopping: CancellationToken::new(),
         };
         let (client, gpus) = (work.offer.client.clone(), work.offer.gpus.clone());
-        let doors = Doors::new(requests, &config, &names, data_dir.spool(), peers, client, gpus);
+        let doors = Doors::new(requests, &config, &names, &data_dir, peers, client, gpus);
         Ok(Self { doors, config, data_dir, http_listen, listener, joiner, work, line, identity })
     }
 
@@ -357,7 +357,7 @@ impl Agent {
             }
             Ok(())
         });
-        work.begin(&mut tasks, &stops);
+        work.begin(&mut tasks, &stops, doors.port.data.clone());
         let known = config.join_addresses().to_vec();
         tasks.spawn(
             Part::Keeping,

@@ -157,6 +157,7 @@ pub async fn serve(
         task_user: None,
         gpu_tasks,
         pod: Some(of_image()),
+        data: None,
     };
     let offer = Offer {
         node_id: node_id.clone(),

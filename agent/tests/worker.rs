@@ -62,6 +62,7 @@ impl Bench {
             lease,
             task_user: None,
             pod: None,
+            data: None,
             gpu_tasks: tokio::sync::mpsc::channel(1).0,
         };
         let client = Client::new(&[address.to_string()], None, PATIENCE).unwrap();

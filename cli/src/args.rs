@@ -2,12 +2,14 @@
 
 mod access;
 mod change;
+mod data;
 mod drain;
 mod games;
 mod mode;
 mod rules;
 mod stats;
 mod tournament;
+mod training;
 mod ui;
 
 use std::collections::BTreeMap;
@@ -21,6 +23,7 @@ pub(crate) use change::Update;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum, value_parser};
 use clap_complete::Shell;
+pub(crate) use data::Data;
 pub(crate) use drain::Drain;
 pub(crate) use games::GamesRun;
 pub(crate) use mode::{Mode, NewModes};
@@ -31,6 +34,7 @@ use ringrift_wire::run::{Hypotheses, Verdict};
 pub(crate) use rules::Rules;
 pub(crate) use stats::{Elo, Schedule, Stats, System, TestFlags};
 pub(crate) use tournament::{Tournament, TournamentRun};
+pub(crate) use training::{Cost, NewTraining, Training};
 pub(crate) use ui::Ui;
 
 use crate::activated::Activated;
@@ -162,6 +166,12 @@ pub(crate) enum Command {
     Tournament(Tournament),
     /// Print the games of a gauntlet or a tournament: chess as PGN, other games as JSON.
     Games(RunId),
+    /// Improve a model in a loop of play, training and judging.
+    #[command(subcommand)]
+    Training(Training),
+    /// Store files in the cluster, by their digests.
+    #[command(subcommand)]
+    Data(Data),
     /// Rate all players of runs and files together.
     Elo(Elo),
     /// Compute statistics, without a cluster.

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use ringrift_wire::manifest;
 use ringrift_wire::run::RunSpec;
+use ringrift_wire::training::StartTraining;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -78,6 +79,12 @@ impl RunFile {
         let (queue, spec) = manifest::run(&kind, spec).map_err(|error| error.to_string())?;
         Ok(Self { run_id: metadata.name, queue: Some(queue), spec })
     }
+}
+
+/// Reads the file of a Training.
+pub(crate) fn training(path: &Path) -> Result<StartTraining, Failure> {
+    let parse = |text: String| serde_saphyr::from_str(&text).map_err(|error| error.to_string());
+    text(path).and_then(parse).map_err(|cause| unreadable(path, &cause))
 }
 
 /// Reads the parameters of a Job's tasks: CSV with a header, or JSON lines.

@@ -10,6 +10,8 @@ mod completions;
 mod connection;
 mod contestant;
 mod crosstable;
+mod data;
+mod download;
 mod drain;
 mod elo;
 mod events;
@@ -43,6 +45,7 @@ mod submit;
 mod tasks;
 mod top;
 mod tournament;
+mod training;
 mod ui;
 mod wait;
 mod watch;
@@ -118,6 +121,8 @@ async fn carry_out(
         args::Command::Drain(drain) => drain::run(connection, &drain, json).await,
         args::Command::Undrain(node) => drain::undo(connection, &node.node_id, json).await,
         args::Command::Games(run) => games::run(connection, &run.run_id, json).await,
+        args::Command::Training(command) => training::run(connection, command, json).await,
+        args::Command::Data(command) => data::run(connection, command, json).await,
         args::Command::Elo(elo) => elo::run(connection, elo, json).await,
         args::Command::Stats(stats) => stats::run(stats, json),
         args::Command::Man { folder } => completions::write_manual(&folder),

@@ -13,10 +13,11 @@ use serde::{Deserialize, Serialize};
 
 pub use self::format::{
     FORMAT, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS,
-    in_first_format,
+    FORMAT_WITH_TRAINING, in_first_format,
 };
 pub use self::reply::{Refusal, Reply};
 use crate::access::AccessChange;
+use crate::data::DataChange;
 use crate::event::Incident;
 use crate::id::{CallerName, LockName, NodeId, Owner, QueueName, RunId, SessionId, Token, WorkId};
 use crate::mode::ModeChange;
@@ -28,6 +29,7 @@ use crate::queue::tenant::QueueSettings;
 use crate::run::change::RunChange;
 use crate::run::{Advance, GameResult, RunSpec};
 use crate::time::{Moment, Span};
+use crate::training::TrainingChange;
 
 /// One log entry: commands that are applied one after another at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -360,6 +362,16 @@ pub enum Command {
         /// The command.
         command: Box<Command>,
     },
+    /// Changes the catalog of blobs. Returns [`Reply::Done`].
+    ChangeData(DataChange),
+    /// Starts or changes a Training. Returns [`Reply::RunAccepted`] for a start, and else [`Reply::Done`].
+    ChangeTraining {
+        /// The Training.
+        training: RunId,
+        /// The change.
+        #[serde(with = "crate::by_name")]
+        change: TrainingChange,
+    },
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -416,7 +428,8 @@ impl Command {
             | Self::EnqueueArray { .. }
             | Self::SubmitRun { .. }
             | Self::SubmitOwnedRun { .. }
-            | Self::SubmitRunAfter { .. } => CommandClass::Brings,
+            | Self::SubmitRunAfter { .. }
+            | Self::ChangeTraining { change: TrainingChange::Start { .. }, .. } => CommandClass::Brings,
             Self::AdvanceRun { advance, .. } if advance.enqueue.is_empty() => CommandClass::Upkeep,
             Self::StepJob { most: 0, .. } => CommandClass::Upkeep,
             Self::AdvanceRun { .. } | Self::StepJob { .. } => CommandClass::Brings,
@@ -431,6 +444,7 @@ impl Command {
             | Self::DrainNode { .. }
             | Self::ChangeRun { .. }
             | Self::RecordIncident { .. }
+            | Self::ChangeTraining { .. }
             | Self::OpenSession => CommandClass::Begins,
             Self::Start { .. }
             | Self::Heartbeat { .. }
@@ -454,6 +468,8 @@ impl Command {
             | Self::ChangeMembers { .. }
             | Self::ChangeMode(_)
             | Self::ChangeAccess(_)
+            // A task ends only when its output is in the catalog.
+            | Self::ChangeData(_)
             | Self::RaiseFormat { .. } => CommandClass::Upkeep,
         }
     }

@@ -11,14 +11,16 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::access::AccessChange;
+use crate::data::BlobId;
 use crate::id::{NodeId, QueueName, RunId, WorkId};
 use crate::mode::{ModeChange, ModeState};
 use crate::queue::item::{Cause, Status};
 use crate::queue::tenant::QueueSettings;
-use crate::run::RunOutcome;
 use crate::run::change::RunChange;
 use crate::run::report::RunKind;
+use crate::run::{RunOutcome, Verdict};
 use crate::time::Moment;
+use crate::training::TrainingState;
 
 /// An event as it is kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -155,6 +157,15 @@ pub enum Event {
     },
     /// A token was made or withdrawn, a node got or lost its identity, or the gossip key rotates.
     AccessChanged(AccessChange),
+    /// A Training has come a step further.
+    OfTraining {
+        /// The Training.
+        training: RunId,
+        /// The generation, or the model of that number.
+        generation: u32,
+        /// The step.
+        news: TrainingNews,
+    },
 }
 
 /// A change on one node, outside of the replicated state.
@@ -181,111 +192,113 @@ pub enum Incident {
     },
 }
 
-/// The kind of an event. Consumers can filter by it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum EventKind {
-    /// [`Event::ItemDied`].
-    ItemDied,
-    /// [`Event::ItemEnded`].
-    ItemEnded,
-    /// [`Event::RunSubmitted`].
-    RunSubmitted,
-    /// [`Event::RunEnded`].
-    RunEnded,
-    /// [`Event::NodeGone`].
-    NodeGone,
-    /// [`Event::QueueSet`].
-    QueueSet,
-    /// [`Event::QueueRemoved`].
-    QueueRemoved,
-    /// [`Event::ArrayCancelled`].
-    ArrayCancelled,
-    /// [`Event::MembersChanged`].
-    MembersChanged,
-    /// [`Event::ClusterNamed`].
-    ClusterNamed,
-    /// [`Event::TermBegan`].
-    TermBegan,
-    /// [`Event::RunRetried`].
-    RunRetried,
-    /// [`Event::NodeDrained`].
-    NodeDrained,
-    /// [`Event::NodeResumed`].
-    NodeResumed,
-    /// [`Event::RunChanged`].
-    RunChanged,
-    /// [`Incident::SwimRecovered`].
-    SwimRecovered,
-    /// [`Incident::CheckoutUpdateBegan`].
-    CheckoutUpdateBegan,
-    /// [`Event::ModeChanged`].
-    ModeChanged,
-    /// [`Incident::ElectionReset`].
-    ElectionReset,
-    /// [`Incident::LeaderForced`].
-    LeaderForced,
-    /// [`Event::AccessChanged`].
-    AccessChanged,
+/// The progress of a Training in one generation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TrainingNews {
+    /// The Training was started, paused or resumed, or it is complete.
+    State(TrainingState),
+    /// All shards are there.
+    Played {
+        /// Their games.
+        games: u64,
+        /// Their positions.
+        positions: u64,
+    },
+    /// Shards were played again.
+    Replayed {
+        /// Those with the same digest.
+        same: u32,
+        /// Those with another one.
+        other: u32,
+    },
+    /// The training was submitted, with this manifest.
+    Began(BlobId),
+    /// This model is there.
+    Trained(BlobId),
+    /// The gate has a verdict.
+    Judged {
+        /// The champion of that time.
+        against: u32,
+        /// The verdict.
+        verdict: Verdict,
+    },
+    /// The champion stays.
+    NotPromoted,
+    /// This model is the champion.
+    Promoted(BlobId),
+    /// This older model is the champion again.
+    RolledBack(BlobId),
+    /// The model has met an older champion.
+    Rated {
+        /// That champion.
+        against: u32,
+        /// Pairs lost twice, lost and drawn, level, won and drawn, won twice.
+        pairs: [u32; 5],
+    },
+}
+
+macro_rules! kinds {
+    ($($kind:ident = $word:literal,)+) => {
+        /// The kind of an event. Consumers can filter by it.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum EventKind {
+            $(#[doc = concat!("`", $word, "`.")] $kind,)+
+        }
+
+        impl EventKind {
+            /// All kinds.
+            pub const ALL: [Self; [$($word),+].len()] = [$(Self::$kind),+];
+
+            /// The kind in lower-case words.
+            #[must_use]
+            pub const fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$kind => $word,)+
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    ItemDied = "item_died",
+    ItemEnded = "item_ended",
+    RunSubmitted = "run_submitted",
+    RunEnded = "run_ended",
+    NodeGone = "node_gone",
+    QueueSet = "queue_set",
+    QueueRemoved = "queue_removed",
+    ArrayCancelled = "array_cancelled",
+    MembersChanged = "members_changed",
+    ClusterNamed = "cluster_named",
+    TermBegan = "term_began",
+    RunRetried = "run_retried",
+    NodeDrained = "node_drained",
+    NodeResumed = "node_resumed",
+    RunChanged = "run_changed",
+    SwimRecovered = "swim_recovered",
+    CheckoutUpdateBegan = "checkout_update_began",
+    ModeChanged = "mode_changed",
+    ElectionReset = "election_reset",
+    LeaderForced = "leader_forced",
+    AccessChanged = "access_changed",
+    TrainingChanged = "training_changed",
+    SelfplayComplete = "selfplay_complete",
+    ShardsReplayed = "shards_replayed",
+    TrainingStarted = "training_started",
+    TrainingCompleted = "training_completed",
+    EvaluationCompleted = "evaluation_completed",
+    PromotionFailed = "promotion_failed",
+    ModelPromoted = "model_promoted",
+    ModelRolledBack = "model_rolled_back",
+    EloUpdated = "elo_updated",
 }
 
 impl EventKind {
-    /// All kinds.
-    pub const ALL: [Self; 21] = [
-        Self::ItemDied,
-        Self::ItemEnded,
-        Self::RunSubmitted,
-        Self::RunEnded,
-        Self::NodeGone,
-        Self::QueueSet,
-        Self::QueueRemoved,
-        Self::ArrayCancelled,
-        Self::MembersChanged,
-        Self::ClusterNamed,
-        Self::TermBegan,
-        Self::RunRetried,
-        Self::NodeDrained,
-        Self::NodeResumed,
-        Self::RunChanged,
-        Self::SwimRecovered,
-        Self::CheckoutUpdateBegan,
-        Self::ModeChanged,
-        Self::ElectionReset,
-        Self::LeaderForced,
-        Self::AccessChanged,
-    ];
-
-    /// The kind in lower-case words.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::ItemDied => "item_died",
-            Self::ItemEnded => "item_ended",
-            Self::RunSubmitted => "run_submitted",
-            Self::RunEnded => "run_ended",
-            Self::NodeGone => "node_gone",
-            Self::QueueSet => "queue_set",
-            Self::QueueRemoved => "queue_removed",
-            Self::ArrayCancelled => "array_cancelled",
-            Self::MembersChanged => "members_changed",
-            Self::ClusterNamed => "cluster_named",
-            Self::TermBegan => "term_began",
-            Self::RunRetried => "run_retried",
-            Self::NodeDrained => "node_drained",
-            Self::NodeResumed => "node_resumed",
-            Self::RunChanged => "run_changed",
-            Self::SwimRecovered => "swim_recovered",
-            Self::CheckoutUpdateBegan => "checkout_update_began",
-            Self::ModeChanged => "mode_changed",
-            Self::ElectionReset => "election_reset",
-            Self::LeaderForced => "leader_forced",
-            Self::AccessChanged => "access_changed",
-        }
-    }
-
-    /// The kind that these words name, if they name one.
+    /// The kind that these words name, in upper or lower case.
     #[must_use]
     pub fn named(words: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.as_str() == words)
+        Self::ALL.into_iter().find(|kind| kind.as_str().eq_ignore_ascii_case(words))
     }
 }
 
@@ -317,6 +330,18 @@ impl Event {
             Self::RunChanged { .. } => EventKind::RunChanged,
             Self::ModeChanged { .. } => EventKind::ModeChanged,
             Self::AccessChanged(_) => EventKind::AccessChanged,
+            Self::OfTraining { news, training: _, generation: _ } => match news {
+                TrainingNews::State(_) => EventKind::TrainingChanged,
+                TrainingNews::Played { .. } => EventKind::SelfplayComplete,
+                TrainingNews::Replayed { .. } => EventKind::ShardsReplayed,
+                TrainingNews::Began(_) => EventKind::TrainingStarted,
+                TrainingNews::Trained(_) => EventKind::TrainingCompleted,
+                TrainingNews::Judged { .. } => EventKind::EvaluationCompleted,
+                TrainingNews::NotPromoted => EventKind::PromotionFailed,
+                TrainingNews::Promoted(_) => EventKind::ModelPromoted,
+                TrainingNews::RolledBack(_) => EventKind::ModelRolledBack,
+                TrainingNews::Rated { .. } => EventKind::EloUpdated,
+            },
             Self::OnNode { incident, node: _ } => match incident {
                 Incident::ElectionReset => EventKind::ElectionReset,
                 Incident::LeaderForced { .. } => EventKind::LeaderForced,

@@ -4,8 +4,8 @@
 //! async runtime. It is `no_std`, so such code does not even compile. Time, randomness and identity are
 //! arguments. The agent and the simulator run the same code.
 //!
-//! Reading order: [`time`], [`id`], [`limits`], [`queue`] (work items, claims, locks), [`run`]
-//! (what a Job, Gauntlet or Tournament is inside the agents), [`mode`] (the protocols), [`access`] (tokens and
+//! Reading order: [`time`], [`id`], [`limits`], [`queue`] (work items, claims, locks), [`data`] (files by digest), [`run`]
+//! (what a Job, Gauntlet or Tournament is inside the agents), [`training`] (the loop of runs that improves a model), [`mode`] (the protocols), [`access`] (tokens and
 //! identities), [`command`] (what may be asked of the
 //! machine), [`event`] (what others react to), [`machine`] (the one replicated state machine over
 //! them), [`plan`] (planners). Each of them uses only those before it.
@@ -21,6 +21,7 @@ mod by_name;
 pub mod check;
 pub mod command;
 pub mod cow_map;
+pub mod data;
 pub mod event;
 mod fnv;
 pub mod id;
@@ -31,3 +32,4 @@ pub mod plan;
 pub mod queue;
 pub mod run;
 pub mod time;
+pub mod training;

@@ -194,6 +194,32 @@ pub const PARAMETERS_BYTES_MAX: usize = 512 * 1024;
 /// Arguments and environment entries of one task, each.
 pub const TASK_WORDS_MAX: usize = 256;
 
+/// Blobs of the catalog. The digests of all of them fit into one request of a node.
+pub const BLOBS_MAX: usize = 100_000;
+/// Nodes that must have a blob before its task counts as done. So no single machine takes games with it.
+pub const COPIES_MIN: usize = 2;
+/// Holders that the catalog names for one blob. Further nodes may have a copy, and are not asked for it.
+pub const HOLDERS_MAX: usize = 8;
+/// A blob that no run, Training or name needs is kept for this time. Its task has yet to report it.
+pub const BLOB_GRACE: Span = Span::seconds(600);
+/// Trainings that are kept. They stay until a person forgets them.
+pub const TRAININGS_MAX: usize = 100;
+/// Generations of one Training. Each keeps a record of about 500 bytes.
+pub const GENERATIONS_MAX: u32 = 10_000;
+/// Outputs of one Job, and shards in the runs that one Training keeps. One of them must not fill the catalog.
+pub const OUTPUTS_MAX: u32 = 50_000;
+/// Shards of older generations in a window, for the same reason.
+pub const WINDOW_SHARDS_MAX: usize = 50_000;
+/// Generations that may be played beyond the last verdict. More would fill the disks with games of an old champion.
+pub const GENERATIONS_AHEAD_MAX: u32 = 64;
+/// A Training keeps the runs of so many generations, for their output and their games. It keeps as many models that were
+/// never champion.
+pub const GENERATIONS_RECENT: u32 = 16;
+/// Changes of the champion by hand in one Training. Each stays in its history.
+pub const CROWNS_BY_HAND_MAX: usize = 1_000;
+/// A Training tries a failed run again after this time.
+pub const TRAINING_RETRY_PAUSE: Span = Span::seconds(1_800);
+
 /// Raft ids of removed members, which must not return. One a day fills this in more than a century.
 pub const MEMBERS_RETIRED_MAX: usize = 65_536;
 

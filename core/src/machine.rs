@@ -9,6 +9,7 @@
 //! command costs O(log n) for each item that it touches, and touches a bounded number of them.
 
 mod callers;
+mod data;
 mod door;
 mod events;
 mod items;
@@ -17,6 +18,7 @@ mod places;
 mod query;
 mod runs;
 mod state;
+mod trainings;
 mod waits;
 mod wanted;
 mod why;
@@ -205,6 +207,8 @@ impl Machine {
             }
             Command::ChangeMode(change) => Ok(self.change_mode(*change)),
             Command::ChangeAccess(change) => self.change_access(change),
+            Command::ChangeData(change) => self.change_data(change),
+            Command::ChangeTraining { training, change } => self.change_training(training, change),
             Command::By { caller, command } => self.carry_out_for(caller, command, expired, grants),
             Command::RaiseFormat { format } => Ok(self.raise_format(*format)),
         }

@@ -22,6 +22,7 @@ mod gauntlet;
 mod job;
 mod pairs;
 mod tournament;
+pub mod training;
 
 #[cfg(test)]
 pub(crate) mod tests;

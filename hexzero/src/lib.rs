@@ -15,5 +15,6 @@ pub mod play;
 pub mod solve;
 pub mod train;
 
+pub mod human;
 pub mod json;
 pub mod pair;

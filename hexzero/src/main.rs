@@ -10,17 +10,19 @@ use std::{env, fs};
 use hexzero::net::Net;
 use hexzero::pair::Runner;
 use hexzero::play::{self, Shard};
-use hexzero::solve;
 use hexzero::train::{Checkpoint, examine};
+use hexzero::{human, solve};
 
 /// The newest positions of a window. `train` measures the loss on them before it learns.
 const HOLDOUT_POSITIONS: usize = 4_096;
 const USAGE: &str = "the commands are:
   hexzero init  --seed S --out FILE
   hexzero play  --model FILE --seed S --games N --out FILE
-  hexzero train --model FILE --window FILE... --out FILE
+  hexzero train --model FILE --window LIST --samples N --out FILE
   hexzero solve --model FILE --positions N --seed S
-  hexzero pair";
+  hexzero human --model FILE
+  hexzero pair
+LIST is a file with the path of one shard a line. The variable RINGRIFT_SEED stands for a missing --seed, and so on.";
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
@@ -47,7 +49,7 @@ fn run(command: &str, flags: &Flags) -> Outcome<()> {
         }
         "play" => {
             let shard = play::play(
-                &net(flags.one("--model")?)?,
+                &net(&flags.one("--model")?)?,
                 flags.number("--seed")?,
                 flags.number("--games")?,
             );
@@ -58,13 +60,20 @@ fn run(command: &str, flags: &Flags) -> Outcome<()> {
         }
         "train" => train(flags)?,
         "solve" => {
-            let net = net(flags.one("--model")?)?;
+            let net = net(&flags.one("--model")?)?;
             let questions = solve::questions(flags.number("--positions")?, flags.number("--seed")?);
             let ([alone, searched], positions) =
                 (solve::right_answers(&net, &questions), questions.len());
             format!(
                 r#"{{"positions":{positions},"right_without_search":{alone},"right_with_search":{searched}}}"#
             )
+        }
+        "human" => {
+            return Ok(human::play(
+                &net(&flags.one("--model")?)?,
+                io::stdin().lock(),
+                io::stdout(),
+            )?);
         }
         "pair" => return serve_pairs(),
         _ => return Err(USAGE.into()),
@@ -74,16 +83,19 @@ fn run(command: &str, flags: &Flags) -> Outcome<()> {
 
 /// The file of a net has its optimiser too, so training goes on as if it had never stopped.
 fn train(flags: &Flags) -> Outcome<String> {
-    let mut state = read(flags.one("--model")?, Checkpoint::from_bytes)?;
-    let shards = flags.all("--window")?.iter().map(|file| read(file, Shard::from_bytes));
-    let samples = play::join(shards.collect::<Result<_, _>>()?);
+    let (mut state, list) =
+        (read(&flags.one("--model")?, Checkpoint::from_bytes)?, flags.one("--window")?);
+    let mut samples = Vec::new();
+    for file in read(&list, |bytes| String::from_utf8(bytes.to_vec()).ok())?.lines() {
+        samples.extend(read(file, Shard::from_bytes)?.samples);
+    }
     if samples.is_empty() {
         return Err("the window has no positions".into());
     }
     let (holdout, _) =
         examine(&state.weights, &samples[samples.len().saturating_sub(HOLDOUT_POSITIONS)..]);
-    let [loss, holdout] =
-        [state.train(&samples), holdout].map(|[moves, value]| (moves + value) * 1e6);
+    let [loss, holdout] = [state.train(&samples, flags.number("--samples")?), holdout]
+        .map(|[moves, value]| (moves + value) * 1e6);
     flags.write(&state.to_bytes())?;
     Ok(format!(
         r#"{{"steps":{},"loss_ppm":{loss:.0},"holdout_loss_ppm":{holdout:.0}}}"#,
@@ -111,31 +123,27 @@ fn read<T>(file: &str, from_bytes: fn(&[u8]) -> Option<T>) -> Result<T, String> 
     from_bytes(&bytes).ok_or_else(|| format!("{file} is damaged, or a file of another kind"))
 }
 
-/// The words after each flag.
-struct Flags(BTreeMap<String, Vec<String>>);
+/// The word after each flag.
+struct Flags(BTreeMap<String, String>);
 
 impl Flags {
-    fn new(words: impl Iterator<Item = String>) -> Self {
-        let (mut flags, mut name) = (BTreeMap::<_, Vec<_>>::new(), String::new());
-        for word in words {
-            if word.starts_with("--") {
-                name = word;
-            } else {
-                flags.entry(name.clone()).or_default().push(word);
-            }
-        }
-        Self(flags)
+    fn new(mut words: impl Iterator<Item = String>) -> Self {
+        Self(
+            std::iter::from_fn(|| Some((words.next()?, words.next().unwrap_or_default())))
+                .collect(),
+        )
     }
 
-    fn all(&self, name: &str) -> Outcome<&[String]> {
-        Ok(self.0.get(name).ok_or_else(|| format!("{name} is missing; {USAGE}"))?)
-    }
-
-    fn one(&self, name: &str) -> Outcome<&str> {
-        match self.all(name)? {
-            [word] => Ok(word),
-            words => Err(format!("{name} takes one value, not {}", words.len()).into()),
-        }
+    /// The value of a flag, or that of the variable by which a Training gives it.
+    #[expect(clippy::disallowed_methods, reason = "the variables are the contract with a Training")]
+    fn one(&self, name: &str) -> Outcome<String> {
+        let variable = || env::var(name.replace("--", "RINGRIFT_").to_uppercase()).ok();
+        Ok(self
+            .0
+            .get(name)
+            .cloned()
+            .or_else(variable)
+            .ok_or_else(|| format!("{name} is missing; {USAGE}"))?)
     }
 
     fn number<T: FromStr<Err: Error>>(&self, name: &str) -> Outcome<T> {
@@ -147,7 +155,7 @@ impl Flags {
     fn write(&self, bytes: &[u8]) -> Outcome<()> {
         let file = self.one("--out")?;
         let part = format!("{file}.{}.part", std::process::id());
-        let written = fs::write(&part, bytes).and_then(|()| fs::rename(&part, file));
+        let written = fs::write(&part, bytes).and_then(|()| fs::rename(&part, &file));
         Ok(written.map_err(|error| format!("cannot write {file}: {error}"))?)
     }
 }

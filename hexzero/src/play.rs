@@ -63,12 +63,6 @@ fn game(net: &Net, seed: u64) -> Vec<Sample> {
     samples
 }
 
-/// The positions of a window, in one order whatever shard came in first.
-pub fn join(mut shards: Vec<Shard>) -> Vec<Sample> {
-    shards.sort_by_key(|shard| shard.seed);
-    shards.into_iter().flat_map(|shard| shard.samples).collect()
-}
-
 impl Shard {
     /// The number of moves of each game.
     pub fn lengths(&self) -> impl Iterator<Item = usize> {

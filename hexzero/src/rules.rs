@@ -6,7 +6,7 @@
 use crate::random::Random;
 
 /// Cells in a row. At most 8, since a board has 64 bits.
-pub const SIDE: usize = 7;
+pub const SIDE: usize = if cfg!(feature = "five") { 5 } else { 7 };
 /// Cells of the board.
 pub const CELLS: usize = SIDE * SIDE;
 

@@ -41,9 +41,9 @@ impl Checkpoint {
         Self { weights, steps: 0, mean: zero.clone(), square: zero, random: Random::new(seed) }
     }
 
-    /// Draws as many samples as the window has, and makes a step after each batch.
-    pub fn train(&mut self, window: &[Sample]) -> Loss {
-        let steps = window.len().div_ceil(BATCH);
+    /// Draws so many samples from the window, and makes a step after each batch.
+    pub fn train(&mut self, window: &[Sample], samples: usize) -> Loss {
+        let steps = samples.div_ceil(BATCH);
         let mut loss = [0.0; 2];
         for _ in 0..steps {
             let batch: Vec<Sample> = (0..BATCH).map(|_| self.draw(window)).collect();
@@ -199,7 +199,7 @@ fn dot<const N: usize>(left: &[f32; N], right: &[f32; N]) -> f32 {
 mod tests {
     use super::*;
     use crate::net::Net;
-    use crate::play::{Shard, join, play};
+    use crate::play::{Shard, play};
 
     /// The hash of the net of the test below. Another processor or compiler must not change it.
     const DIGEST: u64 = 0xaab2_8422_826f_590c;
@@ -212,15 +212,15 @@ mod tests {
     fn equal_seeds_give_equal_bits() {
         let mut state = Checkpoint::random(1);
         let net = Net::new(&state.weights);
-        let shards = [play(&net, 107, 13), play(&net, 100, 7)];
+        let shards = [play(&net, 100, 7), play(&net, 107, 13)];
         let read = shards.iter().filter_map(|shard| Shard::from_bytes(&shard.to_bytes()));
-        let window = join(read.collect());
+        let window: Vec<_> = read.flat_map(|shard| shard.samples).collect();
         assert_eq!(window, play(&net, 100, 20).samples);
 
-        state.train(&window);
+        state.train(&window, window.len());
         let mut resumed = Checkpoint::from_bytes(&state.to_bytes()).expect("a checkpoint");
-        state.train(&window);
-        resumed.train(&window);
+        state.train(&window, window.len());
+        resumed.train(&window, window.len());
         assert_eq!(resumed, state);
         assert_eq!(digest(&state.to_bytes()), DIGEST);
     }
@@ -229,7 +229,7 @@ mod tests {
     fn integers_play_what_floating_point_has_learnt() {
         let mut state = Checkpoint::random(1);
         let window = play(&Net::new(&state.weights), 1, 20).samples;
-        (0..20).for_each(|_| _ = state.train(&window));
+        (0..20).for_each(|_| _ = state.train(&window, window.len()));
         let net = Net::new(&state.weights);
         let misses = window.iter().map(|s| net.evaluate(s.position).value - s.value);
         let loss = misses.map(|miss| miss * miss).sum::<f32>() / window.len() as f32;

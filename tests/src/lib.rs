@@ -4,6 +4,7 @@
 pub mod agents;
 pub mod apiserver;
 pub mod cluster;
+pub mod demo;
 pub mod documents;
 pub mod evidence;
 pub mod program;

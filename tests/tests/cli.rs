@@ -3,6 +3,8 @@
 
 #[path = "cli/any_game.rs"]
 mod any_game;
+#[path = "cli/data.rs"]
+mod data;
 #[path = "cli/programs.rs"]
 mod programs;
 #[path = "cli/terminal.rs"]

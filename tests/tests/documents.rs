@@ -20,6 +20,8 @@ const DOCUMENTS: &[&str] = &[
     "docs/guide.md",
     "docs/ratings.md",
     "docs/games.md",
+    "docs/data.md",
+    "docs/training.md",
     "docs/http.md",
     "docs/events.md",
     "clients/python/README.md",

@@ -8,6 +8,7 @@ pub mod access;
 pub mod admin;
 pub mod any_game;
 pub mod backup;
+pub mod data;
 pub mod event;
 pub mod job;
 pub mod lock;
@@ -25,6 +26,7 @@ pub mod stream;
 pub mod task;
 pub mod tenancy;
 mod texts;
+pub mod training;
 mod word;
 pub mod work;
 

@@ -302,6 +302,8 @@ fn items_of(command: &Command) -> usize {
         | Command::ChangeMembers { .. }
         | Command::ChangeMode(_)
         | Command::ChangeAccess(_)
+        | Command::ChangeData(_)
+        | Command::ChangeTraining { .. }
         | Command::RaiseFormat { .. }
         | Command::Tick => 1,
     }

@@ -12,6 +12,7 @@ use ringrift_wire::run::{Phase, RunKind, Verdict};
 use ringrift_wire::work::{DeathCause, ItemStatus};
 use serde_json::{Value, json};
 
+use super::training::of_news;
 use super::unix_seconds;
 
 /// Version of every kind's data; a kind whose data changes gets one of its own.
@@ -119,6 +120,7 @@ fn data(machine: &Machine, event: &Event) -> Value {
         Event::OnNode { node, incident } => on_node(node.as_str(), incident),
         Event::ModeChanged { state, change } => mode_changed(*state, *change),
         Event::AccessChanged(change) => super::access::event(change),
+        Event::OfTraining { training, generation, news } => of_news(training, *generation, *news),
         Event::RunRetried { run, tasks } => json!({ "run_id": run.to_string(), "tasks": tasks }),
     }
 }

@@ -66,7 +66,7 @@ pub(crate) fn put_into_pool(spec: &mut core::RunSpec, name: &str) -> Result<(), 
     Ok(())
 }
 
-fn job_spec(job: wire::JobSpec) -> Result<core::JobSpec, Failure> {
+pub(super) fn job_spec(job: wire::JobSpec) -> Result<core::JobSpec, Failure> {
     let wire::JobSpec {
         argv,
         env,
@@ -143,7 +143,7 @@ fn tournament_spec(
     })
 }
 
-fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<core::Play, Failure> {
+pub(super) fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<core::Play, Failure> {
     let wire::Play {
         seed,
         opening_plies,
@@ -191,7 +191,7 @@ fn positions(texts: &[String]) -> Result<Openings, Failure> {
     Ok(Openings::Book(book::distinct(positions).into()))
 }
 
-fn stop_of(stop: wire::Stop) -> core::Stop {
+pub(super) fn stop_of(stop: wire::Stop) -> core::Stop {
     let wire::Stop {
         pairs_min,
         pairs_max,

@@ -22,7 +22,8 @@ const BODY_PATIENCE: Duration = Duration::from_secs(30);
 
 /// Bound of the body of a request to this path.
 pub(crate) fn bytes_max(path: &str) -> usize {
-    let is_batch = matches!(path, "/work/add_batch" | "/work/complete_batch" | "/swim/call");
+    let is_batch = matches!(path, "/work/add_batch" | "/work/complete_batch" | "/swim/call")
+        || path.ends_with("/data/compare");
     if is_batch { BATCH_BODY_BYTES_MAX } else { BODY_BYTES_MAX }
 }
 

@@ -25,6 +25,11 @@ const VIEWS: &[&str] = &[
     "GET /work/arrays/{array_id}",
     "GET /owned_runs",
     "GET /pools",
+    "GET /data",
+    "GET /data/{digest}",
+    "GET /data/{digest}/content",
+    "GET /trainings",
+    "GET /trainings/{training_id}",
     "GET /api/jobs",
     "GET /api/jobs/{job_id}",
     "GET /tournament/status",
@@ -54,6 +59,13 @@ const SUBMITS_IN_QUEUE: &[&str] = &[
 ];
 const SUBMITS: &[&str] = &[
     "POST /runs/{run_id}/disown",
+    "POST /data",
+    "PUT /data/{digest}/name",
+    "POST /data/{digest}/sync",
+    "POST /trainings",
+    "DELETE /trainings/{training_id}",
+    "POST /trainings/{training_id}/orders",
+    "POST /trainings/{training_id}/match",
     "POST /work/cancel_array",
     "POST /work/redrive_dead",
     "POST /gauntlet/quick-eval",
@@ -94,9 +106,15 @@ const BETWEEN_AGENTS: &[&str] = &[
     "POST /gossip/facts",
     "GET /relay/stream/{node_id}",
     "POST /nodes/{node_id}/incidents",
+    "GET /data/{digest}/blocks",
+    "GET /data/{digest}/blocks/{number}",
+    "POST /nodes/{node_id}/data",
+    "POST /nodes/{node_id}/data/compare",
     "GET /ca/keys",
     "POST /ca/renew",
 ];
+/// Nodes use these, as people do. Runners of pools have no data.
+const DATA_OF_NODES: &[&str] = &["GET /data/{digest}", "POST /data/{digest}/sync"];
 /// A stream would outlive the token that opened it.
 const OF_SECRET: &[&str] = &["GET /work/stream", "POST /tokens/check"];
 const JOINS: &[&str] = &["POST /ca/identities"];
@@ -111,7 +129,7 @@ pub(super) fn allows(caller: &Principal, route: &str) -> bool {
             &[VIEWS_IN_QUEUE, VIEWS, SUBMITS_IN_QUEUE, SUBMITS, SESSIONS, LOCKS]
         }
         (Role::Work, _) => &[WORK, SESSIONS, LOCKS],
-        (Role::Node, _) => &[WORK, SESSIONS, OF_NODES, BETWEEN_AGENTS],
+        (Role::Node, _) => &[WORK, SESSIONS, OF_NODES, BETWEEN_AGENTS, DATA_OF_NODES],
         (Role::Runner, _) => &[WORK, SESSIONS, OF_NODES, OF_RUNNERS],
         (Role::Join, _) => &[JOINS],
         (Role::Operate, _) => {

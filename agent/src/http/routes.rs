@@ -13,9 +13,9 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter, UtoipaMethodRouterE
 use utoipa_axum::routes;
 
 use super::{
-    Doors, access, admin, auth, backup, claims, cluster, election, events, forward, gauntlet,
+    Doors, access, admin, auth, backup, claims, cluster, data, election, events, forward, gauntlet,
     gossip, health, jobs, locks, login, logs, members, metrics, modes, pages, pools, queue, raft,
-    relay, runs, sessions, status, stream, swim, tasks, tenancy, tournament, work,
+    relay, runs, sessions, status, stream, swim, tasks, tenancy, tournament, trainings, work,
 };
 
 type Methods = UtoipaMethodRouter<Doors>;
@@ -126,11 +126,31 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(cluster::remove))))
         .routes(t.guarded(routes!(cluster::snapshot)))
         .routes(t.guarded(routes!(backup::take)))
+        .merge(data_and_trainings(&t))
         .merge(files_of_attempts(&t))
         .merge(views_of_runs(&t))
         .merge(between_agents(&t))
         .merge(modes_and_elections(&t))
         .merge(tokens_and_identities(&t))
+}
+
+/// The leader has the catalog, and each agent its own blobs.
+fn data_and_trainings(t: &RouteTable) -> OpenApiRouter<Doors> {
+    OpenApiRouter::new()
+        .routes(t.guarded(routes!(data::upload)))
+        .routes(t.guarded(t.leader(routes!(data::list))))
+        .routes(t.guarded(t.leader(routes!(data::show))))
+        .routes(t.guarded(t.leader(routes!(data::name))))
+        .routes(t.guarded(routes!(data::content)))
+        .routes(t.guarded(routes!(data::sync)))
+        .routes(t.guarded(routes!(data::blocks)))
+        .routes(t.guarded(routes!(data::block)))
+        .routes(t.guarded(t.leader(routes!(data::report))))
+        .routes(t.guarded(t.leader(routes!(data::compare))))
+        .routes(t.guarded(t.leader(routes!(trainings::start, trainings::list))))
+        .routes(t.guarded(t.leader(routes!(trainings::show, trainings::forget))))
+        .routes(t.guarded(t.leader(routes!(trainings::order))))
+        .routes(t.guarded(t.leader(routes!(trainings::play_match))))
 }
 
 fn modes_and_elections(t: &RouteTable) -> OpenApiRouter<Doors> {

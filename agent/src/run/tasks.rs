@@ -16,6 +16,7 @@ use crate::http::Doors;
 use crate::identity::OwnIdentity;
 use crate::incidents::report_recoveries;
 use crate::keys;
+use crate::leader;
 use crate::modes;
 
 /// The worker ends within 15 s by its own promise; a hung one must not keep the agent.
@@ -162,7 +163,8 @@ impl Tasks {
 }
 
 /// Tells gossip the cluster's name once it is known, keeps gossip's generation and the addresses of other agents on
-/// disk, follows changes of the secret, the keys and the modes, shares the facts of this node, and reports recoveries of SWIM.
+/// disk, follows changes of the secret, the keys and the modes, shares the facts of this node, reports recoveries of SWIM,
+/// and looks after data and Trainings.
 pub(super) async fn keep(
     doors: Doors,
     data_dir: Arc<DataDir>,
@@ -225,7 +227,9 @@ pub(super) async fn keep(
             keep_secret,
             facts,
             recoveries,
-            modes
+            modes,
+            doors.port.data.keep_disk_and_catalog_equal(),
+            leader::keep_data_and_trainings(doors.requests.consensus.as_ref(), &doors.port.data)
         )
     };
     tokio::select! {

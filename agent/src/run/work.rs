@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_client::Client;
@@ -17,6 +18,7 @@ use super::RunError;
 use super::tasks::{Part, Stops, Tasks};
 use crate::capacity::Offer;
 use crate::config::{Config, own_address};
+use crate::data::Data;
 use crate::gpus;
 use crate::ssh::SshMachines;
 
@@ -62,6 +64,7 @@ impl Work {
             task_user: config.task_user.clone(),
             gpu_tasks,
             pod: None,
+            data: None,
         };
         let offer = Offer {
             node_id: node_id.clone(),
@@ -88,8 +91,9 @@ impl Work {
     }
 
     /// Starts the parts.
-    pub(super) fn begin(self, tasks: &mut Tasks, stops: &Stops) {
-        let Self { worker, offer, machines, clock } = self;
+    pub(super) fn begin(self, tasks: &mut Tasks, stops: &Stops, data: Data) {
+        let Self { mut worker, offer, machines, clock } = self;
+        worker.data = Some(Arc::new(data));
         let working =
             ringrift_worker::run(worker, offer.client.clone(), clock, stops.worker.clone());
         tasks.spawn(Part::Worker, async { Ok(working.await?) });

@@ -120,6 +120,12 @@ impl DataDir {
         self.path.join("spool")
     }
 
+    /// The directory for data by digest.
+    #[must_use]
+    pub fn data(&self) -> PathBuf {
+        self.path.join("data")
+    }
+
     /// The folder into which people put the secrets of tasks.
     #[must_use]
     pub fn secrets(&self) -> PathBuf {

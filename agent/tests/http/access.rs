@@ -71,6 +71,8 @@ async fn each_role_is_refused_all_changes_but_its_own() {
                 "/gauntlet",
                 "/tournament",
                 "/api/jobs",
+                "/data",
+                "/trainings",
             ],
         ),
     ];

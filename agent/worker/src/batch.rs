@@ -13,6 +13,7 @@ use ringrift_leash::BATCH_TIME_MAX;
 use ringrift_wire::work::WorkItem;
 use tokio::sync::oneshot;
 
+use super::data;
 use super::lease::Holding;
 use super::process::{self, BatchResult, Finished, Underway};
 use super::report::Reporter;
@@ -91,8 +92,8 @@ pub(super) async fn run(
     // A folder or a secret may be on a slow drive. That time must not count for other tasks.
     let is_late = || reporter.now().saturating_sub(begun) > BATCH_TIME_MAX;
     let mut ready = Vec::with_capacity(items.len());
-    for (item, held) in items {
-        if held.holding.cause().is_some() || is_late() {
+    for (mut item, held) in items {
+        if held.holding.cause().is_some() || is_late() || data::is_used(&mut item.config) {
             held.leave(|place| AfterBatch::NotBegun(item, place));
             continue;
         }

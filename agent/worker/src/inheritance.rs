@@ -80,6 +80,7 @@ impl Worker {
             tracing::info!(%work_id, "going on with a program of the agent before");
         }
         self.inheritance.claim_folder(note.scratch.as_ref());
+        self.inheritance.claim_folder(note.outputs.as_ref().map(|outputs| &outputs.folder));
         let now = self.clock.since_boot();
         // The leash knows how long the lease certainly holds, and keeps to that until the next heartbeat is accepted.
         let until = now.saturating_add(self.timing.lease());

@@ -9,6 +9,7 @@
 mod batch;
 mod claim;
 mod completions;
+mod data;
 mod folders;
 mod games;
 #[cfg(test)]
@@ -42,6 +43,7 @@ use std::time::Duration;
 
 use batch::BatchItem;
 use claim::{Claims, SentClaim, open_session};
+pub use data::{InputError, TaskData};
 use folders::Folders;
 pub use gpus::GpuTask;
 use inheritance::Inheritance;
@@ -110,6 +112,8 @@ pub struct WorkerConfig {
     pub gpu_tasks: mpsc::Sender<GpuTask>,
     /// The settings of a runner in a pod; `None` in an agent.
     pub pod: Option<PodConfig>,
+    /// The blobs of this node; `None` if it keeps none.
+    pub data: Option<Arc<dyn TaskData>>,
 }
 
 /// The settings of a worker in a pod of its user's image. Such a worker also logs the end of each task's output, since its files

@@ -8,6 +8,8 @@ use ringrift_core::id::WorkId;
 use ringrift_core::queue::failure::FailureKind;
 use serde::{Deserialize, Serialize};
 
+use crate::data::Outputs;
+
 /// Its leash keeps the note and gives it back. A later version may read it, so fields are only added.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Note {
@@ -32,6 +34,9 @@ pub(super) struct Note {
     /// The names of its secrets.
     #[serde(default)]
     pub(super) secrets: BTreeSet<String>,
+    /// The files that it must write.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) outputs: Option<Outputs>,
 }
 
 #[cfg(test)]
@@ -53,6 +58,7 @@ mod tests {
             scratch: Some("/spool/attempts/w42".into()),
             is_persistent: false,
             secrets: BTreeSet::new(),
+            outputs: None,
             retry_on: BTreeSet::new(),
         };
         assert_eq!(serde_json::from_str::<Note>(text).unwrap(), note);

@@ -4,6 +4,7 @@
 //! w42.1.log                output of the first attempt of w42: see [`logs`]
 //! w42@0.3.1042.7.result    its result under that token, until it was taken
 //! attempts/w42@0.3.1042.7/ temporary folder of a running attempt
+//! attempts/w42@0.3.1042.7+out/ the files that it must write
 //! leashes.sock             where programs of an earlier agent find this one
 //! trash/                   such directories, until they are removed
 //! ```
@@ -116,6 +117,11 @@ impl Spool {
     /// No two attempts have the same, also if the program of an earlier agent still runs.
     pub(super) fn attempt_directory(&self, work_id: WorkId, token: &str) -> PathBuf {
         self.root.join("attempts").join(format!("{work_id}@{token}"))
+    }
+
+    /// The folder for the files that an attempt must write.
+    pub(super) fn output_directory(&self, work_id: WorkId, token: &str) -> PathBuf {
+        self.attempt_directory(work_id, &format!("{token}+out"))
     }
 
     /// The trash for the directories of ended attempts.

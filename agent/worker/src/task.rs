@@ -1,9 +1,13 @@
 //! Handles one item: from its config to an attempt, and from the attempt's end to a report.
 
+mod prepare;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use prepare::prepare;
 use ringrift_core::id::WorkId;
 use ringrift_core::limits;
 use ringrift_core::queue::capability;
@@ -13,6 +17,7 @@ use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 use serde::Deserialize as _;
 
+use super::data::{Outputs, TaskData};
 use super::folders::Folders;
 use super::games;
 use super::gpus::{self, GpuTasks};
@@ -46,6 +51,7 @@ pub(super) struct Runners {
     user: Option<OtherUser>,
     gpu_tasks: GpuTasks,
     pod: Option<PodConfig>,
+    data: Option<Arc<dyn TaskData>>,
 }
 
 impl Runners {
@@ -79,6 +85,7 @@ impl Runners {
             user,
             gpu_tasks,
             pod,
+            data: config.data.clone(),
         }
     }
 
@@ -92,6 +99,11 @@ impl Runners {
         capabilities
     }
 
+    /// Removes the folder of an attempt's outputs.
+    async fn clear(&self, outputs: Option<Outputs>) {
+        self.spool.clear(outputs.into_iter().map(|outputs| outputs.folder).collect()).await;
+    }
+
     /// The work types that this node can run.
     pub(super) fn work_types(&self) -> BTreeSet<String> {
         let pair = self.match_program.as_ref().map(|_found| PAIR);
@@ -103,7 +115,7 @@ impl Runners {
         &self,
         work_id: WorkId,
         token: &str,
-        item: &work::WorkItem,
+        (item, outputs): (&work::WorkItem, &Option<Outputs>),
         now: Duration,
     ) -> Result<Attempt, String> {
         let timeout = Duration::try_from_secs_f64(item.timeout_seconds)
@@ -157,6 +169,7 @@ impl Runners {
             is_persistent: reply.is_some(),
             retry_on,
             secrets: secrets::names(&env),
+            outputs: outputs.clone(),
         };
         let (memory_mib, cpu_milli) = (item.memory_mib, milli(item.cpu));
         let is_awaited = reserves(item);
@@ -294,10 +307,11 @@ async fn run_in_slot(
             has_begun = reporter.start(work_id, &holding) => has_begun,
             cause = holding.stopped() => {
                 give_up(work_id, &holding, cause, reporter).await;
-                return ItemEnd::Settled;
+                false
             }
         };
         if !has_begun {
+            runners.clear(prepared.outputs).await;
             return ItemEnd::Settled;
         }
     }
@@ -310,6 +324,7 @@ pub(super) struct Prepared {
     pub(super) item: work::WorkItem,
     pub(super) attempt: Attempt,
     secrets: TaskSecrets,
+    outputs: Option<Outputs>,
 }
 
 /// Runs an attempt, or goes on with one that a batch has begun, and reports it.
@@ -320,7 +335,7 @@ pub(super) async fn run(
     holding: Holding,
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
-    let Prepared { work_id, item, attempt, secrets: _ } = &mut prepared;
+    let Prepared { work_id, item, attempt, secrets: _, outputs: _ } = &mut prepared;
     tracing::debug!(%work_id, work_type = item.work_type, "attempt started");
     let deadline = holding.deadline(reporter.timing());
     let on_gpu = runners.gpu_tasks.begin(item);
@@ -345,7 +360,7 @@ pub(super) async fn run(
 
 /// Reports the end of an attempt that this agent has begun.
 pub(super) async fn report(
-    Prepared { work_id, item, attempt, secrets }: Prepared,
+    Prepared { work_id, item, attempt, secrets, outputs }: Prepared,
     mut finished: Finished,
     holding: Holding,
     (runners, reporter): (&Runners, &Reporter),
@@ -355,47 +370,18 @@ pub(super) async fn report(
         && !runners.folders.has(folder).await
     {
         // It has gone since the last look.
+        runners.clear(outputs).await;
         return leave_to_others(work_id, folder, &holding, (runners, reporter)).await;
     }
-    conclude(work_id, item.work_type == PAIR, &holding, &attempt, finished, (runners, reporter))
-        .await
-}
-
-/// Creates the attempt with its secrets. If this node cannot run it, the cluster has been told.
-pub(super) async fn prepare(
-    work_id: WorkId,
-    item: work::WorkItem,
-    now: Duration,
-    holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
-) -> Result<Prepared, ItemEnd> {
-    let mut attempt = match runners.attempt(work_id, holding.token(), &item, now) {
-        Ok(attempt) => attempt,
-        Err(fault) => {
-            reporter.fail(work_id, holding, &fault, false).await;
-            return Err(ItemEnd::Settled);
-        }
-    };
-    if let Some(folder) = &attempt.cwd
-        && !runners.folders.had(folder, now).await
-    {
-        return Err(leave_to_others(work_id, folder, holding, (runners, reporter)).await);
-    }
-    let fault = match TaskSecrets::read(&runners.secrets_dir, &secrets::names(&attempt.env)).await {
-        Ok(secrets) => {
-            secrets.put_into(&mut attempt);
-            return Ok(Prepared { work_id, item, attempt, secrets });
-        }
-        Err(fault) => fault,
-    };
-    // Only the tasks of Jobs stay away from nodes that lack their secrets.
-    for secret in ringrift_core::queue::process::secrets(&attempt.env) {
-        if item.run_id.is_some() && !runners.folders.has(secret).await {
-            return Err(leave_to_others(work_id, secret, holding, (runners, reporter)).await);
-        }
-    }
-    reporter.fail(work_id, holding, &fault, true).await;
-    Err(ItemEnd::Settled)
+    conclude(
+        work_id,
+        item.work_type == PAIR,
+        &holding,
+        (&attempt, outputs),
+        finished,
+        (runners, reporter),
+    )
+    .await
 }
 
 /// Gives an item back whose folder or secret this node lacks.
@@ -435,7 +421,8 @@ pub(super) async fn go_on(
         }
     }
     let is_pair = note.work_type == PAIR;
-    conclude(work_id, is_pair, &holding, &attempt, finished, (runners, reporter)).await
+    conclude(work_id, is_pair, &holding, (&attempt, note.outputs), finished, (runners, reporter))
+        .await
 }
 
 /// Waits until the program must end, and returns how long it may take. Meanwhile it tells the cluster of the start, if
@@ -453,7 +440,7 @@ async fn conclude(
     work_id: WorkId,
     is_pair: bool,
     holding: &Holding,
-    attempt: &Attempt,
+    (attempt, outputs): (&Attempt, Option<Outputs>),
     finished: Finished,
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
@@ -472,7 +459,27 @@ async fn conclude(
         }
         _ => runners.spool.mark_failed(&attempt.log).await,
     }
-    settle(work_id, is_pair, holding, finished, (attempt, reporter)).await
+    let result = match finished.ending {
+        Ending::Exited { code: 0 } | Ending::Done { .. } if is_pair => {
+            games::report(&finished, &attempt.log).await
+        }
+        Ending::Exited { code: 0 } | Ending::Done { .. } => match &outputs {
+            Some(outputs) => {
+                Box::pin(outputs.store(runners.data.as_deref(), finished.result())).await
+            }
+            None => Ok(finished.result()),
+        },
+        _ => {
+            runners.clear(outputs).await;
+            return settle_failure(work_id, is_pair, holding, finished, (attempt, reporter)).await;
+        }
+    };
+    match result {
+        Ok(result) => reporter.complete(work_id, holding, result, attempt.is_awaited).await,
+        Err(fault) => reporter.fail(work_id, holding, &fault, true).await,
+    }
+    runners.clear(outputs).await;
+    ItemEnd::Settled
 }
 
 /// Tells the cluster of an attempt that takes its time. Completes only if this node does not hold the item any more.
@@ -487,7 +494,7 @@ async fn refusal(work_id: WorkId, holding: &Holding, reporter: &Reporter) -> Cau
     Cause::Lost
 }
 
-async fn settle(
+async fn settle_failure(
     work_id: WorkId,
     is_pair: bool,
     holding: &Holding,
@@ -495,18 +502,6 @@ async fn settle(
     (attempt, reporter): (&Attempt, &Reporter),
 ) -> ItemEnd {
     let retry = match &finished.ending {
-        Ending::Exited { code: 0 } | Ending::Done { .. } => {
-            let result = if is_pair {
-                games::report(&finished, &attempt.log).await
-            } else {
-                Ok(finished.result())
-            };
-            match result {
-                Ok(result) => reporter.complete(work_id, holding, result, attempt.is_awaited).await,
-                Err(fault) => reporter.fail(work_id, holding, &fault, true).await,
-            }
-            return ItemEnd::Settled;
-        }
         Ending::Stopped => {
             let cause = holding.cause().unwrap_or(Cause::Lost);
             give_up(work_id, holding, cause, reporter).await;

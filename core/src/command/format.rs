@@ -16,7 +16,7 @@ use crate::run::{Contestant, Ending, Limit, RunSpec};
 /// A version that adds a command, or a field to what is in an entry, raises this number. Its agents write the new
 /// format only when [`crate::machine::Machine::format`] has reached it: until then, agents of the version before can
 /// be members too.
-pub const FORMAT: u16 = 5;
+pub const FORMAT: u16 = 6;
 
 /// The first format in which Jobs keep how each task ended, failed tasks can be retried, tasks run in folders, a
 /// lost node costs a task no attempt, a claim can name its item, nodes name their GPUs, nodes can be drained or go away
@@ -32,6 +32,9 @@ pub const FORMAT_WITH_POOLS: u16 = 4;
 /// The first format in which a program of the user plays pairs of any game, and chess engines may resign.
 pub const FORMAT_WITH_ANY_GAME: u16 = 5;
 
+/// The first format with data by digest, and with Trainings.
+pub const FORMAT_WITH_TRAINING: u16 = 6;
+
 impl Command {
     /// The first format that has the command. An older agent cannot read it.
     #[must_use]
@@ -40,6 +43,14 @@ impl Command {
             Self::ChangeAccess(AccessChange::TrustPods(_)) => FORMAT_WITH_POOLS,
             Self::By { command, .. } => command.format().max(FORMAT_WITH_MODES),
             Self::InSession { command, .. } => command.format(),
+            Self::ChangeData(_) | Self::ChangeTraining { .. } => FORMAT_WITH_TRAINING,
+            Self::SubmitRun { spec, .. }
+            | Self::SubmitOwnedRun { spec, .. }
+            | Self::SubmitRunAfter { spec, .. }
+                if !spec.data_words().is_ok_and(|words| words.is_empty()) =>
+            {
+                FORMAT_WITH_TRAINING
+            }
             _ if self.has_new_endings() => FORMAT_WITH_ANY_GAME,
             _ if self.names_pool() => FORMAT_WITH_POOLS,
             Self::ChangeMode(_)

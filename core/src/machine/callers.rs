@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::{Access, AccessChange, Principal, Role};
 use crate::command::{Command, Refusal, Reply};
+use crate::data::DataChange;
 use crate::event::Event;
 use crate::id::{CallerName, QueueName, RunId, SessionId, WorkId};
 use crate::limits;
@@ -101,6 +102,19 @@ impl Machine {
             (command, _) if *role != Role::Runner && command.names_pool() => Err(format!(
                 "{name} may not use a pool; create an object in the namespace of that pool"
             )),
+            (
+                Command::SubmitRun { run, .. }
+                | Command::SubmitOwnedRun { run, .. }
+                | Command::SubmitRunAfter { run, .. },
+                _,
+            ) if self
+                .facts
+                .trainings
+                .keys()
+                .any(|training| run.as_str().starts_with(&format!("{training}.g"))) =>
+            {
+                Err(format!("the id {run} is kept for a Training; choose another one"))
+            }
             (command, _) if role.is_node() && !self.is_own_business(name.as_str(), command) => {
                 Err(format!("the node {name} may not speak for another node, or for an operator"))
             }
@@ -159,6 +173,9 @@ impl Machine {
             | Command::Release { work_id, token, .. } => {
                 let lease = self.item(*work_id).and_then(|item| item.state.lease());
                 lease.is_none_or(|lease| lease.token != *token || lease.node.as_str() == own)
+            }
+            Command::ChangeData(DataChange::Hold { node, .. } | DataChange::Lose { node, .. }) => {
+                node.as_str() == own
             }
             // The routes check the node in these.
             Command::RecordIncident { .. } | Command::ChangeAccess(AccessChange::Renew(_)) => true,

@@ -48,6 +48,7 @@ impl Machine {
         }
         check_spec(spec)?;
         let awaited = self.check_awaited_runs(after)?;
+        self.use_data(spec.data_words())?;
         // A full queue accepts a run; the run's items wait until there is room.
         self.check_room(queue, 0)?;
         if spec.pool().is_some() && !self.make_room(spec.pool(), spec.bytes()) {

@@ -16,6 +16,7 @@ mod sessions;
 mod stops;
 mod tasks;
 mod tenants;
+mod trainings;
 mod trial;
 mod wanted;
 mod why;

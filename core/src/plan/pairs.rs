@@ -255,23 +255,23 @@ impl<'a> Step<'a> {
 /// The failure of a run whose own runner has played the same games again and again. They would count as new evidence. `used`
 /// has the number of pairs of each match-up that the result rests on.
 pub(super) fn repeated_games(run: &Run, used: impl Iterator<Item = u32>) -> Option<RunOutcome> {
-    run.ledger.pairs.iter().zip(used).filter(|_| run.spec.has_own_runner()).find_map(
-        |(accepted, used)| {
-            let pairs = accepted
-                .into_iter()
-                .take_while(|(index, _)| *index < used)
-                .map(|(_, pair)| &pair.games);
-            let with_moves = pairs.filter(|games| games.iter().any(|game| game.plies > 0));
-            let hashes: Vec<_> =
-                with_moves.map(|[first, second]| (first.moves_hash, second.moves_hash)).collect();
-            let repeats = hashes.len() - BTreeSet::from_iter(&hashes).len();
-            (repeats > (hashes.len() / PAIRS_PER_REPEAT_MIN).max(2)).then(|| {
-                let cause =
-                    format!("{repeats} of {used} pairs have the same moves as an earlier pair");
-                unplayable(&cause, "the runner must make different games from different openings")
-            })
-        },
-    )
+    if !run.spec.has_own_runner() {
+        return None;
+    }
+    run.ledger.pairs.iter().zip(used).find_map(|(accepted, used)| {
+        let pairs = accepted
+            .into_iter()
+            .take_while(|(index, _)| *index < used)
+            .map(|(_, pair)| &pair.games);
+        let with_moves = pairs.filter(|games| games.iter().any(|game| game.plies > 0));
+        let hashes: Vec<_> =
+            with_moves.map(|[first, second]| (first.moves_hash, second.moves_hash)).collect();
+        let repeats = hashes.len() - BTreeSet::from_iter(&hashes).len();
+        (repeats > (hashes.len() / PAIRS_PER_REPEAT_MIN).max(2)).then(|| {
+            let cause = format!("{repeats} of {used} pairs have the same moves as an earlier pair");
+            unplayable(&cause, "the runner must make different games from different openings")
+        })
+    })
 }
 
 /// The error of a pair without the node that played it: `on gpu-7: game 1: ...` is `game 1: ...`.

@@ -61,6 +61,7 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         Event::RunSubmitted { run, .. }
         | Event::RunEnded { run, .. }
         | Event::RunChanged { run, .. }
+        | Event::OfTraining { training: run, .. }
         | Event::RunRetried { run, .. } => run.to_string(),
         Event::NodeGone { node, .. }
         | Event::OnNode { node, .. }

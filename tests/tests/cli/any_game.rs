@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::{json, one_agent, ringrift, text};
 
 /// Runs `ringrift` with the words of a text, in which a `+` is a blank inside a word.
-async fn typed(agent: &str, words: &str) -> Output {
+pub(super) async fn typed(agent: &str, words: &str) -> Output {
     let words: Vec<_> = words.split_whitespace().map(|word| word.replace('+', " ")).collect();
     ringrift(agent, &words.iter().map(String::as_str).collect::<Vec<_>>()).await
 }
@@ -31,10 +31,11 @@ async fn a_net_that_has_learnt_hex_is_promoted_and_the_same_seed_gives_the_same_
     let (mut cluster, agent) = one_agent(dir.path()).await;
     let hexzero = Binaries::locate(None).unwrap().cli().with_file_name("hexzero");
     let (hexzero, at) = (hexzero.display(), dir.path().display());
+    std::fs::write(dir.path().join("window"), format!("{at}/shard\n")).unwrap();
     for command in [
         format!("init --seed 1 --out {at}/g0"),
         format!("play --model {at}/g0 --seed 0 --games 1024 --out {at}/shard"),
-        format!("train --model {at}/g0 --window {at}/shard --out {at}/g1"),
+        format!("train --model {at}/g0 --window {at}/window --samples 30000 --out {at}/g1"),
     ] {
         let output = typed(&agent, &format!("submit --wait -- {hexzero} {command}")).await;
         assert!(output.status.success(), "{output:?}");

@@ -13,6 +13,7 @@ mod session;
 pub mod stream;
 #[cfg(test)]
 mod tests;
+mod upload;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};

@@ -1,5 +1,7 @@
 //! A short life of a queue in which every command comes, and which leaves every kind of record behind.
 
+mod training;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use ringrift_core::access::{AccessChange, Principal, Role};
@@ -46,6 +48,7 @@ pub(super) fn tell() -> Story {
     story.runs();
     story.modes();
     story.access();
+    story.training();
     story.act(Command::ExpireNode { node: name("node-b") });
     story.act(Command::Tick);
     let work_id = story.add(NewItem { key: Some("named".to_owned()), ..item("named") });

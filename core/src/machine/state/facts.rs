@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::access::Access;
 use crate::command::session::Session;
 use crate::cow_map::CowMap;
+use crate::data::Catalog;
 use crate::id::{
     GroupName, LockName, NodeId, Owner, Position, QueueName, RunId, SessionId, Token, WorkId,
 };
@@ -26,6 +27,7 @@ use crate::queue::waits::Waits;
 use crate::run::Run;
 use crate::run::change::ChangedRun;
 use crate::time::Moment;
+use crate::training::Training;
 
 /// The replicated facts. Everything else can be computed from them. Large parts are shared with copies
 /// until they change, so that a copy takes only milliseconds.
@@ -91,6 +93,12 @@ pub(in crate::machine) struct Facts {
     /// The callers that caused events and runs.
     #[serde(skip)]
     pub(in crate::machine) authors: Authors,
+    /// The blobs and their holders. Format 6 added them and the Trainings.
+    #[serde(skip)]
+    pub(in crate::machine) catalog: Arc<Catalog>,
+    /// Trainings, until a person forgets them.
+    #[serde(skip)]
+    pub(in crate::machine) trainings: BTreeMap<RunId, Arc<Training>>,
     /// Runs that are no longer kept, or that were disowned before they were submitted, in the order in
     /// which this happened.
     pub(in crate::machine) past_runs: CowMap<u64, RunId>,

@@ -4,23 +4,32 @@
 //! agent that knows only format 1 can read it. In format 2 the ends follow, by run, then the drained nodes, and
 //! the runs that were changed or wait for others. Format 3 adds the modes, the tokens with the identities, and the
 //! authors of events and runs. Format 4 adds the keys that sign the tokens of pods, and format 5 adds no part.
+//! Format 6 adds the catalog of blobs and the Trainings.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 
 use serde::de::{self, SeqAccess, Visitor};
 use serde::ser::SerializeTuple as _;
-use serde::{Deserializer, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::command::{FORMAT, FORMAT_WITH_MODES, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS};
+use crate::command::{
+    FORMAT, FORMAT_WITH_MODES, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING,
+};
 use crate::id::RunId;
 use crate::machine::state::facts::Facts;
 use crate::run::tasks::Tasks;
+use crate::training::Training;
 
 /// Parts of a snapshot in each format, from format 1.
-const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, PARTS_MAX];
-const PARTS_MAX: usize = 7;
+const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, PARTS_MAX];
+const PARTS_MAX: usize = 9;
+
+/// A Training is written by the names of its fields, so that it can get more.
+#[derive(Serialize, Deserialize)]
+struct NamedTraining(#[serde(with = "crate::by_name")] Arc<Training>);
 
 /// Writes the facts in the format that the cluster uses.
 pub(in crate::machine) fn write<S: Serializer>(
@@ -44,6 +53,12 @@ pub(in crate::machine) fn write<S: Serializer>(
     }
     if facts.format >= FORMAT_WITH_POOLS {
         parts.serialize_element(&facts.access.pod_keys)?;
+    }
+    if facts.format >= FORMAT_WITH_TRAINING {
+        parts.serialize_element(&facts.catalog)?;
+        parts.serialize_element(
+            &facts.trainings.values().cloned().map(NamedTraining).collect::<Vec<_>>(),
+        )?;
     }
     parts.end()
 }
@@ -85,6 +100,12 @@ impl<'de> Visitor<'de> for Parts {
         if facts.format >= FORMAT_WITH_POOLS {
             Arc::make_mut(&mut facts.access).pod_keys =
                 parts.next_element()?.ok_or_else(|| missing(6))?;
+        }
+        if facts.format >= FORMAT_WITH_TRAINING {
+            facts.catalog = parts.next_element()?.ok_or_else(|| missing(7))?;
+            let trainings: Vec<NamedTraining> = parts.next_element()?.ok_or_else(|| missing(8))?;
+            facts.trainings =
+                trainings.into_iter().map(|NamedTraining(it)| (it.id.clone(), it)).collect();
         }
         Ok(facts)
     }

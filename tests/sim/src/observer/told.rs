@@ -68,6 +68,7 @@ impl Told {
             | Event::OnNode { .. }
             | Event::ModeChanged { .. }
             | Event::AccessChanged(_)
+            | Event::OfTraining { .. }
             | Event::NodeDrained { .. }
             | Event::NodeResumed { .. }
             | Event::RunChanged { .. }

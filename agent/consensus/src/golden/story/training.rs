@@ -1,0 +1,109 @@
+//! Data, and each change of a Training.
+
+use ringrift_core::command::Command;
+use ringrift_core::data::{BlobId, DataChange};
+use ringrift_core::run::{RunSpec, Verdict};
+use ringrift_core::time::{Moment, Span};
+use ringrift_core::training::{
+    ByHand, GateResult, GateSpec, Initial, Lesson, Model, Order, Played, Stage, TrainingChange,
+    TrainingSpec, TrainingStep, WindowSpec,
+};
+
+use super::{Story, gauntlet, job, name};
+
+fn blob(number: u8) -> BlobId {
+    BlobId([number; 32])
+}
+
+fn start() -> TrainingChange {
+    let (RunSpec::Job(job), RunSpec::Gauntlet(gate)) = (job(), gauntlet()) else {
+        panic!("other kinds")
+    };
+    let spec = TrainingSpec {
+        seed: 7,
+        order: Order::Lockstep(1),
+        initial: Initial::Model(blob(0)),
+        play: job.clone(),
+        games: 20,
+        games_per_shard: 10,
+        window: WindowSpec { positions_min: 100, positions_max: 200 },
+        train: job,
+        reuse_milli: 4_000,
+        restart_after: 3,
+        gate: GateSpec { contestant: gate.candidate, play: gate.play, stop: gate.stop },
+        rating_pairs: 2,
+        rating_back: [1].into(),
+        generations: 1,
+    };
+    TrainingChange::Start { queue: Default::default(), spec: Box::new(spec) }
+}
+
+impl Story {
+    fn steer(&mut self, id: &str, change: TrainingChange) {
+        self.act(Command::ChangeTraining { training: id.parse().unwrap(), change });
+    }
+
+    pub(super) fn training(&mut self) {
+        for change in [
+            DataChange::Hold {
+                node: name("node-a"),
+                blobs: (0..6).map(|number| (blob(number), 9)).collect(),
+            },
+            DataChange::Lose { node: name("node-a"), blobs: vec![blob(2)] },
+            DataChange::Name { blob: blob(0), name: Some("first".to_owned()) },
+            DataChange::Forget { blobs: vec![blob(0), blob(5)], unused_since: Moment::NEVER },
+        ] {
+            self.act(Command::ChangeData(change));
+        }
+        [start(), TrainingChange::Pause, TrainingChange::Forget]
+            .into_iter()
+            .for_each(|change| self.steer("brief", change));
+        self.steer("hex", start());
+        let model = |number| Model {
+            digest: blob(number),
+            loss_ppm: Some(5),
+            holdout_loss_ppm: None,
+            cost: Span(7),
+        };
+        let lesson =
+            Lesson { parent: 0, oldest: 1, positions: 90, manifest: blob(3), begun: Moment(5) };
+        let steps = [
+            TrainingStep::Trained(model(0)),
+            TrainingStep::Open(0),
+            TrainingStep::Submit(Stage::Play, Box::new(job()), None),
+            TrainingStep::Retry(Stage::Play),
+            TrainingStep::Close(Played {
+                games: 20,
+                positions: 90,
+                cost: Span(3),
+                shards: [blob(1), blob(2)].into(),
+            }),
+            TrainingStep::Replayed(vec![(1, blob(4))]),
+            TrainingStep::Submit(Stage::Train, Box::new(job()), Some(lesson)),
+            TrainingStep::Trained(model(4)),
+            TrainingStep::Judged(GateResult {
+                against: 0,
+                verdict: Verdict::Promote,
+                pairs: 30,
+                elo: [Some(80), Some(9), None],
+            }),
+            TrainingStep::Rated(0, [0, 0, 1, 0, 1]),
+            TrainingStep::Skip,
+            TrainingStep::End,
+        ];
+        for (version, step) in (0..).zip(steps) {
+            self.steer(
+                "hex",
+                TrainingChange::Step { version, generation: u32::from(version > 0), step },
+            );
+        }
+        let by_hand = ByHand {
+            is_rollback: true,
+            reason: "a bug".to_owned(),
+            by: Some("anna".parse().unwrap()),
+        };
+        self.steer("hex", TrainingChange::Crown { champion: 1, model: 0, by_hand });
+        self.steer("hex", TrainingChange::Replay { generation: 1 });
+        self.steer("hex", TrainingChange::Resume { generations: Some(2) });
+    }
+}

@@ -1,0 +1,244 @@
+//! The blobs on the disk of this node. All calls block.
+//!
+//! ```text
+//! blobs/3f9c...     a blob; it gets this name when it is whole, checked and on the disk
+//! blocks/3f9c...    the hashes of its blocks, if it has several
+//! lists/3f9c...     the paths of the blobs that it lists, for a task
+//! partial/3f9c...   a blob on its way; the next try keeps its good blocks
+//! ```
+
+use std::collections::BTreeSet;
+use std::fs::{self, File, Permissions};
+use std::io::{self, Read as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ringrift_core::data::BlobId;
+use ringrift_core::limits;
+use ringrift_core::time::{Moment, Span};
+use ringrift_system::data_dir::{sync_directory, write_durably};
+use ringrift_system::disk;
+
+use super::blocks::{BLOCK_BYTES, Blocks, NewBlocks};
+
+/// A write leaves this much free, for the log of the agent.
+const SPARE_BYTES: u64 = 256 << 20;
+/// A partial file that has not grown for this time is removed.
+const PARTIAL_KEPT: Span = Span::seconds(3_600);
+
+/// Cheap to clone.
+#[derive(Debug, Clone)]
+pub(super) struct Store(Arc<Path>);
+
+impl Store {
+    /// The folders are made at the first write.
+    pub(super) fn new(root: PathBuf) -> Self {
+        // Tasks run in other folders.
+        Self(std::path::absolute(&root).unwrap_or(root).into())
+    }
+
+    fn file(&self, folder: &str, id: BlobId) -> PathBuf {
+        self.0.join(folder).join(id.digits())
+    }
+
+    pub(super) fn path(&self, id: BlobId) -> PathBuf {
+        self.file("blobs", id)
+    }
+
+    /// The length of a blob; `None` if it is not here.
+    pub(super) fn bytes(&self, id: BlobId) -> Option<u64> {
+        fs::metadata(self.path(id)).ok().map(|facts| facts.len())
+    }
+
+    /// Tasks of another user may pass through the folders, and cannot list them.
+    fn folder(&self, name: &str) -> io::Result<PathBuf> {
+        let folder = self.0.join(name);
+        if !folder.is_dir() {
+            fs::create_dir_all(&folder)?;
+            for made in [&*self.0, &folder] {
+                fs::set_permissions(made, Permissions::from_mode(0o711))?;
+                made.parent().map_or(Ok(()), sync_directory)?;
+            }
+        }
+        Ok(folder)
+    }
+
+    /// Refuses `bytes` more if the disk would be full, or more than `percent` of it is in use.
+    pub(super) fn check_room(&self, bytes: u64, percent: u8) -> io::Result<()> {
+        let folder = self.folder("partial")?;
+        let (used, free) = (disk::used(&folder), disk::free(&folder));
+        if used <= percent && free >= bytes.saturating_add(SPARE_BYTES) {
+            return Ok(());
+        }
+        let text = format!(
+            "{bytes} bytes have no room in {}: {free} are free, and {used} % of at most {percent} % are in use",
+            self.0.display()
+        );
+        Err(io::Error::new(io::ErrorKind::StorageFull, text))
+    }
+
+    /// Opens a partial file with all that it has.
+    pub(super) fn partial(&self, name: String) -> io::Result<Partial> {
+        let path = self.folder("partial")?.join(name);
+        Ok(Partial {
+            file: File::options()
+                .read(true)
+                .write(true)
+                .create(true)
+                .truncate(false)
+                .open(&path)?,
+            path,
+        })
+    }
+
+    /// Gives a whole blob its name.
+    pub(super) fn keep(&self, partial: &Partial, blocks: &Blocks) -> io::Result<()> {
+        if blocks.count() > 1 {
+            write_durably(&self.folder("blocks")?, &blocks.id().digits(), &blocks.to_bytes())?;
+        }
+        let folder = self.folder("blobs")?;
+        partial.file.set_len(blocks.bytes())?;
+        partial.file.sync_all()?;
+        fs::rename(&partial.path, self.path(blocks.id()))?;
+        partial.file.set_permissions(Permissions::from_mode(0o444))?;
+        sync_directory(&folder)
+    }
+
+    pub(super) fn blocks(&self, id: BlobId) -> io::Result<Blocks> {
+        match fs::metadata(self.path(id))?.len() {
+            bytes @ ..=BLOCK_BYTES => Ok(Blocks::single(id, bytes)),
+            _ => fs::read(self.file("blocks", id))
+                .ok()
+                .and_then(|list| Blocks::read(id, &list))
+                .map_or_else(|| self.hash_again(id), Ok),
+        }
+    }
+
+    /// The list of hashes is damaged or missing, and the blob itself may be whole.
+    fn hash_again(&self, id: BlobId) -> io::Result<Blocks> {
+        let (file, mut blocks, mut block) =
+            (File::open(self.path(id))?, NewBlocks::default(), Vec::new());
+        while (&file).take(BLOCK_BYTES).read_to_end(&mut block)? > 0 {
+            blocks.add(&block);
+            block.clear();
+        }
+        let blocks =
+            Some(blocks.finish()).filter(|blocks| blocks.id() == id).ok_or_else(damaged)?;
+        write_durably(&self.folder("blocks")?, &id.digits(), &blocks.to_bytes()).map(|()| blocks)
+    }
+
+    /// Reads a block, and checks it.
+    pub(super) fn block(&self, blocks: &Blocks, number: u64) -> io::Result<Vec<u8>> {
+        read_block(&File::open(self.path(blocks.id()))?, blocks, number)
+    }
+
+    /// Writes the paths of the blobs of a list, one a line.
+    pub(super) fn write_list(&self, list: BlobId, blobs: &[BlobId]) -> io::Result<PathBuf> {
+        let lines: String =
+            blobs.iter().map(|blob| format!("{}\n", self.path(*blob).display())).collect();
+        write_durably(&self.folder("lists")?, &list.digits(), lines.as_bytes())?;
+        let path = self.file("lists", list);
+        fs::set_permissions(&path, Permissions::from_mode(0o444)).map(|()| path)
+    }
+
+    pub(super) fn remove(&self, id: BlobId) {
+        for folder in ["blobs", "blocks", "lists"] {
+            // Most blobs have only the first.
+            let _missing = fs::remove_file(self.file(folder, id));
+        }
+    }
+
+    /// Whether a blob was written so long ago that the cluster would know it by now.
+    pub(super) fn is_old(&self, id: BlobId, now: Moment) -> bool {
+        is_older(&self.path(id), limits::BLOB_GRACE, now)
+    }
+
+    /// The blobs that are here. Also removes partial files that no longer grow.
+    pub(super) fn sweep(&self, now: Moment) -> BTreeSet<BlobId> {
+        let entries = |folder| {
+            fs::read_dir(self.0.join(folder))
+                .into_iter()
+                .flatten()
+                .flatten()
+                .take(limits::BLOBS_MAX)
+        };
+        for stale in entries("partial")
+            .map(|entry| entry.path())
+            .filter(|path| is_older(path, PARTIAL_KEPT, now))
+        {
+            let _gone = fs::remove_file(stale);
+        }
+        entries("blobs")
+            .filter_map(|entry| BlobId::of_digits(entry.file_name().to_str()?))
+            .collect()
+    }
+}
+
+/// A blob on its way.
+#[derive(Debug)]
+pub(super) struct Partial {
+    file: File,
+    path: PathBuf,
+}
+
+impl Partial {
+    pub(super) fn write(&self, number: u64, block: &[u8]) -> io::Result<()> {
+        self.file.write_all_at(block, number * BLOCK_BYTES)
+    }
+
+    /// The numbers of the blocks that it lacks.
+    pub(super) fn missing(&self, blocks: &Blocks) -> Vec<u64> {
+        (0..blocks.count())
+            .filter(|number| read_block(&self.file, blocks, *number).is_err())
+            .collect()
+    }
+
+    pub(super) fn discard(&self) {
+        // It has its final name if all went well.
+        let _kept = fs::remove_file(&self.path);
+    }
+}
+
+fn read_block(file: &File, blocks: &Blocks, number: u64) -> io::Result<Vec<u8>> {
+    let mut block = vec![0; usize::try_from(blocks.length(number)).map_err(io::Error::other)?];
+    file.read_exact_at(&mut block, number.saturating_mul(BLOCK_BYTES))?;
+    if blocks.has(number, &block) { Ok(block) } else { Err(damaged()) }
+}
+
+fn damaged() -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, "the file does not have its digest any more")
+}
+
+fn is_older(path: &Path, age: Span, now: Moment) -> bool {
+    let written = fs::metadata(path).ok().and_then(|facts| u64::try_from(facts.mtime()).ok());
+    written.is_some_and(|seconds| now.since(Moment(Span::seconds(seconds).0)) > age)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_try_keeps_the_good_blocks_and_only_a_whole_blob_has_a_name() {
+        let root = tempfile::tempdir().unwrap();
+        let store = Store::new(root.path().join("data"));
+        let content = [vec![1; 4 << 20], vec![2; 4 << 20], vec![3; 9]];
+        let mut blocks = NewBlocks::default();
+        content.iter().for_each(|block| blocks.add(block));
+        let blocks = blocks.finish();
+        let first = store.partial("x".to_owned()).unwrap();
+        first.write(1, &content[1]).and_then(|()| first.write(2, &[9; 20])).unwrap();
+        let second = store.partial("x".to_owned()).unwrap();
+        assert_eq!((second.missing(&blocks), store.sweep(Moment(0))), (vec![0, 2], [].into()));
+        second.write(0, &content[0]).and_then(|()| second.write(2, &content[2])).unwrap();
+        store.keep(&second, &blocks).unwrap();
+        assert!(fs::read(store.path(blocks.id())).unwrap() == content.concat());
+        fs::write(store.file("blocks", blocks.id()), "damaged").unwrap();
+        assert_eq!(
+            (store.blocks(blocks.id()).unwrap(), store.sweep(Moment(0))),
+            (blocks.clone(), [blocks.id()].into())
+        );
+        assert_eq!(store.check_room(u64::MAX, 100).unwrap_err().kind(), io::ErrorKind::StorageFull);
+    }
+}

@@ -1,0 +1,159 @@
+//! Fills the words for data into a task before it starts, and stores its outputs when it has ended well.
+//!
+//! Example: `train --from ringrift-data:blake3:3f9c... --to ringrift-output:net` gets two paths. When it ends, its result gets the
+//! field `"net": "blake3:71ab..."`, and two nodes have that file.
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use futures::future::BoxFuture;
+use ringrift_core::data::{BlobId, DataWord};
+use ringrift_leash::TaskUser;
+use rustix::fs::OFlags;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tokio::fs::File;
+
+/// The blobs of this node.
+pub trait TaskData: Debug + Send + Sync {
+    /// The path of a blob, once it is on this node.
+    fn input(&self, blob: BlobId) -> BoxFuture<'_, Result<PathBuf, InputError>>;
+    /// The path of a file with the paths of all blobs that a blob lists, once they are on this node.
+    fn list(&self, blob: BlobId) -> BoxFuture<'_, Result<PathBuf, InputError>>;
+    /// Stores files here and on another node, and returns their digests in order.
+    fn outputs(&self, files: Vec<File>) -> BoxFuture<'_, Result<Vec<BlobId>, String>>;
+}
+
+/// Why a task cannot have its inputs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum InputError {
+    /// No attempt can have them.
+    Wrong(String),
+    /// A later attempt may.
+    Unavailable(String),
+    /// This node has no room for them.
+    NoRoom(String),
+}
+
+/// The files that an attempt must write.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Outputs {
+    pub(super) folder: PathBuf,
+    names: BTreeSet<String>,
+}
+
+/// All texts of an item's config that are words for data. The agent has bounded its depth.
+fn words<'a>(config: &'a mut Value, found: &mut Vec<&'a mut String>) {
+    match config {
+        Value::String(text) if DataWord::is_meant(text) => found.push(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| words(item, found)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| words(field, found)),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+/// Whether an item reads or writes data.
+pub(super) fn is_used(config: &mut Value) -> bool {
+    let mut found = Vec::new();
+    words(config, &mut found);
+    !found.is_empty()
+}
+
+/// Fetches the inputs, and puts paths in the place of all words. `folder` is for the outputs.
+pub(super) async fn fill(
+    config: &mut Value,
+    data: Option<&dyn TaskData>,
+    (folder, user): (PathBuf, Option<&TaskUser>),
+) -> Result<Option<Outputs>, InputError> {
+    let data = data.ok_or_else(|| {
+        InputError::Wrong("the runners of pools have no data by digest; use a volume".to_owned())
+    })?;
+    let (mut found, mut names) = (Vec::new(), BTreeSet::new());
+    words(config, &mut found);
+    for text in found {
+        let path = match DataWord::read(text).transpose().map_err(InputError::Wrong)? {
+            Some(DataWord::Input(blob)) => data.input(blob).await?,
+            Some(DataWord::List(blob)) => data.list(blob).await?,
+            Some(DataWord::Output(name)) => {
+                names.insert(name.clone());
+                folder.join(name)
+            }
+            None => continue,
+        };
+        *text = path.to_string_lossy().into_owned();
+    }
+    if names.is_empty() {
+        return Ok(None);
+    }
+    let made = std::fs::create_dir(&folder).and_then(|()| {
+        std::os::unix::fs::chown(&folder, user.map(|it| it.uid), user.map(|it| it.gid))
+    });
+    made.map_err(|error| {
+        InputError::NoRoom(format!("cannot create {}: {error}", folder.display()))
+    })?;
+    Ok(Some(Outputs { folder, names }))
+}
+
+impl Outputs {
+    /// Stores the files, and adds their digests to the result.
+    pub(super) async fn store(
+        &self,
+        data: Option<&dyn TaskData>,
+        result: Value,
+    ) -> Result<Value, String> {
+        let data = data.ok_or("this worker keeps no data")?;
+        let mut files = Vec::new();
+        for name in &self.names {
+            let file = open(&self.folder, name).await.map_err(|error| match error.kind() {
+                io::ErrorKind::NotFound => {
+                    format!("the program ended well, but did not write its output {name}")
+                }
+                _ => format!("cannot read the output {name}: {error}"),
+            })?;
+            files.push(file);
+        }
+        let blobs = data
+            .outputs(files)
+            .await
+            .map_err(|error| format!("cannot store the outputs: {error}"))?;
+        let digests =
+            self.names.iter().cloned().zip(blobs.iter().map(|blob| Value::from(blob.to_string())));
+        let mut fields = match result {
+            Value::Object(fields) => fields,
+            Value::Null => serde_json::Map::new(),
+            other => serde_json::Map::from_iter([("result".to_owned(), other)]),
+        };
+        fields.extend(digests);
+        Ok(fields.into())
+    }
+}
+
+/// A task of another user must not make the agent read a file of its own, such as the cluster's secret.
+async fn open(folder: &Path, name: &str) -> io::Result<File> {
+    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
+    let file = File::options().read(true).custom_flags(flags).open(folder.join(name)).await?;
+    let (facts, of_folder) = (file.metadata().await?, tokio::fs::metadata(folder).await?);
+    if !facts.is_file() || facts.uid() != of_folder.uid() {
+        return Err(io::Error::other("it must be a plain file of the task's user"));
+    }
+    Ok(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_output_is_no_link_and_no_folder() {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("plain"), "x").unwrap();
+        std::os::unix::fs::symlink("plain", folder.path().join("link")).unwrap();
+        std::fs::create_dir(folder.path().join("folder")).unwrap();
+        for (name, is_read) in [("plain", true), ("link", false), ("folder", false)] {
+            assert_eq!(open(folder.path(), name).await.is_ok(), is_read, "{name}");
+        }
+    }
+}

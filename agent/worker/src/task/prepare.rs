@@ -1,0 +1,96 @@
+//! Gets all that an attempt needs from its node: data, folder and secrets.
+
+use std::time::Duration;
+
+use ringrift_core::id::WorkId;
+use ringrift_wire::work;
+
+use super::{ItemEnd, Prepared, Runners, give_up, leave_to_others};
+use crate::data::{self, InputError, Outputs};
+use crate::lease::Holding;
+use crate::report::Reporter;
+use crate::secrets::{self, TaskSecrets};
+
+/// Creates the attempt with its data and its secrets. If this node cannot run it, the cluster has been told.
+pub(crate) async fn prepare(
+    work_id: WorkId,
+    mut item: work::WorkItem,
+    now: Duration,
+    holding: &Holding,
+    (runners, reporter): (&Runners, &Reporter),
+) -> Result<Prepared, ItemEnd> {
+    if !data::is_used(&mut item.config) {
+        return with_secrets(work_id, (item, None), now, holding, (runners, reporter)).await;
+    }
+    let folder = (
+        runners.spool.output_directory(work_id, holding.token()),
+        runners.user.as_ref().map(|user| &user.numbers),
+    );
+    let filled = tokio::select! {
+        filled = Box::pin(data::fill(&mut item.config, runners.data.as_deref(), folder)) => filled,
+        cause = holding.stopped() => {
+            give_up(work_id, holding, cause, reporter).await;
+            return Err(ItemEnd::Settled);
+        }
+    };
+    let (fault, retry) = match filled {
+        // The time of the attempt begins when its inputs are there.
+        Ok(outputs) => {
+            let prepared = with_secrets(
+                work_id,
+                (item, outputs.clone()),
+                reporter.now(),
+                holding,
+                (runners, reporter),
+            )
+            .await;
+            runners.clear(outputs.filter(|_| prepared.is_err())).await;
+            return prepared;
+        }
+        Err(InputError::NoRoom(cause)) => {
+            tracing::warn!(%work_id, cause, "this node has no room for the data of a task; giving the item back");
+            reporter.release(work_id, holding.token(), holding.until()).await;
+            return Err(ItemEnd::NodeExhausted);
+        }
+        Err(InputError::Wrong(fault)) => (fault, false),
+        Err(InputError::Unavailable(fault)) => (fault, true),
+    };
+    reporter.fail(work_id, holding, &fault, retry).await;
+    Err(ItemEnd::Settled)
+}
+
+async fn with_secrets(
+    work_id: WorkId,
+    (item, outputs): (work::WorkItem, Option<Outputs>),
+    now: Duration,
+    holding: &Holding,
+    (runners, reporter): (&Runners, &Reporter),
+) -> Result<Prepared, ItemEnd> {
+    let mut attempt = match runners.attempt(work_id, holding.token(), (&item, &outputs), now) {
+        Ok(attempt) => attempt,
+        Err(fault) => {
+            reporter.fail(work_id, holding, &fault, false).await;
+            return Err(ItemEnd::Settled);
+        }
+    };
+    if let Some(folder) = &attempt.cwd
+        && !runners.folders.had(folder, now).await
+    {
+        return Err(leave_to_others(work_id, folder, holding, (runners, reporter)).await);
+    }
+    let fault = match TaskSecrets::read(&runners.secrets_dir, &secrets::names(&attempt.env)).await {
+        Ok(secrets) => {
+            secrets.put_into(&mut attempt);
+            return Ok(Prepared { work_id, item, attempt, secrets, outputs });
+        }
+        Err(fault) => fault,
+    };
+    // Only the tasks of Jobs stay away from nodes that lack their secrets.
+    for secret in ringrift_core::queue::process::secrets(&attempt.env) {
+        if item.run_id.is_some() && !runners.folders.has(secret).await {
+            return Err(leave_to_others(work_id, secret, holding, (runners, reporter)).await);
+        }
+    }
+    reporter.fail(work_id, holding, &fault, true).await;
+    Err(ItemEnd::Settled)
+}

@@ -1,0 +1,230 @@
+//! `ringrift training`.
+
+mod compare;
+mod view;
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use ringrift_client::Client;
+use ringrift_core::id::RunId;
+use ringrift_wire::training::{
+    NewChampion, TrainingAction, TrainingList, TrainingPhase, TrainingStatus, TrainingSummary,
+};
+
+use crate::args::{NewTraining, Training};
+use crate::file;
+use crate::output::{self, Failure};
+use crate::patience::may_pass;
+use crate::wait::EXIT_RUN_FAILED;
+
+/// Pause between two looks at a Training.
+const POLL: Duration = Duration::from_millis(400);
+/// Looks without a reply after which a command gives up: more than a minute.
+const SILENT_LOOKS_MAX: u32 = 150;
+/// Looks in a row at which no task runs, before the reason is printed: ten seconds.
+const STILL_LOOKS: u64 = 25;
+/// Generations that a watcher asks for: more than get their verdict between two looks.
+const WATCHED: usize = 80;
+
+pub(crate) async fn run(
+    client: &Client,
+    command: Training,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let (id, action) = match command {
+        Training::Start(new) => return start(client, new, json).await,
+        Training::Ls => return print(json, &client.get("/trainings").await?, view::list),
+        Training::Show { id, last } => {
+            return print(json, &status(client, &id, last).await?, view::show);
+        }
+        Training::Watch { id } => return watch(client, &id, json).await,
+        Training::Model { id, model, shards } => {
+            return show_model(client, &id, model, shards, json).await;
+        }
+        Training::History { id } => {
+            return print(json, &status(client, &id, 0).await?.history, |it| view::history(it));
+        }
+        Training::Replay { id, generation } => return replay(client, &id, generation, json).await,
+        Training::Compare { first, second, at, pairs } => {
+            return compare::run(client, [first, second], at, pairs, json).await;
+        }
+        Training::Forget { id }
+            if output::agrees(&format!("delete the models and games of {id}?")) =>
+        {
+            let rest: TrainingList = client.delete(&format!("/trainings/{id}"), &()).await?;
+            return print(json, &rest, |_| output::line(&format!("{id} is forgotten")));
+        }
+        Training::Forget { id } => return Err(Failure::failed(format!("{id} stays"))),
+        Training::Pause { id } => (id, TrainingAction::Pause {}),
+        Training::Resume { id, generations } => (id, TrainingAction::Resume { generations }),
+        Training::Promote { id, model, reason } => (
+            id.clone(),
+            TrainingAction::Promote(new_champion(client, &id, Some(model), reason).await?),
+        ),
+        Training::Rollback { id, model, reason } => {
+            (id.clone(), TrainingAction::Rollback(new_champion(client, &id, model, reason).await?))
+        }
+    };
+    print(json, &order(client, &id, &action).await?, view::summary)
+}
+
+fn print<T: serde::Serialize>(
+    json: bool,
+    value: &T,
+    for_people: impl FnOnce(&T),
+) -> Result<ExitCode, Failure> {
+    if json {
+        output::json(value)?;
+    } else {
+        for_people(value);
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn order(
+    client: &Client,
+    id: &RunId,
+    action: &TrainingAction,
+) -> Result<TrainingSummary, Failure> {
+    Ok(client.post(&format!("/trainings/{id}/orders"), action).await?)
+}
+
+async fn status(client: &Client, id: &RunId, last: usize) -> Result<TrainingStatus, Failure> {
+    Ok(client.get(&format!("/trainings/{id}?last={last}")).await?)
+}
+
+/// Looks at a Training until `look` returns something. Agents may come and go meanwhile.
+async fn follow<T>(
+    client: &Client,
+    id: &RunId,
+    last: usize,
+    mut look: impl FnMut(TrainingStatus) -> Option<T>,
+) -> Result<T, Failure> {
+    let (mut silent, mut still, mut told) = (0, 0, Vec::new());
+    loop {
+        match client.get::<TrainingStatus>(&format!("/trainings/{id}?last={last}")).await {
+            Ok(status) => {
+                let troubles = view::troubles(&status);
+                troubles
+                    .iter()
+                    .filter(|it| !told.contains(*it))
+                    .for_each(|trouble| output::note(trouble));
+                let standstill = view::standstill(&status);
+                (silent, still, told) = (0, standstill.as_ref().map_or(0, |_| still + 1), troubles);
+                standstill
+                    .filter(|_| still == STILL_LOOKS)
+                    .inspect(|reasons| output::note(reasons));
+                if let Some(found) = look(status) {
+                    return Ok(found);
+                }
+            }
+            Err(error) if may_pass(&error) && silent < SILENT_LOOKS_MAX => silent += 1,
+            Err(error) => return Err(error.into()),
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+async fn start(client: &Client, new: NewTraining, json: bool) -> Result<ExitCode, Failure> {
+    let NewTraining { file, id, seed, generations, wait, folder } = new;
+    let mut start = file::training(&file)?;
+    start.training_id = id.map_or(start.training_id, String::from);
+    start.spec.seed = seed.unwrap_or(start.spec.seed);
+    start.spec.generations = generations.unwrap_or(start.spec.generations);
+    start.spec.cwd = folder.over(start.spec.cwd)?;
+    let started: TrainingSummary = client.post("/trainings", &start).await?;
+    match started.training_id.parse() {
+        Ok(id) if wait => {
+            output::note(&format!(
+                "{id} goes on if you stop watching; `ringrift training show {id}` says what it does"
+            ));
+            watch(client, &id, json).await
+        }
+        _ => print(json, &started, view::summary),
+    }
+}
+
+async fn watch(client: &Client, id: &RunId, json: bool) -> Result<ExitCode, Failure> {
+    let mut lines = view::Lines::default();
+    let ended = follow(client, id, WATCHED, |status| {
+        if !json {
+            lines.print(&status);
+        }
+        (status.summary.phase == TrainingPhase::Complete).then_some(status)
+    });
+    print(json, &ended.await?, view::heading)
+}
+
+async fn show_model(
+    client: &Client,
+    id: &RunId,
+    model: Option<u32>,
+    shards: bool,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let status = status(client, id, usize::MAX).await?;
+    let wanted = model.or(status.summary.champion);
+    let found =
+        status.generations.iter().find(|it| Some(it.generation) == wanted && it.model.is_some());
+    let found = found.ok_or_else(|| {
+        Failure::failed(format!(
+            "{id} has no such model; `ringrift training show {id}` lists its models"
+        ))
+    })?;
+    if !shards {
+        return print(json, found, |it| output::line(it.model.as_deref().unwrap_or_default()));
+    }
+    let manifest = found
+        .manifest
+        .as_ref()
+        .ok_or_else(|| Failure::failed("the first model was not trained here".to_owned()))?;
+    let text = client.get_text(&format!("/data/{manifest}/content")).await?;
+    print(json, &Vec::from_iter(text.lines()), |_| output::part_of_log(&text))
+}
+
+/// Without a model, it is the newest champion that is older than the present one.
+async fn new_champion(
+    client: &Client,
+    id: &RunId,
+    model: Option<u32>,
+    reason: String,
+) -> Result<NewChampion, Failure> {
+    let TrainingStatus { summary, history, .. } = status(client, id, 0).await?;
+    let champion =
+        summary.champion.ok_or_else(|| Failure::failed(format!("{id} has no model yet")))?;
+    let mut earlier = Vec::new();
+    for reign in history {
+        earlier.retain(|model| *model < reign.model);
+        earlier.push(reign.model);
+    }
+    let model = model.or(earlier.into_iter().rev().nth(1));
+    let model =
+        model.ok_or_else(|| Failure::failed(format!("{id} had no champion before g{champion}")))?;
+    Ok(NewChampion { champion, model, reason })
+}
+
+async fn replay(
+    client: &Client,
+    id: &RunId,
+    generation: u32,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    order(client, id, &TrainingAction::Replay { generation }).await?;
+    let counts = |status: TrainingStatus| {
+        status.generations.iter().find(|it| it.generation == generation)?.replayed
+    };
+    let [same, other] = follow(client, id, usize::MAX, counts).await?;
+    print(json, &serde_json::json!({ "same": same, "other": other }), |_| {
+        output::line(&format!(
+            "g{generation}: {same} of {} shards have the same digest again",
+            same + other
+        ));
+    })?;
+    if other > 0 {
+        output::note(
+            "either the program takes chance from elsewhere than RINGRIFT_SEED, or a node computes wrongly",
+        );
+    }
+    Ok(ExitCode::from(if other > 0 { EXIT_RUN_FAILED } else { 0 }))
+}

@@ -1,0 +1,431 @@
+//! Data by digest: the catalog of the files that nodes hold, and the words by which tasks name them.
+//!
+//! Example: a task has the argument `ringrift-data:blake3:3f9c...`. Its node looks the digest up in the catalog, fetches the file
+//! from gpu-1 and gpu-2, and puts its path in the place of the argument. The bytes of a blob never pass through the log.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::fmt;
+use core::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::check::quoted;
+use crate::fnv::Fnv;
+use crate::id::NodeId;
+use crate::limits;
+use crate::queue::process::is_name_of_secret;
+use crate::time::Moment;
+
+const ALGORITHM: &str = "blake3:";
+const INPUT: &str = "ringrift-data:";
+const LIST: &str = "ringrift-list:";
+const OUTPUT: &str = "ringrift-output:";
+
+/// The BLAKE3 digest of a blob, as `b3sum` prints it. Written `blake3:3f9c...`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct BlobId(pub [u8; 32]);
+
+impl BlobId {
+    /// Its 64 digits.
+    #[must_use]
+    pub fn digits(&self) -> String {
+        let digits = self.0.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+        digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
+    }
+
+    /// Reads 64 digits in lower case.
+    #[must_use]
+    pub fn of_digits(digits: &str) -> Option<Self> {
+        let digit = |letter: u8| b"0123456789abcdef".iter().position(|it| *it == letter);
+        let (pairs, []) = digits.as_bytes().as_chunks() else { return None };
+        let bytes =
+            pairs.iter().map(|[high, low]| u8::try_from(digit(*high)? << 4 | digit(*low)?).ok());
+        Some(Self(bytes.collect::<Option<Vec<_>>>()?.try_into().ok()?))
+    }
+
+    /// The digests that stand anywhere in a text.
+    pub fn all_in(text: &str) -> impl Iterator<Item = Self> {
+        text.split(ALGORITHM).skip(1).filter_map(|rest| Self::of_digits(rest.get(..64)?))
+    }
+
+    /// Sorts nodes in the order in which they get a copy. All agents find the same order, and blobs spread evenly.
+    pub fn rank(&self, nodes: &mut [NodeId]) {
+        let digits = self.digits();
+        nodes.sort_by_cached_key(|node| {
+            let mut fnv = Fnv::new();
+            fnv.text(node.as_str());
+            fnv.text(&digits);
+            fnv.end()
+        });
+    }
+}
+
+impl fmt::Display for BlobId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{ALGORITHM}{}", self.digits())
+    }
+}
+
+impl FromStr for BlobId {
+    type Err = String;
+    fn from_str(text: &str) -> Result<Self, String> {
+        let id = text.strip_prefix(ALGORITHM).and_then(Self::of_digits);
+        id.ok_or_else(|| format!("{} must be {ALGORITHM} and 64 hexadecimal digits", quoted(text)))
+    }
+}
+
+impl TryFrom<String> for BlobId {
+    type Error = String;
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
+    }
+}
+
+impl From<BlobId> for String {
+    fn from(id: BlobId) -> Self {
+        id.to_string()
+    }
+}
+
+/// An argument, a variable or an option that the node of a task replaces with a path.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DataWord {
+    /// The file of a blob.
+    Input(BlobId),
+    /// A file with one path a line. The blob has a digest at the beginning of each of its lines.
+    List(BlobId),
+    /// A file that the task must write. Its digest becomes the field of this name in the task's result.
+    Output(String),
+}
+
+impl DataWord {
+    /// Whether a text begins like such a word.
+    #[must_use]
+    pub fn is_meant(text: &str) -> bool {
+        [INPUT, LIST, OUTPUT].iter().any(|prefix| text.starts_with(prefix))
+    }
+
+    /// Whether a text begins like the word for an output.
+    #[must_use]
+    pub fn is_output(text: &str) -> bool {
+        text.starts_with(OUTPUT)
+    }
+
+    /// Reads a word; `None` if the text is an ordinary one.
+    #[must_use]
+    pub fn read(text: &str) -> Option<Result<Self, String>> {
+        let output =
+            |name: &str| match is_name_of_secret(name) && name.len() <= limits::NAME_BYTES_MAX {
+                true => Ok(Self::Output(name.to_string())),
+                false => Err(format!(
+                    "the output {} must have a name of letters, digits, '_' and '-'",
+                    quoted(name)
+                )),
+            };
+        let input = text.strip_prefix(INPUT).map(|id| id.parse().map(Self::Input));
+        let list = || text.strip_prefix(LIST).map(|id| id.parse().map(Self::List));
+        input.or_else(list).or_else(|| text.strip_prefix(OUTPUT).map(output))
+    }
+
+    /// The blob that it reads; `None` for an output.
+    #[must_use]
+    pub const fn blob(&self) -> Option<BlobId> {
+        match self {
+            Self::Input(id) | Self::List(id) => Some(*id),
+            Self::Output(_) => None,
+        }
+    }
+}
+
+impl fmt::Display for DataWord {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Input(id) => write!(f, "{INPUT}{id}"),
+            Self::List(id) => write!(f, "{LIST}{id}"),
+            Self::Output(name) => write!(f, "{OUTPUT}{name}"),
+        }
+    }
+}
+
+/// The record of a blob.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Blob {
+    /// Its length.
+    pub bytes: u64,
+    /// Nodes that have it on their disks, at most [`limits::HOLDERS_MAX`]. It is lost while there is none.
+    pub holders: BTreeSet<NodeId>,
+    /// The name that a person gave it. A blob with a name is never cleaned up.
+    pub name: Option<String>,
+    /// When a node last stored it, or a new run named it.
+    pub used: Moment,
+}
+
+/// A change of the catalog. A repeat changes nothing. A list has at most [`limits::BATCH_ITEMS_MAX`] blobs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DataChange {
+    /// A node has blobs on its disk.
+    Hold {
+        /// The node.
+        node: NodeId,
+        /// The blobs with their lengths.
+        blobs: Vec<(BlobId, u64)>,
+    },
+    /// A node has lost blobs, or is gone.
+    Lose {
+        /// The node.
+        node: NodeId,
+        /// The blobs.
+        blobs: Vec<BlobId>,
+    },
+    /// Gives a blob a name, or takes it away.
+    Name {
+        /// The blob.
+        blob: BlobId,
+        /// Its name from now on.
+        name: Option<String>,
+    },
+    /// Forgets blobs that the leader found no use for. Nodes then delete their files.
+    Forget {
+        /// The blobs.
+        blobs: Vec<BlobId>,
+        /// A blob stays if it was used at this time or later, since the leader may not have seen that.
+        unused_since: Moment,
+    },
+}
+
+/// All blobs of the cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Catalog {
+    blobs: BTreeMap<BlobId, Blob>,
+    /// The blobs without a holder.
+    lost: BTreeSet<BlobId>,
+}
+
+/// The differences between the disk of a node and the catalog.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Differences {
+    /// Blobs on the disk that the catalog does not have.
+    pub unknown: Vec<BlobId>,
+    /// Blobs on the disk whose records lack the node, and have room for it.
+    pub unlisted: Vec<BlobId>,
+    /// Blobs whose records name the node, and that are not on the disk.
+    pub missing: Vec<BlobId>,
+}
+
+impl Catalog {
+    /// The records by digest.
+    #[must_use]
+    pub const fn blobs(&self) -> &BTreeMap<BlobId, Blob> {
+        &self.blobs
+    }
+
+    /// The blobs without a holder.
+    #[must_use]
+    pub const fn lost(&self) -> &BTreeSet<BlobId> {
+        &self.lost
+    }
+
+    /// Compares the catalog with the blobs on the disk of a node.
+    #[must_use]
+    pub fn compare(&self, node: &NodeId, on_disk: &BTreeSet<BlobId>) -> Differences {
+        let unknown = on_disk.iter().filter(|id| !self.blobs.contains_key(id)).copied().collect();
+        let mut differences = Differences { unknown, ..Differences::default() };
+        for (id, Blob { holders, .. }) in &self.blobs {
+            match (on_disk.contains(id), holders.contains(node)) {
+                (true, false) if holders.len() < limits::HOLDERS_MAX => {
+                    differences.unlisted.push(*id)
+                }
+                (false, true) => differences.missing.push(*id),
+                (true | false, _) => {}
+            }
+        }
+        differences
+    }
+
+    /// The blobs that have a copy on a node of `alive`, but too few of them.
+    pub fn endangered<'a>(
+        &'a self,
+        alive: &'a BTreeSet<NodeId>,
+    ) -> impl Iterator<Item = (&'a BlobId, &'a Blob)> {
+        let too_few = 1..limits::COPIES_MIN.min(alive.len());
+        let copies = |blob: &Blob| blob.holders.iter().filter(|node| alive.contains(*node)).count();
+        self.blobs.iter().filter(move |(_, blob)| too_few.contains(&copies(blob)))
+    }
+
+    /// Marks a blob as used. Returns false if it is not known.
+    pub(crate) fn touch(&mut self, id: &BlobId, now: Moment) -> bool {
+        self.blobs.get_mut(id).map(|blob| blob.used = now).is_some()
+    }
+
+    /// Carries a change out, or returns its problem and changes nothing.
+    pub(crate) fn apply(&mut self, change: &DataChange, now: Moment) -> Result<(), String> {
+        let count = match change {
+            DataChange::Hold { blobs, node: _ } => blobs.len(),
+            DataChange::Lose { blobs, .. } | DataChange::Forget { blobs, .. } => blobs.len(),
+            DataChange::Name { .. } => 1,
+        };
+        if count > limits::BATCH_ITEMS_MAX {
+            return Err(format!("names {count} of at most {} blobs", limits::BATCH_ITEMS_MAX));
+        }
+        match change {
+            DataChange::Hold { node, blobs } => return self.hold(node, blobs, now),
+            DataChange::Lose { node, blobs } => {
+                for id in blobs {
+                    let is_last =
+                        |blob: &mut Blob| blob.holders.remove(node) && blob.holders.is_empty();
+                    if self.blobs.get_mut(id).is_some_and(is_last) {
+                        self.lost.insert(*id);
+                    }
+                }
+            }
+            DataChange::Name { blob, name } => {
+                let known =
+                    self.blobs.get_mut(blob).ok_or_else(|| format!("{blob} is not known"))?;
+                known.name.clone_from(name);
+            }
+            DataChange::Forget { blobs, unused_since } => {
+                for id in blobs {
+                    if self.blobs.get(id).is_some_and(|blob| blob.is_spare(*unused_since)) {
+                        self.blobs.remove(id);
+                        self.lost.remove(id);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn hold(&mut self, node: &NodeId, blobs: &[(BlobId, u64)], now: Moment) -> Result<(), String> {
+        let new = blobs.iter().filter(|(id, _)| !self.blobs.contains_key(id)).count();
+        if self.blobs.len() + new > limits::BLOBS_MAX {
+            let most = limits::BLOBS_MAX;
+            return Err(format!(
+                "has no room: the cluster keeps {most} blobs. Remove data, or forget ended runs"
+            ));
+        }
+        for (id, bytes) in blobs {
+            let first = || Blob { bytes: *bytes, holders: BTreeSet::new(), name: None, used: now };
+            let blob = self.blobs.entry(*id).or_insert_with(first);
+            blob.used = now;
+            if blob.holders.len() < limits::HOLDERS_MAX {
+                blob.holders.insert(node.clone());
+            }
+            self.lost.remove(id);
+        }
+        Ok(())
+    }
+}
+
+impl Blob {
+    /// Whether it has no name, and was last used before this time.
+    #[must_use]
+    pub fn is_spare(&self, unused_since: Moment) -> bool {
+        self.name.is_none() && self.used < unused_since
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const A: BlobId = BlobId([0x1f; 32]);
+    const B: BlobId = BlobId([2; 32]);
+
+    fn node(name: &str) -> NodeId {
+        name.parse().unwrap()
+    }
+
+    fn held(holders: &[(&str, BlobId)]) -> Catalog {
+        let mut catalog = Catalog::default();
+        for (name, id) in holders {
+            catalog
+                .apply(&DataChange::Hold { node: node(name), blobs: vec![(*id, 5)] }, Moment(10))
+                .unwrap();
+        }
+        catalog
+    }
+
+    #[test]
+    fn words_are_read_as_they_are_written() {
+        assert_eq!(A.to_string(), format!("blake3:{}", "1f".repeat(32)));
+        for word in [DataWord::Input(A), DataWord::List(B), DataWord::Output("net".into())] {
+            assert_eq!(DataWord::read(&word.to_string()), Some(Ok(word)));
+        }
+        assert_eq!(DataWord::read(&A.to_string()), None);
+        for bad in [
+            "ringrift-data:1f",
+            "ringrift-output:../x",
+            "ringrift-output:",
+            &format!("{INPUT}{A}00"),
+        ] {
+            assert!(DataWord::read(bad).unwrap().is_err(), "{bad}");
+        }
+        assert_eq!(
+            Vec::from_iter(BlobId::all_in(&format!("[\"{A}\", \"blake3:é\", \"{B}\"]"))),
+            [A, B]
+        );
+    }
+
+    #[test]
+    fn a_blob_is_lost_with_its_last_holder_and_found_with_the_next() {
+        let mut catalog = held(&[("a", A), ("b", A)]);
+        let alive = |names: &[&str]| names.iter().map(|name| node(name)).collect::<BTreeSet<_>>();
+        let endangered = |names: &[&str]| catalog.endangered(&alive(names)).count();
+        assert_eq!(
+            [&["a", "b"][..], &["a", "c"], &["a"], &["c", "d"]].map(endangered),
+            [0, 1, 0, 0]
+        );
+        for (name, lost) in [("a", 0), ("b", 1)] {
+            catalog
+                .apply(&DataChange::Lose { node: node(name), blobs: vec![A] }, Moment(11))
+                .unwrap();
+            assert_eq!(catalog.lost().len(), lost);
+        }
+        catalog
+            .apply(&DataChange::Hold { node: node("c"), blobs: vec![(A, 5)] }, Moment(12))
+            .unwrap();
+        assert!(catalog.lost().is_empty());
+    }
+
+    #[test]
+    fn a_blob_that_was_used_or_named_since_the_leader_looked_stays() {
+        let third = BlobId([3; 32]);
+        let mut catalog = held(&[("a", A), ("a", B), ("a", third)]);
+        catalog.touch(&A, Moment(20));
+        catalog
+            .apply(&DataChange::Name { blob: B, name: Some("book".into()) }, Moment(21))
+            .unwrap();
+        catalog
+            .apply(
+                &DataChange::Forget { blobs: vec![A, B, third], unused_since: Moment(20) },
+                Moment(22),
+            )
+            .unwrap();
+        assert_eq!(Vec::from_iter(catalog.blobs().keys()), [&B, &A]);
+    }
+
+    #[test]
+    fn a_disk_is_compared_with_the_catalog() {
+        let unknown = BlobId([3; 32]);
+        let found = held(&[("a", A), ("b", B)]).compare(&node("a"), &[B, unknown].into());
+        assert_eq!(
+            found,
+            Differences { unknown: vec![unknown], unlisted: vec![B], missing: vec![A] }
+        );
+    }
+
+    #[test]
+    fn copies_spread_over_all_nodes() {
+        let mut firsts = BTreeMap::<_, u32>::new();
+        for byte in 0..=255 {
+            let mut nodes = ["gpu-1", "gpu-2", "gpu-3", "gpu-4"].map(node);
+            BlobId([byte; 32]).rank(&mut nodes);
+            *firsts.entry(nodes[0].clone()).or_default() += 1;
+        }
+        assert!(firsts.len() == 4 && firsts.values().all(|count| *count > 32), "{firsts:?}");
+    }
+}

@@ -1,0 +1,484 @@
+//! Whole Trainings in a seeded world. Its programs are hashes of their inputs, and tasks end in any order.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ringrift_stats::chance::Chance;
+
+use super::{Bench, gauntlet, job};
+use crate::command::{Command, FORMAT, PairResult, Refusal, Reply, WorkResult};
+use crate::data::{BlobId, DataChange, DataWord};
+use crate::event::EventKind;
+use crate::id::{QueueName, RunId, Token, WorkId};
+use crate::limits;
+use crate::machine::Machine;
+use crate::plan::next_command;
+use crate::plan::tests::world::game;
+use crate::plan::training::Move;
+use crate::run::{Contestant, Openings, Play, RunSpec, Score, Stop, Verdict};
+use crate::time::{Moment, Span};
+use crate::training::{
+    ByHand, GateSpec, Initial, MODEL, Order, Training, TrainingChange, TrainingSpec, TrainingState,
+    Trigger, WindowSpec,
+};
+
+fn id() -> RunId {
+    "t".parse().unwrap()
+}
+
+fn spec(order: Order, generations: u32) -> TrainingSpec {
+    let (RunSpec::Job(job), RunSpec::Gauntlet(gate)) = (job(), gauntlet()) else {
+        panic!("other kinds")
+    };
+    let play =
+        Play { runner: vec!["pair".into()], openings: Openings::Numbered(1_000), ..gate.play };
+    let contestant = Contestant { argv: vec![MODEL.into()], ..gate.candidate };
+    TrainingSpec {
+        seed: 7,
+        order,
+        initial: Initial::Program(Box::new(job.clone())),
+        play: job.clone(),
+        games: 30,
+        games_per_shard: 10,
+        window: WindowSpec { positions_min: 600, positions_max: 600 },
+        train: job,
+        reuse_milli: 4_000,
+        restart_after: 3,
+        gate: GateSpec { contestant, play, stop: Stop { pairs_max: 30, ..gate.stop } },
+        rating_pairs: 2,
+        rating_back: [1, 2].into(),
+        generations,
+    }
+}
+
+fn hash(text: &str) -> BlobId {
+    let mut chance =
+        Chance::new(text.bytes().fold(0, |sum, byte| Chance::new(sum ^ u64::from(byte)).bits()));
+    BlobId([0; 32].map(|_| chance.bits().to_le_bytes()[0]))
+}
+
+struct Loop {
+    bench: Bench,
+    chance: Chance,
+    held: Vec<(WorkId, Token)>,
+    manifests: BTreeMap<BlobId, String>,
+    /// The candidates that lose all games. The others win all.
+    weak: BTreeSet<u32>,
+    /// Task 0 of the runs with this ending fails.
+    broken: &'static str,
+    /// It is part of all outputs, so a change of it makes programs not deterministic.
+    noise: u32,
+    /// The runs of the tasks that ended well.
+    done: Vec<String>,
+}
+
+impl Loop {
+    fn new(spec: TrainingSpec, seed: u64) -> Self {
+        assert_eq!(spec.validate(), Ok(()));
+        let mut bench = Bench::default();
+        bench.apply(Command::RaiseFormat { format: FORMAT }).unwrap();
+        let (held, manifests, weak, done) = Default::default();
+        let mut world = Self {
+            bench,
+            chance: Chance::new(seed),
+            held,
+            manifests,
+            weak,
+            broken: "none",
+            noise: 0,
+            done,
+        };
+        world
+            .change(TrainingChange::Start { queue: QueueName::default(), spec: Box::new(spec) })
+            .unwrap();
+        world
+    }
+
+    fn training(&self) -> &Training {
+        &self.bench.machine.trainings()[&id()]
+    }
+
+    fn change(&mut self, change: TrainingChange) -> Result<Reply, Refusal> {
+        self.bench.apply(Command::ChangeTraining { training: id(), change })
+    }
+
+    fn hold(&mut self, blob: BlobId) -> BlobId {
+        let change = DataChange::Hold { node: "a".parse().unwrap(), blobs: vec![(blob, 1)] };
+        self.bench.apply(Command::ChangeData(change)).map(|_| blob).unwrap()
+    }
+
+    fn lose(&mut self, blobs: Vec<BlobId>) {
+        self.bench
+            .apply(Command::ChangeData(DataChange::Lose { node: "a".parse().unwrap(), blobs }))
+            .unwrap();
+    }
+
+    fn why(&self) -> String {
+        self.bench
+            .machine
+            .ask_planner(self.training(), Moment(self.bench.now), |it| it.why())
+            .join("\n")
+    }
+
+    fn plan(&mut self) -> bool {
+        let change =
+            match self
+                .bench
+                .machine
+                .ask_planner(self.training(), Moment(self.bench.now), |it| it.next())
+            {
+                None => return false,
+                Some(Move::Propose(change)) => change,
+                Some(Move::Store(syllabus)) => {
+                    let manifest = self.hold(hash(&syllabus.manifest));
+                    self.manifests.insert(manifest, syllabus.manifest.clone());
+                    syllabus.change(self.training(), manifest).unwrap()
+                }
+            };
+        self.change(change.clone()).unwrap();
+        assert!(matches!(self.change(change), Err(Refusal::StaleRun { .. })), "a step counts once");
+        true
+    }
+
+    fn feed(&mut self) -> bool {
+        let machine = &self.bench.machine;
+        let steps = machine
+            .active_runs()
+            .filter_map(|run| next_command(run, machine.room_to_plan(run, 64), FORMAT));
+        let steps: Vec<_> = steps.collect();
+        let claimed = self.bench.claim("a", 2);
+        self.held.extend(&claimed);
+        steps.into_iter().map(|step| self.bench.apply(step)).count() + claimed.len() > 0
+    }
+
+    fn work(&mut self) -> bool {
+        if self.held.is_empty() {
+            return false;
+        }
+        let (work_id, token) = self.held.swap_remove(self.chance.below(self.held.len()));
+        let machine = &self.bench.machine;
+        let origin = machine.item(work_id).and_then(|item| item.origin().cloned());
+        let Some((index, run)) =
+            origin.and_then(|it| Some((it.index, machine.run(&it.run)?.clone())))
+        else {
+            return true;
+        };
+        let result = match &run.spec {
+            _ if index == 0 && run.id.as_str().ends_with(self.broken) => {
+                let _ended = self.bench.apply(Command::Fail {
+                    work_id,
+                    token,
+                    error: "out of memory".into(),
+                    retry: false,
+                });
+                return true;
+            }
+            RunSpec::Job(job) => {
+                let inputs: Vec<_> =
+                    job.task.env.values().map(|value| job.task.each.fill(index, value)).collect();
+                let output = self.hold(hash(&format!("{inputs:?}{}", self.noise)));
+                WorkResult {
+                    text: format!(r#"{{"output":"{output}","positions":100}}"#),
+                    pair: None,
+                }
+            }
+            RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => {
+                let is_weak =
+                    self.weak.iter().any(|weak| run.id.as_str() == format!("t.g{weak}.gate"));
+                let game = crate::run::GameResult {
+                    plies: 0,
+                    ..game(if is_weak { Score::Loss } else { Score::Win })
+                };
+                WorkResult {
+                    text: "{}".into(),
+                    pair: Some(PairResult { games: [game.clone(), game] }),
+                }
+            }
+        };
+        if self.bench.apply(Command::Complete { work_id, token, result, then: Vec::new() }).is_ok()
+        {
+            self.done.push(run.id.to_string());
+        }
+        true
+    }
+
+    /// Goes on in a random order until the condition holds, or nothing can be done.
+    fn until(&mut self, is_reached: impl Fn(&Training) -> bool) -> &Training {
+        let actions = [Self::plan, Self::feed, Self::work];
+        for _ in 0..100_000 {
+            let first = self.chance.below(actions.len());
+            self.bench.now += u64::from(self.held.is_empty());
+            if is_reached(self.training())
+                || !(0..actions.len()).any(|turn| actions[(first + turn) % actions.len()](self))
+            {
+                return self.training();
+            }
+        }
+        panic!("the Training does not come to rest")
+    }
+
+    fn rest(&mut self) -> &Training {
+        self.until(|_| false)
+    }
+
+    fn count(&self, run: &str) -> usize {
+        self.done.iter().filter(|done| *done == run).count()
+    }
+
+    fn crown(&mut self, champion: u32, model: u32, is_rollback: bool) -> Result<Reply, Refusal> {
+        self.change(TrainingChange::Crown {
+            champion,
+            model,
+            by_hand: ByHand { is_rollback, reason: "test".into(), by: None },
+        })
+    }
+
+    fn generations_in_manifest(&self, model: u32) -> BTreeSet<&str> {
+        let manifest = self.training().generation(model).unwrap().lesson.unwrap().manifest;
+        self.manifests[&manifest].lines().map(|line| line.split(' ').nth(1).unwrap()).collect()
+    }
+}
+
+fn each<T>(training: &Training, look: impl Fn(&crate::training::Generation) -> T) -> Vec<T> {
+    training.generations.iter().skip(1).map(look).collect()
+}
+
+#[test]
+fn in_lockstep_the_order_of_tasks_changes_no_model() {
+    let models = |seed, spec| {
+        let mut world = Loop::new(spec, seed);
+        world.weak = [2].into();
+        let training = world.rest();
+        assert_eq!(training.state, TrainingState::Complete, "seed {seed}");
+        assert_eq!(each(training, |it| it.player), [0, 0, 1, 1, 3], "seed {seed}");
+        each(training, |it| it.model.unwrap().digest)
+    };
+    let spec = spec(Order::Lockstep(1), 5);
+    let all: BTreeSet<_> = (0..20).map(|seed| models(seed, spec.clone())).collect();
+    assert_eq!(all.len(), 1);
+    assert!(!all.contains(&models(0, TrainingSpec { seed: 8, ..spec })));
+}
+
+#[test]
+fn the_trainer_goes_on_from_failed_candidates_and_returns_to_the_champion_after_three() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 7), 1);
+    world.weak = (2..=6).collect();
+    let training = world.rest();
+    assert_eq!(each(training, |it| it.lesson.unwrap().parent), [0, 1, 2, 3, 1, 5, 6]);
+    assert_eq!(
+        training.generation(6).unwrap().gate.map(|it| (it.against, it.verdict)),
+        Some((1, Verdict::Reject))
+    );
+    assert_eq!(Vec::from_iter(training.generation(7).unwrap().meetings.keys()), [&0, &1]);
+    assert_eq!(world.generations_in_manifest(7), ["g6", "g7"].into());
+    let events = world.bench.machine.facts.events.kept.iter();
+    assert_eq!(events.filter(|(_, it)| it.event.kind() == EventKind::PromotionFailed).count(), 5);
+}
+
+#[test]
+fn in_free_order_a_training_waits_for_games_and_takes_all_that_are_there() {
+    let trigger = Trigger { games_min: 90, time_min: Span(0), time_max: Span::seconds(3_600) };
+    let mut world = Loop::new(spec(Order::Free(trigger), 10), 2);
+    world.until(|it| it.generation(1).is_some_and(|it| it.played.is_some()));
+    assert!(world.why().contains(" of 90 new games"), "{}", world.why());
+    let training = world.rest();
+    let trained: Vec<_> = training
+        .numbered()
+        .filter(|(_, it)| it.model.is_some())
+        .map(|(number, _)| number)
+        .collect();
+    assert_eq!((training.state, trained.last()), (TrainingState::Complete, Some(&10)));
+    assert!(trained.windows(2).all(|pair| pair[1] - pair[0] >= 3 || pair[1] == 10), "{trained:?}");
+    assert!(world.generations_in_manifest(trained[1]).contains("g1"), "no new game is left out");
+}
+
+#[test]
+fn a_failed_run_is_named_and_tried_again_after_half_an_hour_or_a_resume() {
+    let mut world = Loop::new(spec(Order::Lockstep(1), 3), 3);
+    world.broken = "g1.train";
+    assert_eq!(
+        each(world.rest(), |it| it.played.is_some()),
+        [true, true],
+        "play goes on as far as the lag allows"
+    );
+    assert!(world.why().contains("t.g1.train failed: 1 of 1 tasks failed"), "{}", world.why());
+    world.broken = "g3.play";
+    world.bench.now += limits::TRAINING_RETRY_PAUSE.0;
+    assert_eq!(world.rest().settled, 2);
+    world.broken = "none";
+    world.change(TrainingChange::Resume { generations: None }).unwrap();
+    assert_eq!(world.rest().state, TrainingState::Complete);
+    assert_eq!(world.count("t.g3.play"), 3, "the other shards were not played again");
+}
+
+#[test]
+fn a_paused_training_begins_nothing() {
+    let mut world = Loop::new(spec(Order::Lockstep(1), 3), 4);
+    world.until(|it| it.settled == 1);
+    world.change(TrainingChange::Pause).unwrap();
+    let (held, done) = (world.held.len(), world.done.len());
+    assert_eq!(world.rest().state, TrainingState::Paused);
+    assert!(world.done.len() <= done + held);
+    world.change(TrainingChange::Resume { generations: Some(4) }).unwrap();
+    assert_eq!(world.rest().settled, 4);
+}
+
+#[test]
+fn a_lost_shard_is_played_again_and_another_digest_is_counted() {
+    for (noise, replayed) in [(0, [1, 0]), (1, [0, 1])] {
+        let mut world = Loop::new(spec(Order::Lockstep(0), 2), 5);
+        let shard = world
+            .until(|it| it.settled == 1)
+            .generation(1)
+            .unwrap()
+            .played
+            .as_ref()
+            .unwrap()
+            .shards[2];
+        world.lose(vec![shard]);
+        world.noise = noise;
+        let training = world.rest();
+        assert_eq!(
+            (training.state, training.generation(1).unwrap().replayed),
+            (TrainingState::Complete, Some(replayed))
+        );
+        let manifest = training.generation(2).unwrap().lesson.unwrap().manifest;
+        assert_eq!(world.manifests[&manifest].contains(&shard.to_string()), noise == 0);
+        assert_eq!(world.count("t.g1.replay"), 1);
+    }
+}
+
+#[test]
+fn a_rollback_drops_all_newer_games_and_the_candidate_under_way() {
+    for stage in ["t.g4.play", "t.g4.train", "t.g4.gate"] {
+        let window = WindowSpec { positions_min: 9_000, positions_max: 9_000 };
+        let mut world = Loop::new(TrainingSpec { window, ..spec(Order::Lockstep(0), 5) }, 6);
+        world.until(|it| it.children.contains_key(&stage.parse().unwrap()));
+        assert!(world.crown(2, 1, true).is_err(), "the champion is g3");
+        assert!(world.crown(3, 9, false).is_err(), "there is no such model");
+        world.broken = "g4.play";
+        world.crown(3, 1, true).unwrap();
+        let training = world.rest();
+        assert_eq!(
+            Vec::from_iter(training.reigns.iter().map(|reign| reign.model)),
+            [0, 1, 2, 3, 1, 5],
+            "{stage}"
+        );
+        assert_eq!(
+            training.generation(5).map(|it| (it.player, it.lesson.unwrap().parent)),
+            Some((1, 1))
+        );
+        assert_eq!(world.generations_in_manifest(5), ["g1", "g5"].into());
+    }
+}
+
+#[test]
+fn a_training_ends_although_a_candidate_or_an_old_champion_is_lost() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 4), 10);
+    let training = world.until(|it| it.digest(2).is_some());
+    let lost = [0, 2].map(|model| training.digest(model).unwrap());
+    let shard = training.generation(1).unwrap().played.as_ref().unwrap().shards[0];
+    world.lose(vec![lost[0], lost[1], shard]);
+    let training = world.rest();
+    assert_eq!(
+        (training.state, training.generation(2).unwrap().gate),
+        (TrainingState::Complete, None)
+    );
+    assert_eq!(training.generation(3).unwrap().lesson.unwrap().parent, 1);
+    assert_eq!(Vec::from_iter(training.generation(3).unwrap().meetings.keys()), [&1]);
+}
+
+#[test]
+fn a_meeting_that_always_fails_does_not_keep_a_training_from_its_end() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 3), 11);
+    world.broken = "rate.g0";
+    assert_eq!(world.rest().state, TrainingState::Complete);
+}
+
+#[test]
+fn a_job_that_was_cancelled_after_its_last_task_counts() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 1), 12);
+    let run: RunId = "t.g1.play".parse().unwrap();
+    world.until(|it| it.children.contains_key(&run));
+    while world.count("t.g1.play") < 3 {
+        assert!(world.work() || world.feed());
+    }
+    world.bench.apply(Command::CancelRun { run }).unwrap();
+    assert_eq!(world.rest().state, TrainingState::Complete);
+}
+
+#[test]
+fn specs_that_would_fill_the_catalog_or_the_memory_are_refused() {
+    let wide = TrainingSpec { games: 30_000, ..spec(Order::Lockstep(1), 1) };
+    assert_eq!(wide.validate().unwrap_err().field, "generation.games");
+    let RunSpec::Job(mut job) = job() else { panic!("a Job") };
+    job.task.argv.push("ringrift-output:a".into());
+    job.completions = 50_001;
+    assert!(RunSpec::Job(job.clone()).data_words().unwrap_err().contains("50001 outputs"));
+    job.task.each = crate::run::Parameters {
+        names: vec!["a".into()],
+        rows: vec![vec!["x".into()]; 50_001].into(),
+    };
+    job.task.argv.push(format!("ringrift-data:{{a}}{}", "x".repeat(60_000)));
+    assert!(RunSpec::Job(job).data_words().unwrap_err().contains("with parameters"));
+}
+
+#[test]
+fn a_promotion_by_hand_begins_the_open_gate_again() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 3), 7);
+    world.weak = [2].into();
+    world.until(|it| it.children.contains_key(&"t.g3.gate".parse().unwrap()));
+    world.crown(1, 2, false).unwrap();
+    assert_eq!(world.rest().generation(3).unwrap().gate.unwrap().against, 2);
+    let gate = world.bench.machine.run(&"t.g3.gate".parse().unwrap()).unwrap();
+    assert_eq!(gate.spec.players().last().unwrap().name, "g2");
+}
+
+#[test]
+fn runs_and_blobs_do_not_grow_with_the_generations_but_for_champions_and_manifests() {
+    let kept = |generations| {
+        let mut world = Loop::new(spec(Order::Lockstep(1), generations), 8);
+        world.rest();
+        world.bench.now += 2 * limits::BLOB_GRACE.0;
+        for change in world.bench.machine.freeze().clean_up(Moment(world.bench.now)) {
+            world.bench.apply(Command::ChangeData(change)).unwrap();
+        }
+        let machine = &world.bench.machine;
+        assert!(world.training().blobs().all(|blob| machine.catalog().blobs().contains_key(&blob)));
+        let snapshot = postcard::to_allocvec(&machine.freeze()).unwrap();
+        assert!(postcard::from_bytes::<Machine>(&snapshot).unwrap() == *machine);
+        let counts = (machine.runs().count(), machine.catalog().blobs().len());
+        world.change(TrainingChange::Forget).unwrap();
+        let [DataChange::Forget { blobs, .. }] =
+            &world.bench.machine.freeze().clean_up(Moment(world.bench.now))[..]
+        else {
+            panic!("one change")
+        };
+        assert_eq!((world.bench.machine.runs().count(), blobs.len()), (0, counts.1));
+        counts
+    };
+    let [(runs, blobs), later] = [18, 22].map(kept);
+    assert_eq!(later, (runs, blobs + 2 * 4));
+}
+
+#[test]
+fn a_run_with_unknown_data_is_refused() {
+    let mut world = Loop::new(spec(Order::Lockstep(1), 1), 9);
+    let known = world.hold(hash("known"));
+    for (word, is_taken) in [
+        (DataWord::Input(hash("other")).to_string(), false),
+        ("ringrift-data:x".into(), false),
+        (DataWord::Input(known).to_string(), true),
+    ] {
+        let RunSpec::Job(mut job) = job() else { panic!("a Job") };
+        job.task.argv.push(word);
+        let submit = Command::SubmitRun {
+            run: "j".parse().unwrap(),
+            queue: QueueName::default(),
+            spec: RunSpec::Job(job),
+        };
+        assert_eq!(
+            (submit.format(), world.bench.apply(submit).is_ok()),
+            (crate::command::FORMAT_WITH_TRAINING, is_taken)
+        );
+    }
+}

@@ -1,0 +1,438 @@
+//! Trainings: their start, the steps of their planner, and the orders of people.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::sync::Arc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::{Machine, invalid};
+use crate::command::{Refusal, Reply};
+use crate::data::BlobId;
+use crate::event::{Event, TrainingNews};
+use crate::id::{QueueName, RunId};
+use crate::limits;
+use crate::plan::training::Planner;
+use crate::run::change::RunChange;
+use crate::run::{Run, RunSpec, Verdict};
+use crate::time::Moment;
+use crate::training::{
+    ByHand, GateResult, Generation, Lesson, Order, Reign, Stage, Training, TrainingChange,
+    TrainingSpec, TrainingState, TrainingStep,
+};
+
+impl Machine {
+    /// All Trainings by id.
+    #[must_use]
+    pub const fn trainings(&self) -> &BTreeMap<RunId, Arc<Training>> {
+        &self.facts.trainings
+    }
+
+    /// The kept runs of a Training.
+    pub fn runs_of<'a>(&'a self, training: &'a Training) -> impl Iterator<Item = &'a Run> {
+        training.children.iter().filter_map(|(id, (_, submitted))| {
+            self.run(id).filter(|run| run.submitted == *submitted)
+        })
+    }
+
+    /// Asks the planner of a Training.
+    pub fn ask_planner<R>(
+        &self,
+        training: &Training,
+        now: Moment,
+        ask: impl FnOnce(&Planner<'_>) -> R,
+    ) -> R {
+        let has_waiting = |run: &Run| {
+            matches!(&run.spec, RunSpec::Job(job) if run.plan.next_task() < job.completions)
+                || self.first_waiting(&run.id).is_some()
+        };
+        ask(&Planner {
+            training,
+            run: &|id| self.run(id),
+            has_waiting: &has_waiting,
+            lost: self.facts.catalog.lost(),
+            now,
+        })
+    }
+
+    pub(super) fn change_training(
+        &mut self,
+        id: &RunId,
+        change: &TrainingChange,
+    ) -> Result<Reply, Refusal> {
+        match change {
+            TrainingChange::Start { queue, spec } => return self.start_training(id, queue, spec),
+            TrainingChange::Forget => return self.forget_training(id),
+            TrainingChange::Step { version, generation, step } => {
+                let current = self.training(id)?.version;
+                if current != *version {
+                    return Err(Refusal::StaleRun { run: id.clone(), current, planned: *version });
+                }
+                self.step_training(id, *generation, step)?;
+            }
+            TrainingChange::Pause => self.set_training_state(id, TrainingState::Paused)?,
+            TrainingChange::Resume { generations } => {
+                let (now, training) = (self.facts.now, self.training(id)?);
+                let (last, begun) = (
+                    generations.unwrap_or(training.spec.generations),
+                    training.next_generation() - 1,
+                );
+                if !(begun.max(1)..=limits::GENERATIONS_MAX).contains(&last) {
+                    return Err(invalid(
+                        "generations",
+                        format!(
+                            "must be {} to {}, but is {last}",
+                            begun.max(1),
+                            limits::GENERATIONS_MAX
+                        ),
+                    ));
+                }
+                (training.spec.generations, training.resumed) = (last, now);
+                self.set_training_state(id, TrainingState::Running)?;
+            }
+            TrainingChange::Crown { champion, model, by_hand } => {
+                self.crown_by_hand(id, [*champion, *model], by_hand)?
+            }
+            TrainingChange::Replay { generation: number } => {
+                let generation = self.generation(id, *number)?;
+                if generation.played.as_ref().is_none_or(|played| played.shards.is_empty()) {
+                    return Err(invalid(
+                        "generation",
+                        format!("must have its games in the window, but g{number} does not"),
+                    ));
+                }
+                (generation.wants_replay, generation.replayed) = (true, None);
+            }
+        }
+        self.training(id)?.version += 1;
+        Ok(Reply::Done)
+    }
+
+    fn training(&mut self, id: &RunId) -> Result<&mut Training, Refusal> {
+        self.facts
+            .trainings
+            .get_mut(id)
+            .map(Arc::make_mut)
+            .ok_or_else(|| Refusal::UnknownRun(id.clone()))
+    }
+
+    fn generation(&mut self, id: &RunId, number: u32) -> Result<&mut Generation, Refusal> {
+        self.training(id)?
+            .generation_mut(number)
+            .ok_or_else(|| invalid("generation", format!("g{number} has not begun")))
+    }
+
+    fn tell_news(&mut self, id: &RunId, generation: u32, news: TrainingNews) {
+        self.record(Event::OfTraining { training: id.clone(), generation, news });
+    }
+
+    fn start_training(
+        &mut self,
+        id: &RunId,
+        queue: &QueueName,
+        spec: &TrainingSpec,
+    ) -> Result<Reply, Refusal> {
+        if let Some(known) = self.facts.trainings.get(id) {
+            let is_same = known.queue == *queue && known.spec == *spec;
+            let problem = "belongs to a Training with another spec. Choose another id, and give the old champion as initial.model";
+            return is_same
+                .then_some(Reply::RunAccepted { fresh: false })
+                .ok_or_else(|| invalid("training_id", problem));
+        }
+        if Stage::Rate(limits::GENERATIONS_MAX).run(id, limits::GENERATIONS_MAX).is_none() {
+            return Err(invalid(
+                "training_id",
+                "must be shorter: the ids of its runs begin with it",
+            ));
+        }
+        if self.facts.trainings.len() >= limits::TRAININGS_MAX {
+            return Err(invalid(
+                "training_id",
+                format!("is one more than the {} that are kept; forget one", limits::TRAININGS_MAX),
+            ));
+        }
+        self.check_room(queue, 0)?;
+        self.use_data(spec.data_words())?;
+        let training = Training {
+            id: id.clone(),
+            queue: queue.clone(),
+            spec: spec.clone(),
+            version: 0,
+            started: self.facts.now,
+            state: TrainingState::Running,
+            resumed: Moment(0),
+            generations: vec![Generation::default()],
+            settled: 0,
+            reigns: Vec::new(),
+            children: BTreeMap::new(),
+        };
+        self.facts.trainings.insert(id.clone(), Arc::new(training));
+        self.tell_news(id, 0, TrainingNews::State(TrainingState::Running));
+        Ok(Reply::RunAccepted { fresh: true })
+    }
+
+    fn forget_training(&mut self, id: &RunId) -> Result<Reply, Refusal> {
+        let training = self.training(id)?;
+        if training.state == TrainingState::Running {
+            return Err(invalid("training_id", "is running; type `ringrift training pause` first"));
+        }
+        for run in Vec::from_iter(training.children.keys().cloned()) {
+            self.drop_child(id, Some(run))?;
+        }
+        self.facts.trainings.remove(id);
+        Ok(Reply::Done)
+    }
+
+    fn set_training_state(&mut self, id: &RunId, state: TrainingState) -> Result<(), Refusal> {
+        let training = self.training(id)?;
+        let settled = training.settled;
+        if core::mem::replace(&mut training.state, state) == state {
+            return Ok(());
+        }
+        let change =
+            RunChange { suspended: Some(state == TrainingState::Paused), ..RunChange::default() };
+        let runs =
+            self.facts.trainings.get(id).into_iter().flat_map(|training| self.runs_of(training));
+        for run in
+            runs.filter(|run| run.ended.is_none()).map(|run| run.id.clone()).collect::<Vec<_>>()
+        {
+            self.change_run(&run, None, change)?;
+        }
+        self.tell_news(id, settled, TrainingNews::State(state));
+        Ok(())
+    }
+
+    /// Cancels and forgets a run, if it is one of the Training.
+    fn drop_child(&mut self, id: &RunId, run: Option<RunId>) -> Result<(), Refusal> {
+        let children = &mut self.training(id)?.children;
+        let Some((run, (_, submitted))) = run.and_then(|run| children.remove_entry(&run)) else {
+            return Ok(());
+        };
+        if self.run(&run).is_some_and(|run| run.submitted == submitted) {
+            let _has_ended = self.cancel_run(&run);
+            self.drop_run(&run);
+        }
+        self.free_past_run(&run);
+        Ok(())
+    }
+
+    fn step_training(
+        &mut self,
+        id: &RunId,
+        number: u32,
+        step: &TrainingStep,
+    ) -> Result<(), Refusal> {
+        match step {
+            TrainingStep::Open(player) => self
+                .training(id)?
+                .generations
+                .push(Generation { player: *player, ..Generation::default() }),
+            TrainingStep::Submit(stage, spec, lesson) => {
+                self.submit_child(id, (number, *stage), spec, *lesson)?
+            }
+            TrainingStep::Retry(stage) => {
+                drop(stage.run(id, number).map(|run| self.retry_run(&run, None)).transpose()?)
+            }
+            TrainingStep::Close(played) => {
+                self.generation(id, number)?.played = Some(played.clone());
+                self.tell_news(
+                    id,
+                    number,
+                    TrainingNews::Played { games: played.games, positions: played.positions },
+                );
+            }
+            TrainingStep::Replayed(shards) => self.take_replay(id, number, shards)?,
+            TrainingStep::Trained(model) => {
+                self.generation(id, number)?.model = Some(*model);
+                self.tell_news(id, number, TrainingNews::Trained(model.digest));
+                if number == 0 {
+                    self.crown(id, 0, 0, None)?;
+                }
+            }
+            TrainingStep::Judged(gate) => self.take_verdict(id, number, *gate)?,
+            TrainingStep::Skip => {
+                self.drop_child(id, Stage::Gate.run(id, number))?;
+                self.settle_generation(id, number)?;
+            }
+            TrainingStep::Rated(against, pairs) => {
+                self.generation(id, number)?.meetings.insert(*against, *pairs);
+                self.tell_news(
+                    id,
+                    number,
+                    TrainingNews::Rated { against: *against, pairs: *pairs },
+                );
+            }
+            TrainingStep::End => self.set_training_state(id, TrainingState::Complete)?,
+        }
+        Ok(())
+    }
+
+    fn submit_child(
+        &mut self,
+        id: &RunId,
+        (number, stage): (u32, Stage),
+        spec: &RunSpec,
+        lesson: Option<Lesson>,
+    ) -> Result<(), Refusal> {
+        let run = stage.run(id, number).ok_or_else(|| invalid("training_id", "is too long"))?;
+        let (queue, now) = (self.training(id)?.queue.clone(), self.facts.now);
+        self.generation(id, number)?;
+        self.drop_child(id, Some(run.clone()))?;
+        self.free_past_run(&run);
+        self.submit_run(&run, &queue, spec, None, &[])?;
+        let training = self.training(id)?;
+        training.children.insert(run, (number, now));
+        if let Some(lesson) = lesson {
+            let left = (0..lesson.oldest)
+                .zip(&mut training.generations)
+                .filter(|(_, it)| !it.wants_replay);
+            for played in left
+                .filter_map(|(_, it)| it.played.as_mut())
+                .filter(|played| !played.shards.is_empty())
+            {
+                played.shards = Arc::default();
+            }
+            self.generation(id, number)?.lesson = Some(lesson);
+            self.tell_news(id, number, TrainingNews::Began(lesson.manifest));
+        }
+        Ok(())
+    }
+
+    /// A shard with another digest takes the place of a lost one. The program is not deterministic then, but no game is missing.
+    fn take_replay(
+        &mut self,
+        id: &RunId,
+        number: u32,
+        replayed: &[(u32, BlobId)],
+    ) -> Result<(), Refusal> {
+        let (catalog, now) = (Arc::clone(&self.facts.catalog), self.facts.now);
+        let generation = self.generation(id, number)?;
+        let Some(played) = &mut generation.played else { return Ok(()) };
+        let (mut shards, [mut same, mut other]) = (played.shards.to_vec(), [0, 0]);
+        for (index, digest) in replayed {
+            let Some(shard) = usize::try_from(*index).ok().and_then(|index| shards.get_mut(index))
+            else {
+                continue;
+            };
+            *(if shard == digest { &mut same } else { &mut other }) += 1;
+            if catalog.lost().contains(shard) {
+                *shard = *digest;
+            }
+        }
+        generation.wants_replay &= replayed.len() < shards.len();
+        (played.shards, generation.replayed) = (shards.into(), Some([same, other]));
+        // A training may have failed for want of these shards.
+        self.training(id)?.resumed = now;
+        self.tell_news(id, number, TrainingNews::Replayed { same, other });
+        self.drop_child(id, Stage::Replay.run(id, number))
+    }
+
+    fn take_verdict(&mut self, id: &RunId, number: u32, gate: GateResult) -> Result<(), Refusal> {
+        self.generation(id, number)?.gate = Some(gate);
+        self.tell_news(
+            id,
+            number,
+            TrainingNews::Judged { against: gate.against, verdict: gate.verdict },
+        );
+        match (gate.verdict, self.training(id)?.spec.order) {
+            (Verdict::Promote, Order::Lockstep(lag)) => {
+                self.crown(id, number, number.saturating_add(lag + 1), None)?
+            }
+            (Verdict::Promote, Order::Free(_)) => self.crown(id, number, 0, None)?,
+            (Verdict::Reject | Verdict::Inconclusive, _) => {
+                self.tell_news(id, number, TrainingNews::NotPromoted)
+            }
+        }
+        self.settle_generation(id, number)
+    }
+
+    /// Also forgets the ended runs of old generations.
+    fn settle_generation(&mut self, id: &RunId, number: u32) -> Result<(), Refusal> {
+        let training = self.training(id)?;
+        training.settled = number;
+        let old = training.children.iter().filter(|(_, (generation, _))| {
+            generation.saturating_add(limits::GENERATIONS_RECENT) <= number
+        });
+        for run in old.map(|(run, _)| run.clone()).collect::<Vec<_>>() {
+            if self.run(&run).is_none_or(|run| run.ended.is_some()) {
+                self.drop_child(id, Some(run))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn crown(
+        &mut self,
+        id: &RunId,
+        model: u32,
+        plays_from: u32,
+        by_hand: Option<ByHand>,
+    ) -> Result<(), Refusal> {
+        let (since, training) = (self.facts.now, self.training(id)?);
+        let after = training
+            .numbered()
+            .rev()
+            .find(|(_, it)| it.lesson.is_some())
+            .map_or(0, |(number, _)| number);
+        let news = match (training.digest(model), &by_hand) {
+            (Some(digest), Some(ByHand { is_rollback: true, .. })) => {
+                TrainingNews::RolledBack(digest)
+            }
+            (Some(digest), Some(_) | None) => TrainingNews::Promoted(digest),
+            (None, _) => return Err(invalid("model", format!("g{model} is not known"))),
+        };
+        training.reigns.push(Reign { model, since, plays_from, after, by_hand });
+        self.tell_news(id, model, news);
+        Ok(())
+    }
+
+    fn crown_by_hand(
+        &mut self,
+        id: &RunId,
+        [champion, model]: [u32; 2],
+        by_hand: &ByHand,
+    ) -> Result<(), Refusal> {
+        let (catalog, now) = (Arc::clone(&self.facts.catalog), self.facts.now);
+        let training = self.training(id)?;
+        let is_held = |digest: &BlobId| {
+            catalog.blobs().get(digest).is_some_and(|blob| !blob.holders.is_empty())
+        };
+        let orders = training.reigns.iter().filter(|reign| reign.by_hand.is_some()).count();
+        let digest = match (training.champion(), training.digest(model).filter(is_held)) {
+            (Some(now), _) if now != champion => {
+                Err(invalid("champion", format!("is g{now} by now, not g{champion}; look again")))
+            }
+            _ if model == champion => {
+                Err(invalid("model", format!("g{model} is the champion already")))
+            }
+            _ if by_hand.is_rollback && model > champion => {
+                Err(invalid("model", format!("must be older than the champion g{champion}")))
+            }
+            _ if orders >= limits::CROWNS_BY_HAND_MAX => Err(invalid(
+                "model",
+                format!("was named by hand {orders} times, which is the most"),
+            )),
+            (_, None) => Err(invalid(
+                "model",
+                format!("g{model} is not known, or its file is not kept any more"),
+            )),
+            (_, Some(digest)) => Ok(digest),
+        }?;
+        let open = training.settled + 1..training.next_generation();
+        drop(catalog);
+        Arc::make_mut(&mut self.facts.catalog).touch(&digest, now);
+        // An open gate tests against the old champion. The planner begins it again, unless this is a rollback.
+        let stages: &[_] = if by_hand.is_rollback {
+            &[Stage::Gate, Stage::Train, Stage::Play]
+        } else {
+            &[Stage::Gate]
+        };
+        for run in open.flat_map(|number| stages.iter().map(move |stage| stage.run(id, number))) {
+            self.drop_child(id, run)?;
+        }
+        if by_hand.is_rollback {
+            self.training(id)?.exclude_after(model);
+        }
+        self.crown(id, model, 0, Some(by_hand.clone()))
+    }
+}

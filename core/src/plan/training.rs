@@ -1,0 +1,447 @@
+//! The planner of a Training. It is a pure function of the Training, its runs, the lost blobs and the time.
+//!
+//! Example, in lockstep with a lag of 1: while g6 is trained and judged, generation 7 is played by the champion after the verdict
+//! on g5. Generation 8 waits for the verdict on g6. So no model depends on which machine was quick.
+//!
+//! Each rule returns a step, or the reason for which it has none. The leader proposes the first step, and people see the reasons.
+
+mod results;
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+use crate::data::{BlobId, DataWord};
+use crate::id::RunId;
+use crate::limits;
+use crate::run::{Run, RunOutcome, RunSpec};
+use crate::time::{Moment, Span};
+use crate::training::{
+    Generation, Initial, Lesson, Model, Order, Stage, Training, TrainingChange, TrainingState,
+    TrainingStep,
+};
+
+/// Meetings for the rating that are played at the same time.
+const MEETINGS_AT_ONCE_MAX: usize = 4;
+/// Beyond so many failed meetings, the runner is broken, and no further one begins.
+const MEETINGS_FAILED_MAX: usize = 16;
+
+/// All that the planner sees.
+pub struct Planner<'a> {
+    /// The Training.
+    pub training: &'a Training,
+    /// Finds a run.
+    pub run: &'a dyn Fn(&RunId) -> Option<&'a Run>,
+    /// Whether a Job has tasks that no node has taken yet.
+    pub has_waiting: &'a dyn Fn(&Run) -> bool,
+    /// The blobs without a holder.
+    pub lost: &'a BTreeSet<BlobId>,
+    /// The time.
+    pub now: Moment,
+}
+
+/// The next thing for the leader to do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Move {
+    /// It proposes this change.
+    Propose(TrainingChange),
+    /// It stores the manifest on two nodes, and only then proposes [`Syllabus::change`].
+    Store(Syllabus),
+}
+
+/// A training whose manifest has no digest yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Syllabus {
+    /// A line for each shard of the window, oldest first: digest, generation, index, and the model that played it.
+    pub manifest: String,
+    generation: u32,
+    parent: u32,
+    oldest: u32,
+    positions: u64,
+    begun: Moment,
+    samples: u64,
+}
+
+impl Syllabus {
+    /// The step that records the lesson and submits its Job.
+    #[must_use]
+    pub fn change(&self, training: &Training, manifest: BlobId) -> Option<TrainingChange> {
+        let Self { generation, parent, oldest, positions, begun, samples, manifest: _ } = *self;
+        let variables = [
+            ("MODEL", DataWord::Input(training.digest(parent)?).to_string()),
+            ("WINDOW", DataWord::List(manifest).to_string()),
+            ("SAMPLES", samples.to_string()),
+        ];
+        let spec = &training.spec;
+        let job = spec.job(&spec.train, (Stage::Train, generation), 0..1, &variables);
+        let step = TrainingStep::Submit(
+            Stage::Train,
+            Box::new(job),
+            Some(Lesson { parent, oldest, positions, manifest, begun }),
+        );
+        Some(TrainingChange::Step { version: training.version, generation, step })
+    }
+}
+
+/// The result of one rule.
+enum Ruling {
+    /// Records the end of a run. A paused Training does that too.
+    Record(u32, TrainingStep),
+    /// Begins a run, with [`Planner::begin`].
+    Begin(u32, Stage),
+    /// Does something else that a paused Training leaves undone.
+    Go(u32, TrainingStep),
+    Wait(String),
+    /// A run is active, and has its own status.
+    Busy,
+}
+
+impl Planner<'_> {
+    /// The next step; `None` if all rules wait.
+    #[must_use]
+    pub fn next(&self) -> Option<Move> {
+        let goes_on = self.training.state != TrainingState::Paused;
+        self.rulings().into_iter().find_map(|ruling| match ruling {
+            Ruling::Record(generation, step) => Some(self.propose(generation, step)),
+            Ruling::Go(generation, step) => goes_on.then(|| self.propose(generation, step)),
+            Ruling::Begin(generation, stage) => goes_on.then(|| self.begin(generation, stage))?,
+            Ruling::Wait(_) | Ruling::Busy => None,
+        })
+    }
+
+    /// One sentence for each rule that waits.
+    #[must_use]
+    pub fn why(&self) -> Vec<String> {
+        let sentences = self.rulings().into_iter().filter_map(|ruling| match ruling {
+            Ruling::Wait(sentence) => Some(sentence),
+            Ruling::Begin(generation, stage) => {
+                Some(format!("{} is next", stage.run(&self.training.id, generation)?))
+            }
+            Ruling::Record(..) | Ruling::Go(..) | Ruling::Busy => None,
+        });
+        sentences.collect()
+    }
+
+    fn propose(&self, generation: u32, step: TrainingStep) -> Move {
+        Move::Propose(TrainingChange::Step { version: self.training.version, generation, step })
+    }
+
+    fn rulings(&self) -> Vec<Ruling> {
+        let training = self.training;
+        if training.reigns.is_empty() {
+            return [self.first_model()].into();
+        }
+        let mut rulings: Vec<_> =
+            training.numbered().filter_map(|(number, it)| self.replay(number, it)).collect();
+        if training.state == TrainingState::Complete {
+            return rulings;
+        }
+        rulings.extend(self.candidate());
+        let open = training.numbered().filter(|(number, it)| *number > 0 && it.played.is_none());
+        rulings.extend(open.map(|(number, _)| {
+            self.of_run(number, Stage::Play, |run| {
+                results::played(run, training.spec.games_per_shard).map(TrainingStep::Close)
+            })
+        }));
+        rulings.extend(self.open());
+        let meetings = self.meetings();
+        // A meeting that fails may do so again and again, and no model depends on it.
+        let is_rated = meetings.iter().all(|meeting| matches!(meeting, Ruling::Wait(_)));
+        if rulings.is_empty() && is_rated && training.settled >= training.spec.generations {
+            rulings.push(Ruling::Go(training.settled, TrainingStep::End));
+        }
+        rulings.extend(meetings);
+        rulings
+    }
+
+    fn is_lost(&self, model: u32) -> bool {
+        self.training.digest(model).is_some_and(|digest| self.lost.contains(&digest))
+    }
+
+    fn first_model(&self) -> Ruling {
+        match self.training.spec.initial {
+            Initial::Model(digest) => {
+                let model = Model { digest, loss_ppm: None, holdout_loss_ppm: None, cost: Span(0) };
+                Ruling::Record(0, TrainingStep::Trained(model))
+            }
+            Initial::Program(_) => {
+                self.of_run(0, Stage::Init, |run| results::model(run).map(TrainingStep::Trained))
+            }
+        }
+    }
+
+    /// Begins the run of a stage, waits for it, tries it again, or records its result.
+    fn of_run(
+        &self,
+        generation: u32,
+        stage: Stage,
+        result: impl FnOnce(&Run) -> Option<TrainingStep>,
+    ) -> Ruling {
+        let Training { id, children, resumed, .. } = self.training;
+        let Some(run) = stage.run(id, generation).and_then(|run| (self.run)(&run)) else {
+            return Ruling::Begin(generation, stage);
+        };
+        if children.get(&run.id) != Some(&(generation, run.submitted)) {
+            return Ruling::Wait(format!(
+                "another run has the id {0}; end it, and type `ringrift forget {0}`",
+                run.id
+            ));
+        }
+        let (Some(outcome), Some(ended)) = (&run.outcome, run.ended) else { return Ruling::Busy };
+        let is_whole =
+            matches!(&run.spec, RunSpec::Job(job) if run.ledger.tasks_done == job.completions);
+        let (problem, has_failed) = match outcome {
+            RunOutcome::Failed { message, reason: _ } => (message.as_str(), true),
+            RunOutcome::Cancelled if !is_whole => ("it was cancelled", true),
+            RunOutcome::Cancelled
+            | RunOutcome::Verdict(_)
+            | RunOutcome::Standings
+            | RunOutcome::Succeeded => match result(run) {
+                Some(step) => return Ruling::Record(generation, step),
+                None => (
+                    "a result lacks its output, or its games or positions are no whole numbers",
+                    false,
+                ),
+            },
+        };
+        let left = ended.after(limits::TRAINING_RETRY_PAUSE).since(self.now);
+        if left > Span(0) && ended > *resumed {
+            let minutes = left.0.div_ceil(60_000);
+            let again = format!(
+                "it is tried again in {minutes} min, or at once after `ringrift training resume {id}`"
+            );
+            return Ruling::Wait(format!("{} failed: {problem}; {again}", run.id));
+        }
+        // The other shards keep their games. A training gets its window anew, since a shard of it may have been replaced.
+        match stage {
+            Stage::Play if has_failed => Ruling::Go(generation, TrainingStep::Retry(stage)),
+            _ => Ruling::Begin(generation, stage),
+        }
+    }
+
+    /// Adds the next generation.
+    fn open(&self) -> Option<Ruling> {
+        let Training { spec, settled, reigns, id, .. } = self.training;
+        let next =
+            Some(self.training.next_generation()).filter(|next| *next <= spec.generations)?;
+        let ahead = spec.order.ahead();
+        if next > settled + ahead {
+            return Some(Ruling::Wait(format!(
+                "g{next} is played after the verdict on g{}",
+                next - ahead
+            )));
+        }
+        // The later a generation begins, the newer is its champion.
+        if matches!(spec.order, Order::Free(_))
+            && next > 1
+            && self.training.generation(next - 1)?.played.is_none()
+        {
+            let last = (self.run)(&Stage::Play.run(id, next - 1)?)?;
+            if last.ended.is_some() || (self.has_waiting)(last) {
+                return Some(Ruling::Busy);
+            }
+        }
+        let player = reigns.iter().rev().find(|reign| reign.plays_from <= next)?.model;
+        Some(Ruling::Go(next, TrainingStep::Open(player)))
+    }
+
+    /// Trains and judges one candidate after the other.
+    fn candidate(&self) -> Option<Ruling> {
+        let Training { spec, settled, .. } = self.training;
+        let unsettled = || self.training.numbered().skip_while(|(number, _)| number <= settled);
+        let closed = unsettled().take_while(|(_, it)| it.played.is_some());
+        let newest = match spec.order {
+            Order::Lockstep(_) => closed.take(1).last(),
+            Order::Free(_) => closed.last(),
+        };
+        let (number, generation) = unsettled().find(|(_, it)| it.lesson.is_some()).or(newest)?;
+        let champion = self.training.champion()?;
+        if champion == number || self.is_lost(number) {
+            return Some(Ruling::Record(number, TrainingStep::Skip));
+        }
+        if generation.model.is_some() {
+            return Some(self.of_run(number, Stage::Gate, |run| {
+                results::gate(run, champion).map(TrainingStep::Judged)
+            }));
+        }
+        if let (Order::Free(trigger), None) = (spec.order, generation.lesson) {
+            let games =
+                unsettled().take_while(|(it, _)| *it <= number).flat_map(|(_, it)| &it.played);
+            let games = games.map(|played| played.games).fold(0, u64::saturating_add);
+            let last = self.training.generations.iter().rev().find_map(|it| it.lesson);
+            let time = self.now.since(last.map_or(self.training.started, |lesson| lesson.begun));
+            if number < spec.generations && !trigger.is_due(games, time) {
+                let (least, [minutes, needed]) =
+                    (trigger.games_min, [time, trigger.time_min].map(|it| it.0 / 60_000));
+                return Some(Ruling::Wait(format!(
+                    "no training yet: {games} of {least} new games, {minutes} of {needed} min"
+                )));
+            }
+        }
+        Some(
+            self.of_run(number, Stage::Train, |run| results::model(run).map(TrainingStep::Trained)),
+        )
+    }
+
+    /// The shards of a generation that must be played again.
+    fn to_replay<'b>(&'b self, generation: &'b Generation) -> impl Iterator<Item = u32> + 'b {
+        let may_have_some = generation.wants_replay
+            || !self.lost.is_empty() && !generation.is_excluded && !self.is_lost(generation.player);
+        let shards = generation
+            .played
+            .iter()
+            .filter(move |_| may_have_some)
+            .flat_map(|it| (0..).zip(it.shards.iter()));
+        shards
+            .filter(|(_, shard)| generation.wants_replay || self.lost.contains(shard))
+            .map(|(index, _)| index)
+    }
+
+    fn replay(&self, number: u32, generation: &Generation) -> Option<Ruling> {
+        let has_run = || {
+            Stage::Replay
+                .run(&self.training.id, number)
+                .is_some_and(|id| self.training.children.contains_key(&id))
+        };
+        let is_in_window =
+            generation.played.as_ref().is_some_and(|played| !played.shards.is_empty());
+        (is_in_window && (self.to_replay(generation).next().is_some() || has_run())).then(|| {
+            self.of_run(number, Stage::Replay, |run| {
+                results::replayed(run).map(TrainingStep::Replayed)
+            })
+        })
+    }
+
+    /// Lets each champion meet some older ones.
+    fn meetings(&self) -> Vec<Ruling> {
+        let Training { spec, reigns, .. } = self.training;
+        let mut seen = BTreeSet::new();
+        let champions: Vec<u32> =
+            reigns.iter().map(|reign| reign.model).filter(|model| seen.insert(*model)).collect();
+        let all = champions.iter().enumerate().flat_map(|(at, newer)| {
+            let older = |back: &u32| champions.get(at.checked_sub(usize::try_from(*back).ok()?)?);
+            spec.rating_back
+                .iter()
+                .filter_map(older)
+                .map(|older| (*newer, *older))
+                .collect::<Vec<_>>()
+        });
+        let is_due = |(newer, older): &(u32, u32)| {
+            self.training.generation(*newer).is_some_and(|it| !it.meetings.contains_key(older))
+                && !self.is_lost(*newer)
+                && !self.is_lost(*older)
+        };
+        let rule = |(newer, older)| {
+            self.of_run(newer, Stage::Rate(older), |run| {
+                Some(TrainingStep::Rated(older, results::pairs(run)?))
+            })
+        };
+        let (mut active, mut failed) = (0, 0);
+        let has_room = |ruling: &Ruling| {
+            *(if matches!(ruling, Ruling::Wait(_)) { &mut failed } else { &mut active }) += 1;
+            active <= MEETINGS_AT_ONCE_MAX && failed <= MEETINGS_FAILED_MAX
+        };
+        all.filter(is_due).map(rule).take_while(has_room).collect()
+    }
+
+    /// The step that submits a run.
+    fn begin(&self, number: u32, stage: Stage) -> Option<Move> {
+        let (spec, generation) = (&self.training.spec, self.training.generation(number)?);
+        let model = |number| Some((number, self.training.digest(number)?));
+        let play = |indexes: &mut dyn Iterator<Item = u32>| {
+            let player = DataWord::Input(self.training.digest(generation.player)?).to_string();
+            Some(spec.job(
+                &spec.play,
+                (stage, number),
+                indexes,
+                &[("MODEL", player), ("GAMES", spec.games_per_shard.to_string())],
+            ))
+        };
+        let run = match (stage, &spec.initial) {
+            (Stage::Init, Initial::Program(program)) => spec.job(program, (stage, 0), 0..1, &[]),
+            (Stage::Init, Initial::Model(_)) => return None,
+            (Stage::Play, _) => play(&mut (0..spec.shards()))?,
+            (Stage::Replay, _) if self.to_replay(generation).next().is_none() => {
+                return Some(self.propose(number, TrainingStep::Replayed(Vec::new())));
+            }
+            (Stage::Replay, _) => play(&mut self.to_replay(generation))?,
+            (Stage::Train, _) => return self.syllabus(number).map(Move::Store),
+            (Stage::Gate, _) => RunSpec::Gauntlet(
+                spec.gauntlet([model(number)?, model(self.training.champion()?)?], number),
+            ),
+            (Stage::Rate(older), _) => {
+                RunSpec::Tournament(spec.meeting([model(number)?, model(older)?]))
+            }
+        };
+        Some(self.propose(number, TrainingStep::Submit(stage, Box::new(run), None)))
+    }
+
+    /// The window and the parent of a model; `None` while a lost shard of the window is played again.
+    fn syllabus(&self, number: u32) -> Option<Syllabus> {
+        let Training { spec, settled, .. } = self.training;
+        let games = || {
+            let usable = self
+                .training
+                .numbered()
+                .filter(|(it, generation)| *it <= number && !generation.is_excluded);
+            usable.filter_map(|(number, it)| Some((number, it.player, it.played.as_ref()?)))
+        };
+        let after = |last: u32| {
+            games()
+                .filter(|(it, ..)| *it > last)
+                .map(|(.., it)| it.positions)
+                .fold(0, u64::saturating_add)
+        };
+        let (wanted, mut positions, mut shards, mut oldest) =
+            (spec.window.positions(after(0)), 0_u64, 0, number);
+        for (older, _, played) in games().rev().take_while(|(.., played)| !played.shards.is_empty())
+        {
+            shards += played.shards.len();
+            if older > *settled || positions < wanted && shards <= limits::WINDOW_SHARDS_MAX {
+                (positions, oldest) = (positions.saturating_add(played.positions), older);
+            }
+        }
+        let mut manifest = String::new();
+        for (generation, player, played) in games().filter(|(it, ..)| *it >= oldest) {
+            for (index, shard) in played.shards.iter().enumerate() {
+                match (self.lost.contains(shard), self.is_lost(player)) {
+                    (false, _) => {
+                        manifest.push_str(&format!("{shard} g{generation} {index} g{player}\n"))
+                    }
+                    (true, false) => return None,
+                    // No model can play it again.
+                    (true, true) => {}
+                }
+            }
+        }
+        let samples = after(*settled).saturating_mul(spec.reuse_milli.into()).div_ceil(1_000);
+        Some(Syllabus {
+            manifest,
+            generation: number,
+            parent: self.parent()?,
+            oldest,
+            positions,
+            begun: self.now,
+            samples,
+        })
+    }
+
+    /// The trainer goes on from its own weights whatever the verdict, so a strict gate costs little. It returns to the champion
+    /// after some failures in a row, and after a person has named the champion.
+    fn parent(&self) -> Option<u32> {
+        let reign = self.training.reigns.last()?;
+        let failed = self
+            .training
+            .numbered()
+            .filter(|(number, it)| *number > reign.after && it.model.is_some());
+        let (count, last) =
+            failed.fold((0_u32, reign.model), |(count, _), (number, _)| (count + 1, number));
+        Some(if count.is_multiple_of(self.training.spec.restart_after) || self.is_lost(last) {
+            reign.model
+        } else {
+            last
+        })
+    }
+}

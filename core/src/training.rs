@@ -1,0 +1,352 @@
+//! A Training: the loop of play, training and judging, and the record of all its models.
+//!
+//! Example: the champion g5 plays the games of generation 7, as the Job `hex.g7.play`. The Job `hex.g7.train` learns from the
+//! newest games, and writes the model g7. The gauntlet `hex.g7.gate` tests g7 against the champion. If it passes, it is the
+//! champion from that log entry on. [`crate::plan::training`] decides these steps.
+
+mod children;
+mod spec;
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+pub use children::Stage;
+use ringrift_stats::rating::{Meeting, Pool, Results};
+use serde::{Deserialize, Serialize};
+pub use spec::{GateSpec, Initial, MODEL, Order, TrainingSpec, Trigger, WindowSpec};
+
+use crate::data::BlobId;
+use crate::id::{CallerName, QueueName, RunId};
+use crate::limits;
+use crate::run::{RunSpec, Verdict};
+use crate::time::{Moment, Span};
+
+/// A Training as the machine holds it. A model has the number of the newest generation that it has learnt from.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Training {
+    /// Its id, with which the ids of its runs begin.
+    pub id: RunId,
+    /// The queue of its runs.
+    pub queue: QueueName,
+    /// The spec.
+    pub spec: TrainingSpec,
+    /// Grows with every change.
+    pub version: u64,
+    /// When it was started.
+    pub started: Moment,
+    /// Whether it goes on.
+    pub state: TrainingState,
+    /// Runs that failed up to this time are tried again at once.
+    pub resumed: Moment,
+    /// By their numbers. Generation 0 has only the first model.
+    pub generations: Vec<Generation>,
+    /// The newest generation that needs no more training or verdict.
+    pub settled: u32,
+    /// The champions in order. Only new ones are added, so it is their whole history.
+    pub reigns: Vec<Reign>,
+    /// The runs that it has submitted and still keeps, each with its generation and the time of its submission.
+    pub children: BTreeMap<RunId, (u32, Moment)>,
+}
+
+/// Whether a Training goes on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TrainingState {
+    /// It does.
+    Running,
+    /// It begins no run, and its runs are suspended.
+    Paused,
+    /// Its last generation has a verdict.
+    Complete,
+}
+
+/// The games of one generation, and the model that came of them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Generation {
+    /// The champion that plays it.
+    pub player: u32,
+    /// Its games, once all shards are there.
+    pub played: Option<Played>,
+    /// Whether a rollback has taken its games out of the window.
+    pub is_excluded: bool,
+    /// Whether a person wants its shards to be played again.
+    pub wants_replay: bool,
+    /// The shards of its last replay: those with the same digest, and those with another one.
+    pub replayed: Option<[u32; 2]>,
+    /// The origin of its model. It is recorded before the training starts.
+    pub lesson: Option<Lesson>,
+    /// Its model.
+    pub model: Option<Model>,
+    /// The test of that model.
+    pub gate: Option<GateResult>,
+    /// The pairs of its model against older champions. Their number was fixed, so they do not exaggerate as a gate does.
+    pub meetings: BTreeMap<u32, [u32; 5]>,
+}
+
+/// The games of a generation.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Played {
+    /// The games that the tasks reported.
+    pub games: u64,
+    /// The positions in them.
+    pub positions: u64,
+    /// The time of all its tasks together.
+    pub cost: Span,
+    /// The output of each task. Empty once the generation has left the window.
+    pub shards: Arc<[BlobId]>,
+}
+
+/// The inputs of a training.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Lesson {
+    /// The model that it goes on from.
+    pub parent: u32,
+    /// The oldest generation of its window.
+    pub oldest: u32,
+    /// The positions of its window.
+    pub positions: u64,
+    /// The list of the window's shards.
+    pub manifest: BlobId,
+    /// When it was submitted.
+    pub begun: Moment,
+}
+
+/// A model.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Model {
+    /// Its file.
+    pub digest: BlobId,
+    /// The loss that its trainer reported, in millionths.
+    pub loss_ppm: Option<u64>,
+    /// The loss on positions that it has not learnt from.
+    pub holdout_loss_ppm: Option<u64>,
+    /// The time of its training.
+    pub cost: Span,
+}
+
+/// The test of a candidate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GateResult {
+    /// The champion of that time.
+    pub against: u32,
+    /// The verdict.
+    pub verdict: Verdict,
+    /// The pairs that it rests on.
+    pub pairs: u32,
+    /// The difference in whole Elo, and the lower and upper end of its interval.
+    pub elo: [Option<i32>; 3],
+}
+
+/// A model becomes champion.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Reign {
+    /// The model.
+    pub model: u32,
+    /// When.
+    pub since: Moment,
+    /// The first generation that it may play.
+    pub plays_from: u32,
+    /// The newest generation whose training had begun.
+    pub after: u32,
+    /// The order of a person; `None` for the first model and for a verdict.
+    pub by_hand: Option<ByHand>,
+}
+
+/// A person names the champion.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ByHand {
+    /// Whether all newer games leave the window, and the work under way is dropped.
+    pub is_rollback: bool,
+    /// The reason.
+    pub reason: String,
+    /// The person.
+    pub by: Option<CallerName>,
+}
+
+/// A change of a Training.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum TrainingChange {
+    /// Starts it. A repeat changes nothing.
+    Start {
+        /// The queue of its runs.
+        queue: QueueName,
+        /// The spec.
+        spec: Box<TrainingSpec>,
+    },
+    /// A step of its planner.
+    Step {
+        /// The version that the planner saw.
+        version: u64,
+        /// The generation that the step is about.
+        generation: u32,
+        /// The step.
+        step: TrainingStep,
+    },
+    /// Pauses it.
+    Pause,
+    /// Lets it go on, and tries its failed runs again.
+    Resume {
+        /// Another last generation.
+        generations: Option<u32>,
+    },
+    /// Names the champion, if that is still `champion`.
+    Crown {
+        /// The champion that the person saw.
+        champion: u32,
+        /// The new one.
+        model: u32,
+        /// The order.
+        by_hand: ByHand,
+    },
+    /// Plays the shards of a generation again, and compares their digests.
+    Replay {
+        /// The generation.
+        generation: u32,
+    },
+    /// Forgets it with its runs. Its data is then cleaned up.
+    Forget,
+}
+
+/// A step of the planner.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum TrainingStep {
+    /// Adds the generation, which this model plays.
+    Open(u32),
+    /// Submits a run, in the place of an earlier one of the same stage. A train run also records its inputs.
+    Submit(Stage, Box<RunSpec>, Option<Lesson>),
+    /// Runs the failed tasks of a Job again.
+    Retry(Stage),
+    /// All shards are there.
+    Close(Played),
+    /// Shards were played again, with these digests, by index.
+    Replayed(Vec<(u32, BlobId)>),
+    /// The model is there.
+    Trained(Model),
+    /// The gate has a verdict.
+    Judged(GateResult),
+    /// The candidate gets no verdict: a person has promoted it, or it is lost.
+    Skip,
+    /// The model has played these pairs against an older champion.
+    Rated(u32, [u32; 5]),
+    /// The last generation is settled.
+    End,
+}
+
+/// The ratings of a Training's champions.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct ChampionRatings {
+    /// The Elo over the first model, and half the width of its 95 % interval.
+    pub by_model: BTreeMap<u32, [f64; 2]>,
+    /// Whether the meetings contradict these ratings.
+    pub has_cycle: bool,
+    /// Whether some champions won all games against the others, so that no game bounds their lead.
+    pub has_sweep: bool,
+}
+
+impl Training {
+    /// A generation; `None` if it has not begun.
+    #[must_use]
+    pub fn generation(&self, number: u32) -> Option<&Generation> {
+        self.generations.get(usize::try_from(number).ok()?)
+    }
+
+    pub(crate) fn generation_mut(&mut self, number: u32) -> Option<&mut Generation> {
+        self.generations.get_mut(usize::try_from(number).ok()?)
+    }
+
+    /// All generations with their numbers.
+    pub fn numbered(&self) -> impl DoubleEndedIterator<Item = (u32, &Generation)> {
+        (0..self.next_generation()).zip(&self.generations)
+    }
+
+    /// The number of the next generation.
+    #[must_use]
+    pub fn next_generation(&self) -> u32 {
+        u32::try_from(self.generations.len()).unwrap_or(u32::MAX)
+    }
+
+    /// The digest of a model.
+    #[must_use]
+    pub fn digest(&self, model: u32) -> Option<BlobId> {
+        Some(self.generation(model)?.model?.digest)
+    }
+
+    /// The champion; `None` before the first model.
+    #[must_use]
+    pub fn champion(&self) -> Option<u32> {
+        self.reigns.last().map(|reign| reign.model)
+    }
+
+    /// Takes all games after a model out of the window, and settles the generations that are under way.
+    pub(crate) fn exclude_after(&mut self, model: u32) {
+        self.settled = self.next_generation() - 1;
+        for (_, generation) in
+            (0..).zip(&mut self.generations).filter(|(number, _)| *number > model)
+        {
+            generation.is_excluded = true;
+            generation.played.get_or_insert_default();
+        }
+    }
+
+    /// Fits the meetings of the champions. `None` before the first one, and beyond 2,000 champions.
+    #[must_use]
+    pub fn ratings(&self) -> Option<ChampionRatings> {
+        let champions =
+            Vec::from_iter(self.reigns.iter().map(|reign| reign.model).collect::<BTreeSet<_>>());
+        let place = |model: &u32| champions.binary_search(model).ok();
+        let all = self.numbered().flat_map(|(newer, it)| {
+            it.meetings.iter().map(move |(older, pairs)| (newer, *older, *pairs))
+        });
+        let meetings = all.filter_map(|(newer, older, pairs)| {
+            Some(Meeting {
+                players: [place(&newer)?, place(&older)?],
+                results: Results::Pairs(pairs.into()),
+            })
+        });
+        let pools = Pool::split(meetings.collect()).ok()?;
+        let fit =
+            pools.iter().find(|pool| pool.members().contains(&0))?.fit(&[(0, 0.0)], false).ok()?;
+        let ratings = fit
+            .ratings
+            .iter()
+            .filter_map(|it| Some((*champions.get(it.player)?, [it.elo, it.error])));
+        let has_cycle = fit.transitivity.is_some_and(|check| check.has_cycle());
+        Some(ChampionRatings {
+            by_model: ratings.collect(),
+            has_cycle,
+            has_sweep: !fit.sweeps.is_empty(),
+        })
+    }
+
+    /// The blobs that it needs: the shards of its window, all manifests, all champions, and the newest other models.
+    pub fn blobs(&self) -> impl Iterator<Item = BlobId> {
+        let shards = self
+            .generations
+            .iter()
+            .flat_map(|it| &it.played)
+            .flat_map(|it| it.shards.iter().copied());
+        let manifests =
+            self.generations.iter().flat_map(|it| it.lesson).map(|lesson| lesson.manifest);
+        let champions = self.reigns.iter().filter_map(|reign| self.digest(reign.model));
+        let models =
+            self.generations.iter().rev().flat_map(|it| it.model).map(|model| model.digest);
+        let named = self.spec.data_words().into_iter().flatten().filter_map(|word| word.blob());
+        shards
+            .chain(manifests)
+            .chain(champions)
+            .chain(models.take(limits::GENERATIONS_RECENT as usize))
+            .chain(named)
+    }
+}

@@ -1,0 +1,262 @@
+//! The spec of a Training, and its check.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::check::{Checked, SpecError, at_most, fault, refuse_if, within};
+use crate::data::{BlobId, DataWord};
+use crate::limits;
+use crate::run::{Contestant, JobSpec, Play, RunSpec, Stop};
+use crate::time::Span;
+
+/// The word in the arguments or options of the gate's contestant that stands for the file of a model.
+pub const MODEL: &str = "{model}";
+/// Older champions that a new one meets. Each costs a run.
+const OPPONENTS_MAX: usize = 8;
+/// More would be a slip of the finger, and the cube of it still fits into 128 bits.
+const POSITIONS_MAX: u64 = 1 << 40;
+
+/// The spec of a Training. Its Jobs are patterns: each run gets its own number of tasks and its variables.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TrainingSpec {
+    /// All seeds of its programs and openings follow from it.
+    pub seed: u64,
+    /// When generations are played and trained.
+    pub order: Order,
+    /// The first model.
+    pub initial: Initial,
+    /// The program that plays a shard.
+    pub play: JobSpec,
+    /// Games of one generation.
+    pub games: u32,
+    /// Games of one task.
+    pub games_per_shard: u32,
+    /// The games that a training reads.
+    pub window: WindowSpec,
+    /// The program that trains.
+    pub train: JobSpec,
+    /// Samples to train for each new position, in thousandths.
+    pub reuse_milli: u32,
+    /// After so many candidates in a row have failed, the trainer goes on from the champion.
+    pub restart_after: u32,
+    /// The test of a candidate.
+    pub gate: GateSpec,
+    /// Pairs of a new champion against each of some older ones.
+    pub rating_pairs: u32,
+    /// Those older ones: 1 is the champion before it.
+    pub rating_back: BTreeSet<u32>,
+    /// The last generation.
+    pub generations: u32,
+}
+
+/// When generations are played and trained.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// With this lag, generation g is played by the champion after the verdict on generation g - 1 - lag. The speed of the
+    /// machines changes no model.
+    Lockstep(u32),
+    /// The champion of the moment plays, and a training takes all generations that are there.
+    Free(Trigger),
+}
+
+impl Order {
+    /// The generations that may be played beyond the last verdict.
+    #[must_use]
+    pub const fn ahead(self) -> u32 {
+        match self {
+            Self::Lockstep(lag) => lag.saturating_add(1),
+            Self::Free(_) => limits::GENERATIONS_AHEAD_MAX,
+        }
+    }
+}
+
+/// The conditions for a training in the order [`Order::Free`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Trigger {
+    /// New games.
+    pub games_min: u64,
+    /// Time since the last training began.
+    pub time_min: Span,
+    /// After this time, a quarter of the games is enough.
+    pub time_max: Span,
+}
+
+impl Trigger {
+    /// Whether a training is due.
+    #[must_use]
+    pub fn is_due(&self, games: u64, time: Span) -> bool {
+        games >= self.games_min && time >= self.time_min
+            || games >= self.games_min / 4 && time >= self.time_max
+    }
+}
+
+/// The first model.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Initial {
+    /// This program writes it.
+    Program(Box<JobSpec>),
+    /// It is there.
+    Model(BlobId),
+}
+
+/// The bounds of the window, in positions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct WindowSpec {
+    /// Up to this number, the window has all positions.
+    pub positions_min: u64,
+    /// It grows to this number.
+    pub positions_max: u64,
+}
+
+impl WindowSpec {
+    /// The size of the window when `all` positions were played: 0.4 m + 0.6 m (all / m)^(2/3), with m = `positions_min`. At 8 m
+    /// it is 2.8 m.
+    #[must_use]
+    pub fn positions(&self, all: u64) -> u64 {
+        let least = self.positions_min;
+        let cube = u128::from(all.min(POSITIONS_MAX)).pow(2).saturating_mul(least.into());
+        let bits = (0..=POSITIONS_MAX.ilog2()).rev().map(|bit| 1_u64 << bit);
+        let root =
+            bits.fold(
+                0,
+                |root, bit| if u128::from(root | bit).pow(3) <= cube { root | bit } else { root },
+            );
+        (least.saturating_mul(2).saturating_add(3 * root) / 5).max(least).min(self.positions_max)
+    }
+}
+
+/// The test of a candidate.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GateSpec {
+    /// The pattern of each contestant, with [`MODEL`] as an argument or an option.
+    pub contestant: Contestant,
+    /// How games are played.
+    pub play: Play,
+    /// When the test ends.
+    pub stop: Stop,
+}
+
+impl TrainingSpec {
+    /// Shards of one generation.
+    #[must_use]
+    pub fn shards(&self) -> u32 {
+        self.games / self.games_per_shard.max(1)
+    }
+
+    /// The patterns of its runs, each with its field.
+    fn patterns(&self) -> Vec<(&'static str, RunSpec)> {
+        let any = BlobId([0; 32]);
+        let mut gate = self.gauntlet([(1, any), (0, any)], 0);
+        gate.candidate = Contestant { name: gate.candidate.name, ..self.gate.contestant.clone() };
+        gate.baselines = [self.gate.contestant.clone()].into();
+        let initial = match &self.initial {
+            Initial::Program(program) => Some(("initial.program", &**program)),
+            Initial::Model(_) => None,
+        };
+        let jobs = initial.into_iter().chain([("play", &self.play), ("train", &self.train)]);
+        jobs.map(|(field, job)| (field, RunSpec::Job(job.clone())))
+            .chain([("gate", RunSpec::Gauntlet(gate))])
+            .collect()
+    }
+
+    /// The words for data that a person has written into it.
+    ///
+    /// # Errors
+    /// As [`RunSpec::data_words`].
+    pub fn data_words(&self) -> Result<BTreeSet<DataWord>, String> {
+        let mut words = BTreeSet::new();
+        if let Initial::Model(model) = self.initial {
+            words.insert(DataWord::Input(model));
+        }
+        for (_, pattern) in self.patterns() {
+            words.extend(pattern.data_words()?);
+        }
+        Ok(words)
+    }
+
+    /// Refuses a spec whose runs could not be carried out.
+    ///
+    /// # Errors
+    /// The first fault, with its field.
+    pub fn validate(&self) -> Checked {
+        for (path, pattern) in self.patterns() {
+            pattern.validate().map_err(|SpecError { field, problem }| {
+                fault(
+                    &format!("{path}.{}", field.strip_prefix("candidate.").unwrap_or(&field)),
+                    problem,
+                )
+            })?;
+        }
+        let Contestant { argv, options, .. } = &self.gate.contestant;
+        refuse_if(
+            !argv.iter().chain(options.values()).any(|word| word == MODEL),
+            "gate.argv",
+            || format!("must have the word {MODEL}, or an option must have it as its value"),
+        )?;
+        within("generation.games_per_shard", self.games_per_shard, 1..=u32::MAX)?;
+        let is_whole = self.games.is_multiple_of(self.games_per_shard);
+        let most =
+            limits::OUTPUTS_MAX / limits::GENERATIONS_RECENT.saturating_add(self.order.ahead());
+        refuse_if(!is_whole || !(1..=most).contains(&self.shards()), "generation.games", || {
+            format!(
+                "must be 1 to {most} times games_per_shard ({}), but is {}",
+                self.games_per_shard, self.games
+            )
+        })?;
+        within("window.positions_min", self.window.positions_min, 1..=POSITIONS_MAX)?;
+        within(
+            "window.positions_max",
+            self.window.positions_max,
+            self.window.positions_min..=POSITIONS_MAX,
+        )?;
+        within("learning.reuse_milli", self.reuse_milli, 1..=u32::MAX)?;
+        within("learning.restart_after", self.restart_after, 1..=u32::MAX)?;
+        within("generations", self.generations, 1..=limits::GENERATIONS_MAX)?;
+        let openings = u32::try_from(self.gate.play.openings.available()).unwrap_or(u32::MAX);
+        within("rating.pairs", self.rating_pairs, 1..=limits::RUN_ITEMS_MAX.min(openings))?;
+        at_most("rating.back", "numbers", self.rating_back.len(), OPPONENTS_MAX)?;
+        let is_linked = self.rating_back.first().is_none_or(|first| *first == 1);
+        refuse_if(!is_linked, "rating.back", || {
+            "must be empty, or have 1 as its smallest number".to_string()
+        })?;
+        match self.order {
+            Order::Lockstep(lag) => within("lag", lag, 0..=limits::GENERATIONS_AHEAD_MAX - 1),
+            Order::Free(trigger) => {
+                let ahead = u64::from(self.games) * u64::from(limits::GENERATIONS_AHEAD_MAX);
+                within("when.games_min", trigger.games_min, 0..=ahead)?;
+                within("when.hours_max", trigger.time_max, trigger.time_min..=limits::DEADLINE_MAX)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_window_grows_with_the_power_of_two_thirds() {
+        let window = WindowSpec { positions_min: 250_000, positions_max: 40_000_000 };
+        let sizes = [0, 250_000, 2_000_000, 250_000_000, u64::MAX].map(|all| window.positions(all));
+        assert_eq!(sizes, [250_000, 250_000, 700_000, 15_100_000, 40_000_000]);
+    }
+
+    #[test]
+    fn a_training_is_due_with_enough_games_or_after_a_long_time() {
+        let trigger = Trigger { games_min: 5_000, time_min: Span(1), time_max: Span(12) };
+        let cases = [(5_000, 1), (5_000, 0), (4_999, 11), (1_250, 12), (1_249, 99)];
+        assert_eq!(
+            cases.map(|(games, time)| trigger.is_due(games, Span(time))),
+            [true, false, false, true, false]
+        );
+    }
+}

@@ -1,0 +1,16 @@
+# Learns Hex from random weights: `ringrift training start --wait -f hexzero/training.yaml`. `make demo` runs this file.
+training_id: hex
+spec:
+  seed: 1
+  generations: 16
+  initial: {program: {argv: [hexzero, init]}}
+  generation: {games: 1024, games_per_shard: 256}
+  play: {argv: [hexzero, play]}
+  window: {positions_min: 100000, positions_max: 200000}
+  train: {argv: [hexzero, train]}
+  learning: {reuse_milli: 5000, restart_after: 10}
+  gate:
+    limit: {nodes: 32}
+    play: {runner: {argv: [hexzero, pair]}}
+    stop: {elo1_milli: 60000, pairs_min: 32, pairs_max: 256}
+  rating: {pairs: 64, back: [1, 3]}

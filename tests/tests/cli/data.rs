@@ -1,0 +1,152 @@
+//! Data by digest between real agents.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use ringrift_tests::agents::{Binaries, Cluster, wait_for};
+use serde_json::Value;
+
+use super::any_game::typed;
+use super::{AGREE_LIMIT, json, one_agent, ringrift, text};
+
+async fn three_agents(dir: &Path, flags: &[String]) -> Cluster {
+    let cluster = Cluster::start_with(Binaries::locate(None).unwrap(), dir, 3, 1, flags).unwrap();
+    cluster.wait_until_agreed(3, AGREE_LIMIT).await.unwrap();
+    cluster
+}
+
+/// Three blocks, each with other bytes.
+fn large_file(dir: &Path) -> (PathBuf, Vec<u8>) {
+    let (path, bytes) = (dir.join("large"), Vec::from_iter((0..=250).cycle().take(9 << 20)));
+    std::fs::write(&path, &bytes).unwrap();
+    (path, bytes)
+}
+
+/// The digest, and the places of the two holders and of the third agent.
+async fn put(cluster: &Cluster, file: &Path) -> (String, [usize; 3]) {
+    let blob =
+        json(&typed(&cluster.agents[0].http, &format!("data put --json {}", file.display())).await);
+    let holds = |at: &usize| {
+        blob["holders"].as_array().unwrap().contains(&cluster.agents[*at].node_id.as_str().into())
+    };
+    let (holders, others): (Vec<_>, Vec<_>) = (0..3).partition(holds);
+    assert_eq!(holders.len(), 2, "{blob}");
+    (blob["digest"].as_str().unwrap().to_owned(), [holders[0], holders[1], others[0]])
+}
+
+#[tokio::test]
+async fn a_blob_gets_a_new_copy_when_a_holder_dies() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = three_agents(dir.path(), &[]).await;
+    let (digest, [first, _, third]) = put(&cluster, &large_file(dir.path()).0).await;
+    cluster.agents[first].kill().await;
+    let copy =
+        dir.path().join(&cluster.agents[third].node_id).join("data/blobs").join(&digest[7..]);
+    wait_for("the third agent has a copy", Duration::from_secs(60), || async {
+        Ok(copy.exists().then_some(()))
+    })
+    .await
+    .unwrap();
+}
+
+#[tokio::test]
+#[expect(clippy::disallowed_methods, reason = "a slow machine cannot break a lower bound")]
+async fn a_damaged_copy_is_removed_and_its_blocks_come_from_the_other_holder_at_the_given_rate() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = three_agents(dir.path(), &["--data-rate=8".to_owned()]).await;
+    let (file, bytes) = large_file(dir.path());
+    let (digest, [first, _, third]) = put(&cluster, &file).await;
+    let damaged =
+        dir.path().join(&cluster.agents[first].node_id).join("data/blobs").join(&digest[7..]);
+    std::fs::remove_file(&damaged)
+        .and_then(|()| std::fs::write(&damaged, vec![0; bytes.len()]))
+        .unwrap();
+
+    let (begin, copy) = (tokio::time::Instant::now(), dir.path().join("copy"));
+    let got =
+        typed(&cluster.agents[third].http, &format!("data get {digest} {}", copy.display())).await;
+    assert!(got.status.success() && std::fs::read(copy).unwrap() == bytes, "{got:?}");
+    assert!(begin.elapsed() > Duration::from_secs(1), "9 MiB came faster than at 8 MiB a second");
+    assert!(
+        !std::fs::read(damaged).is_ok_and(|now| now != bytes),
+        "the damaged copy is still there"
+    );
+}
+
+#[tokio::test]
+async fn tasks_on_any_node_read_the_outputs_of_others() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = three_agents(dir.path(), &[]).await;
+    let agent = &cluster.agents[0].http;
+    let outputs = async |run, count, script, words: &[&str]| {
+        let submit = [
+            &["submit", "--wait", "--run-id", run, "--count", count, "--", "sh", "-c", script],
+            words,
+        ]
+        .concat();
+        let ended = ringrift(agent, &submit).await;
+        assert!(ended.status.success(), "{ended:?}");
+        let lines = text(&typed(agent, &format!("results {run} --format jsonl")).await);
+        lines
+            .lines()
+            .map(|line| {
+                format!(
+                    "{}\n",
+                    serde_json::from_str::<Value>(line).unwrap()["out"].as_str().unwrap()
+                )
+            })
+            .collect::<String>()
+    };
+    let list = dir.path().join("list");
+    std::fs::write(
+        &list,
+        outputs("parts", "6", "echo $RINGRIFT_INDEX > $0; sleep 0.2", &["ringrift-output:out"])
+            .await,
+    )
+    .unwrap();
+    let word = format!("ringrift-list:{}", put(&cluster, &list).await.0);
+    let joined =
+        outputs("joined", "3", "cat $(cat $0) > $1; sleep 0.2", &[&word, "ringrift-output:out"])
+            .await;
+    assert_eq!(joined.lines().collect::<std::collections::BTreeSet<_>>().len(), 1);
+    let printed = typed(
+        agent,
+        &format!("submit --wait -- cat ringrift-data:{}", joined.lines().next().unwrap()),
+    )
+    .await;
+    assert_eq!(text(&printed), "0\n1\n2\n3\n4\n5\n");
+}
+
+#[tokio::test]
+async fn wrong_data_is_refused_with_its_cause() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_cluster, agent) = one_agent(dir.path()).await;
+    let file = dir.path().join("abc");
+    std::fs::write(&file, "abc").unwrap();
+    let put = format!("data put {} --expect sha256:", file.display());
+    let of_abc = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
+    for (command, cause) in [
+        (
+            format!("{put}00"),
+            &*format!("has the digest sha256:{of_abc}, not sha256:00; nothing was stored"),
+        ),
+        (format!("submit -- cat ringrift-data:blake3:{of_abc}"), "is not known; store it with"),
+        ("submit -- cat ringrift-data:abc".to_owned(), "64 hexadecimal digits"),
+        ("submit --wait -- true ringrift-output:net".to_owned(), "did not write its output net"),
+        (
+            "submit --wait -- ln -s /etc/passwd ringrift-output:net".to_owned(),
+            "cannot read the output net",
+        ),
+    ] {
+        let output = typed(&agent, &command).await;
+        assert!(
+            !output.status.success() && format!("{output:?}").contains(cause),
+            "{command}: {output:?}"
+        );
+    }
+    assert_eq!(json(&typed(&agent, "data ls --all --json").await)["count"], 0);
+    assert_eq!(
+        text(&typed(&agent, &format!("{put}{of_abc}")).await),
+        "blake3:6437b3ac38465133ffb63b75273a8db548c558465d79db03fd359c6cd5bd9d85\n"
+    );
+}

@@ -1,0 +1,111 @@
+//! Data by digest. A digest is `blake3:` and 64 hexadecimal digits.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// The record of a blob.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct BlobStatus {
+    /// Its digest.
+    pub digest: String,
+    /// Its length.
+    pub bytes: u64,
+    /// Nodes that have it, at most eight. It is lost while there is none.
+    pub holders: Vec<String>,
+    /// The name that a person gave it. A blob without one stays only while a run or a Training needs it.
+    pub name: Option<String>,
+}
+
+/// Query of `GET /data`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct BlobsQuery {
+    /// Only blobs after this digest: `next` of the previous reply.
+    #[serde(default)]
+    pub after: Option<String>,
+    /// Whether to list blobs without a name too.
+    #[serde(default)]
+    pub all: bool,
+}
+
+/// Reply of `GET /data`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct BlobPage {
+    /// At most 1,000 blobs, by digest.
+    pub blobs: Vec<BlobStatus>,
+    /// The value of `after` for the next page; null on the last one.
+    pub next: Option<String>,
+    /// All blobs of the cluster.
+    pub count: usize,
+    /// Their lengths together, for one copy of each.
+    pub bytes: u64,
+    /// Those without a holder.
+    pub lost: usize,
+}
+
+/// Query of `POST /data`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct UploadQuery {
+    /// The name of the blob: letters, digits, `-`, `_`, `.`, `:`. Several blobs may have the same.
+    pub name: String,
+    /// The upload is refused unless it has this digest, which begins with `blake3:` or `sha256:`.
+    #[serde(default)]
+    pub expect: Option<String>,
+}
+
+/// Body of `PUT /data/{digest}/name`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct BlobName {
+    /// The name. Null lets the blob go when no run or Training needs it.
+    pub name: Option<String>,
+}
+
+/// Query of `POST /data/{digest}/sync`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct SyncQuery {
+    /// The node that is to get a copy; by default the agent that is asked.
+    #[serde(default)]
+    pub node_id: Option<String>,
+}
+
+/// Reply of `POST /data/{digest}/sync`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Synced {
+    /// False if the copy is still on its way after ten seconds. Ask again then.
+    pub done: bool,
+}
+
+/// Body and reply of `POST /nodes/{node_id}/data`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct DataReport {
+    /// The lengths of blobs that the node has, by digest; at most 1,000.
+    pub held: BTreeMap<String, u64>,
+    /// Blobs that it has lost; at most 1,000.
+    pub lost: Vec<String>,
+}
+
+/// Body of `POST /nodes/{node_id}/data/compare`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OnDisk {
+    /// All blobs that the node has.
+    pub blobs: Vec<String>,
+}
+
+/// The reply to it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Compared {
+    /// Blobs that the cluster does not need.
+    pub unknown: Vec<String>,
+    /// Blobs whose records and the disk disagree about this node.
+    pub to_report: Vec<String>,
+}

@@ -1,0 +1,212 @@
+//! The spec of a Training.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ringrift_core::limits;
+use ringrift_core::training::MODEL;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::pair::Limit;
+use crate::run::{Play, Stop};
+use crate::texts;
+use crate::work::Resources;
+
+/// The loop of play, training and judging.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TrainingSpec {
+    /// All seeds of its programs and openings follow from it.
+    #[serde(default)]
+    pub seed: u64,
+    /// When generations are played and trained.
+    #[serde(default)]
+    pub order: TrainingOrder,
+    /// In lockstep: the generations that are played while an older one is trained and judged. The default is 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag: Option<u32>,
+    /// In the order `free`: the conditions for a training. By default one follows the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when: Option<When>,
+    /// The last generation, at most 10,000.
+    #[serde(default = "generations")]
+    pub generations: u32,
+    /// Absolute path of the folder that all programs run in. Only nodes that have it take part. Without it, each task gets an empty one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cwd: Option<String>,
+    /// The first model.
+    pub initial: InitialModel,
+    /// The size of a generation.
+    pub generation: GenerationSize,
+    /// The program that plays a shard.
+    pub play: Program,
+    /// The games that a training reads.
+    #[serde(default)]
+    pub window: Window,
+    /// The program that trains.
+    pub train: Program,
+    /// How much it trains, and from which model.
+    #[serde(default)]
+    pub learning: Learning,
+    /// The test of a candidate.
+    pub gate: Gate,
+    /// The games that rate the champions.
+    #[serde(default)]
+    pub rating: RatingSpec,
+}
+
+/// When generations are played and trained.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum TrainingOrder {
+    /// The spec fixes which champion plays each generation. With deterministic programs, the same seed gives the same models.
+    #[default]
+    Lockstep,
+    /// The champion of the moment plays, and a training takes all generations that are there.
+    Free,
+}
+
+/// The conditions for a training.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct When {
+    /// New games.
+    pub games_min: u64,
+    /// Hours since the last training began.
+    pub hours_min: f64,
+    /// After these hours, a quarter of the games is enough.
+    pub hours_max: f64,
+}
+
+impl Default for When {
+    fn default() -> Self {
+        Self { games_min: 0, hours_min: 0.0, hours_max: 12.0 }
+    }
+}
+
+/// The first model: exactly one of the two.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum InitialModel {
+    /// This program writes it.
+    Program(Program),
+    /// The digest of a file from `ringrift data put`.
+    Model(String),
+}
+
+/// The size of a generation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GenerationSize {
+    /// Its games: a multiple of `games_per_shard`.
+    pub games: u32,
+    /// The games of one task.
+    pub games_per_shard: u32,
+}
+
+/// A program of a Training.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Program {
+    /// Program and arguments; no shell.
+    pub argv: Vec<String>,
+    /// Environment.
+    #[serde(default, deserialize_with = "texts::read")]
+    pub env: BTreeMap<String, String>,
+    /// Labels that a node must have.
+    #[serde(default)]
+    pub labels: BTreeMap<String, String>,
+    /// Resources that each task reserves on its node.
+    #[serde(default)]
+    pub resources: Resources,
+    /// Tasks of one generation that may run at the same time. By default they use all free slots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parallelism: Option<u32>,
+    /// Attempts of each task. One that is lost with its node does not count.
+    #[serde(default = "attempts")]
+    pub max_attempts: u32,
+    /// Seconds that one attempt may take. The default is 31 days.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout_seconds: Option<u64>,
+}
+
+/// The newest generations, until they have enough positions. That number grows with the power 2/3 of all positions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct Window {
+    /// Up to this number, the window has all positions.
+    pub positions_min: u64,
+    /// It grows to this number.
+    pub positions_max: u64,
+}
+
+impl Default for Window {
+    fn default() -> Self {
+        Self { positions_min: 250_000, positions_max: 40_000_000 }
+    }
+}
+
+/// How much the trainer trains, and from which model.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct Learning {
+    /// Samples to train for each new position, in thousandths.
+    pub reuse_milli: u32,
+    /// The trainer goes on from its last model. After so many have failed in a row, it goes on from the champion.
+    pub restart_after: u32,
+}
+
+impl Default for Learning {
+    fn default() -> Self {
+        Self { reuse_milli: 4_000, restart_after: 3 }
+    }
+}
+
+/// The test of a candidate: a gauntlet against the champion.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Gate {
+    /// The arguments of each contestant. The word `{model}` becomes the file of its model; by default that is the only one.
+    #[serde(default = "model_alone")]
+    pub argv: Vec<String>,
+    /// The options of each contestant. The value `{model}` becomes that file too.
+    #[serde(default, deserialize_with = "texts::read")]
+    pub options: BTreeMap<String, String>,
+    /// Limit of each search.
+    pub limit: Limit,
+    /// How games are played. The Training sets the seed. Play has this priority; the gate and the trainer have 10 more.
+    #[serde(default)]
+    pub play: Play,
+    /// When the test ends.
+    #[serde(default)]
+    pub stop: Stop,
+    /// Resources that each pair reserves on its node.
+    #[serde(default)]
+    pub resources: Resources,
+}
+
+/// The games that rate the champions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct RatingSpec {
+    /// Pairs of a new champion against each older one of `back`.
+    pub pairs: u32,
+    /// 1 is the champion before it. An empty list switches ratings off.
+    pub back: BTreeSet<u32>,
+}
+
+impl Default for RatingSpec {
+    fn default() -> Self {
+        Self { pairs: 100, back: [1, 4].into() }
+    }
+}
+
+const fn generations() -> u32 {
+    limits::GENERATIONS_MAX
+}
+const fn attempts() -> u32 {
+    limits::ATTEMPTS_DEFAULT
+}
+fn model_alone() -> Vec<String> {
+    vec![MODEL.to_owned()]
+}
