@@ -5,8 +5,8 @@ use serde_json::json;
 use crate::faults::ends_whole;
 use crate::lab::{Checked, IMAGE, LIMIT, Lab};
 
-/// Prints the cards of its task.
-const SHOW_CARDS: [&str; 3] = ["/bin/sh", "-c", "echo $CUDA_VISIBLE_DEVICES; sleep 1"];
+/// Prints the cards of its task. The status is written every two seconds, and must not always fall between two tasks.
+const SHOW_CARDS: [&str; 3] = ["/bin/sh", "-c", "echo $CUDA_VISIBLE_DEVICES; sleep 3"];
 
 /// The different outputs of the tasks of a Job that runs [`SHOW_CARDS`].
 fn cards_seen(lab: &Lab, job: &str, tasks: u32) -> Checked<String> {
