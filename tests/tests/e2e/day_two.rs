@@ -63,7 +63,13 @@ pub(crate) fn voters_keep_their_log_on_claims(lab: &Lab) -> Checked<()> {
         "helm install ringrift-crds charts/ringrift-crds
          helm install ringrift {PRESENT} {RELEASE} --create-namespace --set persistence.type=volumeClaim
          {ASK}/runs --json '{job}'
-         kubectl delete pods --namespace ringrift --selector app.kubernetes.io/component=voter
+         voters='pods --namespace ringrift --selector app.kubernetes.io/component=voter'
+         uids() {{ kubectl get $voters --output custom-columns=:.metadata.uid --no-headers; }}
+         old=$(uids)
+         # Its own wait can hang when a new pod takes the name of the old one.
+         kubectl delete $voters --wait=false
+         for _ in $(seq 120); do uids | grep -F \"$old\" >/dev/null || break; sleep 1; done
+         if uids | grep -F \"$old\"; then exit 1; fi
          kubectl rollout status --namespace ringrift statefulset/ringrift-voter --timeout 120s
          kubectl get pvc --namespace ringrift
          kubectl ringrift cancel kept"
