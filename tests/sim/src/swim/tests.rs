@@ -416,3 +416,24 @@ fn lost_heartbeats_fail_no_member_in_half_a_day() {
     network.run(seconds(12 * 3_600));
     assert!(network.blamed().is_empty(), "{:?}", network.blamed());
 }
+
+#[test]
+fn members_whose_lists_were_filled_without_a_search_do_the_same() {
+    let (profile, nodes) = (Profile::default(), 40);
+    let all: Vec<_> = (0..nodes.into()).map(|number| identity(number, 1)).collect();
+    let mut searched = Network::new(7, 0.05);
+    for (number, own) in all.iter().enumerate() {
+        searched.start(number, own.clone(), profile, &all);
+        searched.run(profile.probe_period / u32::from(nodes));
+    }
+    let [searched, skipped] =
+        [searched, cluster(Network::new(7, 0.05), nodes)].map(|mut network| {
+            network.nodes.remove(&3);
+            network.run(Duration::from_secs(10));
+            (
+                network.bytes,
+                Vec::from_iter(network.verdicts.iter().map(|it| (it.at, it.observer, it.failed))),
+            )
+        });
+    assert_eq!((searched.1.len(), &searched), (39, &skipped));
+}
