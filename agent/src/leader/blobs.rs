@@ -55,7 +55,8 @@ pub(super) async fn forget(consensus: &Consensus, data: &Data) {
         let (alive, catalog) =
             (data.alive(), consensus.read(|machine| Arc::clone(machine.catalog())));
         let seen = &std::mem::replace(&mut was_alive, alive.clone()) | &alive;
-        if catalog.blobs().is_empty() {
+        // Another agent may lead by now, and it has its own view of the nodes.
+        if catalog.blobs().is_empty() || !consensus.leadership().borrow().is_leader {
             continue;
         }
         let (facts, now) = (consensus.read(Machine::freeze), consensus.next_moment());
