@@ -7,6 +7,7 @@ pub(crate) mod event;
 pub(crate) mod job;
 pub(crate) mod json;
 pub(crate) mod mode;
+pub(crate) mod optimization;
 pub(crate) mod pair;
 pub(crate) mod run;
 pub(crate) mod task;

@@ -25,6 +25,7 @@ mod members;
 mod metrics;
 mod modes;
 pub(crate) mod observe;
+mod optimizations;
 mod pages;
 mod pools;
 mod queue;

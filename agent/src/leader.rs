@@ -7,11 +7,11 @@
 
 mod blobs;
 mod format;
+mod loops;
 mod missing;
 mod planner;
 mod runners;
 mod ticker;
-mod trainings;
 mod voters;
 
 use std::time::Duration;
@@ -52,13 +52,13 @@ pub async fn go_on(consensus: &Consensus) {
     tokio::join!(ticker::tick_when_due(consensus), planner::step_runs(consensus));
 }
 
-/// The duties that need the blobs of this node. An agent without consensus has none.
-pub(crate) async fn keep_data_and_trainings(consensus: Option<&Consensus>, data: &Data) {
+/// The duties that need the blobs of this node, and the Optimizations. An agent without consensus has none.
+pub(crate) async fn keep_data_and_loops(consensus: Option<&Consensus>, data: &Data) {
     if let Some(consensus) = consensus {
         tokio::join!(
             blobs::copy(consensus, data),
             blobs::forget(consensus, data),
-            trainings::step(consensus, data)
+            loops::step(consensus, data)
         );
     }
 }

@@ -6,6 +6,7 @@ mod data;
 mod drain;
 mod games;
 mod mode;
+mod optimization;
 mod rules;
 mod stats;
 mod tournament;
@@ -27,6 +28,7 @@ pub(crate) use data::Data;
 pub(crate) use drain::Drain;
 pub(crate) use games::GamesRun;
 pub(crate) use mode::{Mode, NewModes};
+pub(crate) use optimization::{NewOptimization, Optimization};
 use ringrift_core::limits;
 use ringrift_core::queue::process;
 use ringrift_wire::pair::Contestant;
@@ -169,6 +171,9 @@ pub(crate) enum Command {
     /// Improve a model in a loop of play, training and judging.
     #[command(subcommand)]
     Training(Training),
+    /// Tune the parameters of an engine by games, with SPSA or CMA-ES.
+    #[command(subcommand)]
+    Optimization(Optimization),
     /// Store files in the cluster, by their digests.
     #[command(subcommand)]
     Data(Data),

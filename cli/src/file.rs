@@ -6,9 +6,8 @@ use std::path::Path;
 
 use ringrift_wire::manifest;
 use ringrift_wire::run::RunSpec;
-use ringrift_wire::training::StartTraining;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 
 use crate::output::Failure;
@@ -81,8 +80,8 @@ impl RunFile {
     }
 }
 
-/// Reads the file of a Training.
-pub(crate) fn training(path: &Path) -> Result<StartTraining, Failure> {
+/// Reads the body of a request, as YAML or JSON.
+pub(crate) fn body<T: DeserializeOwned>(path: &Path) -> Result<T, Failure> {
     let parse = |text: String| serde_saphyr::from_str(&text).map_err(|error| error.to_string());
     text(path).and_then(parse).map_err(|cause| unreadable(path, &cause))
 }

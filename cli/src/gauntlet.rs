@@ -11,9 +11,6 @@ use crate::file::RunFile;
 use crate::output::{self, Failure};
 use crate::{contestant, crosstable, games, submit, wait, watch};
 
-/// The verdict is another one than `--expect` named.
-const EXIT_OTHER_VERDICT: u8 = 5;
-
 pub(crate) async fn run(
     client: &Client,
     args: GauntletRun,
@@ -55,13 +52,11 @@ pub(crate) async fn run(
     if let Some(file) = pgn {
         games::save(client, &run_id, file).await?;
     }
-    match (&status.verdict, expect) {
-        (Some(verdict), Some(expected)) if *verdict != expected => Ok(output::fail(
-            &format!("the verdict is {verdict}, not {expected}"),
-            EXIT_OTHER_VERDICT,
-        )),
-        (Some(_), _) => Ok(wait::exit_code(&status)),
-        (None, _) => Ok(output::fail(
+    match &status.verdict {
+        Some(verdict) => {
+            Ok(wait::other_verdict(verdict, expect).unwrap_or_else(|| wait::exit_code(&status)))
+        }
+        None => Ok(output::fail(
             &format!("run {run_id} {} without a verdict: {}", status.phase, status.message),
             wait::EXIT_RUN_FAILED,
         )),

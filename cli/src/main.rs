@@ -17,6 +17,7 @@ mod elo;
 mod events;
 mod file;
 mod folder;
+mod follow;
 mod forget;
 #[cfg(test)]
 #[path = "../../tests/fuzz.rs"]
@@ -32,6 +33,7 @@ mod ls;
 mod mode;
 mod nodes;
 mod openings;
+mod optimization;
 mod output;
 mod parameters;
 mod patience;
@@ -122,6 +124,7 @@ async fn carry_out(
         args::Command::Undrain(node) => drain::undo(connection, &node.node_id, json).await,
         args::Command::Games(run) => games::run(connection, &run.run_id, json).await,
         args::Command::Training(command) => training::run(connection, command, json).await,
+        args::Command::Optimization(command) => optimization::run(connection, command, json).await,
         args::Command::Data(command) => data::run(connection, command, json).await,
         args::Command::Elo(elo) => elo::run(connection, elo, json).await,
         args::Command::Stats(stats) => stats::run(stats, json),

@@ -144,6 +144,20 @@ pub(crate) fn json<T: Serialize>(value: &T) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Prints the result of a command that has succeeded: as JSON, or for people.
+pub(crate) fn print<T: Serialize>(
+    is_json: bool,
+    value: &T,
+    for_people: impl FnOnce(&T),
+) -> Result<ExitCode, Failure> {
+    if is_json {
+        json(value)?;
+    } else {
+        for_people(value);
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
 /// JSON in one line on standard output.
 pub(crate) fn json_line<T: Serialize>(value: &T) -> Result<(), Failure> {
     let text = serde_json::to_string(value)
@@ -192,6 +206,17 @@ pub(crate) fn print_table(table: &Table) {
     for row in table.lines() {
         line(row.trim_end());
     }
+}
+
+/// A difference in whole Elo with the two ends of its interval: `+36 (+12 to +60)`.
+pub(crate) fn whole_elo([elo, lower, upper]: [Option<i32>; 3]) -> String {
+    let interval = match (lower, upper) {
+        (Some(lower), Some(upper)) => format!("{lower:+} to {upper:+}"),
+        (Some(lower), None) => format!("at least {lower:+}"),
+        (None, Some(upper)) => format!("at most {upper:+}"),
+        (None, None) => "no bounds".to_owned(),
+    };
+    elo.map_or_else(|| interval.clone(), |elo| format!("{elo:+} ({interval})"))
 }
 
 /// Formats Unix seconds for people, such as `2026-12-20 11:04:07 UTC`.

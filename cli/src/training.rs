@@ -4,26 +4,20 @@ mod compare;
 mod view;
 
 use std::process::ExitCode;
-use std::time::Duration;
 
 use ringrift_client::Client;
 use ringrift_core::id::RunId;
 use ringrift_wire::training::{
-    NewChampion, TrainingAction, TrainingList, TrainingPhase, TrainingStatus, TrainingSummary,
+    NewChampion, StartTraining, TrainingAction, TrainingList, TrainingPhase, TrainingStatus,
+    TrainingSummary,
 };
 
 use crate::args::{NewTraining, Training};
 use crate::file;
-use crate::output::{self, Failure};
-use crate::patience::may_pass;
+use crate::follow::follow;
+use crate::output::{self, Failure, print};
 use crate::wait::EXIT_RUN_FAILED;
 
-/// Pause between two looks at a Training.
-const POLL: Duration = Duration::from_millis(400);
-/// Looks without a reply after which a command gives up: more than a minute.
-const SILENT_LOOKS_MAX: u32 = 150;
-/// Looks in a row at which no task runs, before the reason is printed: ten seconds.
-const STILL_LOOKS: u64 = 25;
 /// Generations that a watcher asks for: more than get their verdict between two looks.
 const WATCHED: usize = 80;
 
@@ -69,19 +63,6 @@ pub(crate) async fn run(
     print(json, &order(client, &id, &action).await?, view::summary)
 }
 
-fn print<T: serde::Serialize>(
-    json: bool,
-    value: &T,
-    for_people: impl FnOnce(&T),
-) -> Result<ExitCode, Failure> {
-    if json {
-        output::json(value)?;
-    } else {
-        for_people(value);
-    }
-    Ok(ExitCode::SUCCESS)
-}
-
 async fn order(
     client: &Client,
     id: &RunId,
@@ -90,45 +71,17 @@ async fn order(
     Ok(client.post(&format!("/trainings/{id}/orders"), action).await?)
 }
 
-async fn status(client: &Client, id: &RunId, last: usize) -> Result<TrainingStatus, Failure> {
-    Ok(client.get(&format!("/trainings/{id}?last={last}")).await?)
+fn path(id: &RunId, last: usize) -> String {
+    format!("/trainings/{id}?last={last}")
 }
 
-/// Looks at a Training until `look` returns something. Agents may come and go meanwhile.
-async fn follow<T>(
-    client: &Client,
-    id: &RunId,
-    last: usize,
-    mut look: impl FnMut(TrainingStatus) -> Option<T>,
-) -> Result<T, Failure> {
-    let (mut silent, mut still, mut told) = (0, 0, Vec::new());
-    loop {
-        match client.get::<TrainingStatus>(&format!("/trainings/{id}?last={last}")).await {
-            Ok(status) => {
-                let troubles = view::troubles(&status);
-                troubles
-                    .iter()
-                    .filter(|it| !told.contains(*it))
-                    .for_each(|trouble| output::note(trouble));
-                let standstill = view::standstill(&status);
-                (silent, still, told) = (0, standstill.as_ref().map_or(0, |_| still + 1), troubles);
-                standstill
-                    .filter(|_| still == STILL_LOOKS)
-                    .inspect(|reasons| output::note(reasons));
-                if let Some(found) = look(status) {
-                    return Ok(found);
-                }
-            }
-            Err(error) if may_pass(&error) && silent < SILENT_LOOKS_MAX => silent += 1,
-            Err(error) => return Err(error.into()),
-        }
-        tokio::time::sleep(POLL).await;
-    }
+async fn status(client: &Client, id: &RunId, last: usize) -> Result<TrainingStatus, Failure> {
+    Ok(client.get(&path(id, last)).await?)
 }
 
 async fn start(client: &Client, new: NewTraining, json: bool) -> Result<ExitCode, Failure> {
     let NewTraining { file, id, seed, generations, wait, folder } = new;
-    let mut start = file::training(&file)?;
+    let mut start: StartTraining = file::body(&file)?;
     start.training_id = id.map_or(start.training_id, String::from);
     start.spec.seed = seed.unwrap_or(start.spec.seed);
     start.spec.generations = generations.unwrap_or(start.spec.generations);
@@ -147,7 +100,7 @@ async fn start(client: &Client, new: NewTraining, json: bool) -> Result<ExitCode
 
 async fn watch(client: &Client, id: &RunId, json: bool) -> Result<ExitCode, Failure> {
     let mut lines = view::Lines::default();
-    let ended = follow(client, id, WATCHED, |status| {
+    let ended = follow(client, path(id, WATCHED), view::concerns, |status| {
         if !json {
             lines.print(&status);
         }
@@ -214,7 +167,7 @@ async fn replay(
     let counts = |status: TrainingStatus| {
         status.generations.iter().find(|it| it.generation == generation)?.replayed
     };
-    let [same, other] = follow(client, id, usize::MAX, counts).await?;
+    let [same, other] = follow(client, path(id, usize::MAX), view::concerns, counts).await?;
     print(json, &serde_json::json!({ "same": same, "other": other }), |_| {
         output::line(&format!(
             "g{generation}: {same} of {} shards have the same digest again",

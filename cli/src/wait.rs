@@ -3,13 +3,15 @@
 use std::process::ExitCode;
 
 use ringrift_client::Client;
-use ringrift_wire::run::{Phase, RunStatus};
+use ringrift_wire::run::{Phase, RunStatus, Verdict};
 
 use crate::output::{self, Failure};
 use crate::{crosstable, games, watch};
 
 /// The run failed, or was cancelled.
 pub(crate) const EXIT_RUN_FAILED: u8 = 4;
+/// The verdict is another one than `--expect` named.
+const EXIT_OTHER_VERDICT: u8 = 5;
 
 /// Waits until the run has ended, and says how. The output of a single task goes to standard output.
 pub(crate) async fn run(client: &Client, run_id: &str, json: bool) -> Result<ExitCode, Failure> {
@@ -34,6 +36,12 @@ pub(crate) async fn run(client: &Client, run_id: &str, json: bool) -> Result<Exi
         ));
     }
     Ok(exit_code(&status))
+}
+
+/// Says that the verdict is not the expected one, and returns the exit status for that. `None` if it is.
+pub(crate) fn other_verdict(verdict: &Verdict, expected: Option<Verdict>) -> Option<ExitCode> {
+    let expected = expected.filter(|expected| expected != verdict)?;
+    Some(output::fail(&format!("the verdict is {verdict}, not {expected}"), EXIT_OTHER_VERDICT))
 }
 
 /// The exit status that tells how a run ended.

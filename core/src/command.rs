@@ -21,6 +21,7 @@ use crate::data::DataChange;
 use crate::event::Incident;
 use crate::id::{CallerName, LockName, NodeId, Owner, QueueName, RunId, SessionId, Token, WorkId};
 use crate::mode::ModeChange;
+use crate::optimization::OptimizationChange;
 use crate::queue::drain::DrainRequest;
 use crate::queue::item::NewItem;
 use crate::queue::lock::RequestId;
@@ -372,6 +373,14 @@ pub enum Command {
         #[serde(with = "crate::by_name")]
         change: TrainingChange,
     },
+    /// Starts or changes an Optimization. Returns [`Reply::RunAccepted`] for a start, and else [`Reply::Done`].
+    ChangeOptimization {
+        /// The Optimization.
+        id: RunId,
+        /// The change.
+        #[serde(with = "crate::by_name")]
+        change: OptimizationChange,
+    },
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -429,7 +438,8 @@ impl Command {
             | Self::SubmitRun { .. }
             | Self::SubmitOwnedRun { .. }
             | Self::SubmitRunAfter { .. }
-            | Self::ChangeTraining { change: TrainingChange::Start { .. }, .. } => CommandClass::Brings,
+            | Self::ChangeTraining { change: TrainingChange::Start { .. }, .. }
+            | Self::ChangeOptimization { change: OptimizationChange::Start { .. }, .. } => CommandClass::Brings,
             Self::AdvanceRun { advance, .. } if advance.enqueue.is_empty() => CommandClass::Upkeep,
             Self::StepJob { most: 0, .. } => CommandClass::Upkeep,
             Self::AdvanceRun { .. } | Self::StepJob { .. } => CommandClass::Brings,
@@ -445,6 +455,7 @@ impl Command {
             | Self::ChangeRun { .. }
             | Self::RecordIncident { .. }
             | Self::ChangeTraining { .. }
+            | Self::ChangeOptimization { .. }
             | Self::OpenSession => CommandClass::Begins,
             Self::Start { .. }
             | Self::Heartbeat { .. }

@@ -166,6 +166,18 @@ pub enum Event {
         /// The step.
         news: TrainingNews,
     },
+    /// An Optimization was started.
+    OptimizationStarted {
+        /// The Optimization.
+        optimization: RunId,
+    },
+    /// The last gauntlet of an Optimization has a verdict.
+    OptimizationEnded {
+        /// The Optimization.
+        optimization: RunId,
+        /// The verdict on its values.
+        verdict: Verdict,
+    },
 }
 
 /// A change on one node, outside of the replicated state.
@@ -292,6 +304,8 @@ kinds! {
     ModelPromoted = "model_promoted",
     ModelRolledBack = "model_rolled_back",
     EloUpdated = "elo_updated",
+    OptimizationStarted = "optimization_started",
+    OptimizationEnded = "optimization_ended",
 }
 
 impl EventKind {
@@ -330,6 +344,8 @@ impl Event {
             Self::RunChanged { .. } => EventKind::RunChanged,
             Self::ModeChanged { .. } => EventKind::ModeChanged,
             Self::AccessChanged(_) => EventKind::AccessChanged,
+            Self::OptimizationStarted { .. } => EventKind::OptimizationStarted,
+            Self::OptimizationEnded { .. } => EventKind::OptimizationEnded,
             Self::OfTraining { news, training: _, generation: _ } => match news {
                 TrainingNews::State(_) => EventKind::TrainingChanged,
                 TrainingNews::Played { .. } => EventKind::SelfplayComplete,

@@ -5,7 +5,8 @@
 //! arguments. The agent and the simulator run the same code.
 //!
 //! Reading order: [`time`], [`id`], [`limits`], [`queue`] (work items, claims, locks), [`data`] (files by digest), [`run`]
-//! (what a Job, Gauntlet or Tournament is inside the agents), [`training`] (the loop of runs that improves a model), [`mode`] (the protocols), [`access`] (tokens and
+//! (what a Job, Gauntlet or Tournament is inside the agents), [`training`] (the loop of runs that improves a model),
+//! [`optimization`] (the loop that tunes an engine), [`mode`] (the protocols), [`access`] (tokens and
 //! identities), [`command`] (what may be asked of the
 //! machine), [`event`] (what others react to), [`machine`] (the one replicated state machine over
 //! them), [`plan`] (planners). Each of them uses only those before it.
@@ -28,6 +29,7 @@ pub mod id;
 pub mod limits;
 pub mod machine;
 pub mod mode;
+pub mod optimization;
 pub mod plan;
 pub mod queue;
 pub mod run;

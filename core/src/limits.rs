@@ -217,6 +217,14 @@ pub const GENERATIONS_AHEAD_MAX: u32 = 64;
 pub const GENERATIONS_RECENT: u32 = 16;
 /// Changes of the champion by hand in one Training. Each stays in its history.
 pub const CROWNS_BY_HAND_MAX: usize = 1_000;
+/// Optimizations that are kept. They stay until a person forgets them. Each has up to 200 KB beside its book.
+pub const OPTIMIZATIONS_MAX: usize = 100;
+/// Duels in one generation of an Optimization. They are the match-ups of one run.
+pub const DUELS_MAX: u32 = 256;
+/// Bytes of all their contestants as JSON. One log entry holds them.
+pub const DUELS_BYTES_MAX: usize = 2 << 20;
+/// An Optimization tries a failed run again after this time. One bad node may fail any of its thousands of generations.
+pub const OPTIMIZATION_RETRY_PAUSE: Span = Span::seconds(60);
 /// A Training tries a failed run again after this time.
 pub const TRAINING_RETRY_PAUSE: Span = Span::seconds(1_800);
 

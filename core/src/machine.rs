@@ -13,6 +13,7 @@ mod data;
 mod door;
 mod events;
 mod items;
+mod optimizations;
 mod owners;
 mod places;
 mod query;
@@ -209,6 +210,7 @@ impl Machine {
             Command::ChangeAccess(change) => self.change_access(change),
             Command::ChangeData(change) => self.change_data(change),
             Command::ChangeTraining { training, change } => self.change_training(training, change),
+            Command::ChangeOptimization { id, change } => self.change_optimization(id, change),
             Command::By { caller, command } => self.carry_out_for(caller, command, expired, grants),
             Command::RaiseFormat { format } => Ok(self.raise_format(*format)),
         }

@@ -18,8 +18,10 @@
 //! if it gave no score and no player was at fault. A run in which this happens too often fails, since an
 //! operator must check its machines.
 
+pub mod child;
 mod gauntlet;
 mod job;
+pub mod optimization;
 mod pairs;
 mod tournament;
 pub mod training;

@@ -22,6 +22,7 @@ const DOCUMENTS: &[&str] = &[
     "docs/games.md",
     "docs/data.md",
     "docs/training.md",
+    "docs/optimization.md",
     "docs/http.md",
     "docs/events.md",
     "clients/python/README.md",

@@ -7,6 +7,7 @@ use std::time::Duration;
 use ringrift_client::Client;
 use ringrift_tests::agents::{Binaries, Cluster, client as client_of, wait_for};
 use ringrift_tests::evidence::{self, Evidence};
+use ringrift_wire::optimization::{OptimizationStatus, OptimizationSummary};
 use ringrift_wire::pair::{Contestant, Limit};
 use ringrift_wire::run::{
     GauntletSpec, JobSpec, LedgerPage, Phase, Play, RunSpec, RunStatus, Stop, Submit,
@@ -126,6 +127,56 @@ async fn the_verdict_is_the_same_with_no_kill_with_the_leader_killed_and_with_al
     }
     assert_eq!(essences[0], essences[1], "the leader's death changed the verdict");
     assert_eq!(essences[0], essences[2], "the death of all changed the verdict");
+}
+
+/// The side with the larger `x` wins more often. The games follow from their opening.
+const RUNNER: &str = "
+import json, random, sys
+for line in sys.stdin:
+    task = json.loads(line)
+    first, second = (int(one['options']['x']) for one in task['payload']['contestants'])
+    dice = random.Random(task['payload']['opening'])
+    games = [{'score': 'win' if dice.gauss(first - second, 10) > 0 else 'loss'} for _ in range(2)]
+    print(json.dumps({'id': task['id'], 'result': {'games': games}}), flush=True)
+";
+
+async fn optimization_until(
+    client: &Client,
+    id: &str,
+    is_reached: fn(&OptimizationSummary) -> bool,
+) -> OptimizationStatus {
+    let look = || async move {
+        let status = client.get::<OptimizationStatus>(&format!("/optimizations/{id}")).await;
+        Ok(Some(status.map_err(|error| error.to_string())?).filter(|it| is_reached(&it.summary)))
+    };
+    wait_for(&format!("{id} goes on"), RUN_LIMIT, look).await.unwrap()
+}
+
+#[tokio::test]
+async fn an_optimization_finds_the_same_values_when_its_leader_is_killed() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(binaries(), dir.path(), 3, 1).unwrap();
+    cluster.wait_until_agreed(3, AGREE_LIMIT).await.unwrap();
+    let (client, mut ends) = (cluster.client().unwrap(), Vec::new());
+    for id in ["undisturbed", "killed"] {
+        let spec = serde_json::json!({
+            "method": "cmaes", "pairs": 384, "duels": 16, "engine": { "argv": ["e"], "limit": { "nodes": 1 } },
+            "parameters": [{ "name": "x", "start": 0, "min": 0, "max": 100 }],
+            "play": { "seed": 7, "runner": { "argv": ["python3", "-c", RUNNER] } },
+        });
+        let start = serde_json::json!({ "optimization_id": id, "spec": spec });
+        let _started: OptimizationSummary = client.post("/optimizations", &start).await.unwrap();
+        if id == "killed" {
+            let seen = optimization_until(&client, id, |it| it.pairs > 0).await;
+            assert_eq!(seen.summary.confirmation, None, "it is under way");
+            let leader = cluster.leader().await.unwrap().unwrap();
+            cluster.agents[leader].kill().await;
+        }
+        let end = optimization_until(&client, id, |it| it.confirmation.is_some()).await;
+        ends.push((end.summary.confirmation.unwrap(), end.parameters));
+    }
+    assert_eq!((&ends[0].0.verdict, &ends[0]), (&Verdict::Promote, &ends[1]));
+    assert_eq!(cluster.stop().await, Vec::<String>::new());
 }
 
 /// As with a service manager that starts agents again: once after a crash, and once to install another version.

@@ -15,6 +15,7 @@ pub mod lock;
 pub mod manifest;
 pub mod mode;
 pub mod network;
+pub mod optimization;
 pub mod pair;
 pub mod pool;
 pub mod problem;

@@ -304,6 +304,7 @@ fn items_of(command: &Command) -> usize {
         | Command::ChangeAccess(_)
         | Command::ChangeData(_)
         | Command::ChangeTraining { .. }
+        | Command::ChangeOptimization { .. }
         | Command::RaiseFormat { .. }
         | Command::Tick => 1,
     }

@@ -124,10 +124,11 @@ fn part(run: &Run, origin: &Origin) -> Option<Value> {
             let contestants = spec.contestants(origin.matchup)?;
             let pair = if origin.is_trial() {
                 // The first match-up has the first two contestants.
-                let further = spec.players().skip(2).map(|one| one.clone().into()).collect();
+                let further =
+                    spec.typical_players().skip(2).map(|one| one.clone().into()).collect();
                 PairSpec { trial: Some(further), ..pair_spec(contestants, spec.play()?, 0) }
             } else {
-                pair_spec(contestants, spec.play()?, origin.index)
+                pair_spec(contestants, spec.play()?, spec.opening_of(origin.matchup, origin.index))
             };
             serde_json::to_value(pair).ok()
         }
@@ -148,7 +149,11 @@ fn for_own_runner(run: &Run, origin: &Origin) -> Option<ProcessSpec> {
     let play = run.spec.play()?;
     let pair = RunnerPair {
         index: origin.index,
-        opening: opening::place(play.seed, origin.index, play.openings.available()),
+        opening: opening::place(
+            play.seed,
+            run.spec.opening_of(origin.matchup, origin.index),
+            play.openings.available(),
+        ),
         contestants: run.spec.contestants(origin.matchup)?.map(|one| one.clone().into()),
         plies_max: play.plies_max,
         reply_timeout_ms: play.reply_timeout.0,

@@ -56,22 +56,12 @@ fn task(machine: &Machine, id: WorkId) -> Option<String> {
 fn data(machine: &Machine, event: &Event) -> Value {
     match event {
         Event::ItemDied { work_id, work_type, cause, attempts } => {
-            let of = match cause {
-                Cause::Dependency(on) => Some(on.to_string()),
-                Cause::AttemptsFailed
-                | Cause::Final
-                | Cause::AttemptTimeout
-                | Cause::NodeLost
-                | Cause::NeverStarted
-                | Cause::PendingTimeout
-                | Cause::TotalTimeout => None,
-            };
             json!({
                 "work_id": work_id.to_string(),
                 "task": task(machine, *work_id),
                 "work_type": work_type,
                 "cause": DeathCause::from(*cause),
-                "dependency": of,
+                "dependency": dependency(*cause),
                 "attempts": attempts,
             })
         }
@@ -121,7 +111,27 @@ fn data(machine: &Machine, event: &Event) -> Value {
         Event::ModeChanged { state, change } => mode_changed(*state, *change),
         Event::AccessChanged(change) => super::access::event(change),
         Event::OfTraining { training, generation, news } => of_news(training, *generation, *news),
+        Event::OptimizationStarted { optimization } => {
+            json!({ "optimization_id": optimization.as_str() })
+        }
+        Event::OptimizationEnded { optimization, verdict } => {
+            json!({ "optimization_id": optimization.as_str(), "verdict": verdict.as_str() })
+        }
         Event::RunRetried { run, tasks } => json!({ "run_id": run.to_string(), "tasks": tasks }),
+    }
+}
+
+/// The item that did not succeed, if that was the cause.
+fn dependency(cause: Cause) -> Option<String> {
+    match cause {
+        Cause::Dependency(on) => Some(on.to_string()),
+        Cause::AttemptsFailed
+        | Cause::Final
+        | Cause::AttemptTimeout
+        | Cause::NodeLost
+        | Cause::NeverStarted
+        | Cause::PendingTimeout
+        | Cause::TotalTimeout => None,
     }
 }
 

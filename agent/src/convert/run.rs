@@ -140,6 +140,7 @@ fn tournament_spec(
         contestants: contestants.into_iter().map(Into::into).collect(),
         play: play_of(play, id, demand(resources)?)?,
         pairs,
+        has_duels: false,
     })
 }
 
@@ -221,7 +222,7 @@ fn command(spec: &core::RunSpec) -> Option<String> {
     let commands: Vec<String> = match spec {
         core::RunSpec::Job(spec) => vec![join(&spec.task.argv)?],
         core::RunSpec::Gauntlet(_) | core::RunSpec::Tournament(_) => {
-            spec.players().filter_map(engine).collect()
+            spec.typical_players().filter_map(engine).collect()
         }
     };
     let mut text = commands.join("; ");

@@ -281,20 +281,14 @@ fn generation(
         model: model.map(|it| it.digest.to_string()),
         loss: model.and_then(|it| it.loss_ppm).map(loss),
         holdout_loss: model.and_then(|it| it.holdout_loss_ppm).map(loss),
-        gate: gate.map(
-            |GateResult { against, verdict, pairs, elo: [elo, elo_lower, elo_upper] }| {
-                wire::GateStatus {
-                    against,
-                    verdict: verdict.into(),
-                    pairs,
-                    elo,
-                    elo_lower,
-                    elo_upper,
-                }
-            },
-        ),
+        gate: gate.map(gate_status),
         rating,
     }
+}
+
+fn gate_status(gate: GateResult) -> wire::GateStatus {
+    let GateResult { against, verdict, pairs, elo: [elo, elo_lower, elo_upper] } = gate;
+    wire::GateStatus { against, verdict: verdict.into(), pairs, elo, elo_lower, elo_upper }
 }
 
 fn reign(Reign { model, since, by_hand, plays_from: _, after }: &Reign) -> wire::ReignStatus {

@@ -14,8 +14,9 @@ use utoipa_axum::routes;
 
 use super::{
     Doors, access, admin, auth, backup, claims, cluster, data, election, events, forward, gauntlet,
-    gossip, health, jobs, locks, login, logs, members, metrics, modes, pages, pools, queue, raft,
-    relay, runs, sessions, status, stream, swim, tasks, tenancy, tournament, trainings, work,
+    gossip, health, jobs, locks, login, logs, members, metrics, modes, optimizations, pages, pools,
+    queue, raft, relay, runs, sessions, status, stream, swim, tasks, tenancy, tournament,
+    trainings, work,
 };
 
 type Methods = UtoipaMethodRouter<Doors>;
@@ -126,7 +127,7 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(cluster::remove))))
         .routes(t.guarded(routes!(cluster::snapshot)))
         .routes(t.guarded(routes!(backup::take)))
-        .merge(data_and_trainings(&t))
+        .merge(data_and_loops(&t))
         .merge(files_of_attempts(&t))
         .merge(views_of_runs(&t))
         .merge(between_agents(&t))
@@ -135,7 +136,7 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
 }
 
 /// The leader has the catalog, and each agent its own blobs.
-fn data_and_trainings(t: &RouteTable) -> OpenApiRouter<Doors> {
+fn data_and_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
     OpenApiRouter::new()
         .routes(t.guarded(routes!(data::upload)))
         .routes(t.guarded(t.leader(routes!(data::list))))
@@ -151,6 +152,11 @@ fn data_and_trainings(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(trainings::show, trainings::forget))))
         .routes(t.guarded(t.leader(routes!(trainings::order))))
         .routes(t.guarded(t.leader(routes!(trainings::play_match))))
+        .routes(t.guarded(t.leader(routes!(optimizations::start, optimizations::list))))
+        .routes(t.guarded(t.leader(routes!(optimizations::show, optimizations::forget))))
+        .routes(t.guarded(t.leader(routes!(optimizations::order))))
+        .routes(t.guarded(t.leader(routes!(optimizations::start_cmaes))))
+        .routes(t.guarded(t.leader(routes!(optimizations::of_cmaes))))
 }
 
 fn modes_and_elections(t: &RouteTable) -> OpenApiRouter<Doors> {

@@ -175,7 +175,7 @@ pub(crate) async fn play_match(
     let contestants =
         vec![contestant("model", &own, model)?, contestant("other_model", &other, other_model)?];
     let play = Play { seed: opening::seed_of(&run), ..own.spec.gate.play.clone() };
-    let spec = RunSpec::Tournament(TournamentSpec { contestants, play, pairs });
+    let spec = RunSpec::Tournament(TournamentSpec { contestants, play, pairs, has_duels: false });
     spec.validate().map_err(|error| Failure::invalid(error.field, error.problem))?;
     runs::submit_alone(&requests, run, own.queue.as_str(), spec, "").await
 }

@@ -73,6 +73,8 @@ async fn each_role_is_refused_all_changes_but_its_own() {
                 "/api/jobs",
                 "/data",
                 "/trainings",
+                "/optimizations",
+                "/cmaes",
             ],
         ),
     ];

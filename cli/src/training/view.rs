@@ -1,10 +1,11 @@
 //! A Training for people: first whether it gets stronger, then what it does now, then its generations.
 
 use ringrift_wire::training::{
-    GateStatus, GenerationState, GenerationStatus, ReignStatus, TrainingList, TrainingPhase,
-    TrainingStatus, TrainingSummary,
+    GenerationState, GenerationStatus, ReignStatus, TrainingList, TrainingPhase, TrainingStatus,
+    TrainingSummary,
 };
 
+use crate::follow::Concerns;
 use crate::output;
 
 /// The width of the longest bar, and the Elo of one step while the last rating is not known yet.
@@ -100,30 +101,17 @@ pub(super) fn show(status: &TrainingStatus) {
     }
 }
 
-/// The sentences that ask for a person.
-pub(super) fn troubles(status: &TrainingStatus) -> Vec<String> {
+pub(super) fn concerns(status: &TrainingStatus) -> Concerns<'_> {
     let id = &status.summary.training_id;
     let paused = (status.summary.phase == TrainingPhase::Paused)
         .then(|| format!("{id} is paused; type `ringrift training resume {id}`"));
-    status
-        .why
-        .iter()
-        .filter(|sentence| sentence.contains("`ringrift "))
-        .cloned()
-        .chain(paused)
-        .collect()
-}
-
-/// The reasons for which the runs wait, while no task of the Training runs.
-pub(super) fn standstill(status: &TrainingStatus) -> Option<String> {
-    let reasons = status.runs.iter().map(|run| {
-        Some(format!(
-            "{} waits: {}",
-            run.run_id,
-            run.waits.first().filter(|_| run.running == 0)?.message
-        ))
-    });
-    Some(reasons.collect::<Option<Vec<_>>>()?.join("; ")).filter(|text| !text.is_empty())
+    let needs_person = |sentence: &&String| {
+        sentence.contains("`ringrift ") || sentence.contains(" cannot begin: ")
+    };
+    Concerns {
+        troubles: status.why.iter().filter(needs_person).cloned().chain(paused).collect(),
+        runs: &status.runs,
+    }
 }
 
 /// The table that grows while a person watches.
@@ -193,7 +181,7 @@ fn line(it: &GenerationStatus, from: f64, step: f64) -> String {
             GenerationState::Champion | GenerationState::Retired => "promoted".to_owned(),
             _ => it.state.to_string(),
         }),
-        it.gate.as_ref().map(gate),
+        it.gate.as_ref().map(|it| output::whole_elo([it.elo, it.elo_lower, it.elo_upper])),
         it.gate.as_ref().map(|gate| gate.pairs.to_string()),
         it.window.map(|positions| positions.to_string()),
         loss(it.loss),
@@ -204,14 +192,4 @@ fn line(it: &GenerationStatus, from: f64, step: f64) -> String {
         cells.each_ref().map(|cell| cell.as_deref().unwrap_or("-")),
         &"█".repeat(it.rating.map_or(0, steps)),
     )
-}
-
-fn gate(GateStatus { elo, elo_lower, elo_upper, .. }: &GateStatus) -> String {
-    let interval = match (elo_lower, elo_upper) {
-        (Some(lower), Some(upper)) => format!("{lower:+} to {upper:+}"),
-        (Some(lower), None) => format!("at least {lower:+}"),
-        (None, Some(upper)) => format!("at most {upper:+}"),
-        (None, None) => "no bounds".to_owned(),
-    };
-    elo.map_or_else(|| interval.clone(), |elo| format!("{elo:+} ({interval})"))
 }

@@ -32,7 +32,7 @@ pub const FORMAT_WITH_POOLS: u16 = 4;
 /// The first format in which a program of the user plays pairs of any game, and chess engines may resign.
 pub const FORMAT_WITH_ANY_GAME: u16 = 5;
 
-/// The first format with data by digest, and with Trainings.
+/// The first format with data by digest, Trainings and Optimizations.
 pub const FORMAT_WITH_TRAINING: u16 = 6;
 
 impl Command {
@@ -43,11 +43,13 @@ impl Command {
             Self::ChangeAccess(AccessChange::TrustPods(_)) => FORMAT_WITH_POOLS,
             Self::By { command, .. } => command.format().max(FORMAT_WITH_MODES),
             Self::InSession { command, .. } => command.format(),
-            Self::ChangeData(_) | Self::ChangeTraining { .. } => FORMAT_WITH_TRAINING,
+            Self::ChangeData(_) | Self::ChangeTraining { .. } | Self::ChangeOptimization { .. } => {
+                FORMAT_WITH_TRAINING
+            }
             Self::SubmitRun { spec, .. }
             | Self::SubmitOwnedRun { spec, .. }
             | Self::SubmitRunAfter { spec, .. }
-                if !spec.data_words().is_ok_and(|words| words.is_empty()) =>
+                if spec.has_duels() || !spec.data_words().is_ok_and(|words| words.is_empty()) =>
             {
                 FORMAT_WITH_TRAINING
             }

@@ -111,9 +111,12 @@ impl Machine {
                 .facts
                 .trainings
                 .keys()
-                .any(|training| run.as_str().starts_with(&format!("{training}.g"))) =>
+                .chain(self.facts.optimizations.keys())
+                .any(|parent| is_kept_for(parent, run)) =>
             {
-                Err(format!("the id {run} is kept for a Training; choose another one"))
+                Err(format!(
+                    "the id {run} is kept for a Training or an Optimization; choose another one"
+                ))
             }
             (command, _) if role.is_node() && !self.is_own_business(name.as_str(), command) => {
                 Err(format!("the node {name} may not speak for another node, or for an operator"))
@@ -246,4 +249,10 @@ impl Machine {
         authors.events = authors.events.split_off(&events.first_kept());
         reply
     }
+}
+
+/// Whether the id of a run begins like `hex.g7`, where `hex` is a Training or an Optimization.
+fn is_kept_for(parent: &RunId, run: &RunId) -> bool {
+    let rest = run.as_str().strip_prefix(parent.as_str()).and_then(|rest| rest.strip_prefix(".g"));
+    rest.is_some_and(|rest| rest.starts_with(|it: char| it.is_ascii_digit()))
 }

@@ -50,7 +50,7 @@ impl Machine {
 }
 
 impl Frozen {
-    /// The changes that forget all blobs which no run, Training or name needs. It reads the results of all Jobs with outputs.
+    /// The changes that forget all blobs which no run, Training, Optimization or name needs. It reads the results of all Jobs with outputs.
     #[must_use]
     pub fn clean_up(&self, now: Moment) -> Vec<DataChange> {
         let unused_since = Moment(now.0.saturating_sub(limits::BLOB_GRACE.0));
@@ -61,9 +61,9 @@ impl Frozen {
             return Vec::new();
         }
         let of_runs = self.facts.runs.values().flat_map(|run| run.blobs());
-        for needed in
-            of_runs.chain(self.facts.trainings.values().flat_map(|training| training.blobs()))
-        {
+        let of_trainings = self.facts.trainings.values().flat_map(|training| training.blobs());
+        let words = self.facts.optimizations.values().flat_map(|it| it.spec.data_words()).flatten();
+        for needed in of_runs.chain(of_trainings).chain(words.filter_map(|word| word.blob())) {
             spare.remove(&needed);
         }
         let spare = Vec::from_iter(spare);

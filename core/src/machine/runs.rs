@@ -1,6 +1,7 @@
 //! Runs: submission, planner steps, the ledger, the end.
 
 pub(super) mod changes;
+mod children;
 mod order;
 pub(super) mod tasks;
 
@@ -413,8 +414,10 @@ fn check_spec(spec: &RunSpec) -> Result<(), Refusal> {
             (tournament.contestants.len(), tournament.play.window, "play.window")
         }
     };
-    if contestants > limits::CONTESTANTS_MAX {
-        let problem = format!("are {contestants} of at most {}", limits::CONTESTANTS_MAX);
+    let most =
+        if spec.has_duels() { 2 * limits::DUELS_MAX as usize } else { limits::CONTESTANTS_MAX };
+    if contestants > most {
+        let problem = format!("are {contestants} of at most {most}");
         return Err(invalid("contestants", problem));
     }
     let lines = spec.matchups().max(1) as u64;

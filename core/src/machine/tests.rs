@@ -10,6 +10,7 @@ mod items;
 mod locks;
 mod members;
 mod nodes;
+mod optimizations;
 mod pools;
 mod runs;
 mod sessions;

@@ -13,7 +13,6 @@ use crate::event::{Event, TrainingNews};
 use crate::id::{QueueName, RunId};
 use crate::limits;
 use crate::plan::training::Planner;
-use crate::run::change::RunChange;
 use crate::run::{Run, RunSpec, Verdict};
 use crate::time::Moment;
 use crate::training::{
@@ -30,9 +29,7 @@ impl Machine {
 
     /// The kept runs of a Training.
     pub fn runs_of<'a>(&'a self, training: &'a Training) -> impl Iterator<Item = &'a Run> {
-        training.children.iter().filter_map(|(id, (_, submitted))| {
-            self.run(id).filter(|run| run.submitted == *submitted)
-        })
+        training.children.iter().filter_map(|(id, (_, submitted))| self.child(id, *submitted))
     }
 
     /// Asks the planner of a Training.
@@ -46,13 +43,9 @@ impl Machine {
             matches!(&run.spec, RunSpec::Job(job) if run.plan.next_task() < job.completions)
                 || self.first_waiting(&run.id).is_some()
         };
-        ask(&Planner {
-            training,
-            run: &|id| self.run(id),
-            has_waiting: &has_waiting,
-            lost: self.facts.catalog.lost(),
-            now,
-        })
+        let find = |id: &RunId| self.run(id);
+        let runs = self.runs_for(&training.queue, now, &find);
+        ask(&Planner { training, runs, has_waiting: &has_waiting, lost: self.facts.catalog.lost() })
     }
 
     pub(super) fn change_training(
@@ -177,7 +170,7 @@ impl Machine {
             return Err(invalid("training_id", "is running; type `ringrift training pause` first"));
         }
         for run in Vec::from_iter(training.children.keys().cloned()) {
-            self.drop_child(id, Some(run))?;
+            self.drop_stage(id, Some(run))?;
         }
         self.facts.trainings.remove(id);
         Ok(Reply::Done)
@@ -189,30 +182,19 @@ impl Machine {
         if core::mem::replace(&mut training.state, state) == state {
             return Ok(());
         }
-        let change =
-            RunChange { suspended: Some(state == TrainingState::Paused), ..RunChange::default() };
-        let runs =
-            self.facts.trainings.get(id).into_iter().flat_map(|training| self.runs_of(training));
-        for run in
-            runs.filter(|run| run.ended.is_none()).map(|run| run.id.clone()).collect::<Vec<_>>()
-        {
-            self.change_run(&run, None, change)?;
+        for (run, (_, submitted)) in training.children.clone() {
+            self.suspend_child(&run, submitted, state == TrainingState::Paused)?;
         }
         self.tell_news(id, settled, TrainingNews::State(state));
         Ok(())
     }
 
     /// Cancels and forgets a run, if it is one of the Training.
-    fn drop_child(&mut self, id: &RunId, run: Option<RunId>) -> Result<(), Refusal> {
+    fn drop_stage(&mut self, id: &RunId, run: Option<RunId>) -> Result<(), Refusal> {
         let children = &mut self.training(id)?.children;
-        let Some((run, (_, submitted))) = run.and_then(|run| children.remove_entry(&run)) else {
-            return Ok(());
-        };
-        if self.run(&run).is_some_and(|run| run.submitted == submitted) {
-            let _has_ended = self.cancel_run(&run);
-            self.drop_run(&run);
+        if let Some((run, (_, submitted))) = run.and_then(|run| children.remove_entry(&run)) {
+            self.drop_child(&run, Some(submitted));
         }
-        self.free_past_run(&run);
         Ok(())
     }
 
@@ -228,7 +210,7 @@ impl Machine {
                 .generations
                 .push(Generation { player: *player, ..Generation::default() }),
             TrainingStep::Submit(stage, spec, lesson) => {
-                self.submit_child(id, (number, *stage), spec, *lesson)?
+                self.submit_stage(id, (number, *stage), spec, *lesson)?
             }
             TrainingStep::Retry(stage) => {
                 drop(stage.run(id, number).map(|run| self.retry_run(&run, None)).transpose()?)
@@ -251,7 +233,7 @@ impl Machine {
             }
             TrainingStep::Judged(gate) => self.take_verdict(id, number, *gate)?,
             TrainingStep::Skip => {
-                self.drop_child(id, Stage::Gate.run(id, number))?;
+                self.drop_stage(id, Stage::Gate.run(id, number))?;
                 self.settle_generation(id, number)?;
             }
             TrainingStep::Rated(against, pairs) => {
@@ -267,7 +249,7 @@ impl Machine {
         Ok(())
     }
 
-    fn submit_child(
+    fn submit_stage(
         &mut self,
         id: &RunId,
         (number, stage): (u32, Stage),
@@ -275,11 +257,10 @@ impl Machine {
         lesson: Option<Lesson>,
     ) -> Result<(), Refusal> {
         let run = stage.run(id, number).ok_or_else(|| invalid("training_id", "is too long"))?;
-        let (queue, now) = (self.training(id)?.queue.clone(), self.facts.now);
         self.generation(id, number)?;
-        self.drop_child(id, Some(run.clone()))?;
-        self.free_past_run(&run);
-        self.submit_run(&run, &queue, spec, None, &[])?;
+        let Training { queue, children, .. } = self.training(id)?;
+        let (queue, before) = (queue.clone(), children.get(&run).map(|(_, submitted)| *submitted));
+        let now = self.submit_child((&run, before), &queue, spec)?;
         let training = self.training(id)?;
         training.children.insert(run, (number, now));
         if let Some(lesson) = lesson {
@@ -324,7 +305,7 @@ impl Machine {
         // A training may have failed for want of these shards.
         self.training(id)?.resumed = now;
         self.tell_news(id, number, TrainingNews::Replayed { same, other });
-        self.drop_child(id, Stage::Replay.run(id, number))
+        self.drop_stage(id, Stage::Replay.run(id, number))
     }
 
     fn take_verdict(&mut self, id: &RunId, number: u32, gate: GateResult) -> Result<(), Refusal> {
@@ -355,7 +336,7 @@ impl Machine {
         });
         for run in old.map(|(run, _)| run.clone()).collect::<Vec<_>>() {
             if self.run(&run).is_none_or(|run| run.ended.is_some()) {
-                self.drop_child(id, Some(run))?;
+                self.drop_stage(id, Some(run))?;
             }
         }
         Ok(())
@@ -428,7 +409,7 @@ impl Machine {
             &[Stage::Gate]
         };
         for run in open.flat_map(|number| stages.iter().map(move |stage| stage.run(id, number))) {
-            self.drop_child(id, run)?;
+            self.drop_stage(id, run)?;
         }
         if by_hand.is_rollback {
             self.training(id)?.exclude_after(model);

@@ -31,6 +31,10 @@ const FIRST_PAIRS: u32 = 4;
 /// The user's runner may repeat two pairs, or one in so many. That makes the true error about 5 % larger than the shown one.
 const PAIRS_PER_REPEAT_MIN: usize = 20;
 
+/// The end of the message of a run whose engines cannot play.
+pub(super) const SUBMIT_AGAIN: &str =
+    ". Correct the run, and submit it with --again or under another id";
+
 /// The step that adds the [trial](crate::run::trial) of the engines; `None` for a Job.
 pub(super) fn trial(run: &Run) -> Option<Advance> {
     let mut step = Step::new(run, run.spec.play()?, 0, 1);
@@ -292,8 +296,6 @@ fn attempt_timeout(play: &Play) -> Span {
 
 /// The end of a run whose engines cannot play.
 fn unplayable(cause: &str, effect: &str) -> RunOutcome {
-    let message = format!(
-        "{cause}; {effect}. Correct the run, and submit it with --again or under another id"
-    );
+    let message = format!("{cause}; {effect}{SUBMIT_AGAIN}");
     RunOutcome::Failed { reason: "PairUnplayable".to_string(), message }
 }

@@ -66,6 +66,7 @@ pub(crate) fn gauntlet(baselines: usize, window: u32, pairs_min: u32, pairs_max:
 
 pub(crate) fn tournament(players: usize, window: u32, pairs: u32) -> RunSpec {
     RunSpec::Tournament(TournamentSpec {
+        has_duels: false,
         contestants: (0..players).map(|i| contestant(&format!("player-{i}"))).collect(),
         play: play(window),
         pairs,

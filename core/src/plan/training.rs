@@ -13,10 +13,10 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+use super::child::{Child, Parent, Runs};
 use crate::data::{BlobId, DataWord};
-use crate::id::RunId;
 use crate::limits;
-use crate::run::{Run, RunOutcome, RunSpec};
+use crate::run::{Run, RunSpec};
 use crate::time::{Moment, Span};
 use crate::training::{
     Generation, Initial, Lesson, Model, Order, Stage, Training, TrainingChange, TrainingState,
@@ -32,14 +32,12 @@ const MEETINGS_FAILED_MAX: usize = 16;
 pub struct Planner<'a> {
     /// The Training.
     pub training: &'a Training,
-    /// Finds a run.
-    pub run: &'a dyn Fn(&RunId) -> Option<&'a Run>,
+    /// The runs, and the time.
+    pub runs: Runs<'a>,
     /// Whether a Job has tasks that no node has taken yet.
     pub has_waiting: &'a dyn Fn(&Run) -> bool,
     /// The blobs without a holder.
     pub lost: &'a BTreeSet<BlobId>,
-    /// The time.
-    pub now: Moment,
 }
 
 /// The next thing for the leader to do.
@@ -180,44 +178,24 @@ impl Planner<'_> {
         result: impl FnOnce(&Run) -> Option<TrainingStep>,
     ) -> Ruling {
         let Training { id, children, resumed, .. } = self.training;
-        let Some(run) = stage.run(id, generation).and_then(|run| (self.run)(&run)) else {
-            return Ruling::Begin(generation, stage);
+        let Some(run) = stage.run(id, generation) else { return Ruling::Begin(generation, stage) };
+        let submitted = children.get(&run).map(|(_, submitted)| *submitted);
+        let parent = Parent {
+            command: "training",
+            id,
+            resumed: *resumed,
+            pause: limits::TRAINING_RETRY_PAUSE,
+            unreadable: results::BROKEN,
         };
-        if children.get(&run.id) != Some(&(generation, run.submitted)) {
-            return Ruling::Wait(format!(
-                "another run has the id {0}; end it, and type `ringrift forget {0}`",
-                run.id
-            ));
-        }
-        let (Some(outcome), Some(ended)) = (&run.outcome, run.ended) else { return Ruling::Busy };
-        let is_whole =
-            matches!(&run.spec, RunSpec::Job(job) if run.ledger.tasks_done == job.completions);
-        let (problem, has_failed) = match outcome {
-            RunOutcome::Failed { message, reason: _ } => (message.as_str(), true),
-            RunOutcome::Cancelled if !is_whole => ("it was cancelled", true),
-            RunOutcome::Cancelled
-            | RunOutcome::Verdict(_)
-            | RunOutcome::Standings
-            | RunOutcome::Succeeded => match result(run) {
-                Some(step) => return Ruling::Record(generation, step),
-                None => (
-                    "a result lacks its output, or its games or positions are no whole numbers",
-                    false,
-                ),
-            },
-        };
-        let left = ended.after(limits::TRAINING_RETRY_PAUSE).since(self.now);
-        if left > Span(0) && ended > *resumed {
-            let minutes = left.0.div_ceil(60_000);
-            let again = format!(
-                "it is tried again in {minutes} min, or at once after `ringrift training resume {id}`"
-            );
-            return Ruling::Wait(format!("{} failed: {problem}; {again}", run.id));
-        }
-        // The other shards keep their games. A training gets its window anew, since a shard of it may have been replaced.
-        match stage {
-            Stage::Play if has_failed => Ruling::Go(generation, TrainingStep::Retry(stage)),
-            _ => Ruling::Begin(generation, stage),
+        match self.runs.child(&parent, (&run, submitted), result) {
+            // The other shards keep their games. A training gets its window anew, since a shard of it may have been replaced.
+            Child::Failed if stage == Stage::Play => {
+                Ruling::Go(generation, TrainingStep::Retry(stage))
+            }
+            Child::Due | Child::Failed => Ruling::Begin(generation, stage),
+            Child::Busy => Ruling::Busy,
+            Child::Wait(sentence) => Ruling::Wait(sentence),
+            Child::Done(step) => Ruling::Record(generation, step),
         }
     }
 
@@ -238,7 +216,7 @@ impl Planner<'_> {
             && next > 1
             && self.training.generation(next - 1)?.played.is_none()
         {
-            let last = (self.run)(&Stage::Play.run(id, next - 1)?)?;
+            let last = (self.runs.find)(&Stage::Play.run(id, next - 1)?)?;
             if last.ended.is_some() || (self.has_waiting)(last) {
                 return Some(Ruling::Busy);
             }
@@ -271,7 +249,8 @@ impl Planner<'_> {
                 unsettled().take_while(|(it, _)| *it <= number).flat_map(|(_, it)| &it.played);
             let games = games.map(|played| played.games).fold(0, u64::saturating_add);
             let last = self.training.generations.iter().rev().find_map(|it| it.lesson);
-            let time = self.now.since(last.map_or(self.training.started, |lesson| lesson.begun));
+            let time =
+                self.runs.now.since(last.map_or(self.training.started, |lesson| lesson.begun));
             if number < spec.generations && !trigger.is_due(games, time) {
                 let (least, [minutes, needed]) =
                     (trigger.games_min, [time, trigger.time_min].map(|it| it.0 / 60_000));
@@ -423,7 +402,7 @@ impl Planner<'_> {
             parent: self.parent()?,
             oldest,
             positions,
-            begun: self.now,
+            begun: self.runs.now,
             samples,
         })
     }

@@ -21,6 +21,7 @@ impl RunSpec {
         match self {
             Self::Job(_) => 0,
             Self::Gauntlet(spec) => spec.baselines.len(),
+            Self::Tournament(spec) if spec.has_duels => spec.contestants.len() / 2,
             Self::Tournament(spec) => {
                 let players = spec.contestants.len();
                 players.saturating_mul(players.saturating_sub(1)) / 2
@@ -38,10 +39,23 @@ impl RunSpec {
                 Some([&spec.candidate, spec.baselines.get(usize::from(matchup))?])
             }
             Self::Tournament(spec) => {
-                let (first, second) = round_robin(spec.contestants.len(), matchup)?;
+                let (first, second) = spec.players_of(matchup)?;
                 Some([spec.contestants.get(first)?, spec.contestants.get(second)?])
             }
         }
+    }
+
+    /// Whether it is a tournament of duels.
+    #[must_use]
+    pub const fn has_duels(&self) -> bool {
+        matches!(self, Self::Tournament(TournamentSpec { has_duels: true, .. }))
+    }
+
+    /// The number of a pair's opening in the shuffled list.
+    #[must_use]
+    pub fn opening_of(&self, matchup: u16, index: u32) -> u32 {
+        let earlier = if self.has_duels() { u32::from(matchup) } else { 0 };
+        earlier.saturating_mul(self.pairs_max()).saturating_add(index)
     }
 
     /// Pairs that one match-up may need at most; 0 for a Job.
@@ -130,6 +144,11 @@ impl RunSpec {
         first.into_iter().chain(others)
     }
 
+    /// The contestants that stand for all. Those of duels differ only in their values, so the first duel does.
+    pub fn typical_players(&self) -> impl Iterator<Item = &Contestant> {
+        self.players().take(if self.has_duels() { 2 } else { usize::MAX })
+    }
+
     /// Whether a program of the user plays its pairs.
     #[must_use]
     pub fn has_own_runner(&self) -> bool {
@@ -142,6 +161,18 @@ impl RunSpec {
         match self {
             Self::Job(_) => work_type::PROCESS,
             Self::Gauntlet(_) | Self::Tournament(_) => work_type::PAIR,
+        }
+    }
+}
+
+impl TournamentSpec {
+    /// The places of a match-up's players among the contestants; `None` after the last match-up.
+    pub(crate) fn players_of(&self, matchup: u16) -> Option<(usize, usize)> {
+        let (players, first) = (self.contestants.len(), 2 * usize::from(matchup));
+        if self.has_duels {
+            (first + 1 < players).then_some((first, first + 1))
+        } else {
+            round_robin(players, matchup)
         }
     }
 }
@@ -166,8 +197,7 @@ pub fn game_time(plies_max: u16, reply_timeout: Span) -> Span {
 
 /// Returns the players of match-up `matchup`, in the order (0,1), (0,2), ..., (0,n-1), (1,2), ...; `None`
 /// after the last one.
-#[must_use]
-pub fn round_robin(players: usize, matchup: u16) -> Option<(usize, usize)> {
+fn round_robin(players: usize, matchup: u16) -> Option<(usize, usize)> {
     let mut rest = usize::from(matchup);
     for first in 0..players {
         let opponents = players - first - 1;

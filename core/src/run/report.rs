@@ -193,6 +193,30 @@ pub struct Standing {
     pub elo_upper: Option<f64>,
 }
 
+/// The end of a gauntlet with one baseline, in a form that can be kept.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Judgement {
+    /// The verdict.
+    pub verdict: Verdict,
+    /// The pairs that it rests on.
+    pub pairs: u32,
+    /// The difference in whole Elo, and the lower and upper end of its interval.
+    pub elo: [Option<i32>; 3],
+}
+
+impl Judgement {
+    /// `None` unless the run has a verdict.
+    #[expect(clippy::cast_possible_truncation, reason = "differences have a few digits")]
+    pub(crate) fn of(run: &Run) -> Option<Self> {
+        let report = report(run, RunItems::default());
+        let matchup = report.matchups.first()?;
+        let elo = [matchup.elo, matchup.elo_lower, matchup.elo_upper]
+            .map(|elo| elo.map(|elo| (elo + 0.5_f64.copysign(elo)) as i32));
+        Some(Self { verdict: report.verdict?, pairs: matchup.pairs_used, elo })
+    }
+}
+
 /// Formats an Elo difference with its 95 % interval: `+13.3 (-0.9 to +26.7)`. If every game was won, it is `at least
 /// +96.5`, or `every game won` after so few games that any difference is possible. `None` before the first figures.
 #[must_use]

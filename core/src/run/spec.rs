@@ -90,7 +90,7 @@ pub struct GauntletSpec {
 }
 
 /// Everyone against everyone, a fixed number of pairs. Match-ups are ordered (0,1), (0,2), ...,
-/// (0,n-1), (1,2), ...
+/// (0,n-1), (1,2), ... Only an Optimization makes one with duels, and checks that itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TournamentSpec {
@@ -100,6 +100,9 @@ pub struct TournamentSpec {
     pub play: Play,
     /// Pairs of each match-up.
     pub pairs: u32,
+    /// Whether only (0,1), (2,3), ... meet, each on openings of their own. An Optimization plays such duels.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub has_duels: bool,
 }
 
 /// An engine with its settings.

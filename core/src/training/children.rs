@@ -122,6 +122,7 @@ impl TrainingSpec {
             contestants,
             play: Play { seed, priority, ..self.gate.play.clone() },
             pairs: self.rating_pairs,
+            has_duels: false,
         }
     }
 }

@@ -4,6 +4,7 @@
 //! one is evaluated again as it was, and the order in which results arrive changes nothing.
 
 pub mod cma;
+pub mod slopes;
 pub mod spsa;
 #[cfg(test)]
 mod tests;

@@ -62,6 +62,8 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         | Event::RunEnded { run, .. }
         | Event::RunChanged { run, .. }
         | Event::OfTraining { training: run, .. }
+        | Event::OptimizationStarted { optimization: run }
+        | Event::OptimizationEnded { optimization: run, .. }
         | Event::RunRetried { run, .. } => run.to_string(),
         Event::NodeGone { node, .. }
         | Event::OnNode { node, .. }

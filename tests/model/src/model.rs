@@ -281,7 +281,7 @@ impl Model {
             Command::SubmitOwnedRun { run, queue, spec, owner: _ } => {
                 self.submit(run, queue.as_str(), spec, true)
             }
-            // No history has incidents, callers, data, Trainings, runs that wait for others, or Jobs that the machine steps itself.
+            // No history has incidents, callers, data, Trainings, Optimizations, runs that wait for others, or Jobs that the machine steps itself.
             Command::SubmitRunAfter { .. }
             | Command::StepJob { .. }
             | Command::RecordIncident { .. }
@@ -289,6 +289,7 @@ impl Model {
             | Command::By { .. }
             | Command::ChangeData(_)
             | Command::ChangeTraining { .. }
+            | Command::ChangeOptimization { .. }
             | Command::CancelTask { .. } => Answer::Refused("Invalid"),
             Command::DisownRun { run } => self.disown(run),
             Command::AdvanceRun { run, version, advance } => self.advance(run, *version, advance),

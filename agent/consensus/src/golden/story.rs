@@ -1,5 +1,6 @@
 //! A short life of a queue in which every command comes, and which leaves every kind of record behind.
 
+mod optimization;
 mod training;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,6 +50,7 @@ pub(super) fn tell() -> Story {
     story.modes();
     story.access();
     story.training();
+    story.optimization();
     story.act(Command::ExpireNode { node: name("node-b") });
     story.act(Command::Tick);
     let work_id = story.add(NewItem { key: Some("named".to_owned()), ..item("named") });
@@ -302,6 +304,7 @@ impl Story {
     fn another_game(&mut self) {
         let run: RunId = "hex".parse().unwrap();
         let spec = RunSpec::Tournament(TournamentSpec {
+            has_duels: false,
             contestants: ["g0", "g1"].map(|name| contestant(name, Limit::Nodes(32))).into(),
             play: Play { runner: vec!["hexzero".to_owned()], ..play(Openings::Numbered(1_000)) },
             pairs: 1,
@@ -480,6 +483,7 @@ fn tournament() -> RunSpec {
     let book = ["rnbqkbnr/pppppppp/8/8/8/8/PPPPPPPP/RNBQKBNR w KQkq - 0 1".to_owned()];
     let play = play(Openings::Book(book.into()));
     RunSpec::Tournament(TournamentSpec {
+        has_duels: false,
         contestants: vec![contestant("left", limit), contestant("right", limit)],
         play,
         pairs: 1,

@@ -18,6 +18,7 @@ use crate::machine::callers::Authors;
 use crate::machine::events::Events;
 use crate::machine::places::members::Members;
 use crate::mode::ModeState;
+use crate::optimization::Optimization;
 use crate::queue::drain::Drain;
 use crate::queue::item::{Item, NewItem};
 use crate::queue::lock::Lock;
@@ -93,12 +94,15 @@ pub(in crate::machine) struct Facts {
     /// The callers that caused events and runs.
     #[serde(skip)]
     pub(in crate::machine) authors: Authors,
-    /// The blobs and their holders. Format 6 added them and the Trainings.
+    /// The blobs and their holders. Format 6 added them, the Trainings and the Optimizations.
     #[serde(skip)]
     pub(in crate::machine) catalog: Arc<Catalog>,
     /// Trainings, until a person forgets them.
     #[serde(skip)]
     pub(in crate::machine) trainings: BTreeMap<RunId, Arc<Training>>,
+    /// Optimizations, until a person forgets them.
+    #[serde(skip)]
+    pub(in crate::machine) optimizations: BTreeMap<RunId, Arc<Optimization>>,
     /// Runs that are no longer kept, or that were disowned before they were submitted, in the order in
     /// which this happened.
     pub(in crate::machine) past_runs: CowMap<u64, RunId>,

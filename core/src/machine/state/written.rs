@@ -4,7 +4,7 @@
 //! agent that knows only format 1 can read it. In format 2 the ends follow, by run, then the drained nodes, and
 //! the runs that were changed or wait for others. Format 3 adds the modes, the tokens with the identities, and the
 //! authors of events and runs. Format 4 adds the keys that sign the tokens of pods, and format 5 adds no part.
-//! Format 6 adds the catalog of blobs and the Trainings.
+//! Format 6 adds the catalog of blobs, the Trainings and the Optimizations.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -20,16 +20,22 @@ use crate::command::{
 };
 use crate::id::RunId;
 use crate::machine::state::facts::Facts;
+use crate::optimization::Optimization;
 use crate::run::tasks::Tasks;
 use crate::training::Training;
 
 /// Parts of a snapshot in each format, from format 1.
 const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, PARTS_MAX];
-const PARTS_MAX: usize = 9;
+const PARTS_MAX: usize = 10;
 
-/// A Training is written by the names of its fields, so that it can get more.
+/// A record that is written by the names of its fields, so that it can get more.
 #[derive(Serialize, Deserialize)]
-struct NamedTraining(#[serde(with = "crate::by_name")] Arc<Training>);
+#[serde(bound = "T: Serialize + de::DeserializeOwned")]
+struct Named<T>(#[serde(with = "crate::by_name")] Arc<T>);
+
+fn named<T>(records: &BTreeMap<RunId, Arc<T>>) -> Vec<Named<T>> {
+    records.values().cloned().map(Named).collect()
+}
 
 /// Writes the facts in the format that the cluster uses.
 pub(in crate::machine) fn write<S: Serializer>(
@@ -56,9 +62,8 @@ pub(in crate::machine) fn write<S: Serializer>(
     }
     if facts.format >= FORMAT_WITH_TRAINING {
         parts.serialize_element(&facts.catalog)?;
-        parts.serialize_element(
-            &facts.trainings.values().cloned().map(NamedTraining).collect::<Vec<_>>(),
-        )?;
+        parts.serialize_element(&named(&facts.trainings))?;
+        parts.serialize_element(&named(&facts.optimizations))?;
     }
     parts.end()
 }
@@ -103,9 +108,13 @@ impl<'de> Visitor<'de> for Parts {
         }
         if facts.format >= FORMAT_WITH_TRAINING {
             facts.catalog = parts.next_element()?.ok_or_else(|| missing(7))?;
-            let trainings: Vec<NamedTraining> = parts.next_element()?.ok_or_else(|| missing(8))?;
-            facts.trainings =
-                trainings.into_iter().map(|NamedTraining(it)| (it.id.clone(), it)).collect();
+            let trainings: Vec<Named<Training>> =
+                parts.next_element()?.ok_or_else(|| missing(8))?;
+            facts.trainings = trainings.into_iter().map(|Named(it)| (it.id.clone(), it)).collect();
+            let searches: Vec<Named<Optimization>> =
+                parts.next_element()?.ok_or_else(|| missing(9))?;
+            facts.optimizations =
+                searches.into_iter().map(|Named(it)| (it.id.clone(), it)).collect();
         }
         Ok(facts)
     }

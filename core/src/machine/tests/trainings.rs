@@ -14,6 +14,7 @@ use crate::machine::Machine;
 use crate::plan::next_command;
 use crate::plan::tests::world::game;
 use crate::plan::training::Move;
+use crate::queue::tenant::QueueSettings;
 use crate::run::{Contestant, Openings, Play, RunSpec, Score, Stop, Verdict};
 use crate::time::{Moment, Span};
 use crate::training::{
@@ -308,6 +309,27 @@ fn a_failed_run_is_named_and_tried_again_after_half_an_hour_or_a_resume() {
     world.change(TrainingChange::Resume { generations: None }).unwrap();
     assert_eq!(world.rest().state, TrainingState::Complete);
     assert_eq!(world.count("t.g3.play"), 3, "the other shards were not played again");
+}
+
+#[test]
+fn a_run_that_would_be_refused_is_named_with_the_cause() {
+    let mut world = Loop::new(spec(Order::Lockstep(1), 1), 13);
+    let queue: QueueName = "team".parse().unwrap();
+    let set = Command::SetQueue { queue: queue.clone(), settings: QueueSettings::default() };
+    world.bench.apply(set.clone()).unwrap();
+    let start =
+        TrainingChange::Start { queue: queue.clone(), spec: Box::new(spec(Order::Lockstep(1), 1)) };
+    for change in [TrainingChange::Pause, TrainingChange::Forget, start] {
+        world.change(change).unwrap();
+    }
+    world.bench.apply(Command::RemoveQueue { queue }).unwrap();
+    assert!(
+        world.why().starts_with("t.g0.init cannot begin: ") && !world.plan(),
+        "{}",
+        world.why()
+    );
+    world.bench.apply(set).unwrap();
+    assert_eq!(world.rest().state, TrainingState::Complete);
 }
 
 #[test]

@@ -5,10 +5,13 @@ use alloc::vec::Vec;
 use serde::Deserialize;
 
 use crate::data::BlobId;
-use crate::run::report::{self, RunItems};
+use crate::run::report::{self, Judgement, RunItems};
 use crate::run::{Run, RunSpec};
 use crate::time::Span;
 use crate::training::{GateResult, Model, Played};
+
+pub(super) const BROKEN: &str =
+    "a result lacks its output, or its games or positions are no whole numbers";
 
 /// The fields of a task's result that the planner reads.
 #[derive(Deserialize)]
@@ -57,13 +60,9 @@ pub(super) fn model(run: &Run) -> Option<Model> {
     Some(Model { digest: *output, loss_ppm, holdout_loss_ppm, cost })
 }
 
-#[expect(clippy::cast_possible_truncation, reason = "differences have a few digits")]
 pub(super) fn gate(run: &Run, against: u32) -> Option<GateResult> {
-    let report = report::report(run, RunItems::default());
-    let matchup = report.matchups.first()?;
-    let elo = [matchup.elo, matchup.elo_lower, matchup.elo_upper]
-        .map(|elo| elo.map(|elo| (elo + 0.5_f64.copysign(elo)) as i32));
-    Some(GateResult { against, verdict: report.verdict?, pairs: matchup.pairs_used, elo })
+    let Judgement { verdict, pairs, elo } = Judgement::of(run)?;
+    Some(GateResult { against, verdict, pairs, elo })
 }
 
 pub(super) fn pairs(run: &Run) -> Option<[u32; 5]> {

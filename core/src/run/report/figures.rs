@@ -5,7 +5,6 @@ use alloc::vec::Vec;
 use ringrift_stats::{Estimate, Pentanomial};
 
 use super::{MatchupReport, Standing};
-use crate::run::matchup::round_robin;
 use crate::run::{Run, RunSpec, Score};
 
 /// Every match-up of a run; none of a Job.
@@ -110,7 +109,7 @@ pub(super) fn standings(spec: &RunSpec, matchups: &[MatchupReport]) -> Vec<Stand
     let mut table: Vec<Standing> = spec.contestants.iter().map(|one| line(&one.name)).collect();
     let mut records = alloc::vec![Vec::new(); players];
     for (number, matchup) in (0..).zip(matchups) {
-        let Some((first, second)) = round_robin(players, number) else {
+        let Some((first, second)) = spec.players_of(number) else {
             break;
         };
         let MatchupReport { wins, draws, losses, .. } = *matchup;

@@ -134,6 +134,29 @@ impl Search {
         })
     }
 
+    /// All that it has learnt, for [`Self::resume`].
+    #[must_use]
+    pub fn state(&self) -> Vec<f64> {
+        let rows =
+            [&self.mean[..], &self.step_path, &self.shape_path].into_iter().chain(self.shape());
+        rows.flatten().copied().chain([self.step]).collect()
+    }
+
+    /// Goes on after so many generations, from their [`Self::state`]. `None` if that has another number of parameters.
+    #[must_use]
+    pub fn resume(strategy: Strategy, seed: u64, generation: u32, state: &[f64]) -> Option<Self> {
+        let size = strategy.parameters;
+        let (step, rows) =
+            state.split_last().filter(|(_, rows)| is_point(rows, size * (size + 3)))?;
+        let mut rows = rows.chunks(size);
+        let mut search = Self::new(strategy, rows.next()?.into(), *step, seed)?;
+        (search.step_path, search.shape_path) = (rows.next()?.into(), rows.next()?.into());
+        rows.enumerate().for_each(|(at, row)| search.shape.row_mut(at).copy_from_slice(row));
+        search.generation = generation;
+        search.find_axes();
+        Some(search)
+    }
+
     /// The best guess so far.
     #[must_use]
     pub fn mean(&self) -> &[f64] {
@@ -218,6 +241,21 @@ impl Search {
         Ok(())
     }
 
+    /// Keeps the standard deviation along each axis within these bounds. If noise decides the ranks, the distribution shrinks by
+    /// chance, and later generations learn nothing.
+    pub fn bound_spread(&mut self, least: f64, most: f64) {
+        let (size, step) = (self.mean.len(), core::mem::replace(&mut self.step, 1.0));
+        self.shape_path.iter_mut().for_each(|value| *value *= step);
+        self.shape = Matrix::zero(size);
+        for (axis, length) in self.lengths.iter().enumerate() {
+            let (width, direction) = ((step * length).min(most).max(least), self.axes.row(axis));
+            (0..size).for_each(|row| {
+                add(self.shape.row_mut(row), width * width * direction[row], direction)
+            });
+        }
+        self.find_axes();
+    }
+
     /// A move as it would be if the distribution were a sphere.
     fn whitened(&self, shift: &[f64]) -> Vec<f64> {
         let mut whitened = vec![0.0; shift.len()];
@@ -252,6 +290,10 @@ impl Search {
                 add(self.shape.row_mut(row), rate * shift[row], shift);
             }
         }
+        self.find_axes();
+    }
+
+    fn find_axes(&mut self) {
         let (variances, axes) = self.shape.clone().eigen();
         let least =
             AXIS_MIN * AXIS_MIN * variances.iter().copied().fold(f64::MIN_POSITIVE, f64::max);

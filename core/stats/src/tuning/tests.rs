@@ -2,6 +2,7 @@
 
 use super::Range;
 use super::cma::{Incomplete, Search, Strategy};
+use super::slopes::Slopes;
 use super::spsa::{Parameter, Schedule, Spsa};
 use crate::chance::Chance;
 use crate::estimate::score_of_elo;
@@ -59,4 +60,41 @@ fn spsa_wins_most_of_sixty_elo_in_ten_thousand_pairs() {
     }
     let left = elo(&search.parameters.iter().map(|it| it.value).collect::<Vec<_>>());
     assert!(left > -4.0, "{left}");
+}
+
+#[test]
+fn a_resumed_search_has_the_same_bits_as_one_that_went_on() {
+    let strategy = || Strategy::new(3, 6, true).unwrap();
+    let mut search = Search::new(strategy(), vec![1.0; 3], 0.5, 7).unwrap();
+    for generation in 1..5 {
+        let told: Vec<_> =
+            (0..6).map(|index| search.ask(index)).map(|it| (it.clone(), it[0] * it[1])).collect();
+        search.tell(&told).unwrap();
+        assert_eq!(Search::resume(strategy(), 7, generation, &search.state()).unwrap(), search);
+    }
+    assert_eq!(Search::resume(strategy(), 7, 4, &search.state()[1..]), None);
+}
+
+#[test]
+fn the_intervals_of_slopes_hold_although_parameters_move_together() {
+    let (truth, mut covered) = ([12.0, 0.0, -5.0], 0);
+    for seed in 0..1_000 {
+        let (mut slopes, mut chance) = (Slopes::resume(3, &[]).unwrap(), Chance::new(seed));
+        for duel in 0..400 {
+            assert_eq!(slopes.fit().is_some(), duel >= 50);
+            let first = chance.normal();
+            let difference = [first, first + chance.normal() / 2.0, chance.normal()];
+            let score =
+                score_of_elo(difference.iter().zip(truth).map(|(it, slope)| it * slope).sum());
+            let wins = (0..2).filter(|_| chance.unit() < score).count();
+            slopes.add(&difference, wins as f64 / 2.0);
+        }
+        let fit = slopes.fit().unwrap();
+        covered += fit
+            .iter()
+            .zip(truth)
+            .filter(|([slope, error], truth)| (slope - truth).abs() < *error)
+            .count();
+    }
+    assert!((2_810..2_900).contains(&covered), "{covered} of 3000");
 }

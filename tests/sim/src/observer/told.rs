@@ -69,6 +69,8 @@ impl Told {
             | Event::ModeChanged { .. }
             | Event::AccessChanged(_)
             | Event::OfTraining { .. }
+            | Event::OptimizationStarted { .. }
+            | Event::OptimizationEnded { .. }
             | Event::NodeDrained { .. }
             | Event::NodeResumed { .. }
             | Event::RunChanged { .. }

@@ -1,0 +1,78 @@
+//! Each change of an Optimization.
+
+use ringrift_core::command::Command;
+use ringrift_core::id::RunId;
+use ringrift_core::optimization::{
+    Method, OptimizationChange, OptimizationSpec, OptimizationStep, Parameter, SearchState,
+};
+use ringrift_core::run::report::Judgement;
+use ringrift_core::run::{RunSpec, TournamentSpec, Verdict};
+
+use super::{Story, gauntlet};
+
+impl Story {
+    pub(super) fn optimization(&mut self) {
+        let RunSpec::Gauntlet(gate) = gauntlet() else { panic!("another kind") };
+        let [start, min, max, step] = [1.5, 0.0, 9.0, 0.5].map(Into::into);
+        let begin = |method| {
+            let spec = OptimizationSpec {
+                method,
+                engine: gate.candidate.clone(),
+                parameters: vec![Parameter {
+                    name: "c".to_owned(),
+                    start,
+                    min,
+                    max,
+                    step,
+                    decimals: 1,
+                }],
+                generations: 1,
+                duels: 1,
+                pairs_per_duel: 2,
+                play: gate.play.clone(),
+                confirm: gate.stop.clone(),
+            };
+            OptimizationChange::Start { queue: Default::default(), spec: Box::new(spec) }
+        };
+        let duels = TournamentSpec {
+            contestants: vec![gate.candidate.clone(); 2],
+            play: gate.play.clone(),
+            pairs: 2,
+            has_duels: true,
+        };
+        let steps = [
+            OptimizationStep::Submit(Box::new(RunSpec::Tournament(duels))),
+            OptimizationStep::Learnt(SearchState {
+                values: vec![max],
+                distribution: vec![step],
+                sums: vec![min],
+                forfeits: 1,
+            }),
+            OptimizationStep::Judged(Judgement {
+                verdict: Verdict::Reject,
+                pairs: 9,
+                elo: [None, None, Some(-7)],
+            }),
+        ];
+        let first = [
+            begin(Method::Cma),
+            OptimizationChange::Pause,
+            OptimizationChange::Forget,
+            begin(Method::Spsa { rate: step }),
+        ];
+        first.into_iter().for_each(|change| self.tune(change));
+        let started = self.machine.optimizations()[&id()].started;
+        for (version, step) in (0..).zip(steps) {
+            self.tune(OptimizationChange::Step { started, version, step });
+        }
+        self.tune(OptimizationChange::Resume);
+    }
+
+    fn tune(&mut self, change: OptimizationChange) {
+        self.act(Command::ChangeOptimization { id: id(), change });
+    }
+}
+
+fn id() -> RunId {
+    "tune".parse().unwrap()
+}

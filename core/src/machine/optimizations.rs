@@ -1,0 +1,163 @@
+//! Optimizations: their start, the steps of their planner, and the orders of people.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::sync::Arc;
+
+use super::{Machine, invalid};
+use crate::command::{Refusal, Reply};
+use crate::event::Event;
+use crate::id::{QueueName, RunId};
+use crate::limits;
+use crate::optimization::{Optimization, OptimizationChange, OptimizationSpec, OptimizationStep};
+use crate::plan::optimization::{self, OptimizationPlan};
+use crate::run::Run;
+use crate::time::Moment;
+
+const ID: &str = "optimization_id";
+
+impl Machine {
+    /// All Optimizations by id.
+    #[must_use]
+    pub const fn optimizations(&self) -> &BTreeMap<RunId, Arc<Optimization>> {
+        &self.facts.optimizations
+    }
+
+    /// The present run of an Optimization.
+    #[must_use]
+    pub fn run_of(&self, optimization: &Optimization) -> Option<&Run> {
+        self.child(&optimization.run_id()?, optimization.submitted?)
+    }
+
+    /// Asks the planner of an Optimization.
+    #[must_use]
+    pub fn plan_optimization(&self, optimization: &Optimization, now: Moment) -> OptimizationPlan {
+        let find = |id: &RunId| self.run(id);
+        optimization::plan(optimization, &self.runs_for(&optimization.queue, now, &find))
+    }
+
+    pub(super) fn change_optimization(
+        &mut self,
+        id: &RunId,
+        change: &OptimizationChange,
+    ) -> Result<Reply, Refusal> {
+        let known = self
+            .facts
+            .optimizations
+            .get(id)
+            .and_then(|it| Some((Optimization::clone(it), it.run_id()?)));
+        let known = known.ok_or_else(|| Refusal::UnknownRun(id.clone()));
+        let mut changed = match change {
+            OptimizationChange::Start { queue, spec } => {
+                return self.start_optimization(id, queue, spec);
+            }
+            OptimizationChange::Forget => return self.forget_optimization(&known?),
+            OptimizationChange::Step { started, version, step } => {
+                let (mut changed, run) = known?;
+                if (*started, *version) != (changed.started, changed.version) {
+                    return Err(Refusal::StaleRun {
+                        run: id.clone(),
+                        current: changed.version,
+                        planned: *version,
+                    });
+                }
+                self.step_optimization(&mut changed, &run, step)?;
+                changed
+            }
+            OptimizationChange::Pause => self.set_paused(known?, true)?,
+            OptimizationChange::Resume => {
+                Optimization { resumed: self.facts.now, ..self.set_paused(known?, false)? }
+            }
+        };
+        changed.version += 1;
+        self.facts.optimizations.insert(id.clone(), Arc::new(changed));
+        Ok(Reply::Done)
+    }
+
+    fn set_paused(
+        &mut self,
+        (optimization, run): (Optimization, RunId),
+        is_paused: bool,
+    ) -> Result<Optimization, Refusal> {
+        if let Some(submitted) = optimization.submitted {
+            self.suspend_child(&run, submitted, is_paused)?;
+        }
+        Ok(Optimization { is_paused, ..optimization })
+    }
+
+    fn forget_optimization(
+        &mut self,
+        (optimization, run): &(Optimization, RunId),
+    ) -> Result<Reply, Refusal> {
+        let Optimization { id, is_paused, confirmation, submitted, .. } = optimization;
+        if !is_paused && confirmation.is_none() {
+            return Err(invalid(
+                ID,
+                format!("is running; type `ringrift optimization pause {id}` first"),
+            ));
+        }
+        self.drop_child(run, *submitted);
+        self.facts.optimizations.remove(id);
+        Ok(Reply::Done)
+    }
+
+    fn step_optimization(
+        &mut self,
+        changed: &mut Optimization,
+        run: &RunId,
+        step: &OptimizationStep,
+    ) -> Result<(), Refusal> {
+        match step {
+            OptimizationStep::Submit(spec) => {
+                changed.submitted =
+                    Some(self.submit_child((run, changed.submitted), &changed.queue, spec)?);
+            }
+            OptimizationStep::Learnt(search) => {
+                self.drop_child(run, changed.submitted.take());
+                changed.learn(search.clone());
+            }
+            OptimizationStep::Judged(test) => {
+                changed.confirmation = Some(*test);
+                self.record(Event::OptimizationEnded {
+                    optimization: changed.id.clone(),
+                    verdict: test.verdict,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    fn start_optimization(
+        &mut self,
+        id: &RunId,
+        queue: &QueueName,
+        spec: &OptimizationSpec,
+    ) -> Result<Reply, Refusal> {
+        if let Some(known) = self.facts.optimizations.get(id) {
+            let is_same = known.queue == *queue && known.spec == *spec;
+            let problem = "belongs to an Optimization with another spec. Choose another id, or pause and forget that one";
+            return is_same
+                .then_some(Reply::RunAccepted { fresh: false })
+                .ok_or_else(|| invalid(ID, problem));
+        }
+        let optimization =
+            Optimization::new(id.clone(), queue.clone(), spec.clone(), self.facts.now);
+        if optimization.last_run_id().is_none() {
+            return Err(invalid(ID, "must be shorter: the ids of its runs begin with it"));
+        }
+        if self.facts.optimizations.len() >= limits::OPTIMIZATIONS_MAX {
+            return Err(invalid(
+                ID,
+                format!(
+                    "cannot be added: {} Optimizations are kept already; forget one",
+                    limits::OPTIMIZATIONS_MAX
+                ),
+            ));
+        }
+        self.check_room(queue, 0)?;
+        self.use_data(spec.data_words())?;
+        self.facts.optimizations.insert(id.clone(), Arc::new(optimization));
+        self.record(Event::OptimizationStarted { optimization: id.clone() });
+        Ok(Reply::RunAccepted { fresh: true })
+    }
+}

@@ -1,0 +1,233 @@
+//! Optimizations: their spec and their state. `docs/optimization.md` explains them.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::pair::Limit;
+use crate::run::{Play, RunStatus, Stop, Verdict, default_queue};
+use crate::texts;
+use crate::word::words;
+use crate::work::Resources;
+
+/// Body of `POST /optimizations`. Starting the same Optimization again is harmless.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct StartOptimization {
+    /// Its id. The ids of its runs begin with it.
+    pub optimization_id: String,
+    /// The queue of its runs.
+    #[serde(default = "default_queue")]
+    pub queue: String,
+    /// The spec.
+    pub spec: OptimizationSpec,
+}
+
+/// The search for the strongest values of an engine's parameters.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OptimizationSpec {
+    /// The search. The default is `spsa`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub method: Option<SearchMethod>,
+    /// The engine.
+    pub engine: TunedEngine,
+    /// Its parameters, at most 64.
+    pub parameters: Vec<TunedParameter>,
+    /// The pairs of the whole search. They are rounded up to whole generations.
+    pub pairs: u32,
+    /// Duels of one generation, at most 256. The default is 32 for SPSA, and 128 for CMA-ES.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub duels: Option<u32>,
+    /// Pairs of one duel. The default is 1 for SPSA, and 2 for CMA-ES.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pairs_per_duel: Option<u32>,
+    /// For SPSA: the move of a value for each net win in the last pair, as a part of its step. The default is 0.002.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate: Option<f64>,
+    /// How games are played. All chance follows from its seed.
+    #[serde(default)]
+    pub play: Play,
+    /// When the gauntlet of the last values against those of the start ends.
+    #[serde(default)]
+    pub confirm: Stop,
+    /// Resources that each pair reserves on its node.
+    #[serde(default)]
+    pub resources: Resources,
+}
+
+words! {
+    /// A search.
+    pub enum SearchMethod {
+        /// SPSA with the schedule of fishtest.
+        Spsa = "spsa",
+        /// CMA-ES.
+        Cmaes = "cmaes",
+    }
+}
+
+/// The engine whose parameters are tuned.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TunedEngine {
+    /// Program and arguments. `{name}` becomes the value of that parameter.
+    pub argv: Vec<String>,
+    /// Its fixed options. Each parameter that is not in `argv` becomes a further one.
+    #[serde(default, deserialize_with = "texts::read")]
+    pub options: BTreeMap<String, String>,
+    /// Limit of each search.
+    pub limit: Limit,
+}
+
+/// A parameter of the engine.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TunedParameter {
+    /// Its name.
+    pub name: String,
+    /// Its first value.
+    pub start: f64,
+    /// Its smallest value.
+    pub min: f64,
+    /// Its largest value.
+    pub max: f64,
+    /// A change that is worth a few Elo. The default is a twentieth of the range.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub step: Option<f64>,
+    /// The digits after the point that the engine gets, at most 6. By default it gets whole numbers.
+    #[serde(default)]
+    pub decimals: u8,
+}
+
+words! {
+    /// Whether an Optimization goes on.
+    pub enum OptimizationPhase {
+        /// It plays its generations.
+        Searching = "searching",
+        /// It tests its last values.
+        Confirming = "confirming",
+        /// A person has paused it.
+        Paused = "paused",
+        /// That test has a verdict.
+        Complete = "complete",
+    }
+}
+
+/// An Optimization in one line.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct OptimizationSummary {
+    /// Its id.
+    pub optimization_id: String,
+    /// The queue of its runs.
+    pub queue: String,
+    /// Its search.
+    pub method: SearchMethod,
+    /// Whether it goes on.
+    pub phase: OptimizationPhase,
+    /// Unix seconds.
+    pub started_at: f64,
+    /// The pairs that the search has learnt from.
+    pub pairs: u32,
+    /// The pairs of the whole search.
+    pub pairs_max: u32,
+    /// The test of the last values against those of the start; null until it has a verdict.
+    pub confirmation: Option<Confirmation>,
+}
+
+/// The test of the last values against those of the start.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Confirmation {
+    /// The verdict.
+    pub verdict: Verdict,
+    /// The pairs that it rests on.
+    pub pairs: u32,
+    /// The gain; null if all games were won or lost.
+    pub elo: Option<i32>,
+    /// The lower end of its 95 % interval.
+    pub elo_lower: Option<i32>,
+    /// The upper end.
+    pub elo_upper: Option<i32>,
+}
+
+/// Reply of `GET /optimizations`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct OptimizationList {
+    /// All Optimizations by id.
+    pub optimizations: Vec<OptimizationSummary>,
+}
+
+/// An Optimization with its values.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct OptimizationStatus {
+    /// Its state.
+    #[serde(flatten)]
+    pub summary: OptimizationSummary,
+    /// The reason for which it cannot go on, if its run does not tell that.
+    pub why: Option<String>,
+    /// Its present run: the duels of a generation, or the last gauntlet.
+    pub run: Option<RunStatus>,
+    /// Games of the search that a side lost by a crash, a hang, an illegal move or on time.
+    pub forfeits: u64,
+    /// The parameters, in the order of the spec.
+    pub parameters: Vec<ParameterStatus>,
+}
+
+/// A parameter with its best value so far.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ParameterStatus {
+    /// Its name.
+    pub name: String,
+    /// Its smallest value.
+    pub min: f64,
+    /// Its largest value.
+    pub max: f64,
+    /// Its step.
+    pub step: f64,
+    /// The best guess so far, as the engine gets it.
+    pub value: String,
+    /// The Elo of one step up, as a mean over the whole search. Null after too few duels.
+    pub slope: Option<f64>,
+    /// Half the width of its 95 % interval.
+    pub slope_error: Option<f64>,
+    /// Up to 51 of its values, from the start.
+    pub history: Vec<EarlierValue>,
+}
+
+/// The best guess for a parameter at some time.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct EarlierValue {
+    /// The pairs that the search had learnt from.
+    pub pairs: u32,
+    /// The value, not rounded.
+    pub value: f64,
+}
+
+/// Body of `POST /optimizations/{optimization_id}/orders`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "action", rename_all = "snake_case", deny_unknown_fields)]
+pub enum OptimizationAction {
+    /// Begins no further pair. Those that run go on.
+    Pause {},
+    /// Goes on, and tries a failed run again at once.
+    Resume {},
+}
+
+/// Query of `GET /cmaes/status`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct CmaesQuery {
+    /// Shows only the Optimization of this id.
+    #[serde(default)]
+    pub job_id: Option<String>,
+}
+
+/// Reply of `POST /cmaes/start`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CmaesStarted {
+    /// Always true.
+    pub success: bool,
+    /// The id of the Optimization.
+    pub job_id: String,
+}
