@@ -216,6 +216,8 @@ async fn uploads_of_a_namespace_take_a_bounded_share_of_memory() {
     assert_eq!(first_reply, "HTTP/1.1 503");
     let post = |token: &str, spaces: usize| {
         let request = agent.bare_request(Method::POST, "/work/complete_batch").bearer_auth(token);
+        // The agent may close a connection whose body it has refused to read, so none is used twice.
+        let request = request.header("connection", "close");
         let body = format!("{{\"items\":[]}}{}", " ".repeat(spaces));
         send(request.header("content-type", "application/json").body(body))
     };
