@@ -377,9 +377,13 @@ pub(crate) fn page(field: &str, asked: u32, most: u32) -> Result<usize, Failure>
 /// The index of the pair that an item is; nothing when it is none.
 pub(crate) fn pair_of(machine: &Machine, item: &Item) -> Option<u32> {
     let origin = item.origin()?;
-    match &machine.run(&origin.run)?.spec {
+    let spec = &machine.run(&origin.run)?.spec;
+    match spec {
         RunSpec::Job(_) => None,
-        RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => Some(origin.index),
+        // The runner knows a pair by its opening.
+        RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => {
+            Some(spec.opening_of(origin.matchup, origin.index))
+        }
     }
 }
 

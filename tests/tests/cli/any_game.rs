@@ -133,3 +133,18 @@ async fn games_that_repeat_give_no_verdict_and_a_pair_that_always_fails_ends_the
     }
     assert_eq!(cluster.stop().await, Vec::<String>::new());
 }
+
+#[tokio::test]
+async fn an_option_of_a_chess_engine_is_tuned_without_a_runner() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent(dir.path()).await;
+    let file = dir.path().join("tune.yaml");
+    let spec = "{engine: {argv: [/usr/games/stockfish], limit: {nodes: 50}}, play: {plies_max: 20}, \
+                parameters: [{name: Skill Level, start: 3, min: 0, max: 20}], pairs: 2, duels: 2, confirm: {pairs_max: 2}}";
+    std::fs::write(&file, format!("{{optimization_id: sf, spec: {spec}}}")).unwrap();
+    let words = format!("optimization start -f {} --wait --expect promote --json", file.display());
+    let ended = typed(&agent, &words).await;
+    let status: Value = serde_json::from_slice(&ended.stdout).unwrap();
+    assert_eq!((ended.status.code(), &status["pairs"]), (Some(5), &2.into()), "{ended:?}");
+    assert_eq!(cluster.stop().await, Vec::<String>::new());
+}
