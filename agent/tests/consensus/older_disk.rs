@@ -43,6 +43,20 @@ async fn spoiled(voter: Agent, spoil: impl FnOnce(&Path)) -> Agent {
     Agent { name, directory, consensus }
 }
 
+/// Writes an entry while `b` is down, so that the leader needs the confirmation of `c`.
+///
+/// It is not enough that `c` has an entry. It applies entries that `a` and `b` have committed before it confirms them, and
+/// an entry that it never confirmed is no lost promise.
+async fn have_c_confirm_all(agents: &mut Vec<Agent>) {
+    let Agent { name, directory, consensus } = agents.remove(1);
+    let listen = consensus.raft_listen_address();
+    consensus.halt().await;
+    let (_, last) = propose_until_accepted(agents, "without b").await;
+    let consensus = open(&name, directory.path(), listen).await;
+    agents.insert(1, Agent { name, directory, consensus });
+    eventually("all have it", || agents.iter().all(|agent| has(agent, last))).await;
+}
+
 /// The voter after it has given up its old raft id. The other members say at its start what it has lost. If they do
 /// not reply within a second, the first call of one of them says it: consensus stops, as for a supervisor that
 /// restarts the agent.
@@ -95,8 +109,7 @@ async fn a_voter_with_an_older_copy_of_its_disk_joins_again_by_itself() {
     assert!(!voter.consensus.is_returning(), "nothing was lost");
     agents.push(voter);
     write(&agents, "after", 50).await;
-    let (_, last) = propose_until_accepted(&agents, "last").await;
-    eventually("c has it", || has(&agents[2], last)).await;
+    have_c_confirm_all(&mut agents).await;
 
     let voter = agents.pop().unwrap();
     let returned = spoiled(voter, |raft| {
@@ -132,8 +145,7 @@ async fn one_of_two_voters_cannot_be_replaced_and_is_sent_again_what_it_lacks() 
 async fn a_voter_whose_log_was_cut_in_half_joins_again_by_itself() {
     let mut agents = cluster(&["a", "b", "c"]).await;
     write(&agents, "k", 50).await;
-    let (_, last) = propose_until_accepted(&agents, "last").await;
-    eventually("c has it", || has(&agents[2], last)).await;
+    have_c_confirm_all(&mut agents).await;
     let voter = agents.pop().unwrap();
     let returned = spoiled(voter, |raft| {
         let files = std::fs::read_dir(raft.join("log")).unwrap();
