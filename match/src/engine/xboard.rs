@@ -206,4 +206,15 @@ mod tests {
         assert_eq!(lines.map(move_in), [Some("e7e8q"), Some(RESIGNS), Some(CLAIMS_DRAW), None]);
         assert_eq!(level(Limit::Clock { base_ms: 65_000, increment_ms: 100 }), "level 0 1:05 0.1");
     }
+
+    #[test]
+    fn fuzzed_lines_of_xboard_are_read_or_refused() {
+        let samples = [r#"feature ping=1 option="Hash -spin 16 1 64""#, "move e2e4", "move g1f3"];
+        crate::fuzz::check(&samples, 20_000, |bytes| {
+            let (line, mut state) = (String::from_utf8_lossy(bytes), XBoard::default());
+            state.note(&line);
+            move_in(&line).is_some_and(|text| Game::default().play(text).is_ok())
+                || !state.options.is_empty()
+        });
+    }
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use ringrift_wire::pair::{Contestant, Limit};
 
 use crate::engine::Fault;
-use crate::engine::output::Line;
 use crate::engine::pipes::Pipes;
 use crate::group::Group;
 use crate::leash::ENGINE_NICE;
@@ -32,7 +31,7 @@ impl Player {
         })?;
         let mut pipes = Pipes::start(&group, name, argv, patience)?;
         let _version =
-            pipes.greet("1 protocol_version", "a reply in GTP", |line| reply_to(1, line))?;
+            pipes.greet("1 protocol_version", "a reply in GTP", |line| reply_to(1, &line.text))?;
         Ok(Self { pipes, asked: 1, has_moved: false, _group: group })
     }
 
@@ -67,7 +66,7 @@ impl Player {
         let patience =
             if self.has_moved { self.pipes.patience } else { self.pipes.first_patience() };
         self.has_moved |= command.starts_with("genmove");
-        self.pipes.await_line("a reply", patience, |line| reply_to(self.asked, line))
+        self.pipes.await_line("a reply", patience, |line| reply_to(self.asked, &line.text))
     }
 
     /// Sends a command that the engine must accept.
@@ -80,12 +79,24 @@ impl Player {
     }
 }
 
-fn reply_to(number: u32, line: &Line) -> Option<Result<String, String>> {
-    let (head, text) = line.text.split_once(char::is_whitespace).unwrap_or((&line.text, ""));
+fn reply_to(number: u32, line: &str) -> Option<Result<String, String>> {
+    let (head, text) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
     let (sign, _) = head.split_at_checked(1).filter(|(_, id)| id.parse() == Ok(number))?;
     match sign {
         "=" => Some(Ok(text.trim().to_owned())),
         "?" => Some(Err(text.trim().to_owned())),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fuzzed_replies_of_gtp_are_read_or_refused() {
+        crate::fuzz::check(&["=7 D4", "?7 illegal move"], 20_000, |bytes| {
+            reply_to(7, &String::from_utf8_lossy(bytes)).is_some()
+        });
     }
 }
