@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringrift_client::{Client, ClientError};
-use ringrift_core::id::NodeId;
+use ringrift_core::id::{CallerName, NodeId};
 use ringrift_wire::admin::NodeIncident;
 
 use crate::gossip::Gossip;
@@ -12,12 +12,15 @@ use crate::gossip::Gossip;
 const TRIES_MAX: u32 = 30;
 const PAUSE: Duration = Duration::from_secs(2);
 
+/// Has the cluster record an incident. `by` is the caller whose request has caused it.
 pub(crate) async fn report(
     client: &Client,
     node: &NodeId,
     incident: &NodeIncident,
+    by: Option<&CallerName>,
 ) -> Result<NodeIncident, ClientError> {
-    client.post(&format!("/nodes/{node}/incidents"), incident).await
+    let query = by.map(|name| format!("?by={name}")).unwrap_or_default();
+    client.post(&format!("/nodes/{node}/incidents{query}"), incident).await
 }
 
 /// Reports each recovery of SWIM, until gossip has ended.
@@ -32,7 +35,7 @@ pub(crate) async fn report_recoveries(client: &Client, node: &NodeId, gossip: &G
         tracing::info!(recoveries, "swim runs again");
         for _ in 0..TRIES_MAX {
             let Err(error) =
-                report(client, node, &NodeIncident::SwimRecovered { recoveries }).await
+                report(client, node, &NodeIncident::SwimRecovered { recoveries }, None).await
             else {
                 break;
             };

@@ -5,19 +5,22 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
+use ringrift_core::access::{Principal, Role};
 use ringrift_core::command::Command;
 use ringrift_core::event::Incident;
+use ringrift_core::id::CallerName;
 use ringrift_wire::admin::{CheckoutStatus, CheckoutUpdated, NodeIncident};
 use ringrift_wire::problem::{Code, Problem};
+use serde::Deserialize;
 use tokio::sync::MutexGuard;
 
 use super::Doors;
-use super::body::JsonBody;
+use super::body::{JsonBody, UrlQuery};
 use super::reply::Answer;
 use crate::checkout::Checkout;
-use crate::requests::Requests;
 use crate::requests::failure::Failure;
 use crate::requests::session::SessionSlot;
+use crate::requests::{Requests, caller};
 use crate::{convert, incidents};
 
 /// The name of a commit in a repository that uses SHA-256.
@@ -38,7 +41,7 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Answer<CheckoutStatus>
     responses((status = 200, body = CheckoutUpdated), (status = "default", body = Problem))
 )]
 pub(crate) async fn update(State(doors): State<Doors>) -> Answer<CheckoutUpdated> {
-    to_its_end(advance(doors)).await
+    to_its_end(advance(doors, caller::current().map(|caller| caller.name))).await
 }
 
 /// git goes on when its caller leaves, so the checkout must stay locked until it has ended.
@@ -48,7 +51,7 @@ async fn to_its_end<T: Send + 'static>(
     tokio::spawn(work).await.map_err(|error| Failure::internal(error.to_string()))?
 }
 
-async fn advance(doors: Doors) -> Answer<CheckoutUpdated> {
+async fn advance(doors: Doors, by: Option<CallerName>) -> Answer<CheckoutUpdated> {
     let checkout = checkout(&doors)?;
     let status = checkout.status().await.map_err(of_git)?;
     let old_commit = status.local_commit;
@@ -64,14 +67,14 @@ async fn advance(doors: Doors) -> Answer<CheckoutUpdated> {
         old_commit: old_commit.clone(),
         new_commit: new_commit.clone(),
     };
-    incidents::report(&doors.port.own_client, &doors.requests.node_id, &incident).await.map_err(
-        |error| {
+    incidents::report(&doors.port.own_client, &doors.requests.node_id, &incident, by.as_ref())
+        .await
+        .map_err(|error| {
             let text = format!(
                 "the checkout is unchanged, since the cluster cannot record the update: {error}"
             );
             Failure::problem(Code::Unavailable, text)
-        },
-    )?;
+        })?;
     checkout.advance_to(&new_commit).await.map_err(of_git)?;
     tracing::info!(old_commit, new_commit, "updated the checkout");
     Ok(Json(CheckoutUpdated { success: true, old_commit, new_commit }))
@@ -91,16 +94,26 @@ fn of_git(error: io::Error) -> Failure {
     Failure::conflict(error.to_string())
 }
 
+/// Query of [`record`].
+#[derive(Deserialize)]
+pub(crate) struct IncidentQuery {
+    by: Option<CallerName>,
+}
+
 /// Records an event about a node; from agent to agent.
 #[utoipa::path(
     post, path = "/nodes/{node_id}/incidents", operation_id = "node_incident", tag = "cluster",
-    params(("node_id" = String, Path, description = "The agent that reports.")),
+    params(
+        ("node_id" = String, Path, description = "The agent that reports."),
+        ("by" = Option<String>, Query, description = "The caller whose request has caused the incident.")
+    ),
     request_body = NodeIncident,
     responses((status = 200, body = NodeIncident), (status = "default", body = Problem))
 )]
 pub(crate) async fn record(
     State(requests): State<Arc<Requests>>,
     Path(node_id): Path<String>,
+    UrlQuery(IncidentQuery { by }): UrlQuery<IncidentQuery>,
     session: SessionSlot,
     JsonBody(reported): JsonBody<NodeIncident>,
 ) -> Answer<NodeIncident> {
@@ -123,6 +136,14 @@ pub(crate) async fn record(
         }
     };
     let node = convert::id("node_id", &node_id)?;
-    requests.commit_in(session, Command::RecordIncident { node, incident }).await?;
+    let recorded = requests.commit_in(session, Command::RecordIncident { node, incident });
+    // Only an agent with the secret may name another caller. A node with an identity could blame anybody.
+    match by.filter(|_| caller::current().is_none()) {
+        Some(name) => {
+            caller::on_behalf_of(Principal { name, role: Role::Operate, queue: None }, recorded)
+                .await?
+        }
+        None => recorded.await?,
+    };
     Ok(Json(reported))
 }

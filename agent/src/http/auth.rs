@@ -187,11 +187,11 @@ pub(crate) async fn confine(
 }
 
 /// The header that tells the next agent the caller of a request.
-pub(super) fn caller_header(parts: &Parts) -> Option<(HeaderName, HeaderValue)> {
-    let text = convert::access::header(parts.extensions.get::<Principal>()?);
+pub(super) fn caller_header(caller: &Principal) -> (HeaderName, HeaderValue) {
+    let text = convert::access::header(caller);
     // Names have letters, digits and a few signs. An empty value would be refused, and never count as an agent.
     let value = HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static(""));
-    Some((HeaderName::from_static(CALLER_HEADER), value))
+    (HeaderName::from_static(CALLER_HEADER), value)
 }
 
 /// Finds out who calls. `None` for an agent with the secret that calls for itself, and in a cluster without a secret. The name

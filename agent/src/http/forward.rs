@@ -15,6 +15,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use ringrift_consensus::{Consensus, Leadership};
+use ringrift_core::access::Principal;
 use ringrift_core::id::NodeId;
 use ringrift_wire::problem::Code;
 use ringrift_wire::routes;
@@ -283,7 +284,7 @@ async fn pass_on(
     let counts = u16::from(doors.requests.upstream.is_none());
     let hops = hops(&parts.headers).saturating_add(counts);
     headers.insert(HOPS_HEADER, hops.into());
-    headers.extend(auth::caller_header(parts));
+    headers.extend(parts.extensions.get().map(auth::caller_header));
     let reply = peers
         .send(parts.method.clone(), address, path, |it| it.headers(headers).body(body.clone()))
         .await?;
@@ -336,12 +337,14 @@ fn answerer(headers: &HeaderMap) -> Option<NodeId> {
     headers.get(NODE_HEADER)?.to_str().ok()?.parse().ok()
 }
 
-/// Sends a request without a body to a named agent: over its stream if it is behind NAT.
+/// Sends a request without a body to a named agent: over its stream if it is behind NAT. Without a `caller`, this agent
+/// asks for itself.
 pub(crate) async fn ask_node(
     doors: &Doors,
     node_id: &NodeId,
     method: Method,
     path: &str,
+    caller: Option<Principal>,
 ) -> Result<Response, Failure> {
     let member =
         doors.requests.gossip.members().into_iter().find(|member| member.node_id == *node_id);
@@ -352,6 +355,10 @@ pub(crate) async fn ask_node(
     let mut request = Request::new(Body::empty());
     *request.uri_mut() = path.parse().map_err(|_bad| unreachable("its path is not valid"))?;
     *request.method_mut() = method;
+    request.headers_mut().extend(caller.as_ref().map(auth::caller_header));
+    if let Some(caller) = caller {
+        request.extensions_mut().insert(caller);
+    }
     let reply = match member {
         Some(member) if member.link != Link::Relay => {
             let (peers, parts) = (doors.port.peers.any_node(), request.into_parts().0);

@@ -128,7 +128,7 @@ async fn ask(
         );
         return Err(missing(id, record, &why));
     }
-    let mut reply = forward::ask_node(doors, node, Method::GET, &path).await?;
+    let mut reply = forward::ask_node(doors, node, Method::GET, &path, None).await?;
     // A tenant controls its runners, and must not send a web page through this agent.
     let content_type =
         content_type(if reply.status().is_success() { record } else { Record::Usage });

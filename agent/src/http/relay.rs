@@ -17,6 +17,7 @@ use super::stream::upgrade_to;
 use super::{Doors, forward, swim};
 use crate::convert;
 use crate::relay::{RELAYED_MAX, UPGRADE};
+use crate::requests::caller;
 use crate::requests::failure::Failure;
 
 /// Turns the connection into a stream on which the caller serves HTTP; from agent to agent.
@@ -42,8 +43,7 @@ pub(crate) async fn open(
             format!("this agent holds the streams of {RELAYED_MAX} agents behind NAT already");
         return Err(Failure::problem(Code::Unavailable, text));
     }
-    let share =
-        doors.requests.stream_shares.take(crate::requests::caller::current().as_ref(), 1)?;
+    let share = doors.requests.stream_shares.take(caller::current().as_ref(), 1)?;
     tokio::spawn(async move {
         let _held = share;
         let end = async {
@@ -111,5 +111,6 @@ pub(crate) async fn enqueue(
             return Err(Failure::invalid("type", problem));
         }
     };
-    forward::ask_node(&doors, &convert::id("target_node_id", &target_node_id)?, method, path).await
+    let node = convert::id("target_node_id", &target_node_id)?;
+    forward::ask_node(&doors, &node, method, path, caller::current()).await
 }

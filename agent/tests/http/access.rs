@@ -15,15 +15,15 @@ use tempfile::TempDir;
 
 use super::harness::{Reply, Running, launch, send, start, until};
 
-const SECRET: &str = "--token a-secret-of-these-tests";
+pub(super) const SECRET: &str = "--token a-secret-of-these-tests";
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
 
-async fn token(agent: &Running, wanted: Value) -> String {
+pub(super) async fn token(agent: &Running, wanted: Value) -> String {
     agent.post("/tokens", &wanted).await.ok()["token"].as_str().unwrap().to_owned()
 }
 
 /// `line` is a method and a path, such as `GET /runs`.
-async fn with(token: &str, agent: &Running, line: &str, body: Value) -> Reply {
+pub(super) async fn with(token: &str, agent: &Running, line: &str, body: Value) -> Reply {
     let (method, path) = line.split_once(' ').unwrap();
     let request = agent.bare_request(method.parse().unwrap(), path).bearer_auth(token);
     send(if body.is_null() { request } else { request.json(&body) }).await
@@ -310,6 +310,16 @@ async fn a_node_touches_no_claim_of_another_and_overrules_no_operator() {
         thief.delete("/nodes/rented/drain", &()).await,
     ];
     assert_eq!(statuses.map(status_of), [403; 4]);
+    a.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_cannot_blame_another_caller_for_its_incident() {
+    let (a, thief, _) = leader_and_thief().await;
+    let incident = json!({ "kind": "swim_recovered", "recoveries": 1 });
+    assert_eq!(status_of(thief.post("/nodes/rented/incidents?by=anna", &incident).await), 200);
+    let events = a.get("/events?kinds=swim_recovered").await.ok();
+    assert_eq!(events["events"][0]["by"], "rented");
     a.stop().await;
 }
 
