@@ -288,7 +288,7 @@ async fn scale(
         wanted.map(|base| deployment::build(pool, base.clone(), &runner, plan.replicas)).unzip();
     if let Some(write) = plan::write(sight, plan, memory, digests) {
         if (1..sight.replicas()).contains(&plan.replicas) {
-            mark_busy(context, sight).await.map_err(trouble::refusal)?;
+            mark_busy(context, sight).await;
         }
         let how = PatchParams::apply(FIELD_MANAGER);
         let (how, patch) = match write {
@@ -332,8 +332,9 @@ async fn base(
     Ok(memory.base.insert((now, template)).1.template.clone())
 }
 
-/// Lets Kubernetes delete idle pods first. A busy pod that it deletes anyway gives its items back.
-async fn mark_busy(context: &Context, sight: &Sight) -> Result<(), ServerError> {
+/// Lets Kubernetes delete idle pods first. A busy pod that it deletes anyway gives its items back, so the pool
+/// shrinks even if a pod cannot be marked.
+async fn mark_busy(context: &Context, sight: &Sight) {
     let pods: Api<SeenPod> =
         Api::namespaced(context.kube.clone(), namespace_of(&sight.pool.metadata));
     for pod in &sight.pods {
@@ -342,9 +343,13 @@ async fn mark_busy(context: &Context, sight: &Sight) -> Result<(), ServerError> 
             let cost = if is_busy { "1" } else { "0" };
             let patch =
                 Patch::Merge(json!({ "metadata": { "annotations": { DELETION_COST: cost } } }));
-            in_time(pods.patch_metadata(name_of(&pod.metadata), &PatchParams::default(), &patch))
-                .await?;
+            let name = name_of(&pod.metadata);
+            match in_time(pods.patch_metadata(name, &PatchParams::default(), &patch)).await {
+                Ok(_) => {}
+                Err(ServerError::Api(kube::Error::Api(status))) if status.code == 404 => {}
+                // The other pods would meet the same policy, or the same timeout.
+                Err(error) => return debug!(pod = name, %error, "cannot mark a pod"),
+            }
         }
     }
-    Ok(())
 }

@@ -89,3 +89,45 @@ pub(crate) async fn a_large_pod_template_stalls_only_its_own_pool(world: &World)
     world.api.kubectl(&["delete", "--namespace", USERS, "rrp/large", "podtemplate/large"]).await?;
     Ok(())
 }
+
+/// A pod that seems busy, and a policy that refuses each change of a pod. The gate gives the pool a reason to show.
+const FROZEN_POD: &str = "
+{apiVersion: v1, kind: ServiceAccount, metadata: {name: frozen}}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: frozen, labels: {ringrift.dev/pool: frozen},
+  annotations: {controller.kubernetes.io/pod-deletion-cost: '1'}},
+  spec: {serviceAccountName: frozen, schedulingGates: [{name: kueue.x-k8s.io/admission}], containers: [{name: runner, image: selfplay}]}}
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: frozen},
+  spec: {validations: [{expression: 'false'}],
+  matchConstraints: {resourceRules: [{apiGroups: [''], apiVersions: [v1], operations: [UPDATE], resources: [pods]}]}}}
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: frozen},
+  spec: {policyName: frozen, validationActions: [Deny]}}";
+
+pub(crate) async fn a_pool_shrinks_although_its_pods_cannot_be_marked(
+    world: &World,
+) -> Checked<()> {
+    let pool = |pods: u32| json!({ "image": "selfplay", "runners": { "min": pods, "max": pods } });
+    world
+        .api
+        .kubectl_with(&["create", "--namespace", USERS, "--filename=-"], Some(FROZEN_POD))
+        .await?;
+    apply(world, "RunnerPool", "frozen", pool(2)).await?;
+    has_reason(world, "rrp/frozen", "KueueWaiting").await?;
+    let change = ["annotate", "--namespace", USERS, "pod/frozen", "any=change", "--dry-run=server"];
+    let policy_holds = async { while world.api.kubectl(&change).await.is_ok() {} };
+    tokio::time::timeout(SOON, policy_holds).await?;
+    apply(world, "RunnerPool", "frozen", pool(1)).await?;
+    world
+        .wait("deployment/ringrift-frozen", "has one replica", SOON, |it| {
+            it["spec"]["replicas"] == 1
+        })
+        .await?;
+    world
+        .api
+        .kubectl_with(&["delete", "--namespace", USERS, "--filename=-"], Some(FROZEN_POD))
+        .await?;
+    world.api.kubectl(&["delete", "--namespace", USERS, "rrp/frozen"]).await?;
+    Ok(())
+}
