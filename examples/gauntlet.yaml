@@ -1,5 +1,5 @@
 # Is the candidate better than both baselines? The engine is the game runner's own small one, so that
-# nothing but RingRift's image is needed; for an engine of yours, see kubernetes/engines.yaml.
+# nothing but RingRift's image is needed; for an engine of yours, see docs/examples/engines.yaml.
 #
 #   ringrift submit --wait -f examples/gauntlet.yaml
 #

@@ -1,5 +1,5 @@
 # The same task twenty times, four at once. A task finds its number in RINGRIFT_INDEX; this one does
-# not look. For a program of your own image, see kubernetes/pool.yaml. No shell reads the command; for one
+# not look. For a program of your own image, see docs/examples/pool.yaml. No shell reads the command; for one
 # write ["sh", "-c", "..."], if the machine or image has one.
 #
 #   ringrift submit --wait -f examples/job.yaml

@@ -97,6 +97,7 @@ def of_ringrift(machines: list[Machine]) -> float:
         if count in (3, len(machines)):
             idle("RingRift", machines[:count])
     print(f"RingRift, join: all know each other after {spread(joins[1:], 's')}")
+    assert max(joins[1:]) < 5, joins
     attack(machines[9], machines)
 
     *others, last = machines
