@@ -355,6 +355,7 @@ pub(crate) async fn ask_node(
     let mut request = Request::new(Body::empty());
     *request.uri_mut() = path.parse().map_err(|_bad| unreachable("its path is not valid"))?;
     *request.method_mut() = method;
+    // A stream sends the header as it is, and `pass_on` makes its own from the extension.
     request.headers_mut().extend(caller.as_ref().map(auth::caller_header));
     if let Some(caller) = caller {
         request.extensions_mut().insert(caller);

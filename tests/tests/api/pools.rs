@@ -1,5 +1,6 @@
 //! The Deployment of a pool. No kubelet runs here, so it has no pods.
 
+use ringrift_tests::apiserver::ApiServerError;
 use serde_json::{Value, json};
 
 use crate::control::{apply, has_reason};
@@ -115,15 +116,14 @@ pub(crate) async fn a_pool_shrinks_although_its_pods_cannot_be_marked(
         .await?;
     apply(world, "RunnerPool", "frozen", pool(2)).await?;
     has_reason(world, "rrp/frozen", "KueueWaiting").await?;
+    let deployment = "deployment/ringrift-frozen";
+    world.wait(deployment, "has two replicas", SOON, |it| it["spec"]["replicas"] == 2).await?;
     let change = ["annotate", "--namespace", USERS, "pod/frozen", "any=change", "--dry-run=server"];
-    let policy_holds = async { while world.api.kubectl(&change).await.is_ok() {} };
+    let is_denied = |error: ApiServerError| error.to_string().contains("ValidatingAdmissionPolicy");
+    let policy_holds = async { while !world.api.kubectl(&change).await.is_err_and(is_denied) {} };
     tokio::time::timeout(SOON, policy_holds).await?;
     apply(world, "RunnerPool", "frozen", pool(1)).await?;
-    world
-        .wait("deployment/ringrift-frozen", "has one replica", SOON, |it| {
-            it["spec"]["replicas"] == 1
-        })
-        .await?;
+    world.wait(deployment, "has one replica", SOON, |it| it["spec"]["replicas"] == 1).await?;
     world
         .api
         .kubectl_with(&["delete", "--namespace", USERS, "--filename=-"], Some(FROZEN_POD))
