@@ -86,6 +86,13 @@ fn essence(status: &RunStatus, evidence: &Evidence) -> (Option<Verdict>, Vec<Str
     (status.verdict.clone(), matchups.collect(), evidence.digest)
 }
 
+/// Waits for the end of an election, if one is under way.
+async fn kill_leader(cluster: &mut Cluster) {
+    let look = || async { cluster.leader().await.map_err(|error| error.to_string()) };
+    let leader = wait_for("an agent leads", RUN_LIMIT, look).await.unwrap();
+    cluster.agents[leader].kill().await;
+}
+
 #[tokio::test]
 async fn the_verdict_is_the_same_with_no_kill_with_the_leader_killed_and_with_all_killed() {
     let mut essences = Vec::new();
@@ -100,8 +107,7 @@ async fn the_verdict_is_the_same_with_no_kill_with_the_leader_killed_and_with_al
         }
         match scenario {
             "leader killed" => {
-                let leader = cluster.leader().await.unwrap().unwrap();
-                cluster.agents[leader].kill().await;
+                kill_leader(&mut cluster).await;
             }
             "all killed" => {
                 for agent in &mut cluster.agents {
@@ -169,8 +175,7 @@ async fn an_optimization_finds_the_same_values_when_its_leader_is_killed() {
         if id == "killed" {
             let seen = optimization_until(&client, id, |it| it.pairs > 0).await;
             assert_eq!(seen.summary.confirmation, None, "it is under way");
-            let leader = cluster.leader().await.unwrap().unwrap();
-            cluster.agents[leader].kill().await;
+            kill_leader(&mut cluster).await;
         }
         let end = optimization_until(&client, id, |it| it.confirmation.is_some()).await;
         ends.push((end.summary.confirmation.unwrap(), end.parameters));

@@ -48,6 +48,10 @@ async fn spoiled(voter: Agent, spoil: impl FnOnce(&Path)) -> Agent {
 /// It is not enough that `c` has an entry. It applies entries that `a` and `b` have committed before it confirms them, and
 /// an entry that it never confirmed is no lost promise.
 async fn have_c_confirm_all(agents: &mut Vec<Agent>) {
+    // Followers do not remember the entries of a leader, and a loaded machine may have elected `c`.
+    if leader_of(agents).await.name == "c" {
+        agents[2].consensus.transfer(Some(&agents[0].node_id())).await.unwrap();
+    }
     let Agent { name, directory, consensus } = agents.remove(1);
     let listen = consensus.raft_listen_address();
     consensus.halt().await;
