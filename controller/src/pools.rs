@@ -31,7 +31,7 @@ use tracing::{debug, info, warn};
 use trouble::{MESSAGE_BYTES_MAX, Trouble};
 
 use crate::context::Context;
-use crate::server::{self, FIELD_MANAGER, in_time, name_of, namespace_of};
+use crate::server::{self, FIELD_MANAGER, ServerError, in_time, name_of, namespace_of};
 use crate::summary::{cut, is_news};
 
 /// Time between two rounds, unless a run is submitted.
@@ -288,7 +288,7 @@ async fn scale(
         wanted.map(|base| deployment::build(pool, base.clone(), &runner, plan.replicas)).unzip();
     if let Some(write) = plan::write(sight, plan, memory, digests) {
         if (1..sight.replicas()).contains(&plan.replicas) {
-            mark_busy(context, sight).await?;
+            mark_busy(context, sight).await.map_err(trouble::refusal)?;
         }
         let how = PatchParams::apply(FIELD_MANAGER);
         let (how, patch) = match write {
@@ -334,7 +334,7 @@ async fn base(
 
 /// Lets Kubernetes delete idle pods first. A busy pod that it deletes anyway gives its items back, so the pool
 /// shrinks even if a pod has gone or a policy refuses its mark. After a passing error of the API server, it tries again.
-async fn mark_busy(context: &Context, sight: &Sight) -> Result<(), Trouble> {
+async fn mark_busy(context: &Context, sight: &Sight) -> Result<(), ServerError> {
     let pods: Api<SeenPod> =
         Api::namespaced(context.kube.clone(), namespace_of(&sight.pool.metadata));
     for pod in &sight.pods {
@@ -345,12 +345,9 @@ async fn mark_busy(context: &Context, sight: &Sight) -> Result<(), Trouble> {
                 Patch::Merge(json!({ "metadata": { "annotations": { DELETION_COST: cost } } }));
             let name = name_of(&pod.metadata);
             let marked = in_time(pods.patch_metadata(name, &PatchParams::default(), &patch)).await;
-            match marked.map_err(trouble::refusal) {
-                Ok(_) => {}
-                Err(Trouble { reason: Reason::PodsRefused, message: _ }) => {
-                    warn!(pod = name, "a pod has gone or refuses its deletion cost");
-                }
-                Err(passing) => return Err(passing),
+            if let Err(error) = marked {
+                let Some(refusal) = error.refusal() else { return Err(error) };
+                warn!(pod = name, refusal, "a pod has gone or refuses its deletion cost");
             }
         }
     }

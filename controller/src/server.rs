@@ -48,6 +48,18 @@ pub(crate) enum ServerError {
     Api(#[from] kube::Error),
 }
 
+impl ServerError {
+    /// The server's words, if it has refused the call; `None` for a fault that may pass, such as a timeout or a 429.
+    pub(crate) fn refusal(&self) -> Option<&str> {
+        match self {
+            Self::Api(kube::Error::Api(status)) if status.code < 500 && status.code != 429 => {
+                Some(&status.message)
+            }
+            Self::Api(_) | Self::Timeout => None,
+        }
+    }
+}
+
 /// Bounds the time of a call.
 pub(crate) async fn in_time<T>(
     call: impl Future<Output = kube::Result<T>>,

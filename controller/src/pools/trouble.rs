@@ -27,14 +27,11 @@ impl Trouble {
 
 /// The trouble of a Deployment that could not be applied.
 pub(super) fn refusal(error: ServerError) -> Trouble {
-    match error {
-        ServerError::Api(kube::Error::Api(status)) if status.code < 500 && status.code != 429 => {
-            Trouble::new(
-                Reason::PodsRefused,
-                format!("the Deployment cannot be made: {}", status.message),
-            )
+    match error.refusal() {
+        Some(words) => {
+            Trouble::new(Reason::PodsRefused, format!("the Deployment cannot be made: {words}"))
         }
-        error => Trouble::new(Reason::ApiServerRefused, error.to_string()),
+        None => Trouble::new(Reason::ApiServerRefused, error.to_string()),
     }
 }
 

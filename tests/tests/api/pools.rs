@@ -1,4 +1,4 @@
-//! The Deployment of a pool. No kubelet runs here, so it has no pods.
+//! The Deployment of a pool. No kubelet runs here, so no pod starts.
 
 use ringrift_tests::apiserver::ApiServerError;
 use serde_json::{Value, json};
