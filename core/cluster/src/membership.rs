@@ -30,7 +30,8 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-use call::{Call, Entry};
+use call::Call;
+use codec::Entry;
 pub use codec::{MEMBERS_MAX, PACKET_BYTES_MAX};
 use heartbeats::Heartbeats;
 pub use identity::{Identity, IdentityError};

@@ -6,14 +6,10 @@ use alloc::vec::Vec;
 use bytes::{Buf as _, BufMut as _};
 use foca::Codec as _;
 
-use super::codec::{Codec, CodecError, MEMBERS_MAX, ensure, take_u8};
-use super::identity::Identity;
+use super::codec::{Codec, CodecError, Entry, MEMBERS_MAX, ensure, take_u8};
 
 /// A list of members is compared in so many parts. If one of 10,000 members differs, about 80 are sent.
 pub(super) const PARTS: usize = 128;
-
-/// A member with its incarnation and state.
-pub(super) type Entry = foca::Member<Identity>;
 
 /// A request or a reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -88,6 +84,7 @@ fn list<T>(
 mod tests {
     use proptest::prelude::*;
 
+    use super::super::identity::Identity;
     use super::*;
 
     fn calls() -> Vec<Call<'static>> {

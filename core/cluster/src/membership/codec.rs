@@ -21,6 +21,9 @@ use ringrift_core::limits::NAME_BYTES_MAX;
 
 use super::identity::{ADDRESS_BYTES_MAX, Identity};
 
+/// A member with its incarnation and state.
+pub(super) type Entry = foca::Member<Identity>;
+
 /// Largest packet: below the 1,400 bytes that pass every usual network in one piece, with 64 left for
 /// what the shell adds to seal it.
 pub const PACKET_BYTES_MAX: usize = 1_336;
@@ -70,6 +73,9 @@ pub enum CodecError {
     /// No room is left in the packet.
     #[error("the packet has no room left")]
     NoRoom,
+    /// The packet is longer than any that a member sends.
+    #[error("the packet has {0} bytes, and at most {PACKET_BYTES_MAX} are allowed")]
+    TooLong(usize),
 }
 
 /// The packet format as foca wants it. It has no state.
@@ -167,33 +173,35 @@ pub(super) fn is_ack(packet: &[u8]) -> bool {
     packet.first() == Some(&ACK)
 }
 
-/// A packet with this header, and with news of one member if there is any.
-pub(super) fn packet(
-    header: &Header<Identity>,
-    news: Option<&foca::Member<Identity>>,
-) -> Result<Vec<u8>, CodecError> {
+/// A packet with this header and this news.
+pub(super) fn packet(header: &Header<Identity>, news: &[Entry]) -> Result<Vec<u8>, CodecError> {
     let mut packet = Vec::new();
     Codec.encode_header(header, &mut packet)?;
-    if let Some(member) = news {
-        packet.put_u16(1);
+    if !news.is_empty() {
+        packet.put_u16(u16::try_from(news.len()).map_err(|_too_many| CodecError::NoRoom)?);
+    }
+    for member in news {
         Codec.encode_member(member, &mut packet)?;
     }
     Ok(packet)
 }
 
-/// The gossip addresses of everybody that a packet names.
-pub(super) fn addresses_in(packet: &[u8]) -> Result<Vec<SocketAddr>, CodecError> {
-    let mut rest = packet;
-    let header = Codec.decode_header(&mut rest)?;
-    let mut addresses = Vec::with_capacity(PACKET_MEMBERS_MAX);
-    addresses.push(header.src.swim_address());
-    if rest.len() < 2 {
-        return Ok(addresses);
+/// The header of a packet, and its news.
+pub(super) fn decode_packet(
+    mut packet: &[u8],
+) -> Result<(Header<Identity>, Vec<Entry>), CodecError> {
+    if packet.len() > PACKET_BYTES_MAX {
+        return Err(CodecError::TooLong(packet.len()));
     }
-    for _ in 0..rest.get_u16() {
-        addresses.push(Codec.decode_member(&mut rest)?.id().swim_address());
-    }
-    Ok(addresses)
+    let header = Codec.decode_header(&mut packet)?;
+    let count = if packet.is_empty() { 0 } else { take_u16(&mut packet, "the count of members")? };
+    let news = (0..count).map(|_| Codec.decode_member(&mut packet));
+    Ok((header, news.collect::<Result<_, _>>()?))
+}
+
+/// The member that a message to or from a witness names beside its sender and its addressee.
+pub(super) fn third_member(message: &Message<Identity>) -> Option<&Identity> {
+    parts(message).1
 }
 
 fn parts(message: &Message<Identity>) -> (u8, Option<&Identity>, Option<u8>) {

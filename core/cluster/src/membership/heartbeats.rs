@@ -14,7 +14,7 @@ use core::time::Duration;
 
 use ringrift_core::id::NodeId;
 
-use super::call::Entry;
+use super::codec::Entry;
 use super::codec::MEMBERS_MAX;
 use super::identity::Identity;
 use super::profile::Profile;

@@ -11,8 +11,8 @@ use core::time::Duration;
 
 use foca::{Header, Message, Notification};
 
-use super::call::{Call, Entry};
-use super::codec::{self, CodecError};
+use super::call::Call;
+use super::codec::{self, CodecError, Entry, PACKET_BYTES_MAX};
 use super::identity::Identity;
 use super::step::{Effects, Event};
 use super::timers::Timer;
@@ -116,26 +116,33 @@ impl Lifeguard {
         Ok(())
     }
 
-    /// Tells each suspected member of the suspicion, by UDP and TCP, since gossip may take long to reach it. Its reply is
-    /// the refutation.
+    /// Tells each suspected member of the suspicion by UDP, by TCP and through a witness, since gossip may be slow or
+    /// full. Its reply is the refutation.
     pub(super) fn tell_suspects(
         &self,
         own: &Identity,
+        witness: Option<&Identity>,
         out: &mut Effects,
     ) -> Result<(), CodecError> {
         // The reply must not be taken for that to the present probe.
-        let number = self.probe.as_ref().map_or(0, |probe| probe.number.wrapping_sub(1));
+        let probe_number = self.probe.as_ref().map_or(0, |probe| probe.number.wrapping_sub(1));
         for Suspicion { member, was_heard: _ } in self.suspicions.values() {
-            let (src, dst) = (own.clone(), member.id().clone());
-            let header = Header {
-                src,
-                src_incarnation: self.incarnation,
-                dst,
-                message: Message::Ping(number),
+            let packet_to = |dst: &Identity, message| {
+                let (src, dst) = (own.clone(), dst.clone());
+                let header = Header { src, src_incarnation: self.incarnation, dst, message };
+                codec::packet(&header, core::slice::from_ref(member))
             };
-            let packet = codec::packet(&header, Some(member))?;
+            let packet = packet_to(member.id(), Message::Ping(probe_number))?;
             out.calls.push((member.id().http_address().into(), Call::Packet(&packet).encode()?));
             out.datagrams.push((member.id().swim_address(), packet));
+            if let Some(witness) = witness {
+                let request = Message::PingReq { target: member.id().clone(), probe_number };
+                let packet = packet_to(witness, request)?;
+                // Four identities exceed the limit if their names and addresses have 100 bytes each.
+                if packet.len() <= PACKET_BYTES_MAX {
+                    out.datagrams.push((witness.swim_address(), packet));
+                }
+            }
         }
         Ok(())
     }
@@ -169,6 +176,10 @@ impl Runtime<'_> {
         let Lifeguard { figures, suspicions, tcp_probes, probe, .. } = &mut *self.guard;
         if let Some(suspicion) = suspicions.get_mut(&src.key()) {
             suspicion.was_heard = true;
+        }
+        // A witness has reached the suspect. The refutation may not follow, if the witness had heard it long before.
+        if let Message::ForwardedAck { origin, .. } = message {
+            suspicions.remove(&origin.key());
         }
         let Message::Ack(number) = message else { return };
         if !self.is_tcp {
@@ -219,7 +230,7 @@ impl Runtime<'_> {
                 };
                 self.out
                     .datagrams
-                    .extend(codec::packet(&receipt, None).map(|it| (origin.swim_address(), it)));
+                    .extend(codec::packet(&receipt, &[]).map(|it| (origin.swim_address(), it)));
             }
             _ => {}
         }

@@ -9,8 +9,8 @@ use alloc::vec::Vec;
 
 use foca::State;
 
-use super::call::{Entry, PARTS};
-use super::codec::MEMBERS_MAX;
+use super::call::PARTS;
+use super::codec::{Entry, MEMBERS_MAX};
 use super::identity::Identity;
 
 fn part_of(member: &Entry) -> usize {

@@ -13,8 +13,8 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::call::{Call, Entry};
-use super::codec::{self, Codec, MEMBERS_MAX};
+use super::call::Call;
+use super::codec::{self, Codec, Entry, MEMBERS_MAX};
 use super::identity::Identity;
 use super::lifeguard::{Lifeguard, Runtime, SwimFigures, UNCONFIRMED_FACTOR};
 use super::lists::{self, News};
@@ -25,8 +25,11 @@ use super::timers::Timer;
 
 /// News of a comparison that is passed on by gossip. With more, this member was behind and the others know it already.
 const NEWS_SPREAD_MAX: usize = 16;
-/// Open suspicions beyond which a comparison raises no more. Each costs a packet and a call in each probe period.
+/// Open suspicions beyond which a comparison raises no more. Each costs two packets and a call in each probe period.
 const SUSPICIONS_MAX: usize = 16;
+/// Once so many entries wait for gossip, a member accepts only urgent news. They fill about one packet. Gossip carries
+/// some 40 entries a second, and each slow member causes one or two: 500 slow members would crowd failures out.
+const BACKLOG_FULL: usize = 16;
 
 type Engine = Foca<Identity, Codec, Xoshiro256PlusPlus, NoCustomBroadcast>;
 
@@ -108,11 +111,27 @@ impl Swim {
         if known.saturating_add(codec::PACKET_MEMBERS_MAX) > MEMBERS_MAX {
             self.check_names_known(packet)?;
         }
-        let readdressed = codec::readdress_announce(packet, self.identity())?;
+        let mut rewritten = codec::readdress_announce(packet, self.identity())?;
+        if rewritten.is_none() && self.foca.updates_backlog() >= BACKLOG_FULL {
+            rewritten = Some(self.with_urgent_news_only(packet)?);
+        }
         self.drive(now, out, |foca, runtime| {
             runtime.is_tcp = is_tcp;
-            foca.handle_data(readdressed.as_deref().unwrap_or(packet), runtime)
+            foca.handle_data(rewritten.as_deref().unwrap_or(packet), runtime)
         })
+    }
+
+    /// Removes suspicions and refutations of members that are listed as alive. A witness keeps those of the member that it
+    /// probes. Each entry costs one search of the list, as it would in foca.
+    fn with_urgent_news_only(&self, packet: &[u8]) -> Result<Vec<u8>, Fault> {
+        let (header, mut news) = codec::decode_packet(packet)?;
+        news.retain(|news| {
+            let held = || self.foca.iter_membership_state().find(|held| held.id() == news.id());
+            news.state() == foca::State::Down
+                || codec::third_member(&header.message) == Some(news.id())
+                || held().is_none_or(|held| held.state() != foca::State::Alive)
+        });
+        Ok(codec::packet(&header, &news)?)
     }
 
     /// Handles a packet that came by TCP. The reply takes the same way.
@@ -137,12 +156,13 @@ impl Swim {
     }
 
     fn check_names_known(&self, packet: &[u8]) -> Result<(), Fault> {
-        let named = codec::addresses_in(packet)?;
-        let known = |address: &SocketAddr| {
-            let same = |member: &foca::Member<Identity>| member.id().swim_address() == *address;
+        let (header, news) = codec::decode_packet(packet)?;
+        let is_known = |named: &Identity| {
+            let same = |member: &Entry| member.id().swim_address() == named.swim_address();
             self.foca.iter_membership_state().any(same)
         };
-        if named.iter().all(known) { Ok(()) } else { Err(Fault::Full) }
+        let mut named = news.iter().map(Entry::id).chain([&header.src]);
+        if named.all(is_known) { Ok(()) } else { Err(Fault::Full) }
     }
 
     pub(super) fn fire(
@@ -161,7 +181,9 @@ impl Swim {
             // needlessly come back under a new generation.
             foca::Timer::ChangeSuspectToDown { member_id, incarnation, token: _ } => {
                 let suspected = Entry::new(member_id.clone(), *incarnation, foca::State::Suspect);
-                if !self.foca.iter_members().any(|member| *member == suspected) {
+                if !self.guard.suspicions.contains_key(&member_id.key())
+                    || !self.foca.iter_members().any(|member| *member == suspected)
+                {
                     return Ok(());
                 }
             }
@@ -191,11 +213,15 @@ impl Swim {
     }
 
     fn tell_suspects(&mut self, out: &mut Effects) -> Result<(), Fault> {
-        let Self { foca, guard, .. } = self;
+        let Self { foca, guard, chance, .. } = self;
         guard
             .suspicions
             .retain(|_, suspicion| foca.iter_members().any(|member| *member == suspicion.member));
-        Ok(guard.tell_suspects(foca.identity(), out)?)
+        if guard.suspicions.is_empty() {
+            return Ok(());
+        }
+        let alive = foca.iter_members().filter(|member| member.state() == foca::State::Alive);
+        Ok(guard.tell_suspects(foca.identity(), alive.choose(chance).map(Entry::id), out)?)
     }
 
     pub(super) fn announce(
@@ -283,9 +309,122 @@ impl Swim {
         let wait = self.profile.suspicion * UNCONFIRMED_FACTOR;
         self.drive(now, out, |foca, runtime| {
             doubted.iter().for_each(|member| runtime.suspect(member.clone(), wait));
-            // Gossip must carry the suspicion, since this member may reach the other only through witnesses.
+            // Gossip carries the suspicion too, since few members may reach the suspect.
             foca.apply_many(doubted.into_iter(), true, runtime)
         })?;
         self.tell_suspects(out)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::format;
+
+    use foca::{Header, Message, State};
+
+    use super::*;
+
+    fn member(number: u16) -> Identity {
+        let (name, swim) = (format!("m{number}"), SocketAddr::from(([10, 0, 0, 1], 1 + number)));
+        Identity::new(name.parse().unwrap(), 1, swim, format!("{name}:8770"), None).unwrap()
+    }
+
+    /// One member of 500.
+    fn detector(own: u16) -> Swim {
+        let mut swim = Swim::new(member(own), Profile::default(), 1);
+        let others: Vec<_> = (0..500).filter(|it| *it != own).map(member).collect();
+        swim.know(Duration::ZERO, &others, &mut Effects::default()).unwrap();
+        swim
+    }
+
+    /// Member 9 sends a probe with this news. Returns the news in all packets that the receiver sends then.
+    fn tell(swim: &mut Swim, news: &[Entry]) -> Vec<Entry> {
+        let header = Header {
+            src: member(9),
+            src_incarnation: 0,
+            dst: swim.identity().clone(),
+            message: Message::Ping(1),
+        };
+        let mut out = Effects::default();
+        swim.receive(Duration::ZERO, &codec::packet(&header, news).unwrap(), false, &mut out)
+            .unwrap();
+        out.datagrams
+            .iter()
+            .flat_map(|(_, packet)| codec::decode_packet(packet).unwrap().1)
+            .collect()
+    }
+
+    /// Thirty suspicions that differ from those of the other rounds.
+    fn suspicions(round: u16) -> Vec<Entry> {
+        (0..30).map(|at| Entry::new(member(10 + 30 * round + at), 0, State::Suspect)).collect()
+    }
+
+    #[test]
+    fn a_flood_of_suspicions_does_not_crowd_out_a_failure_or_a_join() {
+        let transmissions = usize::from(Profile::default().config().max_transmissions.get());
+        let restarted = foca::Identity::renew(&member(2)).unwrap();
+        for news in [
+            Entry::new(member(2), 3, State::Down),
+            Entry::new(member(500), 1, State::Alive),
+            Entry::new(restarted, 1, State::Alive),
+        ] {
+            let mut swim = detector(0);
+            tell(&mut swim, &suspicions(0));
+            let mut sent = tell(&mut swim, core::slice::from_ref(&news));
+            sent.extend((1..16).flat_map(|round| tell(&mut swim, &suspicions(round))));
+            assert_eq!(sent.iter().filter(|it| **it == news).count(), transmissions, "{news:?}");
+        }
+    }
+
+    #[test]
+    fn a_flood_hides_neither_the_end_of_a_suspicion_nor_an_accusation() {
+        let mut swim = detector(0);
+        tell(&mut swim, &suspicions(0));
+        let refutation = Entry::new(member(10), 1, State::Alive);
+        let sent = tell(&mut swim, &[refutation.clone(), Entry::new(member(0), 0, State::Suspect)]);
+        assert!(sent.contains(&refutation));
+        assert_eq!(swim.figures().refutations, 1);
+    }
+
+    /// Member 0 suspects member 2, and only the witness, member 1, passes packets between them. Returns member 0 and its timers.
+    fn accuse_through(witness: Swim) -> (Swim, Vec<Timer>) {
+        let mut accuser = Swim::new(member(0), Profile::default(), 1);
+        let mut out = Effects::default();
+        accuser.know(Duration::ZERO, &[member(1), member(2)], &mut Effects::default()).unwrap();
+        let accusation = alloc::vec![Entry::new(member(2), 0, State::Suspect)];
+        accuser.merge(Duration::ZERO, accusation, &mut out).unwrap();
+        let timers = core::mem::take(&mut out.timers);
+        let mut members = [accuser, witness, detector(2)];
+        for to in [1, 2, 1, 0] {
+            let address = members[to].identity().swim_address();
+            let packets = core::mem::take(&mut out).datagrams;
+            for (_, packet) in packets.iter().filter(|(to, _)| *to == address) {
+                members[to].receive(Duration::ZERO, packet, false, &mut out).unwrap();
+            }
+        }
+        let [accuser, ..] = members;
+        (accuser, timers)
+    }
+
+    #[test]
+    fn a_witness_in_a_flood_carries_a_suspicion_and_its_refutation() {
+        let mut witness = detector(1);
+        tell(&mut witness, &suspicions(0));
+        let (accuser, _) = accuse_through(witness);
+        let refutation = Entry::new(member(2), 1, State::Alive);
+        assert!(accuser.foca.iter_members().any(|it| *it == refutation));
+    }
+
+    #[test]
+    fn a_suspect_that_replies_to_a_witness_stays_although_its_refutation_is_old_news() {
+        let mut witness = detector(1);
+        tell(&mut witness, &[Entry::new(member(2), 1, State::Alive)]);
+        while !tell(&mut witness, &[]).is_empty() {}
+        let (mut accuser, timers) = accuse_through(witness);
+        assert_eq!(timers.len(), 1);
+        for timer in timers {
+            accuser.fire(timer.due, timer, &mut Effects::default()).unwrap();
+        }
+        assert_eq!(accuser.others(), 2);
     }
 }

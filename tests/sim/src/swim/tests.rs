@@ -401,12 +401,13 @@ fn a_wrong_list_does_not_fail_a_member_that_only_witnesses_reach() {
         &[network.nodes[&5].membership.identity().clone()],
     );
     network.within(20, |it| it.sees(9, 5, Failed));
+    let refutations = network.health(5).swim.unwrap().refutations;
     network.passes_tcp = |from, to| (from, to) == (9, 0);
     network.step(9, Input::Meet(&http_address(0)));
     network.run(Duration::from_millis(30));
-    assert!(network.sees(0, 5, Suspected));
     network.nodes.remove(&9);
     network.run(seconds(20));
+    assert!(network.health(5).swim.unwrap().refutations > refutations, "it was suspected");
     assert!(network.verdicts.iter().all(|it| it.observer == 9 || it.failed == 9));
 }
 

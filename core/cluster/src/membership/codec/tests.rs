@@ -1,4 +1,4 @@
-use alloc::string::{String, ToString};
+use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
@@ -122,16 +122,14 @@ fn an_announcement_reaches_whoever_listens() {
 
 #[test]
 fn a_packet_names_its_sender_and_its_members() {
-    let mut packet = encoded(&header(Message::Gossip));
-    packet.extend_from_slice(&2_u16.to_be_bytes());
-    for swim in ["10.0.0.1:1", "10.0.0.2:1"] {
-        Codec.encode_member(&Member::alive(identity("m", swim, None)), &mut packet).unwrap();
+    let news = ["10.0.0.1:1", "10.0.0.2:1"].map(|swim| Member::alive(identity("m", swim, None)));
+    for news in [&news[..], &[]] {
+        let mut bytes = packet(&header(Message::Gossip), news).unwrap();
+        assert_eq!(decode_packet(&bytes), Ok((header(Message::Gossip), news.to_vec())));
+        bytes.pop();
+        assert!(decode_packet(&bytes).is_err());
     }
-    let named: Vec<String> =
-        addresses_in(&packet).unwrap().iter().map(ToString::to_string).collect();
-    assert_eq!(named, ["127.0.0.1:7947", "10.0.0.1:1", "10.0.0.2:1"]);
-    packet.pop();
-    assert!(addresses_in(&packet).is_err());
+    assert_eq!(decode_packet(&[0; 2_000]), Err(CodecError::TooLong(2_000)));
 }
 
 #[test]
@@ -150,7 +148,7 @@ proptest! {
     fn garbage_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..PACKET_BYTES_MAX)) {
         let _refused = Codec.decode_header(&mut bytes.as_slice());
         let _refused = Codec.decode_member(&mut bytes.as_slice());
-        let _refused = addresses_in(&bytes);
+        let _refused = decode_packet(&bytes);
     }
 
     #[test]
