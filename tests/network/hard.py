@@ -1,5 +1,7 @@
 """A cluster on a hard network: no UDP to or from m2 and m3, and m4 behind NAT that lets no connection in."""
 
+import re
+
 from machines import firewall, network, shell, wait_for
 
 HARD = [
@@ -22,6 +24,12 @@ with network(5) as machines:
         name = f"on-{machine.name}"
         other.ringrift("submit", "--wait", "--run-id", name, "--label", f"machine={machine.name}", "--", "ip", "address")
         assert machine.address in other.ringrift("logs", name), name
+    # A file of two blocks comes from behind NAT.
+    run = ["--wait", "--run-id", "file", "--label", "machine=m4", "--", "sh", "-c", 'seq 1000000 >"$0"', "ringrift-output:numbers"]
+    other.ringrift("submit", *run)
+    digest, copy = re.search("blake3:[0-9a-f]+", other.ringrift("results", "file", "--format", "jsonl"))[0], other.folder / "copy"
+    other.ringrift("data", "get", digest, str(copy))
+    assert copy.read_text().split() == [str(number) for number in range(1, 1_000_001)]
     status = leader.ringrift("status")
     print(status)
     assert "UDP blocked" in status and "behind NAT" in status and "udp does not reach" in leader.log()

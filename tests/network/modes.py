@@ -79,4 +79,6 @@ with network(3) as machines:
     begin = time.monotonic()
     wait_for("another voter leads", lambda: other.get("/status")["leader_id"] not in (None, leader.name), 30)
     other.ringrift("queues", "set", "after-the-kill")
-    print(f"with Bully, the next write came {time.monotonic() - begin:.1f} s after the leader was killed")
+    seconds = time.monotonic() - begin
+    print(f"with Bully, the next write came {seconds:.1f} s after the leader was killed")
+    assert seconds <= 30
