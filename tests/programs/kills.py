@@ -11,8 +11,10 @@ import argparse
 import contextlib
 import csv
 import doctest
+import fcntl
 import os
 import random
+import shutil
 import signal
 import subprocess
 import sys
@@ -39,6 +41,9 @@ ORPHANS_SECONDS = 45.0
 # The sweep takes five seconds.
 SWEEP_SECONDS_MAX = 120.0
 MARK = "KILLS_MARK"
+RESTARTS = {"RINGRIFT_RESTARTS_WITHIN": "15"}
+ADOPTED = 100
+ADOPTION = "going on with a program of the agent before"
 # This agent is never killed; its leashes and programs are.
 SPARED = NODES - 1
 # An agent keeps 20,000 finished items (ITEMS_FINISHED_MAX), so it grows for good reasons until then.
@@ -190,6 +195,31 @@ def sweep_of_the_documentation(agents: Agents) -> None:
     assert sweep.returncode == 0 and "all 60 tasks done" in output and "0.03" in output
 
 
+def adoption(folder: Path, mark: str) -> None:
+    """One agent runs 100 programs. It gets SIGKILL, and then it is restarted from a new file, as in an upgrade."""
+    with Agents(folder, RESTARTS, slots=ADOPTED) as agents, (folder / "gate").open("w") as gate:
+        fcntl.flock(gate, fcntl.LOCK_EX)
+        begun = folder / "begun"
+        begun.touch()
+        command = ["sh", "-c", f"echo $RINGRIFT_INDEX >>{begun}; exec flock --shared 9 9<{gate.name}"]
+        run = agents.client.submit(command, count=ADOPTED, attempts=1, env={MARK: mark}, labels={"name": "n0"})
+        wait_for("all programs run", ORPHANS_SECONDS, lambda: len(begun.read_text().split()) == ADOPTED)
+        leashes = [Path(f"/proc/{leash}/status").read_text() for leash in children(agents.running[0].pid)]
+        kib = max(int(status.split("RssAnon:")[1].split()[0]) for status in leashes)
+        agents.program = Path(shutil.copy(agents.program, folder))
+        for times, how in enumerate((signal.SIGKILL, signal.SIGTERM), start=1):
+            agents.kill_and_restart(0, RESTART_SECONDS, how)
+            log = folder / "0/log"
+            wait_for(f"adoption after {how.name}", ORPHANS_SECONDS, lambda: log.read_text().count(ADOPTION) == times * ADOPTED)
+        gate.close()
+        status = run.wait()
+        assert (status["phase"], status["done"]) == ("succeeded", ADOPTED), status["message"]
+        assert sorted(map(int, begun.read_text().split())) == list(range(ADOPTED)), "a program began twice"
+        wait_for("no program is left over", ORPHANS_SECONDS, lambda: not left_over(mark))
+    print(f"{ADOPTED} programs were adopted twice, and each began once; a leash had at most {kib} KiB of its own", flush=True)
+    assert kib < 1_024
+
+
 def draw(rows: List[Dict[str, float]], out: Path) -> None:
     figure, plots = pyplot.subplots(2, 1, sharex=True, figsize=(9, 6))
     for plot, unit in zip(plots, ("MiB", "files")):
@@ -218,7 +248,8 @@ def main() -> None:
     begin, done = time.monotonic(), 0
     rests: List[Rest] = []
     with tempfile.TemporaryDirectory(prefix="kills") as folder:
-        with Agents(Path(folder), {"RINGRIFT_RESTARTS_WITHIN": "15"}) as agents:
+        adoption(Path(folder) / "adoption", mark)
+        with Agents(Path(folder), RESTARTS) as agents:
             sweep_of_the_documentation(agents)
             killer, meter = Killer(agents, args.seed), Meter(agents)
             killer.start()

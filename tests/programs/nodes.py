@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import signal
 import socket
 import subprocess
 import sys
@@ -47,8 +48,10 @@ def children(process: int) -> List[int]:
 class Agents:
     """The agents, each with a folder of its own. They end with the `with` block."""
 
-    def __init__(self, folder: Path, settings: Optional[Dict[str, str]] = None) -> None:
+    def __init__(self, folder: Path, settings: Optional[Dict[str, str]] = None, slots: int = SLOTS) -> None:
         self.folder = folder
+        self.slots = slots
+        self.program = Path(sys.executable).parent / "ringrift-agent"
         self.settings = settings or {}
         self.addresses = [f"127.0.0.1:{free_port()}" for _ in range(NODES)]
         # A restarted agent needs the same ports.
@@ -76,14 +79,13 @@ class Agents:
     def spawn(self, number: int) -> subprocess.Popen[bytes]:
         home = self.folder / str(number)
         swim, raft = self.ports[number]
-        flags = ["--node-id", f"n{number}", "--listen", self.addresses[number], "--slots", str(SLOTS)]
-        flags += ["--swim-port", str(swim), "--raft-port", str(raft), "--disk-limit", "100"]
+        flags = ["--node-id", f"n{number}", "--listen", self.addresses[number], "--slots", str(self.slots)]
+        flags += ["--swim-port", str(swim), "--raft-port", str(raft), "--disk-limit", "100", "--label", f"name=n{number}"]
         if number > 0:
             flags += ["--join", self.addresses[0], "--token-file", str(self.folder / "0/ringrift/token")]
         environment = {**os.environ, **self.settings, "HOME": str(home), "XDG_STATE_HOME": str(home)}
         with (home / "log").open("ab") as log:
-            program = Path(sys.executable).parent / "ringrift-agent"
-            return subprocess.Popen([program, *flags], env=environment, stdout=log, stderr=log)
+            return subprocess.Popen([self.program, *flags], env=environment, stdout=log, stderr=log)
 
     def ask_to_lead(self, number: int) -> None:
         """An agent that has just started may refuse."""
@@ -91,8 +93,8 @@ class Agents:
         program = Path(sys.executable).parent / "ringrift"
         subprocess.run([program, *flags, "cluster", "transfer", f"n{number}"], check=False, capture_output=True)
 
-    def kill_and_restart(self, number: int, pause: float) -> None:
-        self.running[number].kill()
+    def kill_and_restart(self, number: int, pause: float, how: signal.Signals = signal.SIGKILL) -> None:
+        self.running[number].send_signal(how)
         self.running[number].wait()
         time.sleep(pause)
         self.running[number] = self.spawn(number)
