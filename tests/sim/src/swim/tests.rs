@@ -404,7 +404,12 @@ fn a_wrong_list_does_not_fail_a_member_that_only_witnesses_reach() {
     let refutations = network.health(5).swim.unwrap().refutations;
     network.passes_tcp = |from, to| (from, to) == (9, 0);
     network.step(9, Input::Meet(&http_address(0)));
-    network.run(Duration::from_millis(30));
+    // The witness brings the refutation within milliseconds.
+    let was_suspected = (0..30).any(|_| {
+        network.run(Duration::from_millis(1));
+        network.sees(0, 5, Suspected)
+    });
+    assert!(was_suspected);
     network.nodes.remove(&9);
     network.run(seconds(20));
     assert!(network.health(5).swim.unwrap().refutations > refutations, "it was suspected");

@@ -123,6 +123,12 @@ fn an_announcement_reaches_whoever_listens() {
 #[test]
 fn a_packet_names_its_sender_and_its_members() {
     let news = ["10.0.0.1:1", "10.0.0.2:1"].map(|swim| Member::alive(identity("m", swim, None)));
+    let mut by_hand = encoded(&header(Message::Gossip));
+    by_hand.extend_from_slice(&2_u16.to_be_bytes());
+    for member in &news {
+        Codec.encode_member(member, &mut by_hand).unwrap();
+    }
+    assert_eq!(packet(&header(Message::Gossip), &news), Ok(by_hand));
     for news in [&news[..], &[]] {
         let mut bytes = packet(&header(Message::Gossip), news).unwrap();
         assert_eq!(decode_packet(&bytes), Ok((header(Message::Gossip), news.to_vec())));
