@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use ringrift_core::limits;
 use ringrift_tests::agents::Binaries;
 
 use crate::agents::Agents;
@@ -24,8 +25,9 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(30);
 const HEAL_LIMIT: Duration = Duration::from_secs(60);
 /// The load goes on so long behind the last fault, undisturbed.
 const QUIET: Duration = Duration::from_secs(5);
-/// Time after which all remaining items have ended: leases end, retries wait, delays pass.
-const DRAIN_LIMIT: Duration = Duration::from_secs(120);
+/// Time after which all remaining items have ended. An item that failed often may have just begun
+/// the longest pause before a retry. Two further minutes let leases end and delays pass.
+const DRAIN_LIMIT: Duration = Duration::from_millis(limits::BACKOFF_CAP.0 + 120_000);
 /// Voters of agents that do not know the setting.
 const VOTERS_FIXED: usize = 3;
 
