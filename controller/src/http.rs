@@ -1,5 +1,8 @@
 //! Health and metrics. None of them asks the API server: a controller that is restarted since
 //! the API server is slow makes both worse.
+//!
+//! All parts share one thread with these handlers, so a part that blocks the thread fails the probes too. The probes do
+//! not see a part that waits, so each call needs a timeout.
 
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};

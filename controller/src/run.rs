@@ -21,7 +21,7 @@ use crate::http::{Probes, Pulse, serve};
 use crate::leadership::{Elector, Term};
 use crate::metrics::Metrics;
 use crate::reconcile::{Runs, cancel_orphans, look_after};
-use crate::{pools, queues};
+use crate::{pools, queues, server};
 
 /// Timeout of a call to an agent. A commit takes milliseconds, and a new leader a second or two.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -125,7 +125,8 @@ async fn run_with_token(settings: &Settings, identity: String) -> Result<End, Ru
     let token = settings.token_file.as_deref().map(read_token).transpose()?;
     let authorities = token.as_deref().map(authorities).unwrap_or_default();
     let agents = Agents::new(&settings.agents, token.clone(), AGENT_TIMEOUT)?;
-    let kube_config = kube_config().await?;
+    let kube_config =
+        kube::Config::infer().await.map_err(|error| RunError::NoApiServer(error.to_string()))?;
 
     let refused = |cause: std::io::Error| RunError::Listen {
         address: listen.to_string(),
@@ -142,7 +143,7 @@ async fn run_with_token(settings: &Settings, identity: String) -> Result<End, Ru
     let name = format!("{namespace}/{lease}");
     let elector = Elector {
         // A client of its own: the election must not wait behind anything else.
-        leases: Api::namespaced(kube::Client::try_from(kube_config.clone())?, &namespace),
+        leases: Api::namespaced(server::client(kube_config.clone())?, &namespace),
         lease,
         identity: identity.clone(),
         clock,
@@ -151,10 +152,10 @@ async fn run_with_token(settings: &Settings, identity: String) -> Result<End, Ru
     };
     let elector = tokio::spawn(elector.run(terms_sender, stop.clone()));
     let probes = Probes { pulse, metrics: metrics.clone(), clock };
-    let server = tokio::spawn(serve(listener, probes, until(stop)));
+    let probe_server = tokio::spawn(serve(listener, probes, until(stop)));
     info!(identity, listen = %listens_on, "controller started");
 
-    let kube = kube::Client::try_from(kube_config)?;
+    let kube = server::client(kube_config)?;
     let context = |uid| Context {
         kube: kube.clone(),
         agents: agents.clone(),
@@ -179,7 +180,7 @@ async fn run_with_token(settings: &Settings, identity: String) -> Result<End, Ru
     // The looks in progress were dropped with the select: each is idempotent, and the next leader
     // begins it again. Only now may the Lease go.
     stop_sender.send_replace(true);
-    if tokio::time::timeout(SHUTDOWN_TIMEOUT, both_ended(elector, server)).await.is_err() {
+    if tokio::time::timeout(SHUTDOWN_TIMEOUT, both_ended(elector, probe_server)).await.is_err() {
         error!("some parts did not end in time");
     }
     outcome
@@ -255,14 +256,6 @@ async fn lead(context: Arc<Context>) -> &'static str {
 async fn until(mut stop: watch::Receiver<bool>) {
     // An error means that the sender was dropped, which is an end too.
     let _ended = stop.wait_for(|stop| *stop).await;
-}
-
-async fn kube_config() -> Result<kube::Config, RunError> {
-    let mut config =
-        kube::Config::infer().await.map_err(|error| RunError::NoApiServer(error.to_string()))?;
-    // Retries are ours: the library's would hold a look for minutes.
-    config.default_retry = false;
-    Ok(config)
 }
 
 fn read_token(path: &Path) -> Result<String, RunError> {

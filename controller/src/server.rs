@@ -25,6 +25,11 @@ use tracing::warn;
 pub(crate) const FIELD_MANAGER: &str = "ringrift-controller";
 /// Longest time of one call. A slow API server must not hold up the looks at other objects.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// The API server ends each watch after this time, and the controller continues it by a new request. The library's
+/// 290 s would hide a dead connection for five minutes.
+const WATCH_SECONDS: u32 = 60;
+/// A connection that is silent for this time is dead. It is longer than a watch, and than the 60 s that a list may take.
+const SILENCE_MAX: Duration = Duration::from_secs(WATCH_SECONDS as u64 + 10);
 /// Objects that are read at once when the controller starts. One may have 1.5 MB, so a page has 38 MB at most.
 const PAGE_OBJECTS: u32 = 25;
 
@@ -58,6 +63,15 @@ impl ServerError {
             Self::Api(_) | Self::Timeout => None,
         }
     }
+}
+
+/// Returns a client with a read timeout. The probes cannot see a list or a watch that hangs.
+pub(crate) fn client(mut config: kube::Config) -> kube::Result<kube::Client> {
+    // Retries are ours: the library's would hold a look for minutes.
+    config.default_retry = false;
+    config.read_timeout = Some(SILENCE_MAX);
+    config.reset_reader_on_write = true;
+    kube::Client::try_from(config)
 }
 
 /// Bounds the time of a call.
@@ -115,7 +129,7 @@ pub(crate) fn watch<K: Stored>(
     let (store, writer) = reflector::store();
     let config = watcher::Config {
         label_selector: label.map(str::to_owned),
-        ..watcher::Config::default().page_size(PAGE_OBJECTS)
+        ..watcher::Config::default().page_size(PAGE_OBJECTS).timeout(WATCH_SECONDS)
     };
     let lighten = |object: &mut K| {
         let metadata = object.meta_mut();
@@ -198,5 +212,25 @@ fn unless_gone(outcome: Result<(), ServerError>) -> Result<(), ServerError> {
     match outcome {
         Err(ServerError::Api(kube::Error::Api(status))) if status.is_not_found() => Ok(()),
         outcome => outcome,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ringrift_crds::WorkQueue;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_watch_does_not_hang_on_a_list_that_gets_no_reply() {
+        // The kernel accepts the connection, and no program reads from it.
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", silent.local_addr().unwrap()).parse().unwrap();
+        let mut config = kube::Config::new(url);
+        config.connect_timeout = None;
+        let (_store, changes) = watch::<WorkQueue>(Api::all(client(config).unwrap()), None);
+        let mut changes = std::pin::pin!(changes);
+        let first = tokio::time::timeout(SILENCE_MAX + CALL_TIMEOUT, changes.next()).await;
+        assert!(matches!(first, Ok(Some(Err(watcher::Error::InitialListFailed(_))))), "{first:?}");
     }
 }

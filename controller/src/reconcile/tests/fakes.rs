@@ -88,11 +88,10 @@ impl Server {
 
     /// A controller of the installation `name`, whose agents are these.
     pub(super) fn controller(&self, name: &str, agents: &Agents, lost_runs: LostRuns) -> Arc<Runs> {
-        let mut config = kube::Config::new(format!("http://{}", self.address).parse().unwrap());
-        config.default_retry = false;
+        let config = kube::Config::new(format!("http://{}", self.address).parse().unwrap());
         let patience = std::time::Duration::from_secs(5);
         let context = Context {
-            kube: kube::Client::try_from(config).unwrap(),
+            kube: crate::server::client(config).unwrap(),
             agents: AgentsClient::new(std::slice::from_ref(&agents.address), None, patience)
                 .unwrap(),
             identity: "replica".to_owned(),
