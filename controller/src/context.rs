@@ -56,7 +56,8 @@ pub(crate) struct Context {
     pub(crate) outage: Outage,
     /// Wakes the loop of the pools when a run was given to one of them.
     pub(crate) pool_has_work: Notify,
-    /// The obstacles of pools that the agents know. The loop of the pools sends them in each round.
+    /// The obstacles of pools that the agents know, replaced by a recent out-of-memory kill where there is one. The loop of the pools
+    /// sends them in each round.
     pub(crate) obstacles: watch::Sender<Arc<PoolObstacles>>,
     /// Held while a large object is in memory whole.
     pub(crate) large_object: tokio::sync::Mutex<()>,

@@ -97,7 +97,7 @@ impl Keeper<'_> {
         let (Pools { cluster_id, pools: mut loads }, outage) =
             match self.context.agents.put("/pools", &self.obstacles).await {
                 Ok(pools) => {
-                    self.context.obstacles.send_replace(Arc::new(self.obstacles.clone()));
+                    self.context.obstacles.send_replace(Arc::new(self.obstacles_and_kills()));
                     (pools, None)
                 }
                 Err(error) if self.context.outage.is_brief(self.context.clock.monotonic()) => {
@@ -155,6 +155,17 @@ impl Keeper<'_> {
         }
         self.context.metrics.pools_seen(troubles.iter().map(|(_, trouble)| trouble.reason));
         self.obstacles.obstacles = troubles.into_iter().take(OBSTACLES_MAX).map(obstacle).collect();
+    }
+
+    /// The agents are not told of kills. They would take the pool for short of runners, and stall each object that waits in line.
+    fn obstacles_and_kills(&self) -> PoolObstacles {
+        let now = self.context.clock.wall();
+        let kills = self.pods_by_pool().into_iter().filter_map(|(pool, pods)| {
+            diagnosis::recent_kill(&pods, now).map(|kill| obstacle((pool, kill)))
+        });
+        PoolObstacles {
+            obstacles: self.obstacles.obstacles.clone().into_iter().chain(kills).collect(),
+        }
     }
 
     /// The pods that are not being deleted, by the [`full_name`] of their pool.

@@ -229,7 +229,7 @@ async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<
     };
     let finding = match &progress {
         Ok(Progress::Claimed(claimed)) => Finding::Claimed(claimed),
-        Ok(Progress::Applied(run)) => Finding::Seen(run),
+        Ok(Progress::Applied(run)) => Finding::from_run(run, &obstacles),
         Err(error) => Finding::from_error(error, lost_runs),
     };
     let is_brief = matches!(
@@ -238,7 +238,7 @@ async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<
     ) && context.outage.is_brief(context.clock.monotonic());
     let has_ended = !is_brief && status::write(object, runs, &finding).await?;
     let is_submitted = matches!(claim, Claim::Ours(claim) if claim.submitted);
-    let pool = if let Finding::Seen(run) = finding { run.pool.as_deref() } else { None };
+    let pool = if let Ok(Progress::Applied(run)) = &progress { run.pool.as_deref() } else { None };
     let pool = pool.map(|name| PoolSeen::new(name, &obstacles));
     match progress {
         // The write has changed the object, so the next look follows at once.

@@ -51,6 +51,7 @@ mod beyond_ci {
             speed::a_pool_grows_to_six_and_shrinks_to_zero(lab)?;
             speed::a_warm_pool_beside_batch_jobs(lab)?;
             faults::a_killed_runner_costs_no_attempt(lab)?;
+            faults::a_runner_out_of_memory_is_named_on_the_job(lab)?;
             faults::a_drain_costs_no_attempt(lab)?;
             tenants::a_deleted_namespace_goes(lab)?;
             first_day::uninstall(lab)

@@ -1,5 +1,7 @@
 //! Finds the one cause for which a pool lacks runners, among the states of its pods and its Deployment.
 
+use std::sync::Arc;
+
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use ringrift_crds::condition::Reason;
@@ -13,6 +15,8 @@ use crate::server::{in_time, name_of, namespace_of};
 const KUEUE_POD: &str = "kueue.x-k8s.io/job-uid";
 /// A pod may take so long to start. An image with CUDA has 10 GB, and takes several minutes.
 const START_MINUTES_MAX: i64 = 15;
+/// Statuses report a runner that ran out of memory for this long. Each of 1,000 active objects has a turn meanwhile.
+const OUT_OF_MEMORY_SECONDS: i64 = 60;
 
 /// A cause that needs a person comes before one that may pass. `None` if the pods are there, or just starting.
 pub(super) fn diagnose(sight: &Sight, plan: &Plan, now: Timestamp) -> Option<Trouble> {
@@ -32,6 +36,18 @@ pub(super) fn diagnose(sight: &Sight, plan: &Plan, now: Timestamp) -> Option<Tro
         .filter_map(|pod| pod.trouble.clone().or_else(|| stuck(pod, now)))
         .chain(refused)
         .min_by_key(|it| (!it.reason.stalls(), it.reason, it.message.clone()))
+}
+
+/// A runner that ran out of memory a moment ago. The kubelet starts it again at once, so its pool may lack no runner.
+pub(super) fn recent_kill(pods: &[Arc<SeenPod>], now: Timestamp) -> Option<Trouble> {
+    let crashes = pods.iter().filter_map(|pod| pod.crash.as_ref());
+    crashes
+        // The clock of its node may be ahead.
+        .filter(|(at, _)| now.duration_since(*at).as_secs().abs() < OUT_OF_MEMORY_SECONDS)
+        .map(|(_, trouble)| trouble)
+        .filter(|trouble| trouble.reason == Reason::RunnerOutOfMemory)
+        .min_by_key(|trouble| &trouble.message)
+        .cloned()
 }
 
 /// Kubernetes names a volume that it cannot mount only in events, and not in the status of the pod.

@@ -31,6 +31,8 @@ pub(super) struct SeenPod {
     pub(super) starting_since: Option<Timestamp>,
     /// The reason for which it does not run.
     pub(super) trouble: Option<Trouble>,
+    /// The last failure of its runner, which may be running again.
+    pub(super) crash: Option<(Timestamp, Trouble)>,
 }
 
 impl From<Pod> for SeenPod {
@@ -46,6 +48,7 @@ impl From<Pod> for SeenPod {
                 .and_then(|it| it.get(DELETION_COST))
                 .is_some_and(|cost| cost != "0"),
             trouble: trouble::of_pod(&pod),
+            crash: trouble::last_crash(&pod),
             metadata: identity(pod.metadata),
         }
     }

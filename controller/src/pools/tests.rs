@@ -104,6 +104,31 @@ fn each_failure_of_a_pod_is_one_word_and_a_sentence() {
 }
 
 #[test]
+fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_its_pool() {
+    let found = |name: &str, reason: &str, now: &str| {
+        let end =
+            json!({ "exitCode": 137, "reason": reason, "finishedAt": "2026-01-01T00:00:00Z" });
+        let container = json!({
+            "name": name, "image": "x", "imageID": "", "ready": true, "restartCount": 1,
+            "state": { "running": {} }, "lastState": { "terminated": end },
+        });
+        let pod = json!({ "status": { "containerStatuses": [container] } });
+        let (sight, now) = (sight(plain(), 1, &[(Some(1), pod)], 1), now.parse().unwrap());
+        let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
+        assert_eq!(diagnosis::diagnose(&sight, &plan, now), None, "the pool lacks no runner");
+        diagnosis::recent_kill(&sight.pods, now).map(|trouble| trouble.reason)
+    };
+    assert_eq!(
+        found("runner", "OOMKilled", "2026-01-01T00:00:59Z"),
+        Some(Reason::RunnerOutOfMemory)
+    );
+    assert_eq!(found("runner", "OOMKilled", "2026-01-01T00:01:00Z"), None);
+    assert_eq!(found("runner", "OOMKilled", "2025-12-31T23:00:00Z"), None);
+    assert_eq!(found("runner", "Error", "2026-01-01T00:00:01Z"), None);
+    assert_eq!(found("sidecar", "OOMKilled", "2026-01-01T00:00:01Z"), None);
+}
+
+#[test]
 fn a_pod_gets_its_resources_its_claim_and_the_volumes_of_its_template() {
     let spec = json!({
         "image": "selfplay", "resources": { "cpu": 8, "memory": "1Gi", "nvidia.com/gpu": 2 },

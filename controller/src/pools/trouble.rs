@@ -2,6 +2,7 @@
 
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
+use k8s_openapi::jiff::Timestamp;
 use ringrift_crds::condition::Reason;
 
 use crate::server::{ServerError, name_of};
@@ -73,14 +74,20 @@ fn of_container(pod: &str, container: &ContainerStatus) -> Option<Trouble> {
         Some("CreateContainerConfigError" | "CreateContainerError" | "RunContainerError") => {
             Some(Trouble::new(Reason::ContainerRefused, message))
         }
-        Some(_) | None => {
-            let ended = state
-                .terminated
-                .as_ref()
-                .or_else(|| container.last_state.as_ref()?.terminated.as_ref());
-            ended.filter(|ended| ended.exit_code != 0).map(|ended| of_end(pod, ended))
-        }
+        Some(_) | None => last_failure(container).map(|ended| of_end(pod, ended)),
     }
+}
+
+/// The time and the cause of the last end of a pod's runner, if that was a failure.
+pub(super) fn last_crash(pod: &Pod) -> Option<(Timestamp, Trouble)> {
+    let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
+    let ended = last_failure(containers.iter().find(|container| container.name == "runner")?)?;
+    Some((ended.finished_at.as_ref()?.0, of_end(name_of(&pod.metadata), ended)))
+}
+
+fn last_failure(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
+    let mut states = container.state.iter().chain(&container.last_state);
+    states.find_map(|state| state.terminated.as_ref()).filter(|ended| ended.exit_code != 0)
 }
 
 fn of_end(pod: &str, ended: &ContainerStateTerminated) -> Trouble {

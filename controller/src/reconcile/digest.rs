@@ -34,7 +34,9 @@ pub(super) fn digest(
     now: Timestamp,
 ) -> Status {
     let mut status = match finding {
-        Finding::Seen(run) => Status { cluster_id: before.cluster_id.clone(), ..figures(run) },
+        Finding::Seen(run) | Finding::OutOfMemory { run, .. } => {
+            Status { cluster_id: before.cluster_id.clone(), ..figures(run) }
+        }
         Finding::Claimed(claimed) => {
             // After a loss, the old status describes the lost run.
             let kept = if claimed.lost.is_some() { Status::default() } else { before.clone() };
@@ -63,7 +65,11 @@ pub(super) fn digest(
         if is_suspended { Reason::Suspended } else { Reason::AsExpected },
     );
     let has_ended = matches!(state, State::Complete | State::Failed);
-    summing.flag(ConditionType::Stalled, reason.stalls() && !has_ended && !is_suspended);
+    let is_at_work = matches!(finding, Finding::OutOfMemory { .. });
+    summing.flag(
+        ConditionType::Stalled,
+        reason.stalls() && !has_ended && !is_suspended && !is_at_work,
+    );
     summing.flag(ConditionType::Complete, state == State::Complete);
     summing.flag(ConditionType::Failed, state == State::Failed);
     summing.tell(ConditionType::Finished, Some(has_ended));
@@ -93,6 +99,7 @@ fn state(before: &Status, after: &Status, finding: &Finding<'_>, suspend: bool) 
         Finding::Away { .. } => earlier.unwrap_or(State::Pending),
         _ if suspend => State::Suspended,
         Finding::Seen(_) if has_begun => State::Running,
+        Finding::OutOfMemory { .. } => State::Running,
         Finding::Seen(_) | Finding::Claimed(_) | Finding::Waits { .. } => State::Pending,
     }
 }
@@ -114,6 +121,7 @@ pub(super) fn ending<'a>(finding: &'a Finding<'_>) -> (Reason, &'a str) {
     match finding {
         Finding::Seen(run) if run.suspended => (Reason::Suspended, SUSPENDED),
         Finding::Seen(run) => (reason_of(run), &run.message),
+        Finding::OutOfMemory { message, .. } => (Reason::RunnerOutOfMemory, message),
         Finding::Claimed(claimed) => (Reason::Submitting, &claimed.message),
         Finding::Waits { reason, message }
         | Finding::Away { reason, message }
@@ -130,6 +138,7 @@ pub(super) fn loss<'a>(before: &Status, finding: &'a Finding<'_>) -> Option<&'a 
             (!is_known).then_some(message)
         }
         Finding::Seen(_)
+        | Finding::OutOfMemory { .. }
         | Finding::Waits { .. }
         | Finding::Away { .. }
         | Finding::Refused { .. } => None,

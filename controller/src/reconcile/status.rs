@@ -5,8 +5,9 @@
 use kube::api::ObjectMeta;
 use ringrift_client::ClientError;
 use ringrift_crds::condition::{ConditionType, Reason};
+use ringrift_wire::pool::PoolObstacles;
 use ringrift_wire::problem::{Code, Retry};
-use ringrift_wire::run::RunStatus;
+use ringrift_wire::run::{Phase, RunStatus};
 use tracing::warn;
 
 use super::claim::Claimed;
@@ -27,6 +28,8 @@ pub(super) enum Finding<'a> {
     Claimed(&'a Claimed),
     /// The run as the agents see it.
     Seen(&'a RunStatus),
+    /// The agents count tasks of the run as running, and a runner of its pool ran out of memory a moment ago.
+    OutOfMemory { run: &'a RunStatus, message: String },
     /// The run is not submitted yet; it is tried again.
     Waits { reason: Reason, message: String },
     /// The agents could not be asked; it is tried again.
@@ -35,7 +38,18 @@ pub(super) enum Finding<'a> {
     Refused { reason: Reason, message: String },
 }
 
-impl Finding<'_> {
+impl<'a> Finding<'a> {
+    /// The agents do not see that a runner was killed: they count its tasks as running until their leases end.
+    pub(super) fn from_run(run: &'a RunStatus, pools: &PoolObstacles) -> Self {
+        let is_running = run.phase == Phase::Active && run.running > 0 && !run.suspended;
+        match run.pool.as_ref().and_then(|pool| pools.obstacles.get(pool)) {
+            Some(kill) if is_running && kill.reason == Reason::RunnerOutOfMemory.as_str() => {
+                Self::OutOfMemory { run, message: format!("{}; {}", run.message, kill.message) }
+            }
+            Some(_) | None => Self::Seen(run),
+        }
+    }
+
     /// Converts the error of a stage into a finding.
     pub(super) fn from_error(error: &StageError, lost_runs: LostRuns) -> Self {
         let message = error.to_string();

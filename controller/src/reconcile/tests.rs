@@ -233,6 +233,22 @@ fn progress_is_told_in_figures_and_conditions() {
 }
 
 #[test]
+fn a_runner_out_of_memory_is_named_while_its_tasks_seem_to_run() {
+    let status = |phase, reason: &str| {
+        let pools = serde_json::json!({ "obstacles": { "lab:gpu": { "reason": reason, "message": "of p1" } } });
+        let run = RunStatus { pool: Some("lab:gpu".to_owned()), ..seen(phase) };
+        let finding = Finding::from_run(&run, &serde_json::from_value(pools).unwrap());
+        let summary = told(&Status::default(), &finding, 1).summary;
+        assert!(!is_true(&summary, ConditionType::Stalled), "other runners may still work");
+        format!("{}: {}", summary.reason.unwrap(), summary.message.unwrap())
+    };
+    let named = status(Phase::Active, "RunnerOutOfMemory");
+    assert_eq!(named, "RunnerOutOfMemory: 7 of 9 pairs; of p1");
+    assert_eq!(status(Phase::Active, "PodsUnschedulable"), "ItemsRunning: 7 of 9 pairs");
+    assert_eq!(status(Phase::Succeeded, "RunnerOutOfMemory"), "CandidatePromoted: 7 of 9 pairs");
+}
+
+#[test]
 fn the_condition_has_the_agents_reason_for_which_nothing_runs() {
     let waiting = |waits: Vec<Pending>| {
         let run = RunStatus { running: 0, waits, ..seen(Phase::Active) };

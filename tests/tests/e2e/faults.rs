@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::lab::{Checked, LIMIT, Lab};
+use crate::lab::{Checked, IMAGE, LIMIT, Lab};
 
 /// Tasks of the Jobs that meet a kill or a drain.
 const TASKS: u32 = 1_000;
@@ -98,4 +98,17 @@ pub(crate) fn work_goes_on_without_the_api_server(lab: &Lab, outage: Duration) -
     println!("the status caught up {:.1?} after the API server was back", back.elapsed());
     assert!(restarts()? <= restarts_before, "an outage restarts nothing");
     ends_whole(lab, "outage", tasks)
+}
+
+/// The task fills a file in memory, so it stays the smallest process of its pod, and the kernel kills the runner.
+pub(crate) fn a_runner_out_of_memory_is_named_on_the_job(lab: &Lab) -> Checked<()> {
+    let runners = json!({ "min": 1, "max": 1 });
+    let pool = json!({ "image": IMAGE, "runners": runners, "resources": { "memory": "64Mi" } });
+    lab.apply("RunnerPool", "tight", &pool)?;
+    lab.wait("rrp/tight", LIMIT, |status| status["state"] == "Steady")?;
+    let hog =
+        "import os; os.dup2(os.memfd_create('hog'), 1); os.execv('/bin/cat', ['cat', '/dev/zero'])";
+    lab.job("hog", "tight", &["/usr/bin/python3", "-c", hog], 1)?;
+    lab.trouble("hog", "RunnerOutOfMemory", "raise resources.memory")?;
+    lab.shell("anna delete rrj/hog rrp/tight").map(drop)
 }
