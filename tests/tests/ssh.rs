@@ -121,27 +121,85 @@ async fn until(client: &Client, what: &str, path: &str, is_true: impl Fn(&Value)
     found.await.unwrap()
 }
 
-#[tokio::test]
-async fn machines_without_an_agent_run_tasks_and_games_and_survive_broken_connections() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server, home) = (Server::start(dir.path()), dir.path().join("home"));
+/// Starts an agent without slots, and waits until the machines `box` and `other` offer theirs.
+async fn agent_with_machines(server: &Server, dir: &Path) -> (Cluster, Client) {
     let options =
         ["box --slots 2 --disk-limit 100", "other --slots 2 --disk-limit 100", "stranger"];
     let mut flags = vec!["--ssh-command".to_owned(), server.options.clone()];
     flags.extend(options.iter().flat_map(|host| ["--ssh".to_owned(), (*host).to_owned()]));
     let binaries = Binaries::locate(None).unwrap();
-    let mut cluster = Cluster::start_with(binaries, dir.path(), 1, 0, &flags).unwrap();
+    let cluster = Cluster::start_with(binaries, dir, 1, 0, &flags).unwrap();
     cluster.wait_until_agreed(1, LIMIT).await.unwrap();
     let client = cluster.client().unwrap();
     let offer = |nodes: &Value| nodes["nodes"].as_array().is_some_and(|nodes| nodes.len() == 2);
     until(&client, "two machines offer what they have", "/nodes", offer).await;
+    (cluster, client)
+}
+
+async fn submit(client: &Client, run_id: &str, job: Value) {
+    let run = json!({ "run_id": run_id, "spec": { "job": job } });
+    let _accepted: Value = client.post("/runs", &run).await.unwrap();
+}
+
+async fn end_of(client: &Client, run_id: &str) -> Value {
+    until(client, "the run ends", &format!("/runs/{run_id}"), |run| run["phase"] != "active").await
+}
+
+#[tokio::test]
+async fn tasks_over_ssh_are_held_to_their_memory_and_their_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let (mut cluster, client) = agent_with_machines(&server, dir.path()).await;
+
+    let hog = ["python3", "-c", "import time; taken = b'x' * (400 << 20); time.sleep(600)"];
+    submit(&client, "hog", json!({ "argv": hog, "resources": { "memory_mib": 100 } })).await;
+    submit(&client, "slow", json!({ "argv": ["sleep", "600"], "timeout_seconds": 1 })).await;
+    for (run_id, cause) in [("hog", "MiB of memory"), ("slow", "within 1.0 s")] {
+        let run = end_of(&client, run_id).await;
+        assert!(run["failures"][0]["error"].as_str().unwrap().contains(cause), "{run}");
+    }
+    assert_eq!(cluster.stop().await, Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn a_task_on_a_machine_that_is_cut_off_ends_before_another_machine_begins_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let (mut cluster, client) = agent_with_machines(&server, dir.path()).await;
+
+    // The first program holds a lock for as long as it lives, and the second one fails if the lock is taken. A lost machine
+    // costs no attempt, so that failure would use up the only one.
+    let script =
+        "exec 9>>$DIR/lock; flock -n 9 || exit 1; mkdir $DIR/first && exec sleep 600; true";
+    let env = json!({ "DIR": dir.path() });
+    submit(&client, "once", json!({ "argv": ["sh", "-c", script], "env": env, "max_attempts": 1 }))
+        .await;
+    let runs = || async { Ok(dir.path().join("first").exists().then_some(())) };
+    wait_for("the first attempt runs", LIMIT, runs).await.unwrap();
+    let item: Value = client.get("/work/once%2F0").await.unwrap();
+    let holder = item["claimed_by"].as_str().unwrap();
+    let settings = fs::read_to_string(dir.path().join("client")).unwrap();
+    let unreachable = format!("Host {holder}\nProxyCommand false\n{settings}");
+    fs::write(dir.path().join("client"), unreachable).unwrap();
+    for connection in connections(cluster.agents[0].pid().unwrap()) {
+        kill_process(connection, Signal::KILL).unwrap();
+    }
+    let run = end_of(&client, "once").await;
+    assert_eq!(run["phase"], "succeeded", "{run}");
+    assert_eq!(cluster.stop().await, Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn machines_without_an_agent_run_tasks_and_games_and_survive_broken_connections() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, home) = (Server::start(dir.path()), dir.path().join("home"));
+    let (mut cluster, client) = agent_with_machines(&server, dir.path()).await;
 
     // A task outlives the connection of its machine, and its agent there.
     let begun = dir.path().join("begun");
     let script = "echo $$ >> $DIR/begun; until [ -e $DIR/go ]; do sleep 0.1; done; echo done";
     let job = json!({ "argv": ["sh", "-c", script], "env": { "DIR": dir.path() } });
-    let run = json!({ "run_id": "long", "spec": { "job": job } });
-    let _accepted: Value = client.post("/runs", &run).await.unwrap();
+    submit(&client, "long", job).await;
     let runs = || async { Ok(begun.exists().then_some(())) };
     wait_for("the task runs", LIMIT, runs).await.unwrap();
     let agent = cluster.agents[0].pid().unwrap();
@@ -150,8 +208,7 @@ async fn machines_without_an_agent_run_tasks_and_games_and_survive_broken_connec
     wait_for("there are two agents again", LIMIT, both).await.unwrap();
     kill_and_await("agents on the other machines", || far_agents(&home)).await;
     fs::write(dir.path().join("go"), "").unwrap();
-    let ended = |run: &Value| run["phase"] != "active";
-    let run = until(&client, "the task ends", "/runs/long", ended).await;
+    let run = end_of(&client, "long").await;
     assert_eq!(run["phase"], "succeeded", "{run}");
     assert_eq!(fs::read_to_string(&begun).unwrap().lines().count(), 1, "it began once");
     assert_eq!(client.get_text("/work/long%2F0/logs").await.unwrap(), "done\n");
