@@ -20,7 +20,7 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from nodes import NODES, SLOTS, Agents, children
+from nodes import NODES, SLOTS, Agents, children, wait_for
 
 TURNS = 5
 PROGRAMS = 4_000
@@ -29,6 +29,10 @@ CALLS = 20_000
 SLOW = 300
 # Tasks before each measurement, so that every system has its processes and connections.
 WARM_UP = 100
+# The processes of one busy task. They never wait.
+SPINNERS = 8
+# Longer than SWIM needs to declare a silent node dead.
+BUSY_SECONDS = 10
 
 Figures = Dict[Tuple[str, str], List[float]]
 
@@ -94,6 +98,28 @@ def of_ringrift(figures: Figures, folder: Path) -> None:
 
         figures.setdefault(("calls", "RingRift, lines of JSON"), []).append(rate(CALLS, persistent))
         figures.setdefault(("calls", "RingRift, Python functions"), []).append(rate(CALLS, calls))
+
+
+def of_busy_nodes(figures: Figures, folder: Path) -> None:
+    """The time of a write through HTTP and Raft while all slots spin. Fails if the leader changes or SWIM suspects a node."""
+    with Agents(folder) as agents:
+        client, slots = agents.client, NODES * SLOTS
+        leader = client.status()["leader_id"]
+        spin = "while :; do :; done & " * SPINNERS + "wait"
+        for title, script in (("sleeping tasks", "sleep 600"), ("busy tasks", spin)):
+            run = client.submit(["sh", "-c", script], count=slots)
+            wait_for("all slots are taken", 60, lambda run=run: run.status()["running"] == slots)
+            times: List[float] = []
+            end = time.perf_counter() + BUSY_SECONDS
+            while (begin := time.perf_counter()) < end:
+                run.update(priority=len(times) % 2)
+                times.append((time.perf_counter() - begin) * 1_000)
+                status = client.status()
+                assert (status["leader_id"], status["swim_raft"]["swim"]["alive_count"]) == (leader, NODES), status
+                time.sleep(0.05)
+            run.cancel()
+            figures.setdefault(("busy", f"{title}, half of the writes"), []).append(statistics.median(times))
+            figures.setdefault(("busy", f"{title}, the slowest write"), []).append(max(times))
 
 
 def of_hyperqueue(figures: Figures, folder: Path) -> None:
@@ -209,6 +235,13 @@ Time from a task with a free slot on its node to the end of `/bin/true`, one tas
 
 {table(figures, "start", "milliseconds", 2)}
 
+## Busy nodes
+
+Time of a write while every slot has a task, for {BUSY_SECONDS} s. A busy task has {SPINNERS} processes that never wait, so \
+{NODES * SLOTS * SPINNERS} of them share {SLOTS} processors with the agents. After each write, an agent named the same leader and three living nodes.
+
+{table(figures, "busy", "milliseconds", 0)}
+
 ## Functions
 
 {CALLS:,} calls of a Python function that squares a number. HyperQueue starts Python for each, so it made {SLOW}. \
@@ -235,7 +268,7 @@ def main() -> None:
     figures: Figures = {}
     begin, stolen_before = time.monotonic(), stolen_seconds()
     for turn in range(TURNS):
-        for measure in (of_ringrift, of_hyperqueue, of_ray, of_shell):
+        for measure in (of_ringrift, of_busy_nodes, of_hyperqueue, of_ray, of_shell):
             with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
                 for row, values in process.submit(alone, measure).result().items():
                     figures.setdefault(row, []).extend(values)
