@@ -1,5 +1,6 @@
 //! The clients and settings that all parts of the leading replica share.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -56,9 +57,11 @@ pub(crate) struct Context {
     pub(crate) outage: Outage,
     /// Wakes the loop of the pools when a run was given to one of them.
     pub(crate) pool_has_work: Notify,
-    /// The obstacles of pools that the agents know, replaced by a recent out-of-memory kill where there is one. The loop of the pools
-    /// sends them in each round.
+    /// The obstacles of pools that the agents know. The loop of the pools sends them in each round.
     pub(crate) obstacles: watch::Sender<Arc<PoolObstacles>>,
+    /// A sentence for each pool in which a runner has just run out of memory. It is no obstacle: that would stall each object
+    /// that waits in line.
+    pub(crate) kills: watch::Sender<BTreeMap<String, String>>,
     /// Held while a large object is in memory whole.
     pub(crate) large_object: tokio::sync::Mutex<()>,
 }

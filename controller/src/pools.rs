@@ -97,7 +97,7 @@ impl Keeper<'_> {
         let (Pools { cluster_id, pools: mut loads }, outage) =
             match self.context.agents.put("/pools", &self.obstacles).await {
                 Ok(pools) => {
-                    self.context.obstacles.send_replace(Arc::new(self.obstacles_and_kills()));
+                    self.context.obstacles.send_replace(Arc::new(self.obstacles.clone()));
                     (pools, None)
                 }
                 Err(error) if self.context.outage.is_brief(self.context.clock.monotonic()) => {
@@ -123,6 +123,7 @@ impl Keeper<'_> {
             warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
         }
         let mut pods = self.pods_by_pool();
+        self.context.kills.send_replace(diagnosis::recent_kills(&pods, self.context.clock.wall()));
         let mut memories = std::mem::take(&mut self.memories);
         let mut looks = Vec::new();
         for pool in pools {
@@ -155,17 +156,6 @@ impl Keeper<'_> {
         }
         self.context.metrics.pools_seen(troubles.iter().map(|(_, trouble)| trouble.reason));
         self.obstacles.obstacles = troubles.into_iter().take(OBSTACLES_MAX).map(obstacle).collect();
-    }
-
-    /// The agents are not told of kills. They would take the pool for short of runners, and stall each object that waits in line.
-    fn obstacles_and_kills(&self) -> PoolObstacles {
-        let now = self.context.clock.wall();
-        let kills = self.pods_by_pool().into_iter().filter_map(|(pool, pods)| {
-            diagnosis::recent_kill(&pods, now).map(|kill| obstacle((pool, kill)))
-        });
-        PoolObstacles {
-            obstacles: self.obstacles.obstacles.clone().into_iter().chain(kills).collect(),
-        }
     }
 
     /// The pods that are not being deleted, by the [`full_name`] of their pool.

@@ -229,7 +229,7 @@ async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<
     };
     let finding = match &progress {
         Ok(Progress::Claimed(claimed)) => Finding::Claimed(claimed),
-        Ok(Progress::Applied(run)) => Finding::from_run(run, &obstacles),
+        Ok(Progress::Applied(run)) => Finding::from_run(run, &context.kills.borrow()),
         Err(error) => Finding::from_error(error, lost_runs),
     };
     let is_brief = matches!(

@@ -1,5 +1,6 @@
 //! Finds the one cause for which a pool lacks runners, among the states of its pods and its Deployment.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use k8s_openapi::jiff::Timestamp;
@@ -38,16 +39,22 @@ pub(super) fn diagnose(sight: &Sight, plan: &Plan, now: Timestamp) -> Option<Tro
         .min_by_key(|it| (!it.reason.stalls(), it.reason, it.message.clone()))
 }
 
-/// A runner that ran out of memory a moment ago. The kubelet starts it again at once, so its pool may lack no runner.
-pub(super) fn recent_kill(pods: &[Arc<SeenPod>], now: Timestamp) -> Option<Trouble> {
-    let crashes = pods.iter().filter_map(|pod| pod.crash.as_ref());
-    crashes
+/// A sentence for each pool in which a runner ran out of memory a moment ago. The kubelet starts that runner again at once, so
+/// the pool may lack none.
+pub(super) fn recent_kills(
+    pools: &BTreeMap<String, Vec<Arc<SeenPod>>>,
+    now: Timestamp,
+) -> BTreeMap<String, String> {
+    let of_pod = |pod: &Arc<SeenPod>| {
+        let (at, trouble) = pod.crash.as_ref()?;
         // The clock of its node may be ahead.
-        .filter(|(at, _)| now.duration_since(*at).as_secs().abs() < OUT_OF_MEMORY_SECONDS)
-        .map(|(_, trouble)| trouble)
-        .filter(|trouble| trouble.reason == Reason::RunnerOutOfMemory)
-        .min_by_key(|trouble| &trouble.message)
-        .cloned()
+        let is_recent = now.duration_since(*at).as_secs().abs() < OUT_OF_MEMORY_SECONDS;
+        (is_recent && trouble.reason == Reason::RunnerOutOfMemory).then(|| trouble.message.clone())
+    };
+    pools
+        .iter()
+        .filter_map(|(pool, pods)| Some((pool.clone(), pods.iter().filter_map(of_pod).min()?)))
+        .collect()
 }
 
 /// Kubernetes names a volume that it cannot mount only in events, and not in the status of the pod.

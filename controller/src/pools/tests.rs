@@ -116,11 +116,11 @@ fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_i
         let (sight, now) = (sight(plain(), 1, &[(Some(1), pod)], 1), now.parse().unwrap());
         let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
         assert_eq!(diagnosis::diagnose(&sight, &plan, now), None, "the pool lacks no runner");
-        diagnosis::recent_kill(&sight.pods, now).map(|trouble| trouble.reason)
+        diagnosis::recent_kills(&[("lab:gpu".to_owned(), sight.pods)].into(), now).remove("lab:gpu")
     };
     assert_eq!(
         found("runner", "OOMKilled", "2026-01-01T00:00:59Z"),
-        Some(Reason::RunnerOutOfMemory)
+        Some("the pod p0 ran out of memory; raise resources.memory".to_owned())
     );
     assert_eq!(found("runner", "OOMKilled", "2026-01-01T00:01:00Z"), None);
     assert_eq!(found("runner", "OOMKilled", "2025-12-31T23:00:00Z"), None);

@@ -2,10 +2,11 @@
 //! under its own field manager. It writes only if the digest differs, and only to the version of the object
 //! that was read.
 
+use std::collections::BTreeMap;
+
 use kube::api::ObjectMeta;
 use ringrift_client::ClientError;
 use ringrift_crds::condition::{ConditionType, Reason};
-use ringrift_wire::pool::PoolObstacles;
 use ringrift_wire::problem::{Code, Retry};
 use ringrift_wire::run::{Phase, RunStatus};
 use tracing::warn;
@@ -40,11 +41,15 @@ pub(super) enum Finding<'a> {
 
 impl<'a> Finding<'a> {
     /// The agents do not see that a runner was killed: they count its tasks as running until their leases end.
-    pub(super) fn from_run(run: &'a RunStatus, pools: &PoolObstacles) -> Self {
+    pub(super) fn from_run(run: &'a RunStatus, kills: &BTreeMap<String, String>) -> Self {
         let is_running = run.phase == Phase::Active && run.running > 0 && !run.suspended;
-        match run.pool.as_ref().and_then(|pool| pools.obstacles.get(pool)) {
-            Some(kill) if is_running && kill.reason == Reason::RunnerOutOfMemory.as_str() => {
-                Self::OutOfMemory { run, message: format!("{}; {}", run.message, kill.message) }
+        match run.pool.as_ref().and_then(|pool| kills.get(pool)) {
+            Some(kill) if is_running => {
+                let message = format!(
+                    "{}; in its pool, which may serve other objects too, {kill}",
+                    run.message
+                );
+                Self::OutOfMemory { run, message }
             }
             Some(_) | None => Self::Seen(run),
         }

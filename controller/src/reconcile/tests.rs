@@ -234,18 +234,22 @@ fn progress_is_told_in_figures_and_conditions() {
 
 #[test]
 fn a_runner_out_of_memory_is_named_while_its_tasks_seem_to_run() {
-    let status = |phase, reason: &str| {
-        let pools = serde_json::json!({ "obstacles": { "lab:gpu": { "reason": reason, "message": "of p1" } } });
-        let run = RunStatus { pool: Some("lab:gpu".to_owned()), ..seen(phase) };
-        let finding = Finding::from_run(&run, &serde_json::from_value(pools).unwrap());
-        let summary = told(&Status::default(), &finding, 1).summary;
+    let kills = [("lab:gpu".to_owned(), "p1 was killed".to_owned())].into();
+    let reason = |phase, pool: &str, running| {
+        let run = RunStatus { pool: Some(pool.to_owned()), running, ..seen(phase) };
+        let summary = told(&Status::default(), &Finding::from_run(&run, &kills), 1).summary;
         assert!(!is_true(&summary, ConditionType::Stalled), "other runners may still work");
-        format!("{}: {}", summary.reason.unwrap(), summary.message.unwrap())
+        (summary.reason.unwrap(), summary.message.unwrap())
     };
-    let named = status(Phase::Active, "RunnerOutOfMemory");
-    assert_eq!(named, "RunnerOutOfMemory: 7 of 9 pairs; of p1");
-    assert_eq!(status(Phase::Active, "PodsUnschedulable"), "ItemsRunning: 7 of 9 pairs");
-    assert_eq!(status(Phase::Succeeded, "RunnerOutOfMemory"), "CandidatePromoted: 7 of 9 pairs");
+    let (word, sentence) = reason(Phase::Active, "lab:gpu", 2);
+    assert_eq!(word, "RunnerOutOfMemory");
+    assert!(
+        sentence.starts_with("7 of 9 pairs; ") && sentence.ends_with("p1 was killed"),
+        "{sentence}"
+    );
+    assert_eq!(reason(Phase::Active, "lab:cpu", 2).0, "ItemsRunning");
+    assert_eq!(reason(Phase::Active, "lab:gpu", 0).0, "WaitingForWorkers");
+    assert_eq!(reason(Phase::Succeeded, "lab:gpu", 2).0, "CandidatePromoted");
 }
 
 #[test]

@@ -103,6 +103,7 @@ impl Server {
             outage: Default::default(),
             pool_has_work: Default::default(),
             obstacles: Default::default(),
+            kills: Default::default(),
             large_object: tokio::sync::Mutex::default(),
         };
         Arc::new(Runs::new(Arc::new(context)))
