@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo demo-gauntlet test verify fix e2e e2e-long static chaos bench bench-queue bench-tasks kills gossip systemd bench-docs wheel empty-root crds image tools sim clean-tools help
+.PHONY: demo demo-gauntlet test verify fix e2e e2e-long static chaos bench bench-queue bench-tasks kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -91,9 +91,15 @@ wheel: static ## a Python package with the three static programs inside, in targ
 	@rm -f $(TARGET)/wheel/ringrift-*.whl
 	@clients/python/wheel $(STATIC) $(TARGET)/wheel
 
-empty-root: wheel ## the programs of that package in a root folder without any library
+release: image ## an archive, wheels, the image, the charts, licences and checksums, in target/dist
+	@packaging/release $(STATIC) $(TARGET)/dist
+
+empty-root: release ## install that release as the README says, into a root folder without any library
 	@tests/packages util-linux mount iproute2
-	@tests/empty-root $(TARGET)/wheel/ringrift-*.whl
+	@tests/empty-root $(TARGET)/dist
+
+site: ## the documents as a site, in target/site
+	@packaging/site $(TARGET)/site
 
 bench-docs: ## docs/benchmarks.md and its plots, from the figures of the last bench
 	cargo build --release -p ringrift-bench
@@ -110,7 +116,7 @@ image: static ## target/image/ringrift.tar, without a container engine (with one
 tools: ## what the tests need and this machine lacks; the cache is outside of the repository
 	@tests/packages stockfish containerd runc containernetworking-plugins iproute2 nftables openssl curl prometheus python3
 	@tests/cluster/build-kubernetes >/dev/null
-	@tests/cargo-deny install
+	@tests/cargo-tool cargo-deny --version >/dev/null
 
 clean-tools: ## remove that cache
 	rm -rf "$(CACHE)"

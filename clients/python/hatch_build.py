@@ -1,4 +1,7 @@
-"""Puts the programs of the folder RINGRIFT_PROGRAMS into the wheel, if that variable is set."""
+"""Puts the programs of the folder RINGRIFT_PROGRAMS into the wheel, if that variable is set.
+
+The files of the folder RINGRIFT_LICENSES go with them.
+"""
 
 from __future__ import annotations
 
@@ -24,6 +27,8 @@ class ProgramsHook(BuildHookInterface[Any]):
         build_data["shared_scripts"] = {str(path): path.name for path in paths}
         build_data["tag"] = f"py3-none-{platform_of(paths)}"
         build_data["pure_python"] = False
+        if licenses := os.environ.get("RINGRIFT_LICENSES"):
+            build_data["extra_metadata"] = {str(path): path.name for path in Path(licenses).iterdir()}
 
 
 def platform_of(programs: List[Path]) -> str:

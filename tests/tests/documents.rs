@@ -2,7 +2,8 @@
 //!
 //! The word after the language says where a block runs. Without one it is the first machine; "```sh gpu-2" is the second
 //! machine of a cluster, and those blocks come last. `kubernetes` stands for a cluster, where `e2e.rs` runs them.
-//! `developers` marks `make test`, which runs this test, and `make demo`, which is its last stage.
+//! `developers` marks `make test`, which runs this test, and `make demo`, which is its last stage. `make empty-root` runs the block
+//! that is marked `release`.
 //!
 //! Needs root, for namespaces.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test says what failed by failing")]
@@ -26,6 +27,10 @@ const DOCUMENTS: &[&str] = &[
     "docs/http.md",
     "docs/events.md",
     "clients/python/README.md",
+    "docs/from/fishtest.md",
+    "docs/from/hyperqueue.md",
+    "docs/from/ray.md",
+    "docs/from/slurm.md",
     "docs/operations.md",
     "docs/security.md",
     "docs/migration.md",
@@ -97,7 +102,7 @@ fn in_order() -> Vec<Block> {
     for block in all {
         match block.place.as_str() {
             "" => first.push(block),
-            "kubernetes" | "developers" => {}
+            "kubernetes" | "developers" | "release" => {}
             "gpu-1" => last.push(block),
             // A third machine joins like the second one.
             "gpu-2" => {
