@@ -187,10 +187,14 @@ def of_shell(figures: Figures, _folder: Path) -> None:
 
 def of_node(figures: Figures, example: str) -> None:
     """The time on a node alone, by `agent/worker/examples/programs.rs`."""
-    said = subprocess.run([example, str(PROGRAMS), "1"], check=True, capture_output=True, encoding="utf-8").stdout
-    assert said.startswith(f"{PROGRAMS} of {PROGRAMS} "), said
-    for title, micros in zip(("half of the tasks", "99 % of the tasks"), re.findall(r"(\d+) µs", said)):
-        figures.setdefault(("start", title), []).append(int(micros) / 1_000)
+    with tempfile.TemporaryDirectory(prefix="bench") as folder:
+        clock = f"{folder}/now"
+        subprocess.run(["cc", "-static", "-O2", "-o", clock, Path(__file__).with_name("now.c")], check=True)
+        for until, program in (("until a static program runs", [clock]), ("until `/bin/true` has ended", [])):
+            said = subprocess.run([example, str(PROGRAMS), "1", *program], check=True, capture_output=True, encoding="utf-8").stdout
+            assert said.startswith(f"{PROGRAMS} of {PROGRAMS} "), said
+            for title, micros in zip(("half of the tasks", "99 % of the tasks"), re.findall(r"(\d+) µs", said)):
+                figures.setdefault(("start", f"{until}, {title}"), []).append(int(micros) / 1_000)
 
 
 def table(figures: Figures, part: str, unit: str, digits: int) -> str:
@@ -231,7 +235,7 @@ Processor time of agents and leashes for each of these tasks, without the progra
 
 {table(figures, "processor", "milliseconds", 2)}
 
-Time from a task with a free slot on its node to the end of `/bin/true`, one task at a time and without the queue. The program runs sooner than that:
+Time from a task with a free slot on its node, one task at a time and without the queue. The static program reads the clock when it starts:
 
 {table(figures, "start", "milliseconds", 2)}
 

@@ -1,8 +1,11 @@
 //! The price of running a program on a node, without a queue: runs `/bin/true` again and again.
 //!
 //! ```text
-//! programs 2000 2        2,000 of them, two at a time
+//! programs 2000 2          2,000 of them, two at a time
+//! programs 2000 1 ./now    runs `./now` instead, which prints the nanoseconds since the machine's start
 //! ```
+//!
+//! The first measures the time until the end of each program, and the second the time until it runs.
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -22,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 async fn main() -> ExitCode {
     let mut numbers = std::env::args().skip(1).map_while(|word| word.parse().ok());
     let (count, at_once) = (numbers.next().unwrap_or(2_000), numbers.next().unwrap_or(1));
-    match measure(count, at_once).await {
+    match measure(count, at_once, std::env::args().nth(3).as_deref()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let _nobody_listens = writeln!(io::stderr(), "programs: {error}");
@@ -31,13 +34,13 @@ async fn main() -> ExitCode {
     }
 }
 
-async fn measure(count: u32, at_once: u32) -> io::Result<()> {
+async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()> {
     let root = std::env::temp_dir().join(format!("ringrift-programs-{}", std::process::id()));
     std::fs::create_dir(&root)?;
     let (trash, leashes) = (Trash::open(root.join("trash"))?, Leashes::new(None, 0));
     let attempt = |number: u32| Attempt {
         leashes: leashes.clone(),
-        argv: vec!["/bin/true".to_owned()],
+        argv: vec![clock.unwrap_or("/bin/true").to_owned()],
         env: inherited_environment(),
         cwd: Some("/".to_owned()),
         directory: root.join(number.to_string()),
@@ -58,9 +61,15 @@ async fn measure(count: u32, at_once: u32) -> io::Result<()> {
     let first = since_boot();
     let times = stream::iter(0..count).map(|number| async move {
         let never = Deadline::new(watch::channel(Duration::MAX).1, Duration::ZERO);
-        let begun = since_boot();
-        let finished = run(&attempt(number), never, std::future::pending()).await;
-        (finished.ending == Ending::Exited { code: 0 }).then(|| since_boot().saturating_sub(begun))
+        let (begun, attempt) = (since_boot(), attempt(number));
+        let finished = run(&attempt, never, std::future::pending()).await;
+        let until = match clock {
+            Some(_) => Duration::from_nanos(
+                std::fs::read_to_string(&attempt.log).ok()?.trim().parse().ok()?,
+            ),
+            None => since_boot(),
+        };
+        until.checked_sub(begun).filter(|_| finished.ending == Ending::Exited { code: 0 })
     });
     let at_once = usize::try_from(at_once).unwrap_or(1).max(1);
     let times: Vec<Option<Duration>> = times.buffer_unordered(at_once).collect().await;
@@ -72,8 +81,9 @@ async fn measure(count: u32, at_once: u32) -> io::Result<()> {
     let slowest_of = |percent| times.get(good * percent / 100).copied().unwrap_or_default();
     writeln!(
         io::stdout(),
-        "{good} of {count} succeeded; {rate:.0} a second; from the item to the end of its program: median {} µs, 99 % \
+        "{good} of {count} succeeded; {rate:.0} a second; from the item to the {} of its program: median {} µs, 99 % \
          within {} µs",
+        if clock.is_some() { "start" } else { "end" },
         slowest_of(50).as_micros(),
         slowest_of(99).as_micros()
     )
