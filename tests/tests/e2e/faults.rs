@@ -109,6 +109,6 @@ pub(crate) fn a_runner_out_of_memory_is_named_on_the_job(lab: &Lab) -> Checked<(
     let hog =
         "import os; os.dup2(os.memfd_create('hog'), 1); os.execv('/bin/cat', ['cat', '/dev/zero'])";
     lab.job("hog", "tight", &["/usr/bin/python3", "-c", hog], 1)?;
-    lab.trouble("hog", "RunnerOutOfMemory", "raise resources.memory")?;
+    lab.trouble("hog", "RunnerOutOfMemory", "1 running; in its pool")?;
     lab.shell("anna delete rrj/hog rrp/tight").map(drop)
 }
