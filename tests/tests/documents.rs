@@ -66,8 +66,9 @@ fn with_commands(folder: &Path, found: &mut Vec<PathBuf>) {
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         if path.is_dir() && !name.starts_with('.') && name != "target" {
             with_commands(&path, found);
-        } else if name.ends_with(".md") && fs::read_to_string(&path).unwrap().contains("```sh") {
-            found.push(path);
+        } else if name.ends_with(".md") {
+            let text = fs::read_to_string(&path).unwrap();
+            found.extend((text.contains("```sh") || text.contains("```python")).then_some(path));
         }
     }
 }
