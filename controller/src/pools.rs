@@ -6,6 +6,7 @@
 mod deployment;
 mod diagnosis;
 mod plan;
+mod preparation;
 mod seen;
 #[cfg(test)]
 mod tests;
@@ -125,7 +126,7 @@ impl Keeper<'_> {
         let mut pods = self.pods_by_pool();
         self.context.kills.send_replace(diagnosis::recent_kills(&pods, self.context.clock.wall()));
         let mut memories = std::mem::take(&mut self.memories);
-        let mut looks = Vec::new();
+        let mut sights = Vec::new();
         for pool in pools {
             let name = full_name(&pool);
             let object =
@@ -134,19 +135,13 @@ impl Keeper<'_> {
             let memory = memory.unwrap_or_else(|| Memory::new(self.context.clock.monotonic()));
             let (load, pods) =
                 (loads.remove(&name).unwrap_or_default(), pods.remove(&name).unwrap_or_default());
-            looks.push(look(
-                self.context,
-                Sight {
-                    deployment: self.deployments.get(&object),
-                    pool,
-                    pods,
-                    load,
-                    outage: outage.clone(),
-                },
-                memory,
-                &cluster_id,
-            ));
+            let deployment = self.deployments.get(&object);
+            sights.push((Sight { deployment, pool, pods, load, outage: outage.clone() }, memory));
         }
+        read_events(self.context, &mut sights).await;
+        let looks = sights
+            .into_iter()
+            .map(|(sight, memory)| look(self.context, sight, memory, &cluster_id));
         let looked: Vec<_> =
             futures::stream::iter(looks).buffer_unordered(POOLS_AT_ONCE_MAX).collect().await;
         let mut troubles = missing(loads);
@@ -215,6 +210,35 @@ fn missing(loads: BTreeMap<String, PoolLoad>) -> Vec<(String, Trouble)> {
         .collect()
 }
 
+/// Whether less than a [`CALM_PERIOD`] has passed since a time.
+fn is_recent(time: Duration, now: Duration) -> bool {
+    now.saturating_sub(time) < CALM_PERIOD
+}
+
+/// Reads the events of one pod that starts slowly. The pools take turns. If the list fails, the pool keeps its last cause.
+async fn read_events(context: &Context, sights: &mut [(Sight, Memory)]) {
+    let (now, wall) = (context.clock.monotonic(), context.clock.wall());
+    let due = sights.iter_mut().filter_map(|(sight, Memory { preparation, .. })| {
+        let pod = preparation.suspect(sight, wall)?;
+        preparation.asked.is_none_or(|at| !is_recent(at, now)).then_some((
+            &*sight,
+            pod,
+            preparation,
+        ))
+    });
+    let Some((sight, pod, preparation)) = due.min_by_key(|(_, _, preparation)| preparation.asked)
+    else {
+        return;
+    };
+    preparation.asked = Some(now);
+    match preparation::list_events(&context.kube, pod).await {
+        Ok(events) => preparation.learn(sight, pod, &events),
+        Err(error) => {
+            warn!(pool = full_name(&sight.pool), %error, "cannot list the events of a pod that starts slowly")
+        }
+    }
+}
+
 /// Scales one pool and writes its status. Returns its trouble.
 async fn look(
     context: &Context,
@@ -224,23 +248,21 @@ async fn look(
 ) -> (RunnerPool, Memory, Option<Trouble>) {
     let now = context.clock.monotonic();
     let plan = plan::plan(&sight, &mut memory, now);
-    let (pool, is_calm) =
-        (&sight.pool, |since: &Duration| now.saturating_sub(*since) < CALM_PERIOD);
+    let pool = &sight.pool;
     let pools = server::beside::<RunnerPool>(&context.kube, &pool.metadata);
     // The first status claims the pool for this installation.
     let is_ours = pool.status.as_ref().is_some_and(|status| status.summary.controller.is_some());
-    if is_ours && !memory.refusal.as_ref().is_some_and(|(at, _)| is_calm(at)) {
+    if is_ours && !memory.refusal.as_ref().is_some_and(|(at, _)| is_recent(*at, now)) {
         let applied = scale(context, &sight, &plan, &mut memory, cluster_id).await;
         memory.refusal = applied.err().map(|trouble| (now, trouble));
     }
-    let mut trouble = memory
-        .refusal
-        .as_ref()
-        .map(|(_, it)| it.clone())
-        .or_else(|| diagnosis::diagnose(&sight, &plan, context.clock.wall()));
+    let mut trouble =
+        memory.refusal.as_ref().map(|(_, it)| it.clone()).or_else(|| {
+            diagnosis::diagnose(&sight, &plan, &memory.preparation, context.clock.wall())
+        });
     if let Some(trouble) = trouble.as_mut().filter(|trouble| trouble.reason == Reason::KueueWaiting)
     {
-        if !memory.of_kueue.as_ref().is_some_and(|(at, _)| is_calm(at)) {
+        if !memory.of_kueue.as_ref().is_some_and(|(at, _)| is_recent(*at, now)) {
             memory.of_kueue =
                 diagnosis::ask_kueue(&context.kube, &sight).await.map(|words| (now, words));
         }
@@ -252,7 +274,7 @@ async fn look(
     let written = if plan.is_forsaken {
         server::delete(&pools, &pool.metadata).await
     } else if is_news(&before.summary, &after.summary)
-        || before != after && !is_calm(&memory.written)
+        || before != after && !is_recent(memory.written, now)
     {
         memory.written = now;
         context.metrics.status_written("runnerpool");
@@ -322,7 +344,7 @@ async fn base(
     };
     let now = context.clock.monotonic();
     let is_fresh = |(at, base): &&(Duration, PodTemplate)| {
-        name == name_of(&base.metadata) && now.saturating_sub(*at) < CALM_PERIOD
+        name == name_of(&base.metadata) && is_recent(*at, now)
     };
     if let Some((_, base)) = memory.base.as_ref().filter(is_fresh) {
         return Ok(base.template.clone());

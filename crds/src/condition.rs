@@ -202,6 +202,8 @@ words! {
         RunnerCannotStart,
         /// The container of a runner was killed for the memory that it used.
         RunnerOutOfMemory,
+        /// A node cannot prepare a volume, a device or the network of a pod, and keeps trying.
+        PodsUnprepared,
         /// No node has room for a pod.
         PodsUnschedulable,
         /// A quota, the pod security of the namespace or a policy refuses the pods.

@@ -14,7 +14,7 @@ use ringrift_wire::pool::audience;
 use serde_json::{Value, json};
 
 use super::full_name;
-use super::trouble::Trouble;
+use super::trouble::{CONTAINER, Trouble};
 use crate::server::name_of;
 
 /// The label of Deployments and pods, with the name of their pool.
@@ -107,7 +107,7 @@ pub(super) fn build(
     // A PodTemplate must name an image, and the pool decides about that.
     let mut base = base.unwrap_or_default();
     let containers = base.spec.iter_mut().flat_map(|spec| &mut spec.containers);
-    for container in containers.filter(|container| container.name == "runner") {
+    for container in containers.filter(|container| container.name == CONTAINER) {
         (container.image, container.command, container.args) = (None, None, None);
         (container.image_pull_policy, container.termination_message_policy) = (None, None);
     }
@@ -167,7 +167,7 @@ fn pod(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Value {
             "volumeMounts": [{ "name": "ringrift-bin", "mountPath": "/ringrift/bin" }],
         }],
         "containers": [{
-            "name": "runner",
+            "name": CONTAINER,
             "image": spec.image,
             "imagePullPolicy": spec.image_pull_policy,
             "command": command(pool, runner),

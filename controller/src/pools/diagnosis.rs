@@ -8,6 +8,7 @@ use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use ringrift_crds::condition::Reason;
 
 use super::plan::{Plan, Sight};
+use super::preparation::Preparation;
 use super::seen::SeenPod;
 use super::trouble::Trouble;
 use crate::server::{in_time, name_of, namespace_of};
@@ -20,7 +21,12 @@ const START_MINUTES_MAX: i64 = 15;
 const OUT_OF_MEMORY_SECONDS: i64 = 60;
 
 /// A cause that needs a person comes before one that may pass. `None` if the pods are there, or just starting.
-pub(super) fn diagnose(sight: &Sight, plan: &Plan, now: Timestamp) -> Option<Trouble> {
+pub(super) fn diagnose(
+    sight: &Sight,
+    plan: &Plan,
+    preparation: &Preparation,
+    now: Timestamp,
+) -> Option<Trouble> {
     if sight.pool.spec.suspend || sight.pool.spec.runners.max == 0 {
         return Some(Trouble::new(
             Reason::PoolSuspended,
@@ -34,7 +40,9 @@ pub(super) fn diagnose(sight: &Sight, plan: &Plan, now: Timestamp) -> Option<Tro
     let waiting = sight.pods.iter().filter(|pod| sight.held_by(pod).is_none());
     // The order of the pods changes from look to look, and the sentence must not.
     waiting
-        .filter_map(|pod| pod.trouble.clone().or_else(|| stuck(pod, now)))
+        .filter_map(|pod| {
+            pod.trouble.clone().or_else(|| stuck(pod, now)).or_else(|| preparation.trouble_of(pod))
+        })
         .chain(refused)
         .min_by_key(|it| (!it.reason.stalls(), it.reason, it.message.clone()))
 }
@@ -57,7 +65,7 @@ pub(super) fn recent_kills(
         .collect()
 }
 
-/// Kubernetes names a volume that it cannot mount only in events, and not in the status of the pod.
+/// The trouble of a pod that has been starting for so long that a person must look at it.
 fn stuck(pod: &SeenPod, now: Timestamp) -> Option<Trouble> {
     let (name, since) = (name_of(&pod.metadata), pod.starting_since?);
     let message = format!(

@@ -3,6 +3,7 @@
 use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;
 
+use super::preparation::Preparation;
 use super::*;
 
 fn sight(spec: Value, replicas: u32, pods: &[(Option<u64>, Value)], slots: u64) -> Sight {
@@ -72,8 +73,13 @@ fn each_failure_of_a_pod_is_one_word_and_a_sentence() {
         let pods: Vec<_> = pods.iter().map(|pod| (None, pod.clone())).collect();
         let sight = sight(plain(), 2, &pods, 2);
         let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
-        diagnosis::diagnose(&sight, &plan, "2026-01-01T00:20:00Z".parse().unwrap())
-            .map(|trouble| format!("{}: {}", trouble.reason, trouble.message))
+        diagnosis::diagnose(
+            &sight,
+            &plan,
+            &Preparation::default(),
+            "2026-01-01T00:20:00Z".parse().unwrap(),
+        )
+        .map(|trouble| format!("{}: {}", trouble.reason, trouble.message))
     };
     for (pod, expected) in [
         (waiting("ImagePullBackOff"), "ImagePullFailed: the kubelet's words"),
@@ -103,6 +109,67 @@ fn each_failure_of_a_pod_is_one_word_and_a_sentence() {
     );
 }
 
+/// A pod that its node has taken at a second of 2026.
+fn starting(uid: &str, second: u8) -> (Option<u64>, Value) {
+    let status = json!({ "phase": "Pending", "startTime": format!("2026-01-01T00:00:0{second}Z") });
+    (None, json!({ "metadata": { "uid": uid }, "status": status }))
+}
+
+/// One event a second, each with its number as its sentence.
+fn events(reasons: &[&str]) -> Vec<k8s_openapi::api::events::v1::Event> {
+    let event = |(second, reason)| {
+        let metadata = json!({ "creationTimestamp": format!("2026-01-01T00:00:0{second}Z") });
+        serde_json::from_value(
+            json!({ "metadata": metadata, "reason": reason, "note": format!("event {second}") }),
+        )
+        .unwrap()
+    };
+    reasons.iter().enumerate().map(event).collect()
+}
+
+#[test]
+fn the_events_of_slow_pods_are_read_until_each_is_prepared() {
+    let sight = sight(plain(), 3, &[starting("a", 5), starting("b", 0), (None, json!({}))], 3);
+    let suspect = |preparation: &Preparation, now: &str| {
+        preparation.suspect(&sight, now.parse().unwrap()).map(|pod| name_of(&pod.metadata))
+    };
+    let mut preparation = Preparation::default();
+    assert_eq!(suspect(&preparation, "2026-01-01T00:00:09Z"), None);
+    assert_eq!(suspect(&preparation, "2026-01-01T00:00:10Z"), Some("p1"));
+    preparation.learn(&sight, &sight.pods[1], &events(&["FailedMount"]));
+    assert_eq!(suspect(&preparation, "2026-01-01T00:01:00Z"), Some("p1"));
+    preparation.learn(&sight, &sight.pods[1], &events(&["FailedMount", "Pulling"]));
+    assert_eq!(suspect(&preparation, "2026-01-01T00:01:00Z"), Some("p0"));
+    preparation.learn(&sight, &sight.pods[0], &events(&["Pulled"]));
+    assert_eq!(suspect(&preparation, "2026-01-01T00:01:00Z"), None);
+}
+
+#[test]
+fn a_volume_that_cannot_be_mounted_is_named_and_stalls_its_pool_only_after_fifteen_minutes() {
+    let found = |preparation: &Preparation, sight: &Sight, now: &str| {
+        let plan = plan::plan(sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
+        diagnosis::diagnose(sight, &plan, preparation, now.parse().unwrap())
+    };
+    let [first, replaced] = ["a", "b"].map(|uid| sight(plain(), 1, &[starting(uid, 0)], 1));
+    let (mut preparation, soon) = (Preparation::default(), "2026-01-01T00:00:20Z");
+    preparation.learn(&first, &first.pods[0], &events(&["Scheduled"]));
+    assert_eq!(found(&preparation, &first, soon), None);
+    preparation.learn(
+        &first,
+        &first.pods[0],
+        &events(&["Scheduled", "FailedAttachVolume", "FailedMount"]),
+    );
+    assert_eq!(
+        found(&preparation, &first, soon),
+        Some(Trouble::new(Reason::PodsUnprepared, "event 2"))
+    );
+    assert!(!Reason::PodsUnprepared.stalls());
+    assert!(found(&preparation, &first, "2026-01-01T00:15:00Z").unwrap().reason.stalls());
+    assert_eq!(found(&preparation, &replaced, soon), None);
+    preparation.learn(&first, &first.pods[0], &events(&["FailedMount", "Pulling"]));
+    assert_eq!(found(&preparation, &first, soon), None);
+}
+
 #[test]
 fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_its_pool() {
     let found = |name: &str, reason: &str, now: &str| {
@@ -115,7 +182,11 @@ fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_i
         let pod = json!({ "status": { "containerStatuses": [container] } });
         let (sight, now) = (sight(plain(), 1, &[(Some(1), pod)], 1), now.parse().unwrap());
         let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
-        assert_eq!(diagnosis::diagnose(&sight, &plan, now), None, "the pool lacks no runner");
+        assert_eq!(
+            diagnosis::diagnose(&sight, &plan, &Preparation::default(), now),
+            None,
+            "the pool lacks no runner"
+        );
         diagnosis::recent_kills(&[("lab:gpu".to_owned(), sight.pods)].into(), now).remove("lab:gpu")
     };
     assert_eq!(

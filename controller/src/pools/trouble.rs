@@ -12,6 +12,8 @@ use crate::summary::cut;
 pub(super) const MESSAGE_BYTES_MAX: usize = 700;
 /// The beginning of the scheduling gates of Kueue.
 const KUEUE_GATE: &str = "kueue.x-k8s.io/";
+/// The name of the container in which the tasks run.
+pub(super) const CONTAINER: &str = "runner";
 
 /// A cause in one word and one sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,7 +83,7 @@ fn of_container(pod: &str, container: &ContainerStatus) -> Option<Trouble> {
 /// The time and the cause of the last end of a pod's runner, if that was a failure.
 pub(super) fn last_crash(pod: &Pod) -> Option<(Timestamp, Trouble)> {
     let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
-    let ended = last_failure(containers.iter().find(|container| container.name == "runner")?)?;
+    let ended = last_failure(containers.iter().find(|container| container.name == CONTAINER)?)?;
     Some((ended.finished_at.as_ref()?.0, of_end(name_of(&pod.metadata), ended)))
 }
 

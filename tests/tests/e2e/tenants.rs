@@ -15,6 +15,15 @@ pub(crate) fn the_rules_of_a_namespace_hold_and_are_named(lab: &Lab) -> Checked<
     job("secret", json!({}), json!([{ "name": "KEY", "valueFrom": from }]))?;
     lab.trouble("secret", "ContainerRefused", "wandb")?;
 
+    let mount = json!({ "name": "runner", "image": "unused", "volumeMounts": [{ "name": "book", "mountPath": "/book" }] });
+    let pod = json!({ "containers": [mount], "volumes": [{ "name": "book", "configMap": { "name": "openings" } }] });
+    let template = json!({ "apiVersion": "v1", "kind": "PodTemplate", "metadata": { "name": "book" }, "template": { "spec": pod } });
+    lab.shell(&format!("echo '{template}' | kubectl create --namespace lab --filename -"))?;
+    lab.apply("RunnerPool", "book", &json!({ "image": IMAGE, "podTemplateName": "book" }))?;
+    lab.job("book", "book", &["/bin/true"], 1)?;
+    lab.trouble("book", "PodsUnprepared", "openings")?;
+    lab.shell("anna create configmap openings")?;
+
     lab.apply("RunnerPool", "root", &json!({ "image": IMAGE, "runAsUser": 0 }))?;
     lab.job("root", "root", &["/bin/true"], 1)?;
     lab.trouble("root", "PodsRefused", "PodSecurity")?;
@@ -37,6 +46,7 @@ pub(crate) fn the_rules_of_a_namespace_hold_and_are_named(lab: &Lab) -> Checked<
 
     lab.shell("anna create secret generic wandb --from-literal key=1")?;
     lab.complete("rrj/secret")?;
+    lab.complete("rrj/book")?;
 
     lab.shell("kubectl create quota small --namespace lab --hard requests.cpu=200m")?;
     job("large", json!({ "cpu": "900m" }), json!([]))?;
