@@ -56,7 +56,7 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 	@tests/packages util-linux mount e2fsprogs iproute2 nftables
 	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-chaos
 	@$(RELEASE)/ringrift-chaos $(CHAOS)
-	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 4500 --switches 10)
+	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
 
 bench: bench-queue bench-tasks kills ## all three of these
 

@@ -67,16 +67,20 @@ pub(crate) struct Switches {
     pub(crate) longest_pause_ms: u64,
     /// The operations a second in that round.
     pub(crate) calm_rate: u64,
+    /// The operations a second during the faults. This counts the times without a leader too.
+    pub(crate) troubled_rate: u64,
 }
 
 impl Switches {
-    pub(crate) fn of(rounds: u32, history: &[Call], calm: &Range<Micros>) -> Self {
-        let (answers, longest_pause_ms) = answers_and_gap(history, calm);
-        Self {
-            rounds,
-            longest_pause_ms,
-            calm_rate: answers * 1_000_000 / (calm.end - calm.start).max(1),
-        }
+    /// The faults begin at the end of `calm`, and the last of them is mended at `healed`.
+    pub(crate) fn of(rounds: u32, history: &[Call], calm: &Range<Micros>, healed: Micros) -> Self {
+        let rate_and_gap = |time: &Range<Micros>| {
+            let (answers, gap) = answers_and_gap(history, time);
+            (answers * 1_000_000 / (time.end - time.start).max(1), gap)
+        };
+        let (calm_rate, longest_pause_ms) = rate_and_gap(calm);
+        let (troubled_rate, _) = rate_and_gap(&(calm.end..healed));
+        Self { rounds, longest_pause_ms, calm_rate, troubled_rate }
     }
 }
 
@@ -213,11 +217,12 @@ pub(crate) fn sentences(report: &Report) -> String {
          one leader and all voters for everyone after {} ms",
         report.longest_without_answer_ms, report.agreed_ms
     );
-    if let Some(Switches { rounds, longest_pause_ms, calm_rate }) = &report.switches {
+    if let Some(Switches { rounds, longest_pause_ms, calm_rate, troubled_rate }) = &report.switches
+    {
         let _ = writeln!(
             text,
-            "{rounds} rounds from phase 1 to 5 and back during the faults; in a round without a fault, at {calm_rate} \
-             operations a second, the longest pause was {longest_pause_ms} ms"
+            "{rounds} rounds from phase 1 to 5 and back during the faults, at {troubled_rate} operations a second; \
+             in a round without a fault, at {calm_rate} a second, the longest pause was {longest_pause_ms} ms"
         );
     }
     let state = report

@@ -81,7 +81,7 @@ pub(crate) async fn inside(args: Args, seed: u64) -> Result<bool, Failure> {
     history.extend(recorder.take());
     report.faults(deeds);
     report.history(&history, healed);
-    report.switches = (switches > 0).then(|| Switches::of(switches, &history, &calm));
+    report.switches = (switches > 0).then(|| Switches::of(switches, &history, &calm, healed));
     report.verdict = checker::check(&history);
     agents.end().await;
     conclude(&report, &history, &dir, say)?;
