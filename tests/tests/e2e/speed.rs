@@ -113,7 +113,8 @@ fn starts(lab: &Lab) -> Checked<()> {
     let mut milliseconds = Vec::new();
     for name in (0..STARTS).map(|number| format!("start-{number}")) {
         lab.job(&name, "fast", &NOW, 1)?;
-        lab.shell(&format!("anna wait --for condition=Complete rrj/{name}"))?;
+        // The pause delays kubectl. Its start would compete with the Job for the processors of this machine.
+        lab.shell(&format!("sleep 0.5; anna wait --for condition=Complete rrj/{name}"))?;
         let result: Value = serde_json::from_str(
             &lab.shell(&format!("kubectl ringrift -n lab results job/{name} --format jsonl"))?,
         )?;
