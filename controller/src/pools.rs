@@ -19,6 +19,7 @@ use std::time::Duration;
 use deployment::LABEL;
 use futures::StreamExt as _;
 use k8s_openapi::api::core::v1::{PodTemplate, PodTemplateSpec};
+use k8s_openapi::api::events::v1::Event;
 use kube::api::{Api, Patch, PatchParams};
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{ObjectRef, Store};
@@ -28,6 +29,7 @@ use ringrift_crds::condition::Reason;
 use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacle, PoolObstacles, Pools};
 use seen::{DELETION_COST, SeenDeployment, SeenPod};
 use serde_json::json;
+use tokio::task::JoinSet;
 use tracing::{debug, info, warn};
 use trouble::{MESSAGE_BYTES_MAX, Trouble};
 
@@ -58,6 +60,8 @@ struct Keeper<'a> {
     obstacles: PoolObstacles,
     /// The cluster that got the keys, and when.
     keys_told: Option<(String, Duration)>,
+    /// At most one list of events, with the [`full_name`] of its pool and its pod.
+    listing: JoinSet<(String, SeenPod, Result<Vec<Event>, ServerError>)>,
 }
 
 /// Keeps all pools of this installation. Returns only if a watch ends.
@@ -66,8 +70,9 @@ pub(crate) async fn keep(context: &Context) {
     let (pools, of_pools) = server::watch(server::within(kube, namespace), None);
     let (deployments, of_deployments) = server::watch(server::within(kube, namespace), Some(LABEL));
     let (pods, of_pods) = server::watch(server::within(kube, namespace), Some(LABEL));
-    let (memories, obstacles, keys_told) = Default::default();
-    let keeper = Keeper { context, pools, deployments, pods, memories, obstacles, keys_told };
+    let (memories, obstacles, keys_told, listing) = Default::default();
+    let keeper =
+        Keeper { context, pools, deployments, pods, memories, obstacles, keys_told, listing };
     tokio::select! {
         () = server::follow(of_pools) => {}
         () = server::follow(of_deployments) => {}
@@ -138,7 +143,7 @@ impl Keeper<'_> {
             let deployment = self.deployments.get(&object);
             sights.push((Sight { deployment, pool, pods, load, outage: outage.clone() }, memory));
         }
-        read_events(self.context, &mut sights).await;
+        self.read_events(&mut sights);
         let looks = sights
             .into_iter()
             .map(|(sight, memory)| look(self.context, sight, memory, &cluster_id));
@@ -151,6 +156,41 @@ impl Keeper<'_> {
         }
         self.context.metrics.pools_seen(troubles.iter().map(|(_, trouble)| trouble.reason));
         self.obstacles.obstacles = troubles.into_iter().take(OBSTACLES_MAX).map(obstacle).collect();
+    }
+
+    /// Takes in a list of events that has come, and begins the next. The pools take turns, and the round waits for no list.
+    fn read_events(&mut self, sights: &mut [(Sight, Memory)]) {
+        if let Some(Ok((pool, pod, listed))) = self.listing.try_join_next() {
+            match (listed, sights.iter_mut().find(|(sight, _)| full_name(&sight.pool) == pool)) {
+                (Ok(events), Some((sight, memory))) => {
+                    memory.preparation.learn(sight, &pod, &events)
+                }
+                (Ok(_), None) => {}
+                (Err(error), _) => {
+                    warn!(pool, %error, "cannot list the events of a pod that starts slowly")
+                }
+            }
+        }
+        let (now, wall) = (self.context.clock.monotonic(), self.context.clock.wall());
+        let due = sights.iter_mut().filter_map(|(sight, Memory { preparation, .. })| {
+            let pod = preparation.suspect(sight, wall)?;
+            preparation.asked.is_none_or(|at| !is_recent(at, now)).then_some((
+                &sight.pool,
+                pod,
+                preparation,
+            ))
+        });
+        if self.listing.is_empty()
+            && let Some((pool, pod, preparation)) =
+                due.min_by_key(|(_, _, preparation)| preparation.asked)
+        {
+            preparation.asked = Some(now);
+            let (kube, pool, pod) = (self.context.kube.clone(), full_name(pool), pod.clone());
+            self.listing.spawn(async move {
+                let listed = preparation::list_events(&kube, &pod).await;
+                (pool, pod, listed)
+            });
+        }
     }
 
     /// The pods that are not being deleted, by the [`full_name`] of their pool.
@@ -213,30 +253,6 @@ fn missing(loads: BTreeMap<String, PoolLoad>) -> Vec<(String, Trouble)> {
 /// Whether less than a [`CALM_PERIOD`] has passed since a time.
 fn is_recent(time: Duration, now: Duration) -> bool {
     now.saturating_sub(time) < CALM_PERIOD
-}
-
-/// Reads the events of one pod that starts slowly. The pools take turns. If the list fails, the pool keeps its last cause.
-async fn read_events(context: &Context, sights: &mut [(Sight, Memory)]) {
-    let (now, wall) = (context.clock.monotonic(), context.clock.wall());
-    let due = sights.iter_mut().filter_map(|(sight, Memory { preparation, .. })| {
-        let pod = preparation.suspect(sight, wall)?;
-        preparation.asked.is_none_or(|at| !is_recent(at, now)).then_some((
-            &*sight,
-            pod,
-            preparation,
-        ))
-    });
-    let Some((sight, pod, preparation)) = due.min_by_key(|(_, _, preparation)| preparation.asked)
-    else {
-        return;
-    };
-    preparation.asked = Some(now);
-    match preparation::list_events(&context.kube, pod).await {
-        Ok(events) => preparation.learn(sight, pod, &events),
-        Err(error) => {
-            warn!(pool = full_name(&sight.pool), %error, "cannot list the events of a pod that starts slowly")
-        }
-    }
 }
 
 /// Scales one pool and writes its status. Returns its trouble.

@@ -40,9 +40,7 @@ pub(super) fn diagnose(
     let waiting = sight.pods.iter().filter(|pod| sight.held_by(pod).is_none());
     // The order of the pods changes from look to look, and the sentence must not.
     waiting
-        .filter_map(|pod| {
-            pod.trouble.clone().or_else(|| stuck(pod, now)).or_else(|| preparation.trouble_of(pod))
-        })
+        .filter_map(|pod| pod.trouble.clone().or_else(|| of_start(pod, preparation, now)))
         .chain(refused)
         .min_by_key(|it| (!it.reason.stalls(), it.reason, it.message.clone()))
 }
@@ -65,14 +63,16 @@ pub(super) fn recent_kills(
         .collect()
 }
 
-/// The trouble of a pod that has been starting for so long that a person must look at it.
-fn stuck(pod: &SeenPod, now: Timestamp) -> Option<Trouble> {
-    let (name, since) = (name_of(&pod.metadata), pod.starting_since?);
-    let message = format!(
+/// The trouble of a pod that is starting. It stalls the pool only when the start takes so long that a person must look.
+fn of_start(pod: &SeenPod, preparation: &Preparation, now: Timestamp) -> Option<Trouble> {
+    let (name, known) = (name_of(&pod.metadata), preparation.trouble_of(pod));
+    if now.duration_since(pod.starting_since?).as_mins() < START_MINUTES_MAX {
+        return known;
+    }
+    let unknown = format!(
         "the pod {name} has not started within {START_MINUTES_MAX} minutes; `kubectl describe pod {name}` says why"
     );
-    (now.duration_since(since).as_mins() >= START_MINUTES_MAX)
-        .then(|| Trouble::new(Reason::RunnerCannotStart, message))
+    Some(Trouble::new(Reason::RunnerCannotStart, known.map_or(unknown, |known| known.message)))
 }
 
 /// Kueue's own words for the oldest pod that it holds back. They stand on a Workload, where no user looks.

@@ -1,6 +1,6 @@
 //! Finds out why a node cannot prepare the volumes, the devices or the network of a pod. Only the events of the pod say so.
 //!
-//! The API server scans all events of a namespace for each list. So the controller reads those of one pod in a round.
+//! The API server scans all events of a namespace for each list. So the controller reads those of one pod at a time.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -65,8 +65,11 @@ impl Preparation {
         } else if let Some(newest) =
             among(&FAILED).max_by_key(|it| (&it.metadata.creation_timestamp, &it.note))
         {
-            let cause =
-                Trouble::new(Reason::PodsUnprepared, newest.note.as_deref().unwrap_or_default());
+            let (name, note) = (name_of(&pod.metadata), newest.note.as_deref().unwrap_or_default());
+            let cause = Trouble::new(
+                Reason::PodsUnprepared,
+                format!("the pod {name} cannot start: {note}"),
+            );
             self.failed = Some((uid(pod).to_owned(), cause));
         }
     }

@@ -116,7 +116,7 @@ fn starting(uid: &str, second: u8) -> (Option<u64>, Value) {
 }
 
 /// One event a second, each with its number as its sentence.
-fn events(reasons: &[&str]) -> Vec<k8s_openapi::api::events::v1::Event> {
+fn events(reasons: &[&str]) -> Vec<Event> {
     let event = |(second, reason)| {
         let metadata = json!({ "creationTimestamp": format!("2026-01-01T00:00:0{second}Z") });
         serde_json::from_value(
@@ -161,10 +161,13 @@ fn a_volume_that_cannot_be_mounted_is_named_and_stalls_its_pool_only_after_fifte
     );
     assert_eq!(
         found(&preparation, &first, soon),
-        Some(Trouble::new(Reason::PodsUnprepared, "event 2"))
+        Some(Trouble::new(Reason::PodsUnprepared, "the pod p0 cannot start: event 2"))
     );
     assert!(!Reason::PodsUnprepared.stalls());
-    assert!(found(&preparation, &first, "2026-01-01T00:15:00Z").unwrap().reason.stalls());
+    assert_eq!(
+        found(&preparation, &first, "2026-01-01T00:15:00Z"),
+        Some(Trouble::new(Reason::RunnerCannotStart, "the pod p0 cannot start: event 2"))
+    );
     assert_eq!(found(&preparation, &replaced, soon), None);
     preparation.learn(&first, &first.pods[0], &events(&["FailedMount", "Pulling"]));
     assert_eq!(found(&preparation, &first, soon), None);
