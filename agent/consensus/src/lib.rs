@@ -331,6 +331,13 @@ impl Consensus {
         self.inner.proposer.next_moment()
     }
 
+    /// The earliest time on the wall clock at which replicated time can reach `moment`. It differs from `moment`
+    /// while replicated time catches up after a stop.
+    #[must_use]
+    pub fn on_wall_clock(&self, moment: Moment) -> Moment {
+        self.inner.proposer.on_wall_clock(moment)
+    }
+
     /// Writes a snapshot now and drops the log before it.
     ///
     /// # Errors

@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::entry::{Encoded, Proposal};
 use crate::machine::{Raft, Shared, position_of};
-use crate::stamp::{Jump, Jumps, Stamper};
+use crate::stamp::{Jump, Jumps, Stamper, on_wall_clock};
 use crate::type_config::{LeaderId, Replies, TypeConfig};
 use crate::wire::ENTRY_BYTES_MAX;
 use crate::{Committed, ProposeError};
@@ -219,6 +219,11 @@ impl Proposer {
     /// The moment that a batch proposed now would carry.
     pub(super) fn next_moment(&self) -> Moment {
         self.stamps.next()
+    }
+
+    /// See [`on_wall_clock`].
+    pub(super) fn on_wall_clock(&self, moment: Moment) -> Moment {
+        on_wall_clock(moment, self.stamps.next(), self.stamps.clock.wall())
     }
 
     pub(super) async fn propose(&self, commands: Vec<Command>) -> Result<Committed, ProposeError> {

@@ -79,6 +79,15 @@ fn steer(last: Moment, elapsed: Span, wall: Moment) -> Moment {
     }
 }
 
+/// Returns the earliest time on the wall clock at which replicated time, which is `now`, can reach `moment`.
+///
+/// Example: after a stop of 60 hours, `now` is 60 hours behind `wall`. It gains a tenth while it catches up,
+/// so a moment 22 hours after `now` may come 20 hours after `wall`.
+pub(super) fn on_wall_clock(moment: Moment, now: Moment, wall: Moment) -> Moment {
+    let Span(left) = moment.since(now);
+    moment.max(wall.after(Span(left - left.div_ceil(STEERING_DIVISOR + 1))))
+}
+
 /// Largest time between two looks at the wall clock that can show a jump. Over a longer time, a clock that
 /// is adjusted slowly moves as far as a jump.
 const LOOKS_APART_MAX: Duration = Duration::from_secs(60);
@@ -161,6 +170,16 @@ mod tests {
     #[test]
     fn a_wall_clock_far_ahead_is_approached_by_a_tenth() {
         assert_eq!(steer(LAST, Span(100), Moment(9_000_000)), Moment(1_000_110));
+    }
+
+    #[test]
+    fn a_moment_comes_on_the_wall_clock_when_steering_reaches_it() {
+        let moment = LAST.after(Span(1_100));
+        assert_eq!(on_wall_clock(moment, LAST, Moment(9_000_000)), Moment(9_001_000));
+        assert_eq!(steer(LAST, Span(1_000), Moment(9_001_000)), moment);
+        for wall in [Moment(5), LAST, LAST.after(Span(100))] {
+            assert_eq!(on_wall_clock(moment, LAST, wall), moment);
+        }
     }
 
     #[test]

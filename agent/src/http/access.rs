@@ -2,7 +2,7 @@
 
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
-use ringrift_core::access::{AccessChange, Principal, Role};
+use ringrift_core::access::{AccessChange, AccessToken, Principal, Role};
 use ringrift_core::command::Command;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
@@ -32,10 +32,15 @@ async fn change(doors: &Doors, change: AccessChange) -> Result<(), Failure> {
     responses((status = 200, body = Tokens), (status = "default", body = Problem))
 )]
 pub(crate) async fn tokens(State(doors): State<Doors>) -> Answer<Tokens> {
-    let now = doors.requests.replica()?.next_moment();
-    let tokens =
-        doors.requests.view(|it| it.access().tokens(now).map(convert::access::token).collect());
-    Ok(Json(Tokens { tokens: tokens.await? }))
+    let replica = doors.requests.replica()?;
+    let now = replica.next_moment();
+    let valid: Vec<_> =
+        doors.requests.view(|it| it.access().tokens(now).cloned().collect()).await?;
+    let status = |token: AccessToken| {
+        let expires = token.expires.map(|end| replica.on_wall_clock(end));
+        convert::access::token(&AccessToken { expires, ..token })
+    };
+    Ok(Json(Tokens { tokens: valid.into_iter().map(status).collect() }))
 }
 
 /// Makes a token. Only this reply shows it.
@@ -110,22 +115,24 @@ pub(crate) async fn check_token(
     responses((status = 200, body = AuthorityStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn authority(State(doors): State<Doors>) -> Answer<AuthorityStatus> {
-    let now = doors.requests.replica()?.next_moment();
+    let replica = doors.requests.replica()?;
+    let now = replica.next_moment();
     let seen = doors.requests.view(|machine| {
         let valid =
             machine.access().identities().values().filter(|identity| now < identity.expires);
-        let identities = valid.map(|identity| IdentityStatus {
-            node_id: identity.node.to_string(),
-            expires_at: convert::unix_seconds(identity.expires),
-            revoked: identity.is_revoked,
-        });
         (
-            identities.collect::<Vec<_>>(),
+            valid.cloned().collect::<Vec<_>>(),
             machine.access().generations(now),
             machine.access().is_rotating(now),
         )
     });
-    let (mut identities, generations, rotating) = seen.await?;
+    let (valid, generations, rotating) = seen.await?;
+    let identities = valid.iter().map(|identity| IdentityStatus {
+        node_id: identity.node.to_string(),
+        expires_at: convert::unix_seconds(replica.on_wall_clock(identity.expires)),
+        revoked: identity.is_revoked,
+    });
+    let mut identities: Vec<_> = identities.collect();
     identities.sort_by(|one, other| one.node_id.cmp(&other.node_id));
     Ok(Json(AuthorityStatus {
         certificates: doors.port.guard.trust().authorities_pem(),
@@ -213,11 +220,12 @@ fn key_of(text: &str) -> Result<NodePublicKey, Failure> {
 
 /// The certificate ends with the identity in the log, so the log remembers a revoked key for as long as it could be used.
 fn certify(doors: &Doors, key: &NodePublicKey) -> Answer<IssuedCertificate> {
-    let expires = doors
-        .requests
-        .replica()?
-        .read(|it| Some(it.access().identities().get(&digest_of_key(key))?.expires));
+    let replica = doors.requests.replica()?;
+    let expires =
+        replica.read(|it| Some(it.access().identities().get(&digest_of_key(key))?.expires));
     let expires = expires.ok_or_else(|| Failure::internal("the identity is not in the log"))?;
+    // TLS reads the wall clock.
+    let expires = replica.on_wall_clock(expires);
     let signed =
         doors.port.guard.trust().certify_node(key, std::time::Duration::from_millis(expires.0));
     let (certificate, pin) = signed.map_err(|error| Failure::internal(error.to_string()))?;

@@ -261,7 +261,8 @@ fn runner(doors: &Doors, token: &str) -> Result<Principal, Failure> {
     })?;
     let (keys, ours) =
         replica.read(|it| (it.access().pod_keys().to_owned(), audience(it.cluster_id(), "")));
-    let now = Duration::from_millis(replica.next_moment().0);
+    // Kubernetes dates its tokens by the wall clock, and replicated time may be days behind that.
+    let now = Duration::from_millis(doors.requests.clock.wall().0);
     let PodToken { namespace, pod, audience } =
         PodToken::check(token, &keys, now).map_err(|it| refuse(it.to_string()))?;
     let node = audience

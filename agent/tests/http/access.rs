@@ -13,7 +13,7 @@ use ringrift_trust::pin::Pin;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::harness::{Reply, Running, launch, send, start, until};
+use super::harness::{Reply, Running, launch, send, start, start_after_a_weekend, until};
 
 pub(super) const SECRET: &str = "--token a-secret-of-these-tests";
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
@@ -277,6 +277,26 @@ async fn a_node_renews_its_certificate_in_place_when_the_end_is_near() {
     assert_eq!(read()["key"], file["key"]);
     node.until_healthy().await;
     node.stop().await;
+    a.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_joins_a_cluster_that_was_stopped_for_longer_than_a_certificate_lasts() {
+    let a = start_after_a_weekend(&format!("--node-id a --slots 0 {SECRET}")).await;
+    let hours_until = |it: &Value| {
+        (it["expires_at"].as_f64().unwrap() - Clock::start().wall().0 as f64 / 1e3) / 3_600.0
+    };
+    let invite = token(&a, json!({ "role": "join" })).await;
+    let node = start(&format!("--slots 0 --join {} --join-token {invite}", a.address)).await;
+    let file = std::fs::read(node.stop().await.path().join("identity")).unwrap();
+    // Replicated time catches up by a tenth, so the log's 24 hours may pass in 21.8.
+    for (ending, hours) in [
+        (&serde_json::from_slice::<Value>(&file).unwrap()["issued"], 21.7..21.82),
+        (&a.get("/ca").await.ok()["identities"][0], 21.7..21.82),
+        (&a.get("/tokens").await.ok()["tokens"][0], 0.8..0.91),
+    ] {
+        assert!(hours.contains(&hours_until(ending)), "{} hours: {ending}", hours_until(ending));
+    }
     a.stop().await;
 }
 

@@ -1,6 +1,7 @@
 //! Agents in this process, each with its own directory and ports, and a plain HTTP caller.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use clap::Parser as _;
@@ -86,6 +87,26 @@ pub(crate) async fn launch_set(
     directory: TempDir,
     set: impl FnOnce(&mut Config),
 ) -> Running {
+    launch_with(flags, directory, set, Clock::start()).await
+}
+
+/// Starts an agent whose replicated time is 60 hours behind the wall clock, as after a weekend without power.
+pub(crate) async fn start_after_a_weekend(flags: &str) -> Running {
+    let now = Clock::start().wall().0;
+    let wall = Box::leak(Box::new(AtomicU64::new(now - 60 * 3_600_000)));
+    let agent = launch_with(flags, TempDir::new().unwrap(), |_| {}, Clock::simulated(wall)).await;
+    agent.until_healthy().await;
+    agent.put("/queues/friday", &serde_json::json!({})).await.ok();
+    wall.store(now, Ordering::Relaxed);
+    agent
+}
+
+async fn launch_with(
+    flags: &str,
+    directory: TempDir,
+    set: impl FnOnce(&mut Config),
+    clock: Clock,
+) -> Running {
     let path = directory.path().display().to_string();
     let mut line = format!("ringrift-agent --data-dir {path} {flags}");
     for (flag, free) in [("--listen", "127.0.0.1:0"), ("--swim-port", "0"), ("--raft-port", "0")] {
@@ -101,7 +122,7 @@ pub(crate) async fn launch_set(
     let token = args.token.clone();
     let mut config = Config::from_args(args).unwrap();
     set(&mut config);
-    let agent = Agent::start(config, Clock::start()).await.unwrap();
+    let agent = Agent::start(config, clock).await.unwrap();
     let (address, node_id) = (agent.http_address().to_string(), agent.node_id().to_string());
     let stop = CancellationToken::new();
     let shutdown = stop.clone().cancelled_owned();

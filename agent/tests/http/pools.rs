@@ -3,6 +3,7 @@
 use clap::Parser as _;
 use reqwest::Method;
 use ringrift_agent::runner::{self, RunnerArgs};
+use ringrift_system::clock::Clock;
 use ringrift_trust::{Secrets, Trust};
 use ringrift_wire::pool::audience;
 use serde_json::{Value, json};
@@ -10,7 +11,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_util::sync::CancellationToken;
 
-use super::harness::{Running, launch_set, send, start, until};
+use super::harness::{Running, launch_set, send, start, start_after_a_weekend, until};
 use crate::issuer::Issuer;
 
 const SECRET: &str = "a-secret-of-these-tests";
@@ -83,6 +84,25 @@ async fn a_runner_runs_its_pool_shows_output_and_gives_back_what_it_holds() {
         (&theirs["done"], &theirs["waits"][0]["about"]),
         (&json!(0), &json!("ImagePullFailed"))
     );
+    agent.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_token_of_a_pod_expires_while_the_cluster_is_stopped() {
+    let agent = start_after_a_weekend(&format!("--slots 0 --token {SECRET}")).await;
+    let issuer = Issuer::new();
+    agent.put("/pools/keys", &issuer.keys()).await.ok();
+    let cluster = agent.get("/pools").await.ok()["cluster_id"].as_str().unwrap().to_owned();
+    let now = Clock::start().wall().0 / 1_000;
+    for (exp, status) in [(now + 3_600, 200), (now - 3_600, 401)] {
+        let place = json!({ "namespace": "lab", "pod": { "name": "pod-1" } });
+        let claims =
+            json!({ "aud": [audience(&cluster, "gpu")], "exp": exp, "kubernetes.io": place });
+        let request =
+            agent.bare_request(Method::POST, "/work/claim").bearer_auth(issuer.sign(&claims));
+        let claim = json!({ "node_id": NODE, "capabilities": ["pool lab:gpu"] });
+        assert_eq!(send(request.json(&claim)).await.status, status);
+    }
     agent.stop().await;
 }
 
