@@ -47,7 +47,11 @@ pub(super) fn time_to_live(
     } else {
         control.ttl_seconds_after_failed
     };
-    let age = Duration::try_from(now.duration_since(status.completion_time.as_ref()?.0))
-        .unwrap_or_default();
+    // `completionTime` is the time of the agents, which is behind after a stop of all of them.
+    // The condition `Finished` has the time at which the controller saw the end.
+    let ended = status.completion_time.as_ref()?.0;
+    let ended = condition(&status.summary, ConditionType::Finished)
+        .map_or(ended, |finished| finished.last_transition_time.0.max(ended));
+    let age = Duration::try_from(now.duration_since(ended)).unwrap_or_default();
     Some(Duration::from_secs(seconds?.try_into().ok()?).saturating_sub(age))
 }

@@ -7,6 +7,7 @@ mod looks;
 use clap::Parser as _;
 use k8s_openapi::jiff::Timestamp;
 use ringrift_crds::condition::{ConditionType, Reason};
+use ringrift_crds::control::Control;
 use ringrift_crds::resources::Amount;
 use ringrift_crds::{Gauntlet, Job, Status, Tournament};
 use ringrift_wire::pair::Limit;
@@ -288,6 +289,17 @@ fn the_condition_of_a_run_with_a_full_queue_says_so() {
     let run = RunStatus { running: 0, queue_full: true, ..seen(Phase::Active) };
     let status = told(&Status::default(), &Finding::Seen(&run), 1);
     assert_eq!(condition(&status, ConditionType::Finished).1, "QueueFull");
+}
+
+#[test]
+fn the_time_to_live_is_whole_when_the_time_of_the_agents_is_behind() {
+    let control: Control = serde_saphyr::from_str("ttlSecondsAfterSucceeded: 3600").unwrap();
+    // The agents were stopped for 60 hours, so they date the end of a new run that much earlier.
+    let now = 1_700_000_100 + 60 * 3_600;
+    let status = told(&Status::default(), &Finding::Seen(&seen(Phase::Succeeded)), now);
+    let later = Timestamp::from_second(now + 600).unwrap();
+    let left = deadline::time_to_live(&control, &status, true, later);
+    assert_eq!(left.map(|left| left.as_secs()), Some(3_000));
 }
 
 #[test]
