@@ -24,6 +24,9 @@ use crate::convert::unix_seconds;
 const FILE_NAME: &str = "identity";
 /// A certificate is renewed when it has less than a third of its day left. So the leader may be away for eight hours.
 const RENEW_SECONDS_LEFT: f64 = 8.0 * 3_600.0;
+/// The log keeps an identity for a day. A certificate with more time left comes from a leader whose
+/// clock was ahead, and waiting for its end would lose the identity. Clocks may differ by six hours.
+const PLAUSIBLE_SECONDS_LEFT: f64 = 30.0 * 3_600.0;
 const CALL_PATIENCE: Duration = Duration::from_secs(10);
 /// Tries to get the first certificate, and the pause between them: a minute, for agents that start together.
 const TRIES_MAX: u32 = 30;
@@ -177,7 +180,7 @@ impl OwnIdentity {
 
 /// A certificate is also renewed when the cluster's secret changes, since its authority will go.
 fn is_due(issued: &IssuedCertificate, keys: &KeysInForce, now: f64) -> bool {
-    issued.expires_at - now < RENEW_SECONDS_LEFT
+    !(RENEW_SECONDS_LEFT..=PLAUSIBLE_SECONDS_LEFT).contains(&(issued.expires_at - now))
         || keys.authorities.first() != Some(&issued.authority)
 }
 
@@ -185,4 +188,28 @@ fn may_pass(error: &ClientError) -> bool {
     error
         .problem()
         .is_none_or(|problem| problem.status != 401 && problem.code.retry() != Retry::Never)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_is_renewed_near_its_end_and_when_it_would_outlive_its_identity() {
+        let keys = KeysInForce {
+            log_index: 1,
+            generations: Vec::new(),
+            gossip_keys: Vec::new(),
+            authorities: vec!["first".into()],
+            revoked: Vec::new(),
+        };
+        for (hours_left, expected) in [(7.0, true), (9.0, false), (25.0, false), (31.0, true)] {
+            let issued = IssuedCertificate {
+                certificate: String::new(),
+                authority: "first".into(),
+                expires_at: hours_left * 3_600.0,
+            };
+            assert_eq!(is_due(&issued, &keys, 0.0), expected, "{hours_left} hours left");
+        }
+    }
 }

@@ -218,7 +218,8 @@ fn key_of(text: &str) -> Result<NodePublicKey, Failure> {
         .ok_or_else(|| Failure::invalid("public_key", "must be 130 hexadecimal digits"))
 }
 
-/// The certificate ends with the identity in the log, so the log remembers a revoked key for as long as it could be used.
+/// If the leader's wall clock is right, the certificate ends no later than the identity in the log.
+/// So the log remembers a revoked key for as long as it could be used.
 fn certify(doors: &Doors, key: &NodePublicKey) -> Answer<IssuedCertificate> {
     let replica = doors.requests.replica()?;
     let expires =

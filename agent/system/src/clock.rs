@@ -58,7 +58,7 @@ impl Clock {
         }
     }
 
-    /// Wall-clock time; may jump. Only a leader's stamp, logins and people's displays use it.
+    /// Wall-clock time; may jump. Only a leader's stamp, the ends of credentials and people's displays use it.
     #[must_use]
     #[expect(
         clippy::disallowed_methods,
