@@ -19,17 +19,16 @@ use std::time::Duration;
 use deployment::LABEL;
 use futures::StreamExt as _;
 use k8s_openapi::api::core::v1::{PodTemplate, PodTemplateSpec};
-use k8s_openapi::api::events::v1::Event;
 use kube::api::{Api, Patch, PatchParams};
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{ObjectRef, Store};
 use plan::{Memory, Plan, Sight, Write};
+use preparation::Preparations;
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
 use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacle, PoolObstacles, Pools};
 use seen::{DELETION_COST, SeenDeployment, SeenPod};
 use serde_json::json;
-use tokio::task::JoinSet;
 use tracing::{debug, info, warn};
 use trouble::{MESSAGE_BYTES_MAX, Trouble};
 
@@ -54,14 +53,13 @@ struct Keeper<'a> {
     context: &'a Context,
     pools: Store<DeserializeGuard<RunnerPool>>,
     deployments: Store<SeenDeployment>,
-    pods: Store<SeenPod>,
+    pods: &'a Store<SeenPod>,
+    preparations: &'a Preparations,
     /// By the uids of the pools.
     memories: BTreeMap<String, Memory>,
     obstacles: PoolObstacles,
     /// The cluster that got the keys, and when.
     keys_told: Option<(String, Duration)>,
-    /// At most one list of events, with the [`full_name`] of its pool and its pod.
-    listing: JoinSet<(String, SeenPod, Result<Vec<Event>, ServerError>)>,
 }
 
 /// Keeps all pools of this installation. Returns only if a watch ends.
@@ -70,13 +68,15 @@ pub(crate) async fn keep(context: &Context) {
     let (pools, of_pools) = server::watch(server::within(kube, namespace), None);
     let (deployments, of_deployments) = server::watch(server::within(kube, namespace), Some(LABEL));
     let (pods, of_pods) = server::watch(server::within(kube, namespace), Some(LABEL));
-    let (memories, obstacles, keys_told, listing) = Default::default();
+    let (preparations, memories, obstacles, keys_told) = Default::default();
+    let (pods, preparations) = (&pods, &preparations);
     let keeper =
-        Keeper { context, pools, deployments, pods, memories, obstacles, keys_told, listing };
+        Keeper { context, pools, deployments, pods, preparations, memories, obstacles, keys_told };
     tokio::select! {
         () = server::follow(of_pools) => {}
         () = server::follow(of_deployments) => {}
         () = server::follow(of_pods) => {}
+        () = preparations.follow(server::within(kube, namespace), pods) => {}
         () = keeper.run() => {}
     }
 }
@@ -128,6 +128,7 @@ impl Keeper<'_> {
         {
             warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
         }
+        self.preparations.keep_only(&self.pods.state());
         let mut pods = self.pods_by_pool();
         self.context.kills.send_replace(diagnosis::recent_kills(&pods, self.context.clock.wall()));
         let mut memories = std::mem::take(&mut self.memories);
@@ -143,10 +144,9 @@ impl Keeper<'_> {
             let deployment = self.deployments.get(&object);
             sights.push((Sight { deployment, pool, pods, load, outage: outage.clone() }, memory));
         }
-        self.read_events(&mut sights);
-        let looks = sights
-            .into_iter()
-            .map(|(sight, memory)| look(self.context, sight, memory, &cluster_id));
+        let looks = sights.into_iter().map(|(sight, memory)| {
+            look(self.context, sight, memory, self.preparations, &cluster_id)
+        });
         let looked: Vec<_> =
             futures::stream::iter(looks).buffer_unordered(POOLS_AT_ONCE_MAX).collect().await;
         let mut troubles = missing(loads);
@@ -156,41 +156,6 @@ impl Keeper<'_> {
         }
         self.context.metrics.pools_seen(troubles.iter().map(|(_, trouble)| trouble.reason));
         self.obstacles.obstacles = troubles.into_iter().take(OBSTACLES_MAX).map(obstacle).collect();
-    }
-
-    /// Takes in a list of events that has come, and begins the next. The pools take turns, and the round waits for no list.
-    fn read_events(&mut self, sights: &mut [(Sight, Memory)]) {
-        if let Some(Ok((pool, pod, listed))) = self.listing.try_join_next() {
-            match (listed, sights.iter_mut().find(|(sight, _)| full_name(&sight.pool) == pool)) {
-                (Ok(events), Some((sight, memory))) => {
-                    memory.preparation.learn(sight, &pod, &events)
-                }
-                (Ok(_), None) => {}
-                (Err(error), _) => {
-                    warn!(pool, %error, "cannot list the events of a pod that starts slowly")
-                }
-            }
-        }
-        let (now, wall) = (self.context.clock.monotonic(), self.context.clock.wall());
-        let due = sights.iter_mut().filter_map(|(sight, Memory { preparation, .. })| {
-            let pod = preparation.suspect(sight, wall)?;
-            preparation.asked.is_none_or(|at| !is_recent(at, now)).then_some((
-                &sight.pool,
-                pod,
-                preparation,
-            ))
-        });
-        if self.listing.is_empty()
-            && let Some((pool, pod, preparation)) =
-                due.min_by_key(|(_, _, preparation)| preparation.asked)
-        {
-            preparation.asked = Some(now);
-            let (kube, pool, pod) = (self.context.kube.clone(), full_name(pool), pod.clone());
-            self.listing.spawn(async move {
-                let listed = preparation::list_events(&kube, &pod).await;
-                (pool, pod, listed)
-            });
-        }
     }
 
     /// The pods that are not being deleted, by the [`full_name`] of their pool.
@@ -260,6 +225,7 @@ async fn look(
     context: &Context,
     sight: Sight,
     mut memory: Memory,
+    preparations: &Preparations,
     cluster_id: &str,
 ) -> (RunnerPool, Memory, Option<Trouble>) {
     let now = context.clock.monotonic();
@@ -272,10 +238,11 @@ async fn look(
         let applied = scale(context, &sight, &plan, &mut memory, cluster_id).await;
         memory.refusal = applied.err().map(|trouble| (now, trouble));
     }
-    let mut trouble =
-        memory.refusal.as_ref().map(|(_, it)| it.clone()).or_else(|| {
-            diagnosis::diagnose(&sight, &plan, &memory.preparation, context.clock.wall())
-        });
+    let mut trouble = memory
+        .refusal
+        .as_ref()
+        .map(|(_, it)| it.clone())
+        .or_else(|| diagnosis::diagnose(&sight, &plan, preparations, context.clock.wall()));
     if let Some(trouble) = trouble.as_mut().filter(|trouble| trouble.reason == Reason::KueueWaiting)
     {
         if !memory.of_kueue.as_ref().is_some_and(|(at, _)| is_recent(*at, now)) {

@@ -127,10 +127,7 @@ pub(crate) fn watch<K: Stored>(
     label: Option<&str>,
 ) -> (Store<K>, impl Stream<Item = Result<K, watcher::Error>> + Send + use<K>) {
     let (store, writer) = reflector::store();
-    let config = watcher::Config {
-        label_selector: label.map(str::to_owned),
-        ..watcher::Config::default().page_size(PAGE_OBJECTS).timeout(WATCH_SECONDS)
-    };
+    let config = watcher::Config { label_selector: label.map(str::to_owned), ..watch_config() };
     let lighten = |object: &mut K| {
         let metadata = object.meta_mut();
         (metadata.managed_fields, metadata.annotations, metadata.owner_references) =
@@ -145,7 +142,19 @@ pub(crate) fn watch<K: Stored>(
     )
 }
 
-/// Drives a stream of [`watch`].
+/// The objects with these fields, and then each one that changes. No copy is kept.
+pub(crate) fn changes<K: Stored>(
+    api: Api<K>,
+    fields: &str,
+) -> impl Stream<Item = Result<K, watcher::Error>> + Send + use<K> {
+    watcher(api, watch_config().fields(fields)).default_backoff().applied_objects()
+}
+
+fn watch_config() -> watcher::Config {
+    watcher::Config::default().page_size(PAGE_OBJECTS).timeout(WATCH_SECONDS)
+}
+
+/// Drives a stream of [`watch`] or of [`changes`].
 pub(crate) async fn follow<K: Stored>(changes: impl Stream<Item = Result<K, watcher::Error>>) {
     let errors = changes.filter_map(async |change| change.err());
     errors.for_each(async |error| warn!(kind = %K::kind(&()), %error, "watch interrupted")).await;

@@ -40,8 +40,8 @@ rules:
   - apiGroups: [kueue.x-k8s.io]
     resources: [workloads]
     verbs: [list]
-  # List is for a pod that cannot mount a volume: only its events say so.
+  # List and watch are for a pod that cannot mount a volume: only its events say so.
   - apiGroups: [events.k8s.io]
     resources: [events]
-    verbs: [list, create, patch]
+    verbs: [list, watch, create, patch]
 {{- end }}

@@ -8,13 +8,15 @@ use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use ringrift_crds::condition::Reason;
 
 use super::plan::{Plan, Sight};
-use super::preparation::Preparation;
+use super::preparation::Preparations;
 use super::seen::SeenPod;
 use super::trouble::Trouble;
 use crate::server::{in_time, name_of, namespace_of};
 
 /// The label by which a Workload of Kueue names its pod.
 const KUEUE_POD: &str = "kueue.x-k8s.io/job-uid";
+/// A failed preparation is reported when its pod has been starting for this long. The first try to mount a volume often fails.
+const SLOW_START_SECONDS: i64 = 10;
 /// A pod may take so long to start. An image with CUDA has 10 GB, and takes several minutes.
 const START_MINUTES_MAX: i64 = 15;
 /// Statuses report a runner that ran out of memory for this long. Each of 1,000 active objects has a turn meanwhile.
@@ -24,7 +26,7 @@ const OUT_OF_MEMORY_SECONDS: i64 = 60;
 pub(super) fn diagnose(
     sight: &Sight,
     plan: &Plan,
-    preparation: &Preparation,
+    preparations: &Preparations,
     now: Timestamp,
 ) -> Option<Trouble> {
     if sight.pool.spec.suspend || sight.pool.spec.runners.max == 0 {
@@ -40,7 +42,7 @@ pub(super) fn diagnose(
     let waiting = sight.pods.iter().filter(|pod| sight.held_by(pod).is_none());
     // The order of the pods changes from look to look, and the sentence must not.
     waiting
-        .filter_map(|pod| pod.trouble.clone().or_else(|| of_start(pod, preparation, now)))
+        .filter_map(|pod| pod.trouble.clone().or_else(|| of_start(pod, preparations, now)))
         .chain(refused)
         .min_by_key(|it| (!it.reason.stalls(), it.reason, it.message.clone()))
 }
@@ -64,10 +66,11 @@ pub(super) fn recent_kills(
 }
 
 /// The trouble of a pod that is starting. It stalls the pool only when the start takes so long that a person must look.
-fn of_start(pod: &SeenPod, preparation: &Preparation, now: Timestamp) -> Option<Trouble> {
-    let (name, known) = (name_of(&pod.metadata), preparation.trouble_of(pod));
-    if now.duration_since(pod.starting_since?).as_mins() < START_MINUTES_MAX {
-        return known;
+fn of_start(pod: &SeenPod, preparations: &Preparations, now: Timestamp) -> Option<Trouble> {
+    let (name, known) = (name_of(&pod.metadata), preparations.trouble_of(pod));
+    let starting = now.duration_since(pod.starting_since?);
+    if starting.as_mins() < START_MINUTES_MAX {
+        return known.filter(|_| starting.as_secs() >= SLOW_START_SECONDS);
     }
     let unknown = format!(
         "the pod {name} has not started within {START_MINUTES_MAX} minutes; `kubectl describe pod {name}` says why"

@@ -14,7 +14,6 @@ use ringrift_wire::pool::PoolLoad;
 
 use super::deployment::Digests;
 use super::full_name;
-use super::preparation::Preparation;
 use super::seen::{SeenDeployment, SeenPod};
 use super::trouble::Trouble;
 use crate::server::name_of;
@@ -58,7 +57,6 @@ pub(super) struct Memory {
     pub(super) refusal: Option<(Duration, Trouble)>,
     /// Kueue's reason for a pod that waits.
     pub(super) of_kueue: Option<(Duration, String)>,
-    pub(super) preparation: Preparation,
     pub(super) base: Option<(Duration, PodTemplate)>,
     /// [`SeenDeployment::template`] after the last apply, or at the first look.
     pub(super) template: Option<u64>,
@@ -72,7 +70,6 @@ impl Memory {
             written: Duration::ZERO,
             refusal: None,
             of_kueue: None,
-            preparation: Preparation::default(),
             base: None,
             template: None,
         }

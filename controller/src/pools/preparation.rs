@@ -1,24 +1,22 @@
 //! Finds out why a node cannot prepare the volumes, the devices or the network of a pod. Only the events of the pod say so.
 //!
-//! The API server scans all events of a namespace for each list. So the controller reads those of one pod at a time.
+//! One watch brings the events of all pods, since the API server would scan a whole namespace for each list. The controller
+//! keeps one sentence for each pod of a pool, and no event.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use futures::TryStreamExt as _;
 use k8s_openapi::api::events::v1::Event;
-use k8s_openapi::jiff::Timestamp;
-use kube::api::{Api, ListParams};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::Api;
+use kube::runtime::reflector::{ObjectRef, Store};
 use ringrift_crds::condition::Reason;
 
-use super::plan::Sight;
 use super::seen::SeenPod;
 use super::trouble::Trouble;
-use crate::server::{ServerError, in_time, name_of, namespace_of};
+use crate::server::{self, name_of, namespace_of};
 
-/// The events of a pod are read when it has been starting for this long. Most pods run by then, and cost no request.
-const SLOW_START_SECONDS: i64 = 10;
-/// The most events that are read for one pod. It has one or two for each volume, and a tenant can forge some of a megabyte.
-const EVENTS_MAX: u32 = 16;
 /// The events of a failed preparation.
 const FAILED: [&str; 5] = [
     "FailedAttachVolume",
@@ -29,73 +27,81 @@ const FAILED: [&str; 5] = [
 ];
 /// The events that come only after the preparation.
 const DONE: [&str; 2] = ["Pulling", "Pulled"];
+/// A selector cannot name several reasons that it wants. So this one leaves out the frequent others.
+const SELECTOR: &str = "regarding.kind=Pod,reason!=FailedScheduling,reason!=Scheduled,reason!=Created,reason!=Started,\
+reason!=Killing,reason!=BackOff,reason!=Unhealthy";
 
-/// The state of the starting pods of one pool, according to their events.
-#[derive(Debug, Default)]
-pub(super) struct Preparation {
-    /// The time of the last list, also of one that failed.
-    pub(super) asked: Option<Duration>,
-    /// The uids of the starting pods that are prepared. Their events are not read again.
-    done: BTreeSet<String>,
-    /// The uid of a pod that is not prepared, and the cause.
-    failed: Option<(String, Trouble)>,
+/// The state of a pod according to its events.
+#[derive(Debug)]
+enum Preparation {
+    /// The newest failure, and the time of its event.
+    Failed(Option<Time>, Trouble),
+    Done,
 }
 
-impl Preparation {
-    /// The pod whose events are read next: the oldest one that starts slowly and may be unprepared.
-    pub(super) fn suspect<'a>(&self, sight: &'a Sight, now: Timestamp) -> Option<&'a SeenPod> {
-        let silent =
-            starting(sight).filter(|pod| pod.trouble.is_none() && !self.done.contains(uid(pod)));
-        let pod = silent.min_by_key(|pod| (pod.starting_since, name_of(&pod.metadata)))?;
-        (now.duration_since(pod.starting_since?).as_secs() >= SLOW_START_SECONDS).then_some(pod)
+/// The states of the pods of all pools, by their uids.
+#[derive(Debug, Default)]
+pub(super) struct Preparations(Mutex<BTreeMap<String, Preparation>>);
+
+impl Preparations {
+    /// Reads the events of pods until the watch ends. If an event comes before its pod, the kubelet's next try repeats it.
+    pub(super) async fn follow(&self, events: Api<Event>, pods: &Store<SeenPod>) {
+        let pod_of = |event: &Event| {
+            let name = event.regarding.as_ref()?.name.as_ref()?;
+            // The namespace of the event counts, since a tenant can name any pod in it.
+            pods.get(&ObjectRef::new(name).within(namespace_of(&event.metadata)))
+        };
+        if pods.wait_until_ready().await.is_ok() {
+            let learn = |event: &Event| pod_of(event).iter().for_each(|pod| self.learn(pod, event));
+            server::follow(server::changes(events, SELECTOR).inspect_ok(learn)).await;
+        }
     }
 
-    /// Takes in the events of a pod. Events stay for an hour, so a warning may be about a failure that has passed.
-    pub(super) fn learn(&mut self, sight: &Sight, pod: &SeenPod, events: &[Event]) {
-        let among = |reasons: &'static [&str]| {
-            events
-                .iter()
-                .filter(|event| reasons.contains(&event.reason.as_deref().unwrap_or_default()))
-        };
-        let present: BTreeSet<_> = starting(sight).map(uid).collect();
-        self.done.retain(|done| present.contains(done.as_str()));
-        self.failed = None;
-        if among(&DONE).next().is_some() {
-            self.done.insert(uid(pod).to_owned());
-        } else if let Some(newest) =
-            among(&FAILED).max_by_key(|it| (&it.metadata.creation_timestamp, &it.note))
-        {
-            let (name, note) = (name_of(&pod.metadata), newest.note.as_deref().unwrap_or_default());
-            let cause = Trouble::new(
-                Reason::PodsUnprepared,
-                format!("the pod {name} cannot start: {note}"),
-            );
-            self.failed = Some((uid(pod).to_owned(), cause));
+    /// Takes in an event with the name of this pod. Events may come in any order, and stay for an hour after a failure has passed.
+    pub(super) fn learn(&self, pod: &SeenPod, event: &Event) {
+        if event.regarding.as_ref().and_then(|it| it.uid.as_deref()) != Some(uid(pod)) {
+            return;
         }
+        let (reason, at) =
+            (event.reason.as_deref().unwrap_or_default(), &event.metadata.creation_timestamp);
+        let (name, note) = (name_of(&pod.metadata), event.note.as_deref().unwrap_or_default());
+        let cause =
+            Trouble::new(Reason::PodsUnprepared, format!("the pod {name} cannot start: {note}"));
+        let mut states = self.states();
+        let is_newer = match states.get(uid(pod)) {
+            None => true,
+            // The sentences decide between two events of one second, so that their repeats do not change the status.
+            Some(Preparation::Failed(known_at, known)) => {
+                (at, &cause.message) > (known_at, &known.message)
+            }
+            Some(Preparation::Done) => false,
+        };
+        if DONE.contains(&reason) {
+            states.insert(uid(pod).to_owned(), Preparation::Done);
+        } else if FAILED.contains(&reason) && is_newer {
+            states.insert(uid(pod).to_owned(), Preparation::Failed(at.clone(), cause));
+        }
+    }
+
+    /// Forgets all pods but these.
+    pub(super) fn keep_only(&self, pods: &[Arc<SeenPod>]) {
+        let present: BTreeSet<&str> = pods.iter().map(|pod| uid(pod)).collect();
+        self.states().retain(|uid, _| present.contains(uid.as_str()));
     }
 
     /// The cause for which this pod is not prepared, if it is known.
     pub(super) fn trouble_of(&self, pod: &SeenPod) -> Option<Trouble> {
-        let (failed, cause) = self.failed.as_ref()?;
-        (failed == uid(pod) && pod.starting_since.is_some()).then(|| cause.clone())
+        match self.states().get(uid(pod))? {
+            Preparation::Failed(_, cause) => Some(cause.clone()),
+            Preparation::Done => None,
+        }
     }
-}
 
-fn starting(sight: &Sight) -> impl Iterator<Item = &SeenPod> {
-    sight.pods.iter().map(AsRef::as_ref).filter(|pod: &&SeenPod| pod.starting_since.is_some())
+    fn states(&self) -> MutexGuard<'_, BTreeMap<String, Preparation>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 fn uid(pod: &SeenPod) -> &str {
     pod.metadata.uid.as_deref().unwrap_or_default()
-}
-
-/// Lists the events of a pod. It leaves out those of a long wait for a node, which would fill the list.
-pub(super) async fn list_events(
-    kube: &kube::Client,
-    pod: &SeenPod,
-) -> Result<Vec<Event>, ServerError> {
-    let events: Api<Event> = Api::namespaced(kube.clone(), namespace_of(&pod.metadata));
-    let fields = format!("regarding.uid={},reason!=FailedScheduling", uid(pod));
-    let wanted = ListParams::default().fields(&fields).limit(EVENTS_MAX);
-    Ok(in_time(events.list(&wanted)).await?.items)
 }

@@ -3,7 +3,6 @@
 use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;
 
-use super::preparation::Preparation;
 use super::*;
 
 fn sight(spec: Value, replicas: u32, pods: &[(Option<u64>, Value)], slots: u64) -> Sight {
@@ -76,7 +75,7 @@ fn each_failure_of_a_pod_is_one_word_and_a_sentence() {
         diagnosis::diagnose(
             &sight,
             &plan,
-            &Preparation::default(),
+            &Preparations::default(),
             "2026-01-01T00:20:00Z".parse().unwrap(),
         )
         .map(|trouble| format!("{}: {}", trouble.reason, trouble.message))
@@ -115,62 +114,48 @@ fn starting(uid: &str, second: u8) -> (Option<u64>, Value) {
     (None, json!({ "metadata": { "uid": uid }, "status": status }))
 }
 
-/// One event a second, each with its number as its sentence.
-fn events(reasons: &[&str]) -> Vec<Event> {
-    let event = |(second, reason)| {
+/// The state after events about the pod `a`. Each has its second, which is also its sentence.
+fn after_events(pod: &SeenPod, events: &[(u8, &str)]) -> Preparations {
+    let preparations = Preparations::default();
+    for (second, reason) in events {
         let metadata = json!({ "creationTimestamp": format!("2026-01-01T00:00:0{second}Z") });
-        serde_json::from_value(
-            json!({ "metadata": metadata, "reason": reason, "note": format!("event {second}") }),
-        )
-        .unwrap()
-    };
-    reasons.iter().enumerate().map(event).collect()
+        let event = json!({ "metadata": metadata, "regarding": { "uid": "a" }, "reason": reason, "note": format!("event {second}") });
+        preparations.learn(pod, &serde_json::from_value(event).unwrap());
+    }
+    preparations
 }
 
 #[test]
-fn the_events_of_slow_pods_are_read_until_each_is_prepared() {
-    let sight = sight(plain(), 3, &[starting("a", 5), starting("b", 0), (None, json!({}))], 3);
-    let suspect = |preparation: &Preparation, now: &str| {
-        preparation.suspect(&sight, now.parse().unwrap()).map(|pod| name_of(&pod.metadata))
-    };
-    let mut preparation = Preparation::default();
-    assert_eq!(suspect(&preparation, "2026-01-01T00:00:09Z"), None);
-    assert_eq!(suspect(&preparation, "2026-01-01T00:00:10Z"), Some("p1"));
-    preparation.learn(&sight, &sight.pods[1], &events(&["FailedMount"]));
-    assert_eq!(suspect(&preparation, "2026-01-01T00:01:00Z"), Some("p1"));
-    preparation.learn(&sight, &sight.pods[1], &events(&["FailedMount", "Pulling"]));
-    assert_eq!(suspect(&preparation, "2026-01-01T00:01:00Z"), Some("p0"));
-    preparation.learn(&sight, &sight.pods[0], &events(&["Pulled"]));
-    assert_eq!(suspect(&preparation, "2026-01-01T00:01:00Z"), None);
+fn the_newest_failure_of_a_pod_counts_until_the_pod_is_prepared_or_gone() {
+    let pods = sight(plain(), 2, &[starting("a", 0), starting("b", 0)], 2).pods;
+    let found = |pod, events: &[_]| after_events(pod, events).trouble_of(pod).map(|it| it.message);
+    let (old, new, pulling) = ((1, "FailedAttachVolume"), (2, "FailedMount"), (3, "Pulling"));
+    for events in [[old, new], [new, old]] {
+        assert_eq!(found(&pods[0], &events).unwrap(), "the pod p0 cannot start: event 2");
+    }
+    for events in [[new, pulling], [pulling, new], [(1, "Scheduled"), (2, "Other")]] {
+        assert_eq!(found(&pods[0], &events), None);
+    }
+    assert_eq!(found(&pods[1], &[new]), None, "the event is about an earlier pod of this name");
+    let preparations = after_events(&pods[0], &[new]);
+    for (present, is_known) in [(&pods[..], true), (&pods[1..], false)] {
+        preparations.keep_only(present);
+        assert_eq!(preparations.trouble_of(&pods[0]).is_some(), is_known);
+    }
 }
 
 #[test]
-fn a_volume_that_cannot_be_mounted_is_named_and_stalls_its_pool_only_after_fifteen_minutes() {
-    let found = |preparation: &Preparation, sight: &Sight, now: &str| {
-        let plan = plan::plan(sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
-        diagnosis::diagnose(sight, &plan, preparation, now.parse().unwrap())
-    };
-    let [first, replaced] = ["a", "b"].map(|uid| sight(plain(), 1, &[starting(uid, 0)], 1));
-    let (mut preparation, soon) = (Preparation::default(), "2026-01-01T00:00:20Z");
-    preparation.learn(&first, &first.pods[0], &events(&["Scheduled"]));
-    assert_eq!(found(&preparation, &first, soon), None);
-    preparation.learn(
-        &first,
-        &first.pods[0],
-        &events(&["Scheduled", "FailedAttachVolume", "FailedMount"]),
-    );
-    assert_eq!(
-        found(&preparation, &first, soon),
-        Some(Trouble::new(Reason::PodsUnprepared, "the pod p0 cannot start: event 2"))
-    );
+fn a_volume_that_cannot_be_mounted_is_named_after_ten_seconds_and_stalls_its_pool_after_fifteen_minutes()
+ {
+    let sight = sight(plain(), 1, &[starting("a", 0)], 1);
+    let preparations = after_events(&sight.pods[0], &[(2, "FailedMount")]);
+    let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
+    let found = |now: &str| diagnosis::diagnose(&sight, &plan, &preparations, now.parse().unwrap());
+    let named = |reason| Some(Trouble::new(reason, "the pod p0 cannot start: event 2"));
+    assert_eq!(found("2026-01-01T00:00:09Z"), None);
+    assert_eq!(found("2026-01-01T00:00:10Z"), named(Reason::PodsUnprepared));
     assert!(!Reason::PodsUnprepared.stalls());
-    assert_eq!(
-        found(&preparation, &first, "2026-01-01T00:15:00Z"),
-        Some(Trouble::new(Reason::RunnerCannotStart, "the pod p0 cannot start: event 2"))
-    );
-    assert_eq!(found(&preparation, &replaced, soon), None);
-    preparation.learn(&first, &first.pods[0], &events(&["FailedMount", "Pulling"]));
-    assert_eq!(found(&preparation, &first, soon), None);
+    assert_eq!(found("2026-01-01T00:15:00Z"), named(Reason::RunnerCannotStart));
 }
 
 #[test]
@@ -186,7 +171,7 @@ fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_i
         let (sight, now) = (sight(plain(), 1, &[(Some(1), pod)], 1), now.parse().unwrap());
         let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
         assert_eq!(
-            diagnosis::diagnose(&sight, &plan, &Preparation::default(), now),
+            diagnosis::diagnose(&sight, &plan, &Preparations::default(), now),
             None,
             "the pool lacks no runner"
         );

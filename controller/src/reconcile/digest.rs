@@ -13,7 +13,7 @@ use ringrift_wire::run::{
 };
 use ringrift_wire::work::PendingReason;
 
-use super::status::Finding;
+use super::finding::Finding;
 use crate::summary::{Summing, condition, count, cut, is_news, whole_seconds};
 
 /// The sentence of an object whose `suspend` is true.

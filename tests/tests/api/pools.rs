@@ -1,5 +1,8 @@
 //! The Deployment of a pool. No kubelet runs here, so no pod starts.
 
+use std::time::Duration;
+
+use ringrift_tests::agents::wait_for;
 use ringrift_tests::apiserver::ApiServerError;
 use serde_json::{Value, json};
 
@@ -129,5 +132,68 @@ pub(crate) async fn a_pool_shrinks_although_its_pods_cannot_be_marked(
         .kubectl_with(&["delete", "--namespace", USERS, "--filename=-"], Some(FROZEN_POD))
         .await?;
     world.api.kubectl(&["delete", "--namespace", USERS, "rrp/frozen"]).await?;
+    Ok(())
+}
+
+/// Pools that lack the same volume.
+const UNPREPARED: usize = 40;
+/// The time in which each failure must be named.
+const TROUBLE_LIMIT: Duration = Duration::from_secs(30);
+
+/// The test plays the kubelet. The first pod has 20 other events before the one that counts.
+pub(crate) async fn many_pools_name_their_volumes_together(world: &World) -> Checked<()> {
+    let kubectl = async |verb: &str, objects: Vec<Value>| {
+        let list = json!({ "apiVersion": "v1", "kind": "List", "items": objects }).to_string();
+        let words =
+            format!("{verb} --namespace {USERS} --validate=false --output=json --filename=-");
+        world.api.kubectl_with(&words.split(' ').collect::<Vec<_>>(), Some(&list)).await
+    };
+    let each = |object: &dyn Fn(Value) -> Value| -> Vec<Value> {
+        let metadata = |name| json!({ "name": name, "labels": { "ringrift.dev/pool": name, "unprepared": "" } });
+        (0..UNPREPARED).map(|number| object(metadata(format!("unprepared-{number}")))).collect()
+    };
+    let pool = json!({ "image": "selfplay", "runners": { "min": 1, "max": 1 } });
+    let pod = json!({ "serviceAccountName": "unprepared-0", "containers": [{ "name": "runner", "image": "selfplay" }] });
+    let status = json!({ "phase": "Pending", "startTime": "2026-01-01T00:00:00Z" });
+    let pods = each(
+        &|it| json!({ "apiVersion": "v1", "kind": "Pod", "metadata": it, "spec": pod, "status": status }),
+    );
+    let account =
+        json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": pods[0]["metadata"] });
+    let pools = each(
+        &|it| json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": "RunnerPool", "metadata": it, "spec": pool }),
+    );
+    kubectl("create", [vec![account], pools, pods.clone()].concat()).await?;
+    let pods: Value =
+        serde_json::from_str(&kubectl("apply --server-side --subresource=status", pods).await?)?;
+    let events = pods["items"].as_array().ok_or("kubectl printed no pods")?.iter().flat_map(|pod| {
+        let (name, uid) = (pod["metadata"]["name"].as_str().unwrap_or_default(), &pod["metadata"]["uid"]);
+        let others = if name == "unprepared-0" { 20 } else { 0 };
+        (0..=others).map(move |number| json!({
+            "apiVersion": "v1", "kind": "Event", "metadata": { "name": format!("{name}.{number:02}") },
+            "involvedObject": { "kind": "Pod", "namespace": USERS, "name": name, "uid": uid },
+            "reason": if number < others { "SuccessfulAttachVolume" } else { "FailedMount" }, "message": "no volume openings",
+        }))
+    });
+    kubectl("create", events.collect()).await?;
+    let messages = [
+        "get",
+        "rrp",
+        "--namespace",
+        USERS,
+        "--selector=unprepared",
+        "--output=jsonpath={.items[*].status.message}",
+    ];
+    wait_for("all pools name the volume", TROUBLE_LIMIT, async || {
+        let messages = world.api.kubectl(&messages).await.map_err(|error| error.to_string())?;
+        let named = messages.matches("no volume openings").count();
+        if named == UNPREPARED { Ok(Some(())) } else { Err(format!("{named} pools name it")) }
+    })
+    .await?;
+    let all = "rrp,pods,serviceaccounts";
+    world
+        .api
+        .kubectl(&["delete", all, "--namespace", USERS, "--selector=unprepared", "--wait=false"])
+        .await?;
     Ok(())
 }
