@@ -6,7 +6,8 @@
 //!                    ◀──────  Started
 //!   KeepUntil(time)  ──────▶                     with each renewal of the lease
 //!                    ◀──────  Ended              no process of the program is left; its log has its output
-//!   Start(program)   ──────▶  ...
+//!   StartBatch(programs) ──▶  starts each when the one before has ended
+//!                    ◀──────  Started, Ended, Started, Ended, ..., BatchOver
 //! ```
 //!
 //! A persistent program stays, and takes one task after the other:
@@ -65,7 +66,7 @@ pub const SUCCESSOR_SOCKET: &str = "leashes.sock";
 /// Shorter tasks report no [`Usage`]: the leash looks too seldom for them, and measuring would slow them down.
 pub const MEASURED_FROM: Duration = Duration::from_secs(1);
 /// No task of a batch begins later than this after the order, and no reply waits longer.
-pub const BATCH_TIME_MAX: Duration = Duration::from_millis(20);
+pub const BATCH_TIME_MAX: Duration = Duration::from_millis(80);
 /// Bytes of a message's length.
 const LENGTH_BYTES: usize = size_of::<u32>();
 
@@ -84,6 +85,8 @@ pub enum Order {
     Give(Box<Task>),
     /// Give the program these tasks, one after the other. Their replies come together, and then [`Report::BatchOver`].
     GiveBatch(Vec<Task>),
+    /// Run these programs, one after the other. Their reports come together, and then [`Report::BatchOver`].
+    StartBatch(Vec<Program>),
 }
 
 /// A program to run.
@@ -206,7 +209,7 @@ pub enum Report {
     },
     /// No further task of the batch will begin.
     BatchOver {
-        /// Whether the task after the last reply has begun. Its end is then reported like that of a single task.
+        /// Whether the task after the last finished one has begun. Its end is then reported like that of a single task.
         is_busy: bool,
     },
 }

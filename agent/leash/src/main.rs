@@ -215,8 +215,16 @@ impl Leash {
             Order::Start(_) => agent.leave(),
             Order::Give(task) => self.give(*task, agent)?,
             Order::GiveBatch(tasks) => {
-                self.batch = Some(Batch::begin(tasks, agent));
-                self.go_on_with_batch(agent)?;
+                self.begin_batch(
+                    tasks.into_iter().map(|it| Order::Give(it.into())).collect(),
+                    agent,
+                )?;
+            }
+            Order::StartBatch(programs) => {
+                self.begin_batch(
+                    programs.into_iter().map(|it| Order::Start(it.into())).collect(),
+                    agent,
+                )?;
             }
             Order::KeepUntil(until) => {
                 // Without a program there is no deadline to keep.
@@ -291,17 +299,28 @@ impl Leash {
         Ok(())
     }
 
-    /// Gives the program the next task of the batch, or ends the batch. Returns whether the program got a task.
+    fn begin_batch(&mut self, tasks: Vec<Order>, agent: &mut Agent) -> io::Result<()> {
+        self.batch = Some(Batch::begin(tasks, agent));
+        self.go_on_with_batch(agent).map(drop)
+    }
+
+    /// Begins the next task of the batch, or ends the batch. Returns whether a task has begun.
     fn go_on_with_batch(&mut self, agent: &mut Agent) -> io::Result<bool> {
-        let takes_tasks = self.running.as_ref().is_some_and(Running::takes_tasks);
-        let batch = self.batch.as_mut().filter(|_| takes_tasks);
-        let Some(task) = batch.and_then(|batch| batch.next(agent)) else {
-            if let Some(batch) = self.batch.take() {
-                batch.end(false, agent);
+        let has_begun = match self.batch.as_mut().and_then(|batch| batch.next(agent)) {
+            Some(Order::Give(task)) if self.running.as_ref().is_some_and(Running::takes_tasks) => {
+                self.give(*task, agent)?;
+                true
             }
-            return Ok(false);
+            Some(Order::Start(program)) if self.running.is_none() => {
+                self.start(*program, agent);
+                self.running.is_some()
+            }
+            Some(_) | None => false,
         };
-        self.give(task, agent).map(|()| true)
+        if let Some(batch) = self.batch.take_if(|_| !has_begun) {
+            batch.end(false, agent);
+        }
+        Ok(has_begun)
     }
 
     /// Does what the running program needs, and reports its end.
@@ -332,8 +351,8 @@ impl Leash {
             }
             running.end = Some(end);
         }
-        let is_over = |batch: &mut Batch| running.end.is_some() || batch.time_left().is_zero();
-        if let Some(batch) = self.batch.take_if(is_over) {
+        let has_lost_program = running.end.is_some() && running.streams.is_persistent();
+        if let Some(batch) = self.batch.take_if(|it| has_lost_program || it.time_left().is_zero()) {
             batch.end(running.has_task, agent);
         }
         let Some(end) = running.end else { return Ok(()) };
@@ -358,6 +377,8 @@ impl Leash {
             agent.send();
             agent.leave();
             self.legacy = None;
+        } else if self.running.is_none() {
+            self.go_on_with_batch(agent)?;
         }
         Ok(())
     }

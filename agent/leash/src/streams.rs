@@ -56,6 +56,10 @@ impl Streams {
         self.feed();
     }
 
+    pub(crate) fn is_persistent(&self) -> bool {
+        self.is_persistent
+    }
+
     /// Whether a persistent program can get another task.
     pub(crate) fn is_open(&self) -> bool {
         self.stdin.is_some()

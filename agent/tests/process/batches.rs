@@ -1,4 +1,4 @@
-//! Several tasks of a persistent program by one message.
+//! Several programs, or several tasks of a persistent program, by one message.
 
 use ringrift_worker::process::{Attempt, BatchResult, Ending, Successor, resume, run_batch};
 use serde_json::json;
@@ -157,4 +157,87 @@ async fn the_next_agent_goes_on_with_the_running_task_of_a_batch_and_with_no_oth
     assert_eq!(resume(&attempts[0], returned, never(), pending()).await.ending, done("slow"));
     wait_until(|| !is_there(program)).await;
     assert_eq!(lines(&bench.at("begun")).concat(), "first\nslow\n");
+}
+
+/// One program for each script, with a temporary folder and a log of its own. Each notes its number in `begun`.
+fn programs(bench: &Bench, scripts: &[&str]) -> Vec<Attempt> {
+    let program = |(number, script)| Attempt {
+        directory: bench.at(&format!("folder{number}")),
+        log: bench.at(&format!("{number}.log")),
+        note: format!("{number}").into(),
+        ..bench.shell(&format!("echo {number} >> $OUTSIDE/begun; {script}"))
+    };
+    scripts.iter().enumerate().map(program).collect()
+}
+
+const WAITS: &str =
+    "echo $$ >> $OUTSIDE/pids; until [ -e $OUTSIDE/go ]; do sleep 0.02; done; touch file";
+const WELL: Ending = Ending::Exited { code: 0 };
+
+#[tokio::test]
+async fn each_program_of_a_batch_runs_once_and_has_its_own_end_output_and_folder() {
+    let bench = Bench::new();
+    let scripts: Vec<String> =
+        (0..60).map(|code| format!("echo *; : > file; exit {code}")).collect();
+    let attempts = programs(&bench, &scripts.iter().map(String::as_str).collect::<Vec<_>>());
+    let (endings, most) = all(&attempts).await;
+    assert!(most > 1, "no batch had two programs");
+    assert_eq!(endings, (0..60).map(|code| Ending::Exited { code }).collect::<Vec<_>>());
+    assert_eq!(lines(&bench.at("begun")), (0..60).map(|it| format!("{it}\n")).collect::<Vec<_>>());
+    for attempt in attempts {
+        assert_eq!(lines(&attempt.log), ["*\n"], "its folder was empty");
+        assert!(!attempt.directory.exists());
+    }
+}
+
+#[tokio::test]
+async fn a_slow_program_keeps_its_folder_and_the_programs_behind_it_never_begin() {
+    let bench = Bench::new();
+    let attempts = programs(&bench, &[WAITS, "true"]);
+    let BatchResult { finished, underway } = batch(&attempts).await;
+    assert!(finished.is_empty() && !attempts[1].directory.exists());
+    std::fs::write(bench.at("go"), "").unwrap();
+    assert_eq!(underway.unwrap().finish(&attempts[0], never(), pending()).await.ending, WELL);
+    assert_eq!(lines(&bench.at("begun")), ["0\n"]);
+}
+
+#[tokio::test]
+async fn a_program_of_a_batch_that_cannot_start_fails_alone() {
+    let bench = Bench::new();
+    let mut attempts = programs(&bench, &["true"; 3]);
+    attempts[1].argv = vec!["/nonexistent".to_owned()];
+    let (endings, _) = all(&attempts).await;
+    assert!(
+        matches!(
+            &endings[..],
+            [Ending::Exited { code: 0 }, Ending::NotStarted { .. }, Ending::Exited { code: 0 }]
+        ),
+        "{endings:?}"
+    );
+    assert_eq!(lines(&bench.at("begun")), ["0\n", "2\n"]);
+}
+
+#[tokio::test]
+async fn a_program_that_kills_its_leash_in_a_batch_is_killed_too() {
+    let bench = Bench::new();
+    let attempts = programs(&bench, &["echo $$ >> $OUTSIDE/pids; kill -9 $PPID; exec sleep 600"]);
+    assert_eq!(all(&attempts).await.0, [Ending::Lost]);
+    // The orphan may stay a zombie, which has no command line.
+    let runs = |pid: &String| {
+        std::fs::read(format!("/proc/{}/cmdline", pid.trim())).is_ok_and(|it| !it.is_empty())
+    };
+    wait_until(|| !lines(&bench.at("pids")).iter().any(runs)).await;
+}
+
+#[tokio::test]
+async fn the_next_agent_goes_on_with_the_running_program_of_a_batch() {
+    let bench = Bench::with_successor(PATIENCE);
+    let attempts = programs(&bench, &[WAITS, "true"]);
+    drop(batch(&attempts).await);
+    let (mut next, _) = Successor::open(bench.root.path()).unwrap();
+    let returned = next.next().await;
+    assert_eq!(returned.note, b"0");
+    std::fs::write(bench.at("go"), "").unwrap();
+    assert_eq!(resume(&attempts[0], returned, never(), pending()).await.ending, WELL);
+    assert_eq!(lines(&bench.at("begun")), ["0\n"]);
 }

@@ -1,4 +1,4 @@
-//! Short tasks of a persistent program share a slot: `docs/adr/2026-12-25-short-tasks-travel-in-batches.md`.
+//! Short tasks of one Job share a slot: `docs/adr/2026-12-25-short-tasks-travel-in-batches.md`.
 //!
 //! Example: a claim brings 100 tasks that take 0.3 ms each. They are divided into batches of 32, 32, 32 and 4. Each batch
 //! waits for a slot, and runs there. Then each of its items goes on by itself, as [`AfterBatch`] says.
@@ -20,8 +20,8 @@ use super::report::Reporter;
 use super::slots::{Place, Slot};
 use super::task::{self, ItemEnd, Prepared, Runners};
 
-/// A task's timeout starts with its batch, up to 40 ms early. Tasks with a timeout below this run alone.
-const TIMEOUT_SECONDS_MIN: f64 = 1.0;
+/// A task's timeout starts with its batch, up to 240 ms early. Tasks with a timeout below this run alone.
+const TIMEOUT_SECONDS_MIN: f64 = 10.0;
 
 /// An item that waits for its batch.
 pub(super) struct BatchItem {
@@ -33,7 +33,7 @@ pub(super) struct BatchItem {
 
 /// The state of an item after its batch.
 pub(super) enum AfterBatch {
-    /// The program has replied.
+    /// Its program has ended or replied.
     Finished(Prepared, Finished),
     /// The program is working at it, in this slot.
     Underway(Prepared, Underway, Slot),
@@ -71,11 +71,12 @@ pub(super) fn divide(items: Vec<WorkItem>, size: usize) -> Vec<Vec<WorkItem>> {
     batches
 }
 
-/// Whether both are tasks of one Job with a persistent program, and reserve nothing.
+/// Whether both are tasks of one Job, and reserve nothing.
 fn are_alike(one: &WorkItem, other: &WorkItem) -> bool {
     let is_fit = |item: &WorkItem| {
-        let is_persistent = item.work_type == PROCESS && item.config.get("payload").is_some();
-        is_persistent && !task::reserves(item) && item.timeout_seconds >= TIMEOUT_SECONDS_MIN
+        item.work_type == PROCESS
+            && !task::reserves(item)
+            && item.timeout_seconds >= TIMEOUT_SECONDS_MIN
     };
     one.run_id.is_some() && one.run_id == other.run_id && is_fit(one) && is_fit(other)
 }
@@ -165,7 +166,7 @@ mod tests {
         let item = |number| {
             let mut item = json!({
                 "work_id": "w1", "work_type": "process", "priority": 50, "status": "claimed", "run_id": "a",
-                "config": { "payload": {} }, "attempts": 0, "max_attempts": 1, "timeout_seconds": 60, "created_at": 0,
+                "config": {}, "attempts": 0, "max_attempts": 1, "timeout_seconds": 60, "created_at": 0,
             });
             if number == 3 {
                 item.as_object_mut().unwrap().extend(third.as_object().unwrap().clone());
@@ -181,12 +182,11 @@ mod tests {
         for other in [
             json!({ "run_id": "b" }),
             json!({ "run_id": null }),
-            json!({ "config": {} }),
             json!({ "work_type": "pair" }),
             json!({ "cpu": 0.5 }),
             json!({ "memory_mib": 1 }),
             json!({ "devices": [{ "device": 0, "part": 0.5 }] }),
-            json!({ "timeout_seconds": 0.5 }),
+            json!({ "timeout_seconds": 9.5 }),
         ] {
             assert_eq!(sizes(&other), [2, 1, 2], "{other}");
         }

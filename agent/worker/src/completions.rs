@@ -7,14 +7,17 @@ use std::time::Duration;
 
 use ringrift_client::Client;
 use ringrift_wire::work;
+use serde_json::Value;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Sleep;
 
 use super::lease::Timing;
 use super::reply::{ClusterReply, reply_to, send};
 
-/// Results of one request. With the largest results it stays below the bound of a body.
-const TOGETHER_MAX: usize = 64;
+/// Results of one request. A request costs the cluster as much as twenty small results do.
+const TOGETHER_MAX: usize = 256;
+/// Bytes of the results of one request: half of what a body may have.
+const TOGETHER_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Time between two requests for each result of the first one. In it results gather for the next request. So a node with a
 /// single short task at a time loses little, and one with many sends few requests.
 const GATHERING: Duration = Duration::from_millis(20);
@@ -72,15 +75,30 @@ async fn send_all(
     let mut pause = pin!(tokio::time::sleep(Duration::ZERO));
     while come.recv_many(&mut batch, TOGETHER_MAX).await > 0 {
         gather(&mut batch, &mut come, &hurry, pause.as_mut()).await;
-        let (items, waiting): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
-        let count = u32::try_from(items.len()).unwrap_or(u32::MAX);
-        let replies = send_together(&client, timing, items).await;
-        for (waiting, reply) in waiting.into_iter().zip(replies) {
-            // The attempt was given up.
-            let _nobody_waits = waiting.send(reply);
+        let count = u32::try_from(batch.len()).unwrap_or(u32::MAX);
+        while !batch.is_empty() {
+            let fitting = fitting(batch.iter().map(|(item, _)| &item.result));
+            let (items, waiting): (Vec<_>, Vec<_>) = batch.drain(..fitting).unzip();
+            let replies = send_together(&client, timing, items).await;
+            for (waiting, reply) in waiting.into_iter().zip(replies) {
+                // The attempt was given up.
+                let _nobody_waits = waiting.send(reply);
+            }
         }
         pause.set(tokio::time::sleep(GATHERING.saturating_mul(count).min(GATHERING_MAX)));
     }
+}
+
+/// The number of these results that fit into one request; at least one.
+fn fitting<'a>(results: impl Iterator<Item = &'a Value>) -> usize {
+    let (mut bytes, mut text) = (0, Vec::new());
+    let fits = |result: &&Value| {
+        text.clear();
+        let _cannot_fail = serde_json::to_writer(&mut text, result);
+        bytes += text.len();
+        bytes <= TOGETHER_BYTES_MAX
+    };
+    results.take_while(fits).count().max(1)
 }
 
 /// Takes more results until the pause is over, there is a hurry, or the request is full.
@@ -129,4 +147,17 @@ async fn send_together(
         Err(ClusterReply::Accepted) => String::new(),
     };
     (0..count).map(|_| ClusterReply::Unknown(cause.clone())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_results_are_divided_among_requests() {
+        // JSON adds two quotes.
+        let of = |bytes: usize| fitting(vec![Value::from("x".repeat(bytes - 2)); 70].iter());
+        assert_eq!([of(10), of(64 * 1024)], [70, 64]);
+        assert_eq!(fitting([Value::from("x".repeat(TOGETHER_BYTES_MAX))].iter()), 1);
+    }
 }

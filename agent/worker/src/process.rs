@@ -282,6 +282,14 @@ async fn clear(attempt: &Attempt) {
 
 /// An error is a fault of the node, not of the item.
 async fn prepare(attempt: &Attempt) -> Result<Child, String> {
+    make_folder(attempt).await?;
+    attempt.leashes.free_gpus(&attempt.env).await;
+    let leash = attempt.leashes.take().map_err(|error| format!("cannot start a leash: {error}"))?;
+    Ok(Child::new(leash))
+}
+
+/// Makes the temporary folder, if the attempt needs one.
+async fn make_folder(attempt: &Attempt) -> Result<(), String> {
     let cannot = |what: &'static str, path: &Path| {
         let path = path.display().to_string();
         move |error: io::Error| format!("cannot {what} {path}: {error}")
@@ -296,9 +304,7 @@ async fn prepare(attempt: &Attempt) -> Result<Child, String> {
         let (uid, gid) = (Some(user.uid), Some(user.gid));
         std::os::unix::fs::chown(directory, uid, gid).map_err(cannot("give away", directory))?;
     }
-    attempt.leashes.free_gpus(&attempt.env).await;
-    let leash = attempt.leashes.take().map_err(|error| format!("cannot start a leash: {error}"))?;
-    Ok(Child::new(leash))
+    Ok(())
 }
 
 async fn supervise(

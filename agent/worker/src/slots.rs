@@ -14,7 +14,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 /// that brings five items costs no more than one that brings a single item.
 const HELD_AHEAD: Duration = Duration::from_millis(200);
 /// Items held in advance for each slot. A persistent program can do thousands of tasks a second.
-const AHEAD_OF_SLOT_MAX: u32 = 128;
+const AHEAD_OF_SLOT_MAX: u32 = 256;
 /// Items that waited for longer are given back: the tasks before them turned out to be long.
 const WAIT_MAX: Duration = Duration::from_millis(400);
 /// Work of one batch, as time: half of what its leash allows, so that most batches are done whole.
@@ -218,18 +218,18 @@ mod tests {
         let slots = Slots::new(4);
         assert_eq!(slots.batch_size(256), 1, "no duration is known yet");
         let turn = slots.take_place().turn().await.unwrap();
-        turn.note(REMEMBERED, 32 * MS);
+        turn.note(REMEMBERED, 128 * MS);
         assert_eq!([256, 20, 3].map(|items| slots.batch_size(items)), [10, 5, 1]);
         turn.note(REMEMBERED, MS);
         assert_eq!(slots.batch_size(256), BATCH_TASKS_MAX);
-        turn.note(1, 200 * MS);
+        turn.note(1, 800 * MS);
         assert_eq!(slots.batch_size(256), 1, "one of the last was long");
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_item_waits_for_a_slot_and_not_for_long() {
         let slots = Slots::new(1);
-        slots.take_place().slot().await.unwrap().leave(MS);
+        slots.take_place().slot().await.unwrap().leave(MS / 2);
         assert_eq!(slots.wanted(), 1 + AHEAD_OF_SLOT_MAX);
         let first = slots.take_place().slot().await.unwrap();
         assert!(slots.take_place().slot().await.is_none(), "the first one is long");

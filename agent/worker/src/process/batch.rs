@@ -1,16 +1,19 @@
-//! Gives a persistent program several tasks by one message: `docs/adr/2026-12-25-short-tasks-travel-in-batches.md`.
+//! Gives a leash several tasks by one message: `docs/adr/2026-12-25-short-tasks-travel-in-batches.md`.
 
 use std::future::Future;
 use std::pin::pin;
 use std::time::Duration;
 
-use ringrift_leash::{Order, Report, Task};
+use ringrift_leash::{BATCH_TIME_MAX, Order, Report, Task};
 use ringrift_system::clock::since_boot;
+use rustix::process::Pid;
 
 use super::captured::Captured;
 use super::child::Child;
 use super::leash::Leash;
-use super::{Attempt, Deadline, Ending, Finished, GIVE_WAIT_MAX, reply, run, supervise};
+use super::{
+    Attempt, Deadline, Ending, Finished, GIVE_WAIT_MAX, clear, make_folder, reply, run, supervise,
+};
 
 /// A batch is not stopped before this time. It usually ends long before, and its program can stay.
 const HANGS_AFTER: Duration = Duration::from_millis(500);
@@ -29,18 +32,71 @@ pub struct BatchResult {
 #[derive(Debug)]
 pub struct Underway(Leash);
 
-/// Lets an idle program do these attempts one after the other, for at most [`ringrift_leash::BATCH_TIME_MAX`]. Without such
-/// a program none of them begins. If its leash hangs, both are killed when `stop` completes or the time of an attempt is over.
+/// Lets one leash do these attempts one after the other, for at most [`BATCH_TIME_MAX`]. Tasks of a persistent
+/// program begin only if that program is idle. If the leash hangs, it is killed with its program when `stop` completes or the
+/// time of an attempt is over. The attempts must not need GPUs.
 pub async fn run_batch(
     attempts: Vec<(&Attempt, Deadline)>,
     stop: impl Future<Output = ()> + Send,
 ) -> BatchResult {
-    let Some(&(first, _)) = attempts.first() else { return BatchResult::default() };
-    let Some(mut leash) = first.leashes.take_idle(first) else { return BatchResult::default() };
+    match attempts.first() {
+        None => BatchResult::default(),
+        Some(&(first, _)) if first.reply.is_some() => of_tasks(first, attempts, stop).await,
+        Some(&(first, _)) => of_programs(first, attempts, stop).await,
+    }
+}
+
+async fn of_tasks(
+    first: &Attempt,
+    attempts: Vec<(&Attempt, Deadline)>,
+    stop: impl Future<Output = ()> + Send,
+) -> BatchResult {
+    let Some(leash) = first.leashes.take_idle(first) else { return BatchResult::default() };
     let alike = attempts.into_iter().take_while(|(attempt, _)| leash.keeps_program_of(attempt));
     let tasks: Vec<Task> = alike.map(|(it, mut deadline)| it.task(deadline.at())).collect();
-    let times = tasks.iter().map(|task| task.until.saturating_sub(since_boot()));
-    let patience = times.fold(GIVE_WAIT_MAX, Duration::min);
+    let until = tasks.iter().map(|task| task.until).min();
+    let keep = |leash| first.leashes.keep_idle(first, leash);
+    carry_out(leash, (Order::GiveBatch(tasks), until), stop, keep).await
+}
+
+/// After a fault of the node, the attempts do not begin. Each then meets that fault alone, and reports it.
+async fn of_programs(
+    first: &Attempt,
+    attempts: Vec<(&Attempt, Deadline)>,
+    stop: impl Future<Output = ()> + Send,
+) -> BatchResult {
+    let Ok(leash) = first.leashes.take() else { return BatchResult::default() };
+    let (mut prepared, mut programs) = (Vec::new(), Vec::new());
+    let late = since_boot().saturating_add(BATCH_TIME_MAX);
+    for (attempt, mut deadline) in attempts.into_iter().take_while(|(it, _)| it.reply.is_none()) {
+        prepared.push(attempt);
+        // A slow disk must not use up the time of the attempts.
+        if since_boot() > late || make_folder(attempt).await.is_err() {
+            break;
+        }
+        programs.push(attempt.program(deadline.at()));
+    }
+    let until = programs.iter().map(|program| program.task.until).min();
+    let keep = |leash| first.leashes.put_back(leash);
+    let result = carry_out(leash, (Order::StartBatch(programs), until), stop, keep).await;
+    let running = result.underway.is_some().then_some(result.finished.len());
+    for (at, attempt) in prepared.into_iter().enumerate() {
+        if running != Some(at) {
+            clear(attempt).await;
+        }
+    }
+    result
+}
+
+/// Gives the order of a batch, whose first deadline is `until`. `keep` gets the leash if it is free afterwards.
+async fn carry_out(
+    mut leash: Leash,
+    (order, until): (Order, Option<Duration>),
+    stop: impl Future<Output = ()> + Send,
+    keep: impl FnOnce(Leash) + Send,
+) -> BatchResult {
+    let patience =
+        until.map_or(GIVE_WAIT_MAX, |it| it.saturating_sub(since_boot()).min(GIVE_WAIT_MAX));
     let must_end = async {
         tokio::time::sleep(HANGS_AFTER).await;
         stop.await;
@@ -48,13 +104,13 @@ pub async fn run_batch(
     let mut finished = Vec::new();
     let state = tokio::select! {
         biased;
-        state = exchange(&mut leash, Order::GiveBatch(tasks), &mut finished) => state,
-        _ = tokio::time::timeout(patience, must_end) => ProgramState::Lost,
+        state = exchange(&mut leash, order, &mut finished) => state,
+        _ = tokio::time::timeout(patience, must_end) => LeashState::Lost,
     };
     match state {
-        ProgramState::Busy => return BatchResult { finished, underway: Some(Underway(leash)) },
-        ProgramState::Idle => first.leashes.keep_idle(first, leash),
-        ProgramState::Lost => {
+        LeashState::Busy => return BatchResult { finished, underway: Some(Underway(leash)) },
+        LeashState::Free => keep(leash),
+        LeashState::Lost => {
             tracing::warn!("a leash died or hangs in a batch; its tasks will run singly");
             leash.kill();
         }
@@ -62,34 +118,39 @@ pub async fn run_batch(
     BatchResult { finished, underway: None }
 }
 
-/// The state of a program after a batch.
-enum ProgramState {
-    Idle,
+/// The state of a leash after a batch.
+enum LeashState {
+    Free,
     Busy,
     Lost,
 }
 
-async fn exchange(leash: &mut Leash, order: Order, finished: &mut Vec<Finished>) -> ProgramState {
+async fn exchange(leash: &mut Leash, order: Order, finished: &mut Vec<Finished>) -> LeashState {
     if let Err(error) = leash.order(&order).await {
         tracing::debug!(%error, "tasks are too large for a batch; running them singly");
-        return ProgramState::Idle;
+        return LeashState::Free;
     }
+    let mut finish = |ending, captured| {
+        finished.push(Finished { ending, is_gone: true, captured, _inherited: None })
+    };
     // Bounded by the number of tasks.
     while let Some(report) = leash.report().await {
         match report {
-            Report::Replied { line, stdout, stderr, usage } => {
-                let (ending, captured) = (reply::read(&line), Captured { stdout, stderr, usage });
-                finished.push(Finished { ending, is_gone: true, captured, _inherited: None });
+            Report::Started { group } => leash.group = Pid::from_raw(group),
+            Report::Ended { end, stdout, stderr, usage } => {
+                finish(end.into(), Captured { stdout, stderr, usage })
             }
-            Report::BatchOver { is_busy: true } => return ProgramState::Busy,
-            Report::BatchOver { is_busy: false } => return ProgramState::Idle,
-            Report::Started { .. }
-            | Report::NotStarted { .. }
-            | Report::Ended { .. }
-            | Report::Returned { .. } => break,
+            Report::Replied { line, stdout, stderr, usage } => {
+                finish(reply::read(&line), Captured { stdout, stderr, usage })
+            }
+            // The batch ends with this. The program is tried singly, and its error is reported then.
+            Report::NotStarted { .. } => {}
+            Report::BatchOver { is_busy: true } => return LeashState::Busy,
+            Report::BatchOver { is_busy: false } => return LeashState::Free,
+            Report::Returned { .. } => break,
         }
     }
-    ProgramState::Lost
+    LeashState::Lost
 }
 
 impl Underway {
