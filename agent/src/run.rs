@@ -155,7 +155,7 @@ pub(crate) fn until_signal(
         .enable_all()
         .build()
         .map_err(|error| system("start the runtime", &error))?;
-    runtime.block_on(async {
+    let ended = runtime.block_on(async {
         let mut terminate =
             signal(SignalKind::terminate()).map_err(|error| system("wait for SIGTERM", &error))?;
         let mut interrupt =
@@ -170,7 +170,12 @@ pub(crate) fn until_signal(
             signalled.cancel();
         });
         program(stop).await
-    })
+    });
+    if ended.is_err() {
+        // Otherwise the error would wait for lookups of names, which take 10 s behind a firewall that drops them.
+        runtime.shutdown_background();
+    }
+    ended
 }
 
 /// An agent whose shells are up.
@@ -565,4 +570,25 @@ fn names(config: &Config) -> Vec<String> {
     names.sort();
     names.dedup();
     names
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_does_not_wait_for_a_call_that_hangs() {
+        let (begun, has_begun) = tokio::sync::oneshot::channel();
+        let (release, hangs) = std::sync::mpsc::channel();
+        let ended = until_signal(async |_stop| {
+            tokio::task::spawn_blocking(move || {
+                begun.send(()).unwrap();
+                hangs.recv_timeout(Duration::from_secs(60))
+            });
+            has_begun.await.unwrap();
+            Err(system("reach the voters", &"no reply"))
+        });
+        assert!(ended.is_err());
+        assert_eq!(release.send(()), Ok(()), "the call is still waiting");
+    }
 }
