@@ -147,6 +147,9 @@ pub fn blocking(config: Config) -> Result<(), RunError> {
     })
 }
 
+/// The time that calls on other threads get to end after an error.
+const ERROR_EXIT_MAX: Duration = Duration::from_secs(1);
+
 /// Runs a program on a new runtime, and cancels its token at SIGTERM or SIGINT.
 pub(crate) fn until_signal(
     program: impl AsyncFnOnce(CancellationToken) -> Result<(), RunError>,
@@ -173,7 +176,7 @@ pub(crate) fn until_signal(
     });
     if ended.is_err() {
         // Otherwise the error would wait for lookups of names, which take 10 s behind a firewall that drops them.
-        runtime.shutdown_background();
+        runtime.shutdown_timeout(ERROR_EXIT_MAX);
     }
     ended
 }

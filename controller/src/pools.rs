@@ -23,7 +23,7 @@ use kube::api::{Api, Patch, PatchParams};
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{ObjectRef, Store};
 use plan::{Memory, Plan, Sight, Write};
-use preparation::Preparations;
+use preparation::{EventWatches, Preparations};
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
 use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacle, PoolObstacles, Pools};
@@ -53,8 +53,8 @@ struct Keeper<'a> {
     context: &'a Context,
     pools: Store<DeserializeGuard<RunnerPool>>,
     deployments: Store<SeenDeployment>,
-    pods: &'a Store<SeenPod>,
-    preparations: &'a Preparations,
+    pods: Store<SeenPod>,
+    events: EventWatches,
     /// By the uids of the pools.
     memories: BTreeMap<String, Memory>,
     obstacles: PoolObstacles,
@@ -68,15 +68,13 @@ pub(crate) async fn keep(context: &Context) {
     let (pools, of_pools) = server::watch(server::within(kube, namespace), None);
     let (deployments, of_deployments) = server::watch(server::within(kube, namespace), Some(LABEL));
     let (pods, of_pods) = server::watch(server::within(kube, namespace), Some(LABEL));
-    let (preparations, memories, obstacles, keys_told) = Default::default();
-    let (pods, preparations) = (&pods, &preparations);
+    let (events, memories, obstacles, keys_told) = Default::default();
     let keeper =
-        Keeper { context, pools, deployments, pods, preparations, memories, obstacles, keys_told };
+        Keeper { context, pools, deployments, pods, events, memories, obstacles, keys_told };
     tokio::select! {
         () = server::follow(of_pools) => {}
         () = server::follow(of_deployments) => {}
         () = server::follow(of_pods) => {}
-        () = preparations.follow(server::within(kube, namespace), pods) => {}
         () = keeper.run() => {}
     }
 }
@@ -128,7 +126,7 @@ impl Keeper<'_> {
         {
             warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
         }
-        self.preparations.keep_only(&self.pods.state());
+        self.events.adjust(&self.context.kube, &self.pods, self.context.clock.wall());
         let mut pods = self.pods_by_pool();
         self.context.kills.send_replace(diagnosis::recent_kills(&pods, self.context.clock.wall()));
         let mut memories = std::mem::take(&mut self.memories);
@@ -145,7 +143,7 @@ impl Keeper<'_> {
             sights.push((Sight { deployment, pool, pods, load, outage: outage.clone() }, memory));
         }
         let looks = sights.into_iter().map(|(sight, memory)| {
-            look(self.context, sight, memory, self.preparations, &cluster_id)
+            look(self.context, sight, memory, &self.events.preparations, &cluster_id)
         });
         let looked: Vec<_> =
             futures::stream::iter(looks).buffer_unordered(POOLS_AT_ONCE_MAX).collect().await;

@@ -30,6 +30,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 const WATCH_SECONDS: u32 = 60;
 /// A connection that is silent for this time is dead. It is longer than a watch, and than the 60 s that a list may take.
 const SILENCE_MAX: Duration = Duration::from_secs(WATCH_SECONDS as u64 + 10);
+/// The pause after an error of [`changes`].
+const WATCH_PAUSE: Duration = Duration::from_secs(5);
 /// Objects that are read at once when the controller starts. One may have 1.5 MB, so a page has 38 MB at most.
 const PAGE_OBJECTS: u32 = 25;
 
@@ -147,7 +149,13 @@ pub(crate) fn changes<K: Stored>(
     api: Api<K>,
     fields: &str,
 ) -> impl Stream<Item = Result<K, watcher::Error>> + Send + use<K> {
-    watcher(api, watch_config().fields(fields)).default_backoff().applied_objects()
+    // The library's backoff begins anew with each list, also if that list fails again.
+    watcher(api, watch_config().fields(fields)).applied_objects().then(async |change| {
+        if change.is_err() {
+            tokio::time::sleep(WATCH_PAUSE).await;
+        }
+        change
+    })
 }
 
 fn watch_config() -> watcher::Config {

@@ -34,7 +34,7 @@ impl Batch {
     /// The next task; `None` if the batch must end.
     pub(crate) fn next(&mut self, agent: &Agent) -> Option<Order> {
         let goes_on = !self.time_left().is_zero() && agent.bytes_unsent() < REPLIES_BYTES_MAX;
-        // A program whose time is over fails to start, and ends the batch by that.
+        // The leash refuses to start a late program, which ends the batch too.
         let is_late =
             |order: &Order| matches!(order, Order::Give(task) if task.until <= since_boot());
         self.waiting.next().filter(|order| goes_on && !is_late(order))

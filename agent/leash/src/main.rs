@@ -374,6 +374,7 @@ impl Leash {
         }
         if !is_written && self.running.is_none() {
             // The disk hangs, so this leash can run no other program.
+            agent.hold_back(false);
             agent.send();
             agent.leave();
             self.legacy = None;

@@ -220,7 +220,9 @@ async fn a_program_of_a_batch_that_cannot_start_fails_alone() {
 #[tokio::test]
 async fn a_program_that_kills_its_leash_in_a_batch_is_killed_too() {
     let bench = Bench::new();
-    let attempts = programs(&bench, &["echo $$ >> $OUTSIDE/pids; kill -9 $PPID; exec sleep 600"]);
+    // Its name is not UTF-8, and it is alone in its group.
+    let script = r"echo $$ >> $OUTSIDE/pids; printf '\320' > /proc/$$/comm; mkfifo $OUTSIDE/$$; kill -9 $PPID; read x < $OUTSIDE/$$";
+    let attempts = programs(&bench, &[script]);
     assert_eq!(all(&attempts).await.0, [Ending::Lost]);
     // The orphan may stay a zombie, which has no command line.
     let runs = |pid: &String| {

@@ -20,7 +20,8 @@ use super::report::Reporter;
 use super::slots::{Place, Slot};
 use super::task::{self, ItemEnd, Prepared, Runners};
 
-/// A task's timeout starts with its batch, up to 240 ms early. Tasks with a timeout below this run alone.
+/// A task's timeout starts with its batch. Its secrets, its folder and the tasks before it may each take one
+/// [`BATCH_TIME_MAX`]. Tasks with a timeout below this run alone.
 const TIMEOUT_SECONDS_MIN: f64 = 10.0;
 
 /// An item that waits for its batch.

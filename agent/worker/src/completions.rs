@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_client::Client;
+use ringrift_core::limits;
 use ringrift_wire::work;
 use serde_json::Value;
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -16,6 +17,7 @@ use super::reply::{ClusterReply, reply_to, send};
 
 /// Results of one request. A request costs the cluster as much as twenty small results do.
 const TOGETHER_MAX: usize = 256;
+const _: () = assert!(TOGETHER_MAX <= limits::BATCH_ITEMS_MAX);
 /// Bytes of the results of one request: half of what a body may have.
 const TOGETHER_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Time between two requests for each result of the first one. In it results gather for the next request. So a node with a

@@ -15,8 +15,6 @@ use crate::server::{in_time, name_of, namespace_of};
 
 /// The label by which a Workload of Kueue names its pod.
 const KUEUE_POD: &str = "kueue.x-k8s.io/job-uid";
-/// A failed preparation is reported when its pod has been starting for this long. The first try to mount a volume often fails.
-const SLOW_START_SECONDS: i64 = 10;
 /// A pod may take so long to start. An image with CUDA has 10 GB, and takes several minutes.
 const START_MINUTES_MAX: i64 = 15;
 /// Statuses report a runner that ran out of memory for this long. Each of 1,000 active objects has a turn meanwhile.
@@ -67,10 +65,9 @@ pub(super) fn recent_kills(
 
 /// The trouble of a pod that is starting. It stalls the pool only when the start takes so long that a person must look.
 fn of_start(pod: &SeenPod, preparations: &Preparations, now: Timestamp) -> Option<Trouble> {
-    let (name, known) = (name_of(&pod.metadata), preparations.trouble_of(pod));
-    let starting = now.duration_since(pod.starting_since?);
-    if starting.as_mins() < START_MINUTES_MAX {
-        return known.filter(|_| starting.as_secs() >= SLOW_START_SECONDS);
+    let (name, known) = (name_of(&pod.metadata), preparations.trouble_of(pod, now));
+    if now.duration_since(pod.starting_since?).as_mins() < START_MINUTES_MAX {
+        return known;
     }
     let unknown = format!(
         "the pod {name} has not started within {START_MINUTES_MAX} minutes; `kubectl describe pod {name}` says why"

@@ -1,7 +1,7 @@
 //! Finds out why a node cannot prepare the volumes, the devices or the network of a pod. Only the events of the pod say so.
 //!
-//! One watch brings the events of all pods, since the API server would scan a whole namespace for each list. The controller
-//! keeps one sentence for each pod of a pool, and no event.
+//! The API server scans all events of a namespace for each list. So the controller watches the events of a namespace, and only
+//! while a pod of a pool starts slowly there. It keeps one sentence for each such pod, and no event.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,14 +9,21 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use futures::TryStreamExt as _;
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
 use kube::Api;
+use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{ObjectRef, Store};
 use ringrift_crds::condition::Reason;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::seen::SeenPod;
 use super::trouble::Trouble;
 use crate::server::{self, name_of, namespace_of};
 
+/// The events of a pod are read when it has been starting for this long. Most pods run by then, and cost no request.
+const SLOW_START_SECONDS: i64 = 10;
+/// Namespaces that are watched at once. Each takes a connection, and many machines allow a process 1,024.
+const WATCHES_MAX: usize = 256;
 /// The events of a failed preparation.
 const FAILED: [&str; 5] = [
     "FailedAttachVolume",
@@ -27,7 +34,7 @@ const FAILED: [&str; 5] = [
 ];
 /// The events that come only after the preparation.
 const DONE: [&str; 2] = ["Pulling", "Pulled"];
-/// A selector cannot name several reasons that it wants. So this one leaves out the frequent others.
+/// A field selector has no "or". So this one leaves out the frequent reasons that are in neither list.
 const SELECTOR: &str = "regarding.kind=Pod,reason!=FailedScheduling,reason!=Scheduled,reason!=Created,reason!=Started,\
 reason!=Killing,reason!=BackOff,reason!=Unhealthy";
 
@@ -43,18 +50,66 @@ enum Preparation {
 #[derive(Debug, Default)]
 pub(super) struct Preparations(Mutex<BTreeMap<String, Preparation>>);
 
-impl Preparations {
-    /// Reads the events of pods until the watch ends. If an event comes before its pod, the kubelet's next try repeats it.
-    pub(super) async fn follow(&self, events: Api<Event>, pods: &Store<SeenPod>) {
-        let pod_of = |event: &Event| {
-            let name = event.regarding.as_ref()?.name.as_ref()?;
-            // The namespace of the event counts, since a tenant can name any pod in it.
-            pods.get(&ObjectRef::new(name).within(namespace_of(&event.metadata)))
-        };
-        if pods.wait_until_ready().await.is_ok() {
-            let learn = |event: &Event| pod_of(event).iter().for_each(|pod| self.learn(pod, event));
-            server::follow(server::changes(events, SELECTOR).inspect_ok(learn)).await;
+/// The watches of events, by their namespaces.
+#[derive(Default)]
+pub(super) struct EventWatches {
+    pub(super) preparations: Arc<Preparations>,
+    watches: BTreeMap<String, AbortOnDropHandle<()>>,
+}
+
+impl EventWatches {
+    /// Begins the watches that these pods need, and ends the others.
+    pub(super) fn adjust(&mut self, kube: &kube::Client, pods: &Store<SeenPod>, now: Timestamp) {
+        let present = pods.state();
+        self.preparations.keep_only(&present);
+        let wanted = self.preparations.namespaces_in_doubt(&present, now);
+        self.watches.retain(|namespace, _| wanted.contains(namespace.as_str()));
+        for namespace in wanted {
+            if self.watches.len() < WATCHES_MAX && !self.watches.contains_key(namespace) {
+                let events = Api::namespaced(kube.clone(), namespace);
+                let watch = follow(events, pods.clone(), Arc::clone(&self.preparations));
+                self.watches
+                    .insert(namespace.to_owned(), AbortOnDropHandle::new(tokio::spawn(watch)));
+            }
         }
+    }
+}
+
+/// Reads the events of one namespace for ever. An event that cannot be read is left out.
+async fn follow(
+    events: Api<DeserializeGuard<Event>>,
+    pods: Store<SeenPod>,
+    preparations: Arc<Preparations>,
+) {
+    let pod_of = |event: &Event| {
+        let name = event.regarding.as_ref()?.name.as_ref()?;
+        // This uses the event's own namespace, since `regarding` can name a pod of another tenant.
+        pods.get(&ObjectRef::new(name).within(namespace_of(&event.metadata)))
+    };
+    let learn = |event: &DeserializeGuard<Event>| {
+        if let Ok(event) = &event.0
+            && let Some(pod) = pod_of(event)
+        {
+            preparations.learn(&pod, event);
+        }
+    };
+    server::follow(server::changes(events, SELECTOR).inspect_ok(learn)).await;
+}
+
+impl Preparations {
+    /// The namespaces with a pod that starts slowly for no other known reason, and may be unprepared.
+    pub(super) fn namespaces_in_doubt<'a>(
+        &self,
+        pods: &'a [Arc<SeenPod>],
+        now: Timestamp,
+    ) -> BTreeSet<&'a str> {
+        let states = self.states();
+        let is_in_doubt = |pod: &&Arc<SeenPod>| {
+            is_slow(pod, now)
+                && pod.trouble.is_none()
+                && !matches!(states.get(uid(pod)), Some(Preparation::Done))
+        };
+        pods.iter().filter(is_in_doubt).map(|pod| namespace_of(&pod.metadata)).collect()
     }
 
     /// Takes in an event with the name of this pod. Events may come in any order, and stay for an hour after a failure has passed.
@@ -89,10 +144,10 @@ impl Preparations {
         self.states().retain(|uid, _| present.contains(uid.as_str()));
     }
 
-    /// The cause for which this pod is not prepared, if it is known.
-    pub(super) fn trouble_of(&self, pod: &SeenPod) -> Option<Trouble> {
+    /// The cause for which this pod starts slowly, if it is known. The first try to mount a volume often fails.
+    pub(super) fn trouble_of(&self, pod: &SeenPod, now: Timestamp) -> Option<Trouble> {
         match self.states().get(uid(pod))? {
-            Preparation::Failed(_, cause) => Some(cause.clone()),
+            Preparation::Failed(_, cause) => is_slow(pod, now).then(|| cause.clone()),
             Preparation::Done => None,
         }
     }
@@ -100,6 +155,11 @@ impl Preparations {
     fn states(&self) -> MutexGuard<'_, BTreeMap<String, Preparation>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn is_slow(pod: &SeenPod, now: Timestamp) -> bool {
+    pod.starting_since
+        .is_some_and(|since| now.duration_since(since).as_secs() >= SLOW_START_SECONDS)
 }
 
 fn uid(pod: &SeenPod) -> &str {

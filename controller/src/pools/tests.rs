@@ -128,7 +128,9 @@ fn after_events(pod: &SeenPod, events: &[(u8, &str)]) -> Preparations {
 #[test]
 fn the_newest_failure_of_a_pod_counts_until_the_pod_is_prepared_or_gone() {
     let pods = sight(plain(), 2, &[starting("a", 0), starting("b", 0)], 2).pods;
-    let found = |pod, events: &[_]| after_events(pod, events).trouble_of(pod).map(|it| it.message);
+    let now = "2026-01-01T00:01:00Z".parse().unwrap();
+    let found =
+        |pod, events: &[_]| after_events(pod, events).trouble_of(pod, now).map(|it| it.message);
     let (old, new, pulling) = ((1, "FailedAttachVolume"), (2, "FailedMount"), (3, "Pulling"));
     for events in [[old, new], [new, old]] {
         assert_eq!(found(&pods[0], &events).unwrap(), "the pod p0 cannot start: event 2");
@@ -140,8 +142,24 @@ fn the_newest_failure_of_a_pod_counts_until_the_pod_is_prepared_or_gone() {
     let preparations = after_events(&pods[0], &[new]);
     for (present, is_known) in [(&pods[..], true), (&pods[1..], false)] {
         preparations.keep_only(present);
-        assert_eq!(preparations.trouble_of(&pods[0]).is_some(), is_known);
+        assert_eq!(preparations.trouble_of(&pods[0], now).is_some(), is_known);
     }
+}
+
+#[test]
+fn events_are_watched_only_while_a_slow_pod_may_be_unprepared() {
+    let pods = sight(plain(), 2, &[starting("a", 0), (None, json!({}))], 2).pods;
+    let watched = |reason, now: &str| {
+        after_events(&pods[0], &[(1, reason)])
+            .namespaces_in_doubt(&pods, now.parse().unwrap())
+            .len()
+    };
+    assert_eq!(watched("Scheduled", "2026-01-01T00:00:09Z"), 0);
+    assert_eq!(
+        ["Scheduled", "FailedMount", "Pulling"]
+            .map(|reason| watched(reason, "2026-01-01T00:00:10Z")),
+        [1, 1, 0]
+    );
 }
 
 #[test]

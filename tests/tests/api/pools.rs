@@ -144,8 +144,7 @@ const TROUBLE_LIMIT: Duration = Duration::from_secs(30);
 pub(crate) async fn many_pools_name_their_volumes_together(world: &World) -> Checked<()> {
     let kubectl = async |verb: &str, objects: Vec<Value>| {
         let list = json!({ "apiVersion": "v1", "kind": "List", "items": objects }).to_string();
-        let words =
-            format!("{verb} --namespace {USERS} --validate=false --output=json --filename=-");
+        let words = format!("{verb} --namespace {USERS} --output=json --filename=-");
         world.api.kubectl_with(&words.split(' ').collect::<Vec<_>>(), Some(&list)).await
     };
     let each = |object: &dyn Fn(Value) -> Value| -> Vec<Value> {
@@ -164,9 +163,8 @@ pub(crate) async fn many_pools_name_their_volumes_together(world: &World) -> Che
         &|it| json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": "RunnerPool", "metadata": it, "spec": pool }),
     );
     kubectl("create", [vec![account], pools, pods.clone()].concat()).await?;
-    let pods: Value =
-        serde_json::from_str(&kubectl("apply --server-side --subresource=status", pods).await?)?;
-    let events = pods["items"].as_array().ok_or("kubectl printed no pods")?.iter().flat_map(|pod| {
+    let stored: Value = serde_json::from_str(&kubectl("get", pods.clone()).await?)?;
+    let events = stored["items"].as_array().ok_or("kubectl printed no pods")?.iter().flat_map(|pod| {
         let (name, uid) = (pod["metadata"]["name"].as_str().unwrap_or_default(), &pod["metadata"]["uid"]);
         let others = if name == "unprepared-0" { 20 } else { 0 };
         (0..=others).map(move |number| json!({
@@ -175,7 +173,11 @@ pub(crate) async fn many_pools_name_their_volumes_together(world: &World) -> Che
             "reason": if number < others { "SuccessfulAttachVolume" } else { "FailedMount" }, "message": "no volume openings",
         }))
     });
-    kubectl("create", events.collect()).await?;
+    // Kubernetes accepts a series without a time, and the library cannot read it.
+    let unreadable = json!({ "apiVersion": "v1", "kind": "Event", "metadata": { "name": "unreadable" },
+        "involvedObject": { "kind": "Pod", "namespace": USERS, "name": "other" }, "series": { "count": 2 } });
+    kubectl("create", events.chain([unreadable]).collect()).await?;
+    kubectl("apply --server-side --subresource=status", pods).await?;
     let messages = [
         "get",
         "rrp",

@@ -18,6 +18,9 @@ use super::{
 /// A batch is not stopped before this time. It usually ends long before, and its program can stay.
 const HANGS_AFTER: Duration = Duration::from_millis(500);
 
+/// The longest time for removing the folders of a batch while its last program runs.
+const CLEARING_MAX: Duration = Duration::from_secs(1);
+
 /// The result of a batch, in the order of its attempts. The remaining attempts did not start, or the leash died before it
 /// reported them. They can be [run] as usual.
 #[derive(Debug, Default)]
@@ -41,12 +44,14 @@ pub async fn run_batch(
 ) -> BatchResult {
     match attempts.first() {
         None => BatchResult::default(),
-        Some(&(first, _)) if first.reply.is_some() => of_tasks(first, attempts, stop).await,
+        Some(&(first, _)) if first.reply.is_some() => {
+            of_persistent_program(first, attempts, stop).await
+        }
         Some(&(first, _)) => of_programs(first, attempts, stop).await,
     }
 }
 
-async fn of_tasks(
+async fn of_persistent_program(
     first: &Attempt,
     attempts: Vec<(&Attempt, Deadline)>,
     stop: impl Future<Output = ()> + Send,
@@ -59,7 +64,7 @@ async fn of_tasks(
     carry_out(leash, (Order::GiveBatch(tasks), until), stop, keep).await
 }
 
-/// After a fault of the node, the attempts do not begin. Each then meets that fault alone, and reports it.
+/// If a leash or a folder cannot be made, the remaining attempts run singly and report the error.
 async fn of_programs(
     first: &Attempt,
     attempts: Vec<(&Attempt, Deadline)>,
@@ -79,12 +84,18 @@ async fn of_programs(
     let until = programs.iter().map(|program| program.task.until).min();
     let keep = |leash| first.leashes.put_back(leash);
     let result = carry_out(leash, (Order::StartBatch(programs), until), stop, keep).await;
-    let running = result.underway.is_some().then_some(result.finished.len());
-    for (at, attempt) in prepared.into_iter().enumerate() {
-        if running != Some(at) {
+    let is_underway = result.underway.is_some();
+    if is_underway && result.finished.len() < prepared.len() {
+        prepared.remove(result.finished.len());
+    }
+    let cleared = async {
+        for attempt in prepared {
             clear(attempt).await;
         }
-    }
+    };
+    // The running program needs its deadlines, also if the disk hangs. The next agent removes the folders that are left.
+    let _is_cleared =
+        tokio::time::timeout(if is_underway { CLEARING_MAX } else { Duration::MAX }, cleared).await;
     result
 }
 
@@ -112,7 +123,7 @@ async fn carry_out(
         LeashState::Free => keep(leash),
         LeashState::Lost => {
             tracing::warn!("a leash died or hangs in a batch; its tasks will run singly");
-            leash.kill();
+            leash.kill_with_session();
         }
     }
     BatchResult { finished, underway: None }
@@ -143,7 +154,7 @@ async fn exchange(leash: &mut Leash, order: Order, finished: &mut Vec<Finished>)
             Report::Replied { line, stdout, stderr, usage } => {
                 finish(reply::read(&line), Captured { stdout, stderr, usage })
             }
-            // The batch ends with this. The program is tried singly, and its error is reported then.
+            // `BatchOver` follows. The program is tried singly, and its error is reported then.
             Report::NotStarted { .. } => {}
             Report::BatchOver { is_busy: true } => return LeashState::Busy,
             Report::BatchOver { is_busy: false } => return LeashState::Free,

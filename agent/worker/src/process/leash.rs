@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use ringrift_carried::Carried;
 use ringrift_leash::{Inbox, Order, Report, Successor, pack};
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Pid, Signal, getsid, kill_process_group};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::process::Child;
@@ -270,36 +270,47 @@ impl Leash {
         }
     }
 
-    /// Kills this process and its program, without waiting. For a leash that died or hangs.
+    /// Kills this process and the program's group, without waiting. For a leash that died or hangs.
     pub(super) fn kill(mut self) {
-        let own = self
-            .process
-            .as_ref()
-            .and_then(Child::id)
-            .and_then(|id| Pid::from_raw(id.try_into().ok()?));
+        let own = self.process.as_ref().and_then(Child::id).and_then(|id| i32::try_from(id).ok());
+        if let Some(group) = self.group {
+            // A persistent program can end while it waits, and its number may then belong to others. The processes of
+            // a leash are in its session.
+            let is_of_other = own.is_some()
+                && getsid(Some(group)).is_ok_and(|session| Some(session.as_raw_pid()) != own);
+            if !is_of_other {
+                let _gone = kill_process_group(group, Signal::KILL);
+            }
+        }
         if let Some(process) = &mut self.process {
             let _gone = process.start_kill();
         }
-        // In a batch, the group of the running program is not known yet. And the group of an idle persistent program may have
-        // ended, and its number may belong to others. But all programs of a leash are in its session.
-        for group in own.map_or_else(|| self.group.into_iter().collect(), groups_in_session) {
+    }
+
+    /// The same in a batch, where the leash may not have reported its program yet. All its programs are in its session.
+    pub(super) fn kill_with_session(self) {
+        let session =
+            self.process.as_ref().and_then(Child::id).and_then(|id| i32::try_from(id).ok());
+        // First the leash, so that it starts no further program.
+        self.kill();
+        for group in session.map(groups_in_session).unwrap_or_default() {
             let _gone = kill_process_group(group, Signal::KILL);
         }
     }
 }
 
-/// The process groups in the session that this process leads.
-fn groups_in_session(leader: Pid) -> Vec<Pid> {
-    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+/// The process groups of a session. The kernel does not give its number to others while it has a process.
+fn groups_in_session(session: i32) -> Vec<Pid> {
     let group_of = |entry: std::fs::DirEntry| {
-        let stat = std::fs::read_to_string(entry.path().join("stat")).ok()?;
-        // The name of a program may hold anything. After it come its state, its parent, its group and its session.
+        let stat = std::fs::read(entry.path().join("stat")).ok()?;
+        // The name of a program may hold any bytes. After it come its state, its parent, its group and its session.
+        let stat = String::from_utf8_lossy(&stat);
         let mut numbers = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(2);
         let mut next = || numbers.next()?.parse::<i32>().ok();
-        let (group, session) = (next()?, next()?);
-        (session == leader.as_raw_pid()).then(|| Pid::from_raw(group))?
+        let (group, is_inside) = (next()?, next()? == session);
+        Pid::from_raw(group).filter(|_| is_inside)
     };
-    entries.filter_map(group_of).collect()
+    std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(group_of).collect()
 }
 
 #[cfg(test)]
