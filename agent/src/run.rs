@@ -582,7 +582,7 @@ mod tests {
     #[test]
     fn an_error_does_not_wait_for_a_call_that_hangs() {
         let (begun, has_begun) = tokio::sync::oneshot::channel();
-        let (release, hangs) = std::sync::mpsc::channel();
+        let (release, hangs) = std::sync::mpsc::sync_channel(1);
         let ended = until_signal(async |_stop| {
             tokio::task::spawn_blocking(move || {
                 begun.send(()).unwrap();
