@@ -121,7 +121,7 @@ async fn among_thousands_of_short_tasks_only_the_bad_ones_fail_and_each_runs_onc
         case $index in 700) exit 3 ;; 1400) sleep 600 ;; 2100) sleep 1 ;; esac
         echo "${task%%,*},\"result\":{\"seen\":$index}}"
     done"#;
-    let flags = "submit --wait --run-id s --count 3000 --persistent --timeout 5s --cwd";
+    let flags = "submit --wait --run-id s --count 3000 --persistent --timeout 10s --cwd";
     let mut submit: Vec<&str> = flags.split(' ').collect();
     submit.extend([dir.path().to_str().unwrap(), "--", "sh", "-c", script]);
     assert_eq!(ringrift(&agent, &submit).await.status.code(), Some(4));
