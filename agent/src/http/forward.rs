@@ -18,7 +18,7 @@ use ringrift_consensus::{Consensus, Leadership};
 use ringrift_core::access::Principal;
 use ringrift_core::id::NodeId;
 use ringrift_wire::problem::Code;
-use ringrift_wire::routes;
+use ringrift_wire::routes::{self, Repeat};
 use ringrift_wire::{
     ACKNOWLEDGED_HEADER, AGE_HEADER, HOPS_HEADER, MIN_POSITION_HEADER, NODE_HEADER,
     POSITION_HEADER, SEQ_HEADER, SESSION_HEADER,
@@ -114,6 +114,9 @@ async fn lead_to_answer(
     let hops = hops(&parts.headers);
     let mut leadership = doors.requests.consensus.as_ref().map(Consensus::leadership);
     let mut obstacle = "an election may be under way".to_owned();
+    // A former leader passes a waiting request on to the new one. If that copy closed before its repeat arrived, the new leader
+    // would take the caller for gone, and the caller would lose its place before a lock. So the copy stays open.
+    let mut _earlier = None;
     for look in 0..LOOKS_MAX {
         match whereabouts(doors, leadership.as_mut(), look) {
             Whereabouts::Here => {
@@ -137,9 +140,12 @@ async fn lead_to_answer(
                 // A request that waits there waits here too.
                 let waits = observe::asks_to_wait(&parts, &body);
                 let _place = waits.then(|| doors.requests.place_to_wait()).transpose()?;
+                let mut passing =
+                    Box::pin(pass_on(doors, &doors.port.peers, address.clone(), &parts, &body));
                 let passed = tokio::select! {
-                    passed = pass_on(doors, &doors.port.peers, &address, &parts, &body) => passed,
+                    passed = &mut passing => passed,
                     () = another_leads(leadership.clone(), &address) => {
+                        _earlier = (waits && repeat == Repeat::Harmless).then_some(passing);
                         Err(Lost::Unanswered("another agent leads now".to_owned()))
                     }
                 };
@@ -274,7 +280,7 @@ fn among(headers: &HeaderMap, names: impl IntoIterator<Item = HeaderName>) -> He
 async fn pass_on(
     doors: &Doors,
     peers: &Peers,
-    address: &str,
+    address: String,
     parts: &Parts,
     body: &Bytes,
 ) -> Result<Response, Lost> {
@@ -286,7 +292,7 @@ async fn pass_on(
     headers.insert(HOPS_HEADER, hops.into());
     headers.extend(parts.extensions.get().map(auth::caller_header));
     let reply = peers
-        .send(parts.method.clone(), address, path, |it| it.headers(headers).body(body.clone()))
+        .send(parts.method.clone(), &address, path, |it| it.headers(headers).body(body.clone()))
         .await?;
     let mut response = Response::new(Body::empty());
     *response.status_mut() = reply.status();
@@ -306,7 +312,7 @@ pub(crate) async fn ask_leader(doors: &Doors, parts: &Parts) -> Option<Response>
     match whereabouts {
         Whereabouts::There(address) if hops(&parts.headers) < HOPS_MAX => {
             let body = Bytes::new();
-            let reply = pass_on(doors, &doors.port.peers, &address, parts, &body);
+            let reply = pass_on(doors, &doors.port.peers, address, parts, &body);
             tokio::time::timeout(ASK_PATIENCE, reply).await.ok()?.ok()
         }
         Whereabouts::There(_) | Whereabouts::Here | Whereabouts::Unknown => None,
@@ -363,7 +369,7 @@ pub(crate) async fn ask_node(
     let reply = match member {
         Some(member) if member.link != Link::Relay => {
             let (peers, parts) = (doors.port.peers.any_node(), request.into_parts().0);
-            pass_on(doors, &peers, &member.http_address, &parts, &Bytes::new()).await
+            pass_on(doors, &peers, member.http_address, &parts, &Bytes::new()).await
         }
         // After a restart of this agent, the stream of a node comes before its next heartbeat.
         None if !doors.port.relay.has_stream(node_id) => {

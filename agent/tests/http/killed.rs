@@ -70,8 +70,8 @@ impl Process {
     }
 }
 
-#[tokio::test]
-async fn a_killed_leader_costs_one_slow_request_and_no_work() {
+/// The agents n1, n2 and n3. The first one leads.
+pub(crate) async fn three_voters() -> [Process; 3] {
     let first = spawn("--node-id n1", TempDir::new().unwrap()).await;
     let join = |name: &str| format!("--node-id {name} --join {}", first.address);
     let second = spawn(&join("n2"), TempDir::new().unwrap()).await;
@@ -81,6 +81,12 @@ async fn a_killed_leader_costs_one_slow_request_and_no_work() {
         (status["voter_node_ids"].as_array()?.len() == 3).then_some(())
     })
     .await;
+    [first, second, third]
+}
+
+#[tokio::test]
+async fn a_killed_leader_costs_one_slow_request_and_no_work() {
+    let [first, second, third] = three_voters().await;
     let item = json!({ "key": "k", "config": { "n": 1 } });
     let (status, added) = third.add(&item).await;
     assert_eq!((status, &added["status"]), (200, &json!("added")));

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::harness::{Reply, Running, http, launch_set, send, start, until};
-use super::killed::{Process, spawn};
+use super::killed::{Process, spawn, three_voters};
 
 const LOCK: &str = "/raft/lock/deploy";
 
@@ -135,6 +135,42 @@ async fn until_beyond(agent: &Process, index: u64) -> u64 {
         (last > index).then_some(last)
     })
     .await
+}
+
+/// The follower stands still until the former leader has passed its request on. Then it sends the request to the new leader itself.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiter_keeps_its_place_when_its_agent_hears_late_of_the_new_leader() {
+    let [first, second, third] = three_voters().await;
+    let post = |agent: &Process, path: &str, body: Value| {
+        tokio::spawn(send(http().post(format!("http://{}{path}", agent.address)).json(&body)))
+    };
+    let held = post(&first, LOCK, asking("a", 0.0)).await.unwrap().ok();
+    let mut waiting = Vec::new();
+    for (place, (agent, owner)) in [(&third, "b"), (&first, "c")].into_iter().enumerate() {
+        waiting.push(post(agent, LOCK, asking(owner, 60.0)));
+        until("it waits", || async {
+            (first.get(LOCK).await?["waiters"][place]["owner"] == owner).then_some(())
+        })
+        .await;
+    }
+
+    third.signal(Signal::STOP);
+    until("n2 leads", || async {
+        post(&first, "/cluster/transfer", json!({ "to": "n2" })).await.unwrap();
+        (second.get("/status").await?["role"] == "leader").then_some(())
+    })
+    .await;
+    // This request takes the same way, and comes after the two that wait.
+    assert_eq!(post(&first, LOCK, asking("late", 0.2)).await.unwrap().status, 409);
+    let before = until_beyond(&second, 0).await;
+    third.signal(Signal::CONT);
+    until_beyond(&second, before).await;
+
+    let release = http().delete(format!("http://{}{LOCK}", second.address));
+    send(release.json(&json!({ "token": held["token"] }))).await.ok();
+    assert_eq!(second.get(LOCK).await.unwrap()["holder"], "b");
+    assert_eq!(waiting.remove(0).await.unwrap().ok()["holder"], "b");
+    waiting.remove(0).abort();
 }
 
 /// While one of two voters stands still nothing is committed, and neither can be elected by itself: what
