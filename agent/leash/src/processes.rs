@@ -23,7 +23,7 @@ const TIMES_OF_CHILDREN: Range<usize> = 13..15;
 /// The processor time of all processes that are or were below this one.
 pub(crate) fn processor_time() -> Duration {
     let ticks = |process: Pid, fields: Range<usize>| -> u64 {
-        let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
+        let stat = file_of(process, "stat");
         fields.filter_map(|at| field_in(&stat, at)?.parse::<u64>().ok()).sum()
     };
     let alive: u64 = below(PROCESSES_MAX).into_iter().map(|it| ticks(it, ALL_TIMES)).sum();
@@ -83,10 +83,15 @@ fn parents() -> Vec<(Pid, Pid)> {
     processes
         .filter_map(|entry| {
             let pid = Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
-            let stat = fs::read_to_string(entry.path().join("stat")).ok()?;
-            Some((pid, Pid::from_raw(parent_in(&stat)?)?))
+            Some((pid, Pid::from_raw(parent_in(&file_of(pid, "stat"))?)?))
         })
         .collect()
+}
+
+/// The text of a file in `/proc/PID`, which is empty if the process has gone. The program's name in it need not be UTF-8.
+pub(crate) fn file_of(process: Pid, file: &str) -> String {
+    let bytes = fs::read(format!("/proc/{process}/{file}")).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 fn parent_in(stat: &str) -> Option<i32> {
@@ -112,6 +117,20 @@ mod tests {
         assert_eq!(parent_in("17 (a) R 9 (b) S 5 17 17 0 -1"), Some(5));
         assert_eq!(parent_in(""), None);
         assert_eq!(parent_in("17 (sh) S"), None);
+    }
+
+    #[test]
+    fn a_process_whose_name_is_not_utf_8_is_found() {
+        let mut shell = Command::new("sh")
+            .args(["-c", r"printf '\377' >/proc/$$/comm && echo && read -r line"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        shell.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        assert!(of(rustix::process::getpid(), &parents()).contains(&Pid::from_child(&shell)));
+        assert!(file_of(Pid::from_child(&shell), "status").contains("RssAnon:"));
+        shell.wait().unwrap();
     }
 
     #[test]

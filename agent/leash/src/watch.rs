@@ -112,7 +112,7 @@ fn proportional(process: Pid) -> Option<u64> {
 
 /// The bytes in a line such as `RssAnon:  512 kB`.
 fn field(process: Pid, file: &str, name: &str) -> Option<u64> {
-    let text = fs::read_to_string(format!("/proc/{process}/{file}")).ok()?;
+    let text = processes::file_of(process, file);
     let line = text.lines().find_map(|line| line.strip_prefix(name))?;
     let kibibytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     Some(kibibytes.saturating_mul(1_024))
