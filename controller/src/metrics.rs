@@ -47,6 +47,7 @@ pub(crate) struct Metrics {
     active: IntGauge,
     away: Gauge,
     troubled: IntGaugeVec,
+    event_watches: IntGaugeVec,
 }
 
 impl Metrics {
@@ -98,12 +99,19 @@ impl Metrics {
                 "Time since the agents last had a leader that replied; 0 while they have one.",
             )
         })?;
-        let troubled = registry.register("ringrift_controller_pools_lacking_runners", |name| {
-            IntGaugeVec::new(
-                Opts::new(name, "Pools with fewer runners than their work needs, by reason."),
-                &["reason"],
-            )
-        })?;
+        let gauges = |name: &str, help: &str, label: &str| {
+            registry.register(name, |name| IntGaugeVec::new(Opts::new(name, help), &[label]))
+        };
+        let troubled = gauges(
+            "ringrift_controller_pools_lacking_runners",
+            "Pools with fewer runners than their work needs, by reason.",
+            "reason",
+        )?;
+        let event_watches = gauges(
+            "ringrift_controller_event_watches",
+            "Namespaces in which a pod of a pool starts slowly, by the state of their watch.",
+            "state",
+        )?;
         Ok(Self {
             registry,
             reconciles,
@@ -115,6 +123,7 @@ impl Metrics {
             active,
             away,
             troubled,
+            event_watches,
         })
     }
 
@@ -142,6 +151,7 @@ impl Metrics {
             self.active.set(0);
             self.away.set(0.0);
             self.troubled.reset();
+            self.event_watches.reset();
         }
     }
 
@@ -153,6 +163,12 @@ impl Metrics {
     pub(crate) fn pools_seen(&self, reasons: impl Iterator<Item = Reason>) {
         self.troubled.reset();
         reasons.for_each(|reason| self.troubled.with_label_values(&[reason.as_str()]).inc());
+    }
+
+    /// Sets the states of all watches of events.
+    pub(crate) fn event_watches_seen(&self, states: impl Iterator<Item = &'static str>) {
+        self.event_watches.reset();
+        states.for_each(|state| self.event_watches.with_label_values(&[state]).inc());
     }
 
     /// All metrics in Prometheus' text form.

@@ -5,8 +5,10 @@
 
 mod deployment;
 mod diagnosis;
+mod event_watches;
 mod plan;
 mod preparation;
+mod rota;
 mod seen;
 #[cfg(test)]
 mod tests;
@@ -17,13 +19,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use deployment::LABEL;
+use event_watches::EventWatches;
 use futures::StreamExt as _;
 use k8s_openapi::api::core::v1::{PodTemplate, PodTemplateSpec};
 use kube::api::{Api, Patch, PatchParams};
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{ObjectRef, Store};
 use plan::{Memory, Plan, Sight, Write};
-use preparation::{EventWatches, Preparations};
+use preparation::Preparations;
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
 use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacle, PoolObstacles, Pools};
@@ -126,7 +129,6 @@ impl Keeper<'_> {
         {
             warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
         }
-        self.events.adjust(&self.context.kube, &self.pods, self.context.clock.wall());
         let mut pods = self.pods_by_pool();
         self.context.kills.send_replace(diagnosis::recent_kills(&pods, self.context.clock.wall()));
         let mut memories = std::mem::take(&mut self.memories);
@@ -142,6 +144,8 @@ impl Keeper<'_> {
             let deployment = self.deployments.get(&object);
             sights.push((Sight { deployment, pool, pods, load, outage: outage.clone() }, memory));
         }
+        let served = sights.iter().flat_map(|(sight, _)| &sight.pods);
+        self.events.adjust(self.context, &self.pods, &served.map(Arc::as_ref).collect::<Vec<_>>());
         let looks = sights.into_iter().map(|(sight, memory)| {
             look(self.context, sight, memory, &self.events.preparations, &cluster_id)
         });

@@ -30,9 +30,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 const WATCH_SECONDS: u32 = 60;
 /// A connection that is silent for this time is dead. It is longer than a watch, and than the 60 s that a list may take.
 const SILENCE_MAX: Duration = Duration::from_secs(WATCH_SECONDS as u64 + 10);
-/// The pause after an error of [`changes`].
-const WATCH_PAUSE: Duration = Duration::from_secs(5);
-/// Objects that are read at once when the controller starts. One may have 1.5 MB, so a page has 38 MB at most.
+/// Objects that are read at once when the controller starts. One may have 1.5 MB, so a page has 38 MB, or six times as
+/// much if JSON must escape every character.
 const PAGE_OBJECTS: u32 = 25;
 
 /// A kind of object that can be watched.
@@ -144,25 +143,20 @@ pub(crate) fn watch<K: Stored>(
     )
 }
 
-/// The objects with these fields, and then each one that changes. No copy is kept.
+/// The objects with these fields, and then each one that changes. No copy is kept. The stream does not pause after an error, so
+/// the caller must drop it then.
 pub(crate) fn changes<K: Stored>(
     api: Api<K>,
     fields: &str,
 ) -> impl Stream<Item = Result<K, watcher::Error>> + Send + use<K> {
-    // The library's backoff begins anew with each list, also if that list fails again.
-    watcher(api, watch_config().fields(fields)).applied_objects().then(async |change| {
-        if change.is_err() {
-            tokio::time::sleep(WATCH_PAUSE).await;
-        }
-        change
-    })
+    watcher(api, watch_config().fields(fields)).applied_objects()
 }
 
 fn watch_config() -> watcher::Config {
     watcher::Config::default().page_size(PAGE_OBJECTS).timeout(WATCH_SECONDS)
 }
 
-/// Drives a stream of [`watch`] or of [`changes`].
+/// Drives a stream of [`watch`].
 pub(crate) async fn follow<K: Stored>(changes: impl Stream<Item = Result<K, watcher::Error>>) {
     let errors = changes.filter_map(async |change| change.err());
     errors.for_each(async |error| warn!(kind = %K::kind(&()), %error, "watch interrupted")).await;

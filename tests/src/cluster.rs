@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
+/// The time within which a Job or a pool must name the trouble of its pods.
+pub const TROUBLE_LIMIT: Duration = Duration::from_secs(30);
 /// Where the repository lies on the machine that built this.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// How often a wait looks again: each look starts a process.

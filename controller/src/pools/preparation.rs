@@ -1,160 +1,132 @@
 //! Finds out why a node cannot prepare the volumes, the devices or the network of a pod. Only the events of the pod say so.
 //!
-//! The API server scans all events of a namespace for each list. So the controller watches the events of a namespace, and only
-//! while a pod of a pool starts slowly there. It keeps one sentence for each such pod, and no event.
+//! The controller keeps one sentence for each pod, and no event.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use futures::TryStreamExt as _;
 use k8s_openapi::api::events::v1::Event;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use kube::Api;
-use kube::core::DeserializeGuard;
-use kube::runtime::reflector::{ObjectRef, Store};
 use ringrift_crds::condition::Reason;
-use tokio_util::task::AbortOnDropHandle;
 
 use super::seen::SeenPod;
 use super::trouble::Trouble;
-use crate::server::{self, name_of, namespace_of};
+use crate::server::{name_of, namespace_of};
 
 /// The events of a pod are read when it has been starting for this long. Most pods run by then, and cost no request.
 const SLOW_START_SECONDS: i64 = 10;
-/// Namespaces that are watched at once. Each takes a connection, and many machines allow a process 1,024.
-const WATCHES_MAX: usize = 256;
+/// The kubelet repeats a failed step every 122 s or sooner. A failure is over if its last repeat is this much older than that of
+/// another failure.
+const REPEAT_SECONDS_MAX: i64 = 150;
+/// The only failure that can stop a pod after its first image was pulled.
+const SANDBOX_FAILED: &str = "FailedCreatePodSandBox";
 /// The events of a failed preparation.
 const FAILED: [&str; 5] = [
     "FailedAttachVolume",
     "FailedMapVolume",
     "FailedMount",
     "FailedPrepareDynamicResources",
-    "FailedCreatePodSandBox",
+    SANDBOX_FAILED,
 ];
 /// The events that come only after the preparation.
 const DONE: [&str; 2] = ["Pulling", "Pulled"];
 /// A field selector has no "or". So this one leaves out the frequent reasons that are in neither list.
-const SELECTOR: &str = "regarding.kind=Pod,reason!=FailedScheduling,reason!=Scheduled,reason!=Created,reason!=Started,\
-reason!=Killing,reason!=BackOff,reason!=Unhealthy";
+pub(super) const SELECTOR: &str = "regarding.kind=Pod,reason!=FailedScheduling,reason!=Scheduled,reason!=Created,\
+reason!=Started,reason!=Killing,reason!=BackOff,reason!=Unhealthy";
+
+/// One event of a failure, with its repeats.
+#[derive(Debug)]
+struct FailedStep {
+    first: Timestamp,
+    last: Timestamp,
+    cause: Trouble,
+}
+
+impl FailedStep {
+    /// If both still repeat, the one that began later wins. This keeps the message steady.
+    fn replaces(&self, known: &Self) -> bool {
+        let lead = self.last.duration_since(known.last).as_secs();
+        if lead.abs() > REPEAT_SECONDS_MAX {
+            return lead > 0;
+        }
+        (self.first, &self.cause.message, self.last)
+            > (known.first, &known.cause.message, known.last)
+    }
+}
 
 /// The state of a pod according to its events.
-#[derive(Debug)]
-enum Preparation {
-    /// The newest failure, and the time of its event.
-    Failed(Option<Time>, Trouble),
-    Done,
+#[derive(Debug, Default)]
+struct Preparation {
+    /// The last time at which the pod was seen prepared.
+    done: Option<Timestamp>,
+    /// The failure of a volume or a device.
+    failure: Option<FailedStep>,
+    sandbox_failure: Option<FailedStep>,
 }
 
 /// The states of the pods of all pools, by their uids.
 #[derive(Debug, Default)]
 pub(super) struct Preparations(Mutex<BTreeMap<String, Preparation>>);
 
-/// The watches of events, by their namespaces.
-#[derive(Default)]
-pub(super) struct EventWatches {
-    pub(super) preparations: Arc<Preparations>,
-    watches: BTreeMap<String, AbortOnDropHandle<()>>,
-}
-
-impl EventWatches {
-    /// Begins the watches that these pods need, and ends the others.
-    pub(super) fn adjust(&mut self, kube: &kube::Client, pods: &Store<SeenPod>, now: Timestamp) {
-        let present = pods.state();
-        self.preparations.keep_only(&present);
-        let wanted = self.preparations.namespaces_in_doubt(&present, now);
-        self.watches.retain(|namespace, _| wanted.contains(namespace.as_str()));
-        for namespace in wanted {
-            if self.watches.len() < WATCHES_MAX && !self.watches.contains_key(namespace) {
-                let events = Api::namespaced(kube.clone(), namespace);
-                let watch = follow(events, pods.clone(), Arc::clone(&self.preparations));
-                self.watches
-                    .insert(namespace.to_owned(), AbortOnDropHandle::new(tokio::spawn(watch)));
-            }
-        }
-    }
-}
-
-/// Reads the events of one namespace for ever. An event that cannot be read is left out.
-async fn follow(
-    events: Api<DeserializeGuard<Event>>,
-    pods: Store<SeenPod>,
-    preparations: Arc<Preparations>,
-) {
-    let pod_of = |event: &Event| {
-        let name = event.regarding.as_ref()?.name.as_ref()?;
-        // This uses the event's own namespace, since `regarding` can name a pod of another tenant.
-        pods.get(&ObjectRef::new(name).within(namespace_of(&event.metadata)))
-    };
-    let learn = |event: &DeserializeGuard<Event>| {
-        if let Ok(event) = &event.0
-            && let Some(pod) = pod_of(event)
-        {
-            preparations.learn(&pod, event);
-        }
-    };
-    server::follow(server::changes(events, SELECTOR).inspect_ok(learn)).await;
-}
-
 impl Preparations {
-    /// The namespaces with a pod that starts slowly for no other known reason, and may be unprepared.
-    pub(super) fn namespaces_in_doubt<'a>(
-        &self,
-        pods: &'a [Arc<SeenPod>],
-        now: Timestamp,
-    ) -> BTreeSet<&'a str> {
-        let states = self.states();
-        let is_in_doubt = |pod: &&Arc<SeenPod>| {
-            is_slow(pod, now)
-                && pod.trouble.is_none()
-                && !matches!(states.get(uid(pod)), Some(Preparation::Done))
-        };
-        pods.iter().filter(is_in_doubt).map(|pod| namespace_of(&pod.metadata)).collect()
-    }
-
     /// Takes in an event with the name of this pod. Events may come in any order, and stay for an hour after a failure has passed.
     pub(super) fn learn(&self, pod: &SeenPod, event: &Event) {
         if event.regarding.as_ref().and_then(|it| it.uid.as_deref()) != Some(uid(pod)) {
             return;
         }
-        let (reason, at) =
-            (event.reason.as_deref().unwrap_or_default(), &event.metadata.creation_timestamp);
-        let (name, note) = (name_of(&pod.metadata), event.note.as_deref().unwrap_or_default());
-        let cause =
-            Trouble::new(Reason::PodsUnprepared, format!("the pod {name} cannot start: {note}"));
+        let (reason, (first, last)) = (event.reason.as_deref().unwrap_or_default(), times(event));
         let mut states = self.states();
-        let is_newer = match states.get(uid(pod)) {
-            None => true,
-            // The sentences decide between two events of one second, so that their repeats do not change the status.
-            Some(Preparation::Failed(known_at, known)) => {
-                (at, &cause.message) > (known_at, &known.message)
-            }
-            Some(Preparation::Done) => false,
-        };
+        let state = states.entry(uid(pod).to_owned()).or_default();
         if DONE.contains(&reason) {
-            states.insert(uid(pod).to_owned(), Preparation::Done);
-        } else if FAILED.contains(&reason) && is_newer {
-            states.insert(uid(pod).to_owned(), Preparation::Failed(at.clone(), cause));
+            state.done = state.done.max(Some(last));
+        } else if FAILED.contains(&reason) {
+            let (name, note) = (name_of(&pod.metadata), event.note.as_deref().unwrap_or_default());
+            let message = format!("the pod {name} cannot start: {note}");
+            let cause = Trouble::new(Reason::PodsUnprepared, message);
+            let failure = FailedStep { first, last, cause };
+            let known = match reason {
+                SANDBOX_FAILED => &mut state.sandbox_failure,
+                _ => &mut state.failure,
+            };
+            if known.as_ref().is_none_or(|known| failure.replaces(known)) {
+                *known = Some(failure);
+            }
         }
     }
 
     /// Forgets all pods but these.
-    pub(super) fn keep_only(&self, pods: &[Arc<SeenPod>]) {
+    pub(super) fn keep_only(&self, pods: &[&SeenPod]) {
         let present: BTreeSet<&str> = pods.iter().map(|pod| uid(pod)).collect();
         self.states().retain(|uid, _| present.contains(uid.as_str()));
     }
 
     /// The cause for which this pod starts slowly, if it is known. The first try to mount a volume often fails.
     pub(super) fn trouble_of(&self, pod: &SeenPod, now: Timestamp) -> Option<Trouble> {
-        match self.states().get(uid(pod))? {
-            Preparation::Failed(_, cause) => is_slow(pod, now).then(|| cause.clone()),
-            Preparation::Done => None,
-        }
+        let states = self.states();
+        let Preparation { done, failure, sandbox_failure } = states.get(uid(pod))?;
+        // The kubelet makes the sandbox last, so its failure means that the other steps have succeeded.
+        let of_sandbox = sandbox_failure.as_ref().filter(|it| Some(it.last) > *done);
+        let failure = of_sandbox.or(failure.as_ref().filter(|_| done.is_none()))?;
+        is_slow(pod, now).then(|| failure.cause.clone())
     }
 
     fn states(&self) -> MutexGuard<'_, BTreeMap<String, Preparation>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The namespaces with a slow pod whose own status gives no cause.
+pub(super) fn namespaces_in_doubt<'a>(pods: &[&'a SeenPod], now: Timestamp) -> BTreeSet<&'a str> {
+    let in_doubt = pods.iter().filter(|pod| is_slow(pod, now) && pod.trouble.is_none());
+    in_doubt.map(|pod| namespace_of(&pod.metadata)).collect()
+}
+
+/// The times of an event and of its last repeat. The kubelet writes the older fields, and other programs write a series.
+fn times(event: &Event) -> (Timestamp, Timestamp) {
+    let first = event.metadata.creation_timestamp.as_ref().map(|it| it.0).unwrap_or_default();
+    let in_series = event.series.as_ref().map(|series| series.last_observed_time.0);
+    let last = in_series.or(event.deprecated_last_timestamp.as_ref().map(|it| it.0));
+    (first, last.unwrap_or(first))
 }
 
 fn is_slow(pod: &SeenPod, now: Timestamp) -> bool {

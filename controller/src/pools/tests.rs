@@ -1,5 +1,6 @@
 //! The size of a pool over time, its troubles, and its pods.
 
+use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;
 
@@ -114,13 +115,21 @@ fn starting(uid: &str, second: u8) -> (Option<u64>, Value) {
     (None, json!({ "metadata": { "uid": uid }, "status": status }))
 }
 
-/// The state after events about the pod `a`. Each has its second, which is also its sentence.
-fn after_events(pod: &SeenPod, events: &[(u8, &str)]) -> Preparations {
+/// An event about the pod `a`, with the seconds of its creation and of its last repeat. The first is also its sentence.
+fn event(first: u16, last: u16, reason: &str) -> Event {
+    let time = |second: u16| format!("2026-01-01T00:{:02}:{:02}Z", second / 60, second % 60);
+    let event = json!({
+        "metadata": { "creationTimestamp": time(first) }, "deprecatedLastTimestamp": time(last),
+        "regarding": { "uid": "a" }, "reason": reason, "note": format!("event {first}"),
+    });
+    serde_json::from_value(event).unwrap()
+}
+
+/// The state after events that were not repeated.
+fn after_events(pod: &SeenPod, events: &[(u16, &str)]) -> Preparations {
     let preparations = Preparations::default();
     for (second, reason) in events {
-        let metadata = json!({ "creationTimestamp": format!("2026-01-01T00:00:0{second}Z") });
-        let event = json!({ "metadata": metadata, "regarding": { "uid": "a" }, "reason": reason, "note": format!("event {second}") });
-        preparations.learn(pod, &serde_json::from_value(event).unwrap());
+        preparations.learn(pod, &event(*second, *second, reason));
     }
     preparations
 }
@@ -140,26 +149,43 @@ fn the_newest_failure_of_a_pod_counts_until_the_pod_is_prepared_or_gone() {
     }
     assert_eq!(found(&pods[1], &[new]), None, "the event is about an earlier pod of this name");
     let preparations = after_events(&pods[0], &[new]);
-    for (present, is_known) in [(&pods[..], true), (&pods[1..], false)] {
-        preparations.keep_only(present);
+    for (present, is_known) in [(&pods[0], true), (&pods[1], false)] {
+        preparations.keep_only(&[present]);
         assert_eq!(preparations.trouble_of(&pods[0], now).is_some(), is_known);
     }
 }
 
 #[test]
-fn events_are_watched_only_while_a_slow_pod_may_be_unprepared() {
+fn a_failure_that_goes_on_replaces_a_newer_one_that_has_passed() {
+    let pod = &sight(plain(), 1, &[starting("a", 0)], 1).pods[0];
+    let preparations = after_events(pod, &[(1, "FailedMount"), (2, "FailedMount")]);
+    let now = "2026-01-01T00:10:00Z".parse().unwrap();
+    let shown = [(1, 120), (2, 125), (1, 240), (1, 360), (2, 125)].map(|(first, last)| {
+        preparations.learn(pod, &event(first, last, "FailedMount"));
+        preparations.trouble_of(pod, now).unwrap().message.pop().unwrap()
+    });
+    assert_eq!(shown, ['2', '2', '2', '1', '1']);
+}
+
+#[test]
+fn only_a_failed_sandbox_counts_after_the_first_pull() {
+    let pod = &sight(plain(), 1, &[starting("a", 0)], 1).pods[0];
+    let now = "2026-01-01T00:01:00Z".parse().unwrap();
+    let is_named = |events: &[_]| after_events(pod, events).trouble_of(pod, now).is_some();
+    let (pulled, sandbox) = ((1, "Pulled"), (2, "FailedCreatePodSandBox"));
+    assert!(is_named(&[pulled, sandbox]) && is_named(&[sandbox, pulled]));
+    assert!(!is_named(&[pulled, sandbox, (3, "Pulling")]));
+    assert!(!is_named(&[pulled, (2, "FailedMount")]));
+    assert!(is_named(&[pulled, sandbox, (3, "FailedMount")]));
+}
+
+#[test]
+fn events_are_watched_only_while_a_pod_starts_slowly() {
     let pods = sight(plain(), 2, &[starting("a", 0), (None, json!({}))], 2).pods;
-    let watched = |reason, now: &str| {
-        after_events(&pods[0], &[(1, reason)])
-            .namespaces_in_doubt(&pods, now.parse().unwrap())
-            .len()
+    let watched = |now: &str| {
+        preparation::namespaces_in_doubt(&[&pods[0], &pods[1]], now.parse().unwrap()).len()
     };
-    assert_eq!(watched("Scheduled", "2026-01-01T00:00:09Z"), 0);
-    assert_eq!(
-        ["Scheduled", "FailedMount", "Pulling"]
-            .map(|reason| watched(reason, "2026-01-01T00:00:10Z")),
-        [1, 1, 0]
-    );
+    assert_eq!(["2026-01-01T00:00:09Z", "2026-01-01T00:00:10Z"].map(watched), [0, 1]);
 }
 
 #[test]

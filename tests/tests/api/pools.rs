@@ -1,9 +1,8 @@
 //! The Deployment of a pool. No kubelet runs here, so no pod starts.
 
-use std::time::Duration;
-
 use ringrift_tests::agents::wait_for;
 use ringrift_tests::apiserver::ApiServerError;
+use ringrift_tests::cluster::TROUBLE_LIMIT;
 use serde_json::{Value, json};
 
 use crate::control::{apply, has_reason};
@@ -137,8 +136,6 @@ pub(crate) async fn a_pool_shrinks_although_its_pods_cannot_be_marked(
 
 /// Pools that lack the same volume.
 const UNPREPARED: usize = 40;
-/// The time in which each failure must be named.
-const TROUBLE_LIMIT: Duration = Duration::from_secs(30);
 
 /// The test plays the kubelet. The first pod has 20 other events before the one that counts.
 pub(crate) async fn many_pools_name_their_volumes_together(world: &World) -> Checked<()> {

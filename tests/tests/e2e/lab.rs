@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use ringrift_tests::cluster::{Kubernetes, Look, write_images};
+use ringrift_tests::cluster::{Kubernetes, Look, TROUBLE_LIMIT, write_images};
 use serde_json::{Value, json};
 
 pub(crate) type Checked<T> = Result<T, Box<dyn std::error::Error>>;
@@ -13,8 +13,6 @@ pub(crate) type Checked<T> = Result<T, Box<dyn std::error::Error>>;
 pub(crate) const IMAGE: &str = "docker.io/library/python:3.13-slim";
 /// Two cores share three nodes, the control plane and the engines.
 pub(crate) const LIMIT: Duration = Duration::from_secs(240);
-/// The time within which a Job must name the trouble of its pods.
-pub(crate) const TROUBLE_LIMIT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Lab {
     pub(crate) cluster: Kubernetes,

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use ringrift_tests::cluster::TROUBLE_LIMIT;
 use serde_json::{Value, json};
 
-use crate::lab::{Checked, IMAGE, LIMIT, Lab, TROUBLE_LIMIT};
+use crate::lab::{Checked, IMAGE, LIMIT, Lab};
 
 const TASKS: u32 = 10_000;
 const PODS: u32 = 150;
