@@ -7,6 +7,7 @@
 //! never wait for this program or for the API server.
 
 pub mod args;
+mod backoff;
 mod clock;
 mod context;
 mod http;

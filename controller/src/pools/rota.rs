@@ -4,8 +4,9 @@
 //! A replaced watch begins again after a minute.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
+
+use crate::backoff;
 
 /// Namespaces that are watched at once. Each takes a connection, and many machines allow a process 1,024.
 const WATCHES_MAX: usize = 256;
@@ -19,8 +20,6 @@ const PAUSE_AFTER_TURN: Duration = Duration::from_secs(60);
 /// The pause after an error begins at the first time, and doubles up to the second.
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// Each pause after an error is shortened by up to this many thousandths, so that namespaces do not retry together.
-const SPREAD_MAX: u64 = 500;
 /// After this time without an error, the count of errors restarts. It is longer than the timeout of a list.
 const SOUND_AFTER: Duration = Duration::from_secs(120);
 
@@ -47,11 +46,9 @@ impl Rota {
     pub(super) fn fail(&mut self, namespace: &str, now: Duration) {
         let Some(shift) = self.shifts.get_mut(namespace) else { return };
         let before = if now.saturating_sub(shift.start) < SOUND_AFTER { shift.errors } else { 0 };
-        let whole = PAUSE_MIN.saturating_mul(2_u32.saturating_pow(before)).min(PAUSE_MAX);
-        let chance = BuildHasherDefault::<DefaultHasher>::new().hash_one((namespace, before));
-        let spread = whole * u32::try_from(chance % SPREAD_MAX).unwrap_or(0) / 1_000;
-        let start = now + whole - spread;
-        *shift = Shift { is_running: false, start, errors: before.saturating_add(1) };
+        let errors = before.saturating_add(1);
+        let start = now + backoff::pause(namespace, errors, PAUSE_MIN, PAUSE_MAX);
+        *shift = Shift { is_running: false, start, errors };
     }
 
     /// Forgets all namespaces but the `wanted` ones, and starts those that have waited longest.

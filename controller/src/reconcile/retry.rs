@@ -2,9 +2,10 @@
 //! controller's own error policy knows neither the number of attempts nor of successes.
 
 use std::collections::HashMap;
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+
+use crate::backoff;
 
 /// The first pause.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
@@ -33,7 +34,7 @@ impl Retries {
         }
         let failures = objects.entry(uid.to_owned()).or_insert(Failures { count: 0, since: now });
         failures.count = failures.count.saturating_add(1);
-        pause(uid, failures.count)
+        backoff::pause(uid, failures.count, PAUSE_MIN, PAUSE_MAX)
     }
 
     /// For how long the object has failed without a success between.
@@ -46,17 +47,6 @@ impl Retries {
     pub(super) fn forget(&self, uid: &str) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(uid);
     }
-}
-
-/// Doubles from [`PAUSE_MIN`] to [`PAUSE_MAX`]. Up to half of it is taken away by a number that
-/// follows from the object and the attempt, so that objects that fail together do not return together.
-fn pause(uid: &str, attempt: u32) -> Duration {
-    let doublings = attempt.saturating_sub(1).min(16);
-    let full = PAUSE_MIN.saturating_mul(1 << doublings).min(PAUSE_MAX);
-    let mut hasher = DefaultHasher::new();
-    (uid, attempt).hash(&mut hasher);
-    let share = u32::from(hasher.finish().to_le_bytes()[0]);
-    full - full * share / (2 * u32::from(u8::MAX))
 }
 
 #[cfg(test)]
@@ -79,8 +69,9 @@ mod tests {
 
     #[test]
     fn objects_that_fail_together_do_not_return_together() {
-        let mut pauses: Vec<Duration> =
-            (0..100).map(|n| pause(&format!("object-{n}"), 8)).collect();
+        let mut pauses: Vec<Duration> = (0..100)
+            .map(|n| backoff::pause(&format!("object-{n}"), 8, PAUSE_MIN, PAUSE_MAX))
+            .collect();
         pauses.sort_unstable();
         pauses.dedup();
         assert!(pauses.len() > 50, "{} different pauses", pauses.len());
