@@ -348,9 +348,13 @@ impl Leash {
             running.streams.pass_rest(&mut self.output);
             if running.reply.is_none() {
                 self.output.finish();
+                // A program may end right after its reply, so these last bytes may complete one.
+                running.reply = running.streams.take_reply();
             }
             running.end = Some(end);
+            self.pass_on_reply(agent)?;
         }
+        let Some(running) = &mut self.running else { return Ok(()) };
         let has_lost_program = running.end.is_some() && running.streams.is_persistent();
         if let Some(batch) = self.batch.take_if(|it| has_lost_program || it.time_left().is_zero()) {
             batch.end(running.has_task, agent);

@@ -89,6 +89,26 @@ async fn a_program_that_ends_without_a_reply_has_not_done_its_task() {
 }
 
 #[tokio::test]
+async fn a_long_reply_counts_although_the_leash_finds_its_program_dead() {
+    let bench = Bench::new();
+    let script = r#"read -r task; long=$(head -c 40000 /dev/zero | tr '\0' x); kill -STOP $PPID
+        echo $$ $PPID > pids; echo "{\"id\":\"w1\",\"result\":\"$long\"}""#;
+    let wake_leash = async {
+        let pids = || std::fs::read_to_string(bench.at("pids")).unwrap_or_default();
+        wait_until(|| pids().ends_with('\n')).await;
+        let pids = pids();
+        let (program, leash) = pids.trim().split_once(' ').unwrap();
+        let stat = || std::fs::read_to_string(format!("/proc/{program}/stat")).unwrap();
+        wait_until(|| stat().contains(") Z ")).await;
+        let leash = rustix::process::Pid::from_raw(leash.parse().unwrap()).unwrap();
+        rustix::process::kill_process(leash, rustix::process::Signal::CONT).unwrap();
+    };
+    let attempt = bench.task("w1", script);
+    let (result, ()) = tokio::join!(done(&attempt), wake_leash);
+    assert_eq!(result.as_str().map(str::len), Some(40_000));
+}
+
+#[tokio::test]
 async fn the_next_program_of_a_leash_gets_no_task_of_the_one_before() {
     let bench = Bench::new();
     let dies = format!("read -r task; {}read -r task; exit 3", reply("w1", r#""result":1"#));
