@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo demo-gauntlet test verify fix e2e e2e-long static chaos bench bench-queue bench-tasks kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
+.PHONY: demo demo-gauntlet test verify fix e2e e2e-long static chaos bench bench-queue bench-tasks bench-games kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -58,7 +58,7 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 	@$(RELEASE)/ringrift-chaos $(CHAOS)
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
 
-bench: bench-queue bench-tasks kills ## all three of these
+bench: bench-queue bench-tasks bench-games kills ## all four of these
 
 bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part, no page: BENCH="--only ours --part failover"
 	@tests/packages rabbitmq-server
@@ -71,6 +71,10 @@ bench-tasks: wheel ## programs and functions beside HyperQueue, Ray and GNU para
 	@tests/packages python3-venv parallel
 	packaging/build-static $(MACHINE) --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
 	@tests/programs/run $(TARGET)/wheel peers.py docs/benchmarks/tasks.md $(STATIC)/examples/programs
+
+bench-games: wheel ## short games of Stockfish through three agents, beside the game runner alone, then their page
+	@tests/packages python3-venv stockfish
+	@tests/programs/run $(TARGET)/wheel games.py docs/benchmarks/games.md
 
 kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, leashes and programs get SIGKILL; KILLS="--minutes 5"
 	@tests/packages python3-venv

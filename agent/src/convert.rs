@@ -328,6 +328,7 @@ pub(crate) fn work_item(machine: &Machine, item: &Item, viewer: Viewer) -> work:
         token: lease.filter(|_| viewer == Viewer::Holder).map(|lease| lease.token.to_string()),
         deadline: lease.map(|lease| unix_seconds(lease.deadline)),
         run_id: item.origin().map(|origin| origin.run.to_string()),
+        engines_key: config::engines_key(machine, item),
         array_id: item.element().map(|element| element.array.to_string()),
         array_index: item.element().map(|element| element.index),
         devices: gpus.iter().map(device).collect(),

@@ -89,6 +89,7 @@ impl Bench {
             token: Some(queue::TOKEN.to_owned()),
             deadline: None,
             run_id: None,
+            engines_key: None,
             array_id: None,
             array_index: None,
             devices: Vec::new(),

@@ -8,6 +8,7 @@ pub mod matchup;
 pub mod opening;
 pub mod parameters;
 pub mod report;
+pub mod runner_option;
 pub mod spec;
 pub mod tasks;
 pub mod trial;

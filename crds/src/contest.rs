@@ -143,7 +143,7 @@ pub struct Play {
     #[schemars(range(min = 0, max = 10_000))]
     pub time_margin_milliseconds: i64,
     /// The folder that the engines run in. By default it is that of the image. If the image has none, each pair
-    /// gets an empty folder, which is deleted when the pair ends.
+    /// gets an empty folder, which is deleted when the pair ends. UCI engines stay for several pairs only if this is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 4095), regex(pattern = r"^/[^\x00]*$"))]
     pub working_dir: Option<String>,

@@ -1,18 +1,28 @@
 //! The command line.
 
 use std::ffi::OsString;
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{Parser, Subcommand};
+use ringrift_wire::pair::{PairReport, WARM_REPORT_FIELD};
+use serde_json::json;
 
 use crate::misbehave::{self, Misbehaviour};
-use crate::{group, gtp, leash, opening, own, pair, spec};
+use crate::pair::{self, WarmEngines};
+use crate::spec::{self, SpecError};
+use crate::tasks::Tasks;
+use crate::{group, gtp, leash, opening, own};
 
 /// Exit status if the spec of the pair is invalid.
 const EXIT_BAD_SPEC: u8 = 2;
 /// Exit status when standard input or output failed.
 const EXIT_BROKEN_PIPE: u8 = 1;
+/// Pairs of one persistent runner. This bounds the effect of an engine that changes with age, such as by a leak of memory.
+const WARM_PAIRS_MAX: u32 = 20;
+/// A persistent runner ends if no pair comes for this time. Its engines hold memory that no task has reserved.
+const WARM_IDLE_MAX: Duration = Duration::from_secs(2);
 
 /// Plays one pair of games between two engines.
 #[derive(Debug, Parser)]
@@ -26,6 +36,8 @@ pub struct Args {
 enum Command {
     /// Read a pair as JSON from standard input, play it, print the report as one line of JSON.
     Pair,
+    /// Play several pairs with the same engines, as a persistent program. It ends after a fault, and when it is idle.
+    Pairs,
     /// Play Go between engines that speak GTP. This is a program for `--runner`: see docs/games.md.
     Gtp(gtp::GoRules),
     /// Run the built-in small UCI engine. Its strength depends on the number of nodes in `go nodes`.
@@ -58,13 +70,8 @@ impl Args {
     pub fn run(self) -> ExitCode {
         match self.command {
             Command::Pair => play_pair(),
-            Command::Gtp(rules) => gtp::serve(rules).map_or_else(
-                |error| {
-                    complain(&error);
-                    ExitCode::from(EXIT_BROKEN_PIPE)
-                },
-                |()| ExitCode::SUCCESS,
-            ),
+            Command::Pairs => exit_with_error(play_pairs()),
+            Command::Gtp(rules) => exit_with_error(gtp::serve(rules)),
             Command::Engine { misbehave: None } => served(own::serve()),
             Command::Engine { misbehave: Some(kind) } => served(misbehave::serve(kind)),
             Command::Leash { parent, nice, argv } => leash::put_on(parent, nice, &argv),
@@ -73,26 +80,44 @@ impl Args {
     }
 }
 
+fn play(input: impl Read, warm: &mut Option<WarmEngines>) -> Result<PairReport, SpecError> {
+    let spec = spec::read(input)?;
+    Ok(pair::play(&spec, &opening::of(&spec)?, warm))
+}
+
 fn play_pair() -> ExitCode {
-    let read = spec::read(io::stdin().lock());
-    let (spec, opening) = match read.and_then(|spec| opening::of(&spec).map(|game| (spec, game))) {
-        Ok(read) => read,
+    let played = play(io::stdin().lock(), &mut None);
+    match played {
+        Ok(report) => exit_with_error(
+            serde_json::to_string(&report)
+                .map_err(io::Error::from)
+                .and_then(|line| writeln!(io::stdout(), "{line}")),
+        ),
         Err(error) => {
             complain(&error);
-            return ExitCode::from(EXIT_BAD_SPEC);
-        }
-    };
-    let report = pair::play(&spec, &opening);
-    let printed = serde_json::to_string(&report)
-        .map_err(io::Error::from)
-        .and_then(|line| writeln!(io::stdout(), "{line}"));
-    match printed {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            complain(&error);
-            ExitCode::from(EXIT_BROKEN_PIPE)
+            ExitCode::from(EXIT_BAD_SPEC)
         }
     }
+}
+
+/// When this process ends, its leash kills all that the engines have left, also outside of their process group.
+fn play_pairs() -> io::Result<()> {
+    let (mut tasks, mut warm) = (Tasks::of_standard_input(), None);
+    for number in 1..=WARM_PAIRS_MAX {
+        let Some(payload) = tasks.next_payload()? else { break };
+        let played = play(payload.to_string().as_bytes(), &mut warm);
+        let played = played.map(|report| json!({ WARM_REPORT_FIELD: report }));
+        tasks.reply(played.map_err(|error| error.to_string()))?;
+        if number == WARM_PAIRS_MAX || warm.is_none() || !tasks.has_more_within(WARM_IDLE_MAX) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Prints the error, if there is one, and returns the exit status.
+fn exit_with_error(outcome: io::Result<()>) -> ExitCode {
+    served(outcome.inspect_err(|error| complain(error)))
 }
 
 /// If nobody reads an engine's output any more, the engine just ends.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use cozy_chess::Color;
 pub use fault::Fault;
 use pipes::Pipes;
-use ringrift_core::run::validate::pair::is_xboard;
+use ringrift_core::run::runner_option::{is_for_the_runner, is_xboard};
 use ringrift_wire::pair::{Contestant, Limit};
 use xboard::XBoard;
 
@@ -91,6 +91,9 @@ impl Engine {
         if self.is_ready {
             return Ok(());
         }
+        let mut options = options.clone();
+        options.retain(|name, value| !is_for_the_runner(name, value));
+        let options = &options;
         match &mut self.xboard {
             None => uci::shake_hands(&mut self.pipes, options)?,
             Some(xboard) => xboard.shake_hands(&mut self.pipes, options, self.limit)?,
@@ -107,6 +110,15 @@ impl Engine {
         match &mut self.xboard {
             None => uci::new_game(&mut self.pipes),
             Some(xboard) => xboard.new_game(&mut self.pipes),
+        }
+    }
+
+    /// Whether it is alive and replies in time.
+    pub fn replies(&mut self) -> bool {
+        let patience = self.pipes.patience;
+        match &mut self.xboard {
+            None => uci::synchronise(&mut self.pipes, patience).is_ok(),
+            Some(xboard) => xboard.synchronise(&mut self.pipes, patience).is_ok(),
         }
     }
 

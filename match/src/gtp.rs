@@ -4,7 +4,7 @@
 //! from one pair to the next, since an engine with a large net needs many seconds to start.
 
 use std::collections::BTreeSet;
-use std::io::{self, BufRead as _, Write as _};
+use std::io;
 use std::time::Duration;
 
 use clap::{Args, value_parser};
@@ -12,9 +12,10 @@ use player::Player;
 use ringrift_core::run::opening;
 use ringrift_wire::any_game::{GameFault, RunnerGame, RunnerPair, RunnerReport};
 use ringrift_wire::pair::{Contestant, Ending, Score};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::engine::Fault;
+use crate::tasks::Tasks;
 
 mod player;
 
@@ -63,20 +64,13 @@ struct Seat {
 /// # Errors
 /// A line is no pair, or the agent has gone.
 pub fn serve(rules: GoRules) -> io::Result<()> {
-    let mut room = None;
-    // The agent bounds its lines.
-    for line in io::stdin().lock().lines() {
-        let mut task: Value = serde_json::from_str(&line?)?;
-        let pair: RunnerPair =
-            serde_json::from_value(task.get_mut("payload").map(Value::take).unwrap_or_default())?;
-        let reply = match play(&rules, &pair, &mut room) {
-            Ok(report) => json!({ "id": task["id"], "result": report }),
-            Err(fault) => {
-                room = None;
-                json!({ "id": task["id"], "error": fault.to_string(), "retry": false })
-            }
-        };
-        writeln!(io::stdout(), "{reply}")?;
+    let (mut tasks, mut room) = (Tasks::of_standard_input(), None);
+    while let Some(payload) = tasks.next_payload()? {
+        let played = play(&rules, &serde_json::from_value(payload)?, &mut room);
+        if played.is_err() {
+            room = None;
+        }
+        tasks.reply(played.map(|report| json!(report)).map_err(|fault| fault.to_string()))?;
     }
     Ok(())
 }

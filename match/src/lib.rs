@@ -1,7 +1,8 @@
 //! The game runner: plays one pair of games between two chess engines and prints a typed result. [`gtp`] plays Go.
 //!
 //! A pair is the unit of evidence: two games from one opening, with sides swapped. The runner does not know
-//! queues and clusters. A worker gives it a pair as JSON and gets a report back.
+//! queues and clusters. A worker gives it a pair as JSON and gets a report back. By [`tasks`] it gives
+//! one pair after the other, and the engines stay.
 //!
 //! Three rules always hold:
 //! - **The opening follows from the pair alone** ([`opening`]), so all match-ups of a run play the same
@@ -25,6 +26,8 @@ pub mod leash;
 
 pub mod engine;
 pub mod pair;
+
+pub mod tasks;
 
 pub mod gtp;
 

@@ -1,12 +1,15 @@
 //! Plays a pair: two games from one opening, sides swapped, one after the other, so that a pair
 //! needs one core.
 
+mod warm;
+
 use std::time::{Duration, Instant};
 
 use cozy_chess::Color;
 use ringrift_core::run::matchup::game_time;
 use ringrift_core::time::Span;
 use ringrift_wire::pair::{Contestant, Ending, GameReport, Limit, PairReport, PairSpec, Score};
+pub use warm::WarmEngines;
 
 use crate::chess::{Game, cannot_force_mate};
 use crate::clock::now;
@@ -28,14 +31,16 @@ const DETAIL_CHARS_MAX: usize = 1_000;
 ///
 /// A pair only counts as a whole. If the first game has no score, the second one is not played, and the
 /// report says so.
+///
+/// Reuses the engines in `warm`. Puts the engines back there if both games had a score, and no engine failed or was killed.
 #[must_use]
-pub fn play(spec: &PairSpec, opening: &Game) -> PairReport {
+pub fn play(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> PairReport {
     let started = now();
     let mut games = match &spec.trial {
         Some(further) => Vec::from_iter(
             first_unready(spec, further).map(|end| report(spec, 0, opening, opening, end)),
         ),
-        None => play_games(spec, opening),
+        None => play_games(spec, opening, warm),
     };
     if games.len() == 1 {
         games.push(report(spec, 1, opening, opening, End::not_played()));
@@ -62,9 +67,10 @@ fn first_unready(spec: &PairSpec, further: &[Contestant]) -> Option<End> {
 }
 
 /// Plays up to the first game without a score.
-fn play_games(spec: &PairSpec, opening: &Game) -> Vec<GameReport> {
+fn play_games(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> Vec<GameReport> {
     let mut games = Vec::new();
-    let mut players = None;
+    let reused = warm.take().and_then(|warm| warm.for_pair(spec));
+    let mut players = reused.map(|(engines, group)| Players::new(spec, engines, group));
     for number in 0..2 {
         let mut game = opening.clone();
         let end = match players.take().map_or_else(|| Players::start(spec, number), Ok) {
@@ -87,8 +93,11 @@ fn play_games(spec: &PairSpec, opening: &Game) -> Vec<GameReport> {
             break;
         }
     }
-    if let Some(players) = players {
-        players.quit();
+    if let Some(Players { spec: _, engines, revivals_left, clocks: _, group }) = players {
+        let is_sound = revivals_left == [REVIVALS_MAX; 2]
+            && games.iter().all(|game| game.score.is_some() && game.at_fault.is_none());
+        // Otherwise they are dropped here, and so they quit.
+        *warm = Some(WarmEngines::new(spec, engines, group)).filter(|_| is_sound);
     }
     games
 }
@@ -170,6 +179,11 @@ struct Players<'a> {
 }
 
 impl<'a> Players<'a> {
+    fn new(spec: &'a PairSpec, engines: [Engine; 2], group: Group) -> Self {
+        let clocks = [Clock::default(); 2];
+        Self { spec, engines, revivals_left: [REVIVALS_MAX; 2], clocks, group }
+    }
+
     /// Starts both engines for game `number`, 0 or 1.
     fn start(spec: &'a PairSpec, number: u8) -> Result<Self, End> {
         let group = Group::open(niceness(spec)).map_err(|error| End {
@@ -186,8 +200,7 @@ impl<'a> Players<'a> {
             Engine::start(&group, second, patience)
                 .map_err(|fault| End::not_ready(1, &fault, number))?,
         ];
-        let clocks = [Clock::default(); 2];
-        let mut players = Self { spec, engines, revivals_left: [REVIVALS_MAX; 2], clocks, group };
+        let mut players = Self::new(spec, engines, group);
         for player in 0..2 {
             let options = &spec.contestants[usize::from(player)].options;
             players
@@ -216,11 +229,6 @@ impl<'a> Players<'a> {
                 });
         }
         answer
-    }
-
-    fn quit(mut self) {
-        self.engines.iter_mut().for_each(|engine| engine.pipes().ask_to_quit());
-        self.engines.iter_mut().for_each(|engine| engine.pipes().await_end());
     }
 
     fn play_game(&mut self, number: u8, game: &mut Game) -> End {

@@ -45,6 +45,11 @@ def children(process: int) -> List[int]:
     return found
 
 
+def stolen_seconds() -> float:
+    """The time for which the host of this virtual machine gave its processors to others."""
+    return int(Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK")
+
+
 class Agents:
     """The agents, each with a folder of its own. They end with the `with` block."""
 
@@ -87,11 +92,15 @@ class Agents:
         with (home / "log").open("ab") as log:
             return subprocess.Popen([self.program, *flags], env=environment, stdout=log, stderr=log)
 
-    def ask_to_lead(self, number: int) -> None:
-        """An agent that has just started may refuse."""
+    def type(self, *command: str) -> subprocess.CompletedProcess[bytes]:
+        """Runs `ringrift` against these agents."""
         flags = ["--agent", ",".join(self.addresses), "--token-file", str(self.folder / "0/ringrift/token")]
         program = Path(sys.executable).parent / "ringrift"
-        subprocess.run([program, *flags, "cluster", "transfer", f"n{number}"], check=False, capture_output=True)
+        return subprocess.run([program, *flags, *command], check=False, capture_output=True)
+
+    def ask_to_lead(self, number: int) -> None:
+        """An agent that has just started may refuse."""
+        self.type("cluster", "transfer", f"n{number}")
 
     def kill_and_restart(self, number: int, pause: float, how: signal.Signals = signal.SIGKILL) -> None:
         self.running[number].send_signal(how)

@@ -20,7 +20,7 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from nodes import NODES, SLOTS, Agents, children, wait_for
+from nodes import NODES, SLOTS, Agents, children, stolen_seconds, wait_for
 
 TURNS = 5
 PROGRAMS = 4_000
@@ -69,11 +69,6 @@ def processor_seconds(agents: List[int]) -> float:
                 fields = Path(f"/proc/{process}/stat").read_text().rsplit(")", 1)[1].split()
                 used += int(fields[11]) + int(fields[12])
     return used / os.sysconf("SC_CLK_TCK")
-
-
-def stolen_seconds() -> float:
-    """The time for which the host of this virtual machine gave its processors to others."""
-    return int(Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK")
 
 
 def of_ringrift(figures: Figures, folder: Path) -> None:

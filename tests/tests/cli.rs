@@ -5,6 +5,8 @@
 mod any_game;
 #[path = "cli/data.rs"]
 mod data;
+#[path = "cli/engines.rs"]
+mod engines;
 #[path = "cli/programs.rs"]
 mod programs;
 #[path = "cli/terminal.rs"]

@@ -12,6 +12,9 @@ use utoipa::ToSchema;
 
 use crate::texts;
 
+/// The field with the [`PairReport`] in the result of `ringrift-match pairs`. By it a worker knows this runner from a user's.
+pub const WARM_REPORT_FIELD: &str = "of_warm_chess_engines";
+
 /// One pair to play. The first contestant has White in the first game.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

@@ -161,6 +161,9 @@ pub struct WorkItem {
     /// The run that it is part of.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run_id: Option<String>,
+    /// Pairs of chess with the same key may share their engines. Absent if the pair needs new ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub engines_key: Option<String>,
     /// The array that it is part of.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub array_id: Option<String>,

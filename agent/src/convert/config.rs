@@ -144,6 +144,13 @@ fn round(run: &Run, origin: &Origin) -> [(String, String); 2] {
     ]
 }
 
+/// The key of a pair whose engines may stay. A later run with the same id has another key, since its engines may be rebuilt.
+pub(crate) fn engines_key(machine: &Machine, item: &Item) -> Option<String> {
+    let origin = item.origin().filter(|it| item.request.work_type == PAIR && !it.is_trial())?;
+    let run = machine.run(&origin.run)?;
+    run.spec.keeps_engines(origin.matchup).then(|| format!("{}/{}", origin.run, run.submitted.0))
+}
+
 /// A pair as the task of a persistent program.
 fn for_own_runner(run: &Run, origin: &Origin) -> Option<ProcessSpec> {
     let play = run.spec.play()?;

@@ -4,15 +4,30 @@ use std::path::Path;
 
 use ringrift_leash::INPUT_BYTES_MAX;
 use ringrift_wire::any_game::{REPORT_FIELD, RunnerReport};
-use ringrift_wire::pair::PairReport;
+use ringrift_wire::pair::{PairReport, WARM_REPORT_FIELD};
+use ringrift_wire::process::ProcessSpec;
+use ringrift_wire::work::WorkItem;
 use serde_json::{Value, json};
 
 use crate::logs;
 use crate::process::{Ending, Finished};
 
-/// The standard input of the runner for chess.
-pub(super) fn input(config: &Value) -> Result<Vec<u8>, String> {
-    let stdin = serde_json::to_vec(config).map_err(|error| format!("config: {error}"))?;
+/// The runner for chess. If the engines may stay, it is a persistent program, and the pair is its payload.
+pub(super) fn for_chess(program: &Path, item: &WorkItem) -> ProcessSpec {
+    let key = item.engines_key.as_ref();
+    let command = if key.is_some() { "pairs" } else { "pair" };
+    ProcessSpec {
+        argv: vec![program.to_string_lossy().into_owned(), command.to_owned()],
+        // A persistent program is reused only if its variables are equal.
+        env: key.map(|key| ("RINGRIFT_ENGINES_KEY".to_owned(), key.clone())).into_iter().collect(),
+        cwd: item.config.get("cwd").and_then(Value::as_str).map(str::to_owned),
+        payload: key.map(|_| item.config.clone()),
+        retry_on: [].into(),
+    }
+}
+
+/// Refuses an input of the runner for chess that its leash would not take.
+pub(super) fn bounded(stdin: Vec<u8>) -> Result<Vec<u8>, String> {
     if stdin.len() > INPUT_BYTES_MAX {
         return Err(format!("config: longer than {INPUT_BYTES_MAX} bytes"));
     }
@@ -22,11 +37,16 @@ pub(super) fn input(config: &Value) -> Result<Vec<u8>, String> {
 /// The result of a pair for the cluster. Afterwards the report is the last line of `log`, where `ringrift games` finds it.
 pub(super) async fn report(finished: &Finished, log: &Path) -> Result<Value, String> {
     let invalid = |error: String| format!("the game runner's report is invalid: {error}");
-    if let Ending::Done { result } = &finished.ending {
-        logs::append_line(log, result.to_string()).await;
-        return Ok(json!({ REPORT_FIELD: RunnerReport::read(result).map_err(invalid)? }));
-    }
-    let object = finished.object().ok_or("the game runner printed no report")?;
+    let object = if let Ending::Done { result } = &finished.ending {
+        let of_chess = result.get(WARM_REPORT_FIELD);
+        logs::append_line(log, of_chess.unwrap_or(result).to_string()).await;
+        let Some(report) = of_chess else {
+            return Ok(json!({ REPORT_FIELD: RunnerReport::read(result).map_err(invalid)? }));
+        };
+        report.clone()
+    } else {
+        finished.object().ok_or("the game runner printed no report")?
+    };
     serde_path_to_error::deserialize::<_, PairReport>(&object)
         .map_err(|error| invalid(error.to_string()))?;
     Ok(object)

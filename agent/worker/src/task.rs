@@ -110,6 +110,33 @@ impl Runners {
         [Some(PROCESS), pair].into_iter().flatten().map(ToOwned::to_owned).collect()
     }
 
+    /// The program of an item, and its standard input. The program is persistent if it has a payload.
+    fn program(
+        &self,
+        work_id: WorkId,
+        item: &work::WorkItem,
+    ) -> Result<(ProcessSpec, Vec<u8>), String> {
+        let task = |process: &ProcessSpec| {
+            Some(line(work_id, item.attempts.saturating_add(1), process.payload.as_ref()?))
+        };
+        // The user's own game runner is a persistent program.
+        let is_of_own_runner = item.work_type == PAIR && item.config.get("payload").is_some();
+        let work_type = if is_of_own_runner { PROCESS } else { item.work_type.as_str() };
+        match (work_type, &self.match_program) {
+            (PROCESS, _) => {
+                let process = process_spec(&item.config)?;
+                let stdin = task(&process).unwrap_or_default();
+                Ok((process, stdin))
+            }
+            (PAIR, Some(program)) => {
+                let process = games::for_chess(program, item);
+                let stdin = task(&process).unwrap_or_else(|| item.config.to_string().into_bytes());
+                Ok((process, games::bounded(stdin)?))
+            }
+            (other, _) => Err(format!("work_type: this node cannot run {other:?}")),
+        }
+    }
+
     /// Creates the attempt of an item. An error names the field at fault.
     fn attempt(
         &self,
@@ -120,35 +147,11 @@ impl Runners {
     ) -> Result<Attempt, String> {
         let timeout = Duration::try_from_secs_f64(item.timeout_seconds)
             .map_err(|error| format!("timeout_seconds: {error}"))?;
+        let (ProcessSpec { argv, env: asked, cwd, payload, retry_on }, stdin) =
+            self.program(work_id, item)?;
         let mut env = self.environment.clone();
-        let (mut reply, mut retry_on) = (None, BTreeSet::new());
-        // The user's own game runner is a persistent program.
-        let is_of_own_runner = item.work_type == PAIR && item.config.get("payload").is_some();
-        let work_type = if is_of_own_runner { PROCESS } else { item.work_type.as_str() };
-        let (argv, cwd, stdin) = match (work_type, &self.match_program) {
-            (PROCESS, _) => {
-                let ProcessSpec { argv, env: asked, cwd, payload, retry_on: rules } =
-                    process_spec(&item.config)?;
-                env.extend(asked);
-                retry_on = rules;
-                let stdin = match payload {
-                    None => Vec::new(),
-                    Some(payload) => {
-                        reply = Some(format!("{{\"id\":\"{work_id}\"").into_bytes());
-                        line(work_id, item.attempts.saturating_add(1), &payload)
-                    }
-                };
-                (argv, cwd, stdin)
-            }
-            (PAIR, Some(program)) => {
-                let argv = vec![program.to_string_lossy().into_owned(), "pair".to_owned()];
-                let cwd = item.config.get("cwd").and_then(|cwd| cwd.as_str()).map(str::to_owned);
-                (argv, cwd, games::input(&item.config)?)
-            }
-            (other, _) => {
-                return Err(format!("work_type: this node cannot run {other:?}"));
-            }
-        };
+        env.extend(asked);
+        let reply = payload.map(|_| format!("{{\"id\":\"{work_id}\"").into_bytes());
         let cwd = cwd.or_else(|| self.pod.as_ref()?.folder.clone());
         // A persistent program has many items, one after the other.
         if reply.is_none() {

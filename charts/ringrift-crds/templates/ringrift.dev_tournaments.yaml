@@ -351,7 +351,7 @@ spec:
                   workingDir:
                     description: |-
                       The folder that the engines run in. By default it is that of the image. If the image has none, each pair
-                      gets an empty folder, which is deleted when the pair ends.
+                      gets an empty folder, which is deleted when the pair ends. UCI engines stay for several pairs only if this is set.
                     maxLength: 4095
                     minLength: 1
                     nullable: true

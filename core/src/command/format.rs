@@ -8,7 +8,7 @@ use crate::queue::item::{NewItem, Payload};
 use crate::queue::pool;
 use crate::queue::resources::{Capacity, Demand};
 use crate::queue::work_type::PROCESS;
-use crate::run::validate::pair::is_xboard;
+use crate::run::runner_option::is_xboard;
 use crate::run::{Contestant, Ending, Limit, RunSpec};
 
 /// The newest format of log entries, snapshots and messages between agents that this version knows.

@@ -8,8 +8,9 @@ use crate::queue::capability;
 use crate::queue::item::Needs;
 use crate::queue::pool;
 use crate::queue::work_type;
+use crate::run::runner_option::is_for_the_runner;
 use crate::run::spec::{
-    Contestant, GauntletSpec, JobSpec, Openings, Play, RunSpec, TournamentSpec,
+    Contestant, GauntletSpec, JobSpec, Limit, Openings, Play, RunSpec, TournamentSpec,
 };
 use crate::time::Span;
 
@@ -153,6 +154,20 @@ impl RunSpec {
     #[must_use]
     pub fn has_own_runner(&self) -> bool {
         self.play().is_some_and(|play| !play.runner.is_empty())
+    }
+
+    /// Whether the chess engines of a match-up may stay from one pair to the next. `docs/adr/2026-12-28-chess-engines-stay.md`
+    /// has the reasons.
+    #[must_use]
+    pub fn keeps_engines(&self, matchup: u16) -> bool {
+        let may_stay = |Contestant { name: _, argv: _, options, limit }: &Contestant| {
+            // These options say that it speaks XBoard, or that it must restart.
+            matches!(limit, Limit::Nodes(_) | Limit::Depth(_))
+                && !options.iter().any(|(name, value)| is_for_the_runner(name, value))
+        };
+        self.cwd().is_some()
+            && !self.has_own_runner()
+            && self.contestants(matchup).is_some_and(|both| both.into_iter().all(may_stay))
     }
 
     /// The work type of its items.

@@ -90,7 +90,7 @@ pub(super) fn move_in(line: &str) -> Option<&str> {
     (words.next() == Some("bestmove")).then(|| words.next().unwrap_or_default())
 }
 
-fn synchronise(pipes: &mut Pipes, patience: Duration) -> Result<(), Fault> {
+pub(super) fn synchronise(pipes: &mut Pipes, patience: Duration) -> Result<(), Fault> {
     pipes.send("isready")?;
     pipes.await_line("readyok", patience, |line| (line.text == "readyok").then_some(()))
 }

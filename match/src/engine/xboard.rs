@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cozy_chess::Color;
-use ringrift_core::run::validate::pair::PROTOCOL_OPTION;
 use ringrift_wire::pair::Limit;
 
 use super::fault::Fault;
@@ -56,7 +55,7 @@ impl XBoard {
         }
         // The engine gets and writes moves as in UCI, and thinks only in its turn.
         pipes.send("rejected san\neasy\nnopost")?;
-        for (name, value) in options.iter().filter(|(name, _)| *name != PROTOCOL_OPTION) {
+        for (name, value) in options {
             if !self.options.contains(name) {
                 let (engine, reason) =
                     (pipes.name.clone(), "it announces no such option".to_owned());
@@ -140,7 +139,7 @@ impl XBoard {
     }
 
     /// Waits until the engine has read all commands. Returns its last refusal of one.
-    fn synchronise(
+    pub(super) fn synchronise(
         &mut self,
         pipes: &mut Pipes,
         patience: Duration,

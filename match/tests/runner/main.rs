@@ -12,4 +12,5 @@ mod orphans;
 mod play;
 mod program;
 mod stockfish;
+mod warm;
 mod xboard;

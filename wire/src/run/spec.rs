@@ -223,7 +223,7 @@ pub struct Play {
     /// Priority, 0 to 100; larger numbers run first.
     pub priority: u8,
     /// Absolute path of the folder that the engines run in. Only nodes that have it play. Without it, each pair
-    /// gets an empty folder, which is deleted when the pair ends.
+    /// gets an empty folder, which is deleted when the pair ends. With it, UCI engines may stay for several pairs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cwd: Option<String>,
     /// Your own program for the pairs, in any game. Without it they are chess between UCI engines.

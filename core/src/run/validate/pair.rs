@@ -1,9 +1,8 @@
 //! Rules for a pair of games. Runs, single pairs and the game runner are all checked here, so none of them
 //! accepts a pair that the next one refuses.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::ToString;
 
 use super::has_control;
 use crate::check::{Checked, at_most, fault, quoted, refuse_if, within};
@@ -15,15 +14,6 @@ use crate::time::Span;
 
 /// The program name of the game runner's own engine.
 pub const OWN_ENGINE: &str = "own";
-
-/// The option of a contestant that chooses its protocol. The engine does not get it.
-pub const PROTOCOL_OPTION: &str = "Protocol";
-
-/// Whether a contestant with these options speaks the protocol of XBoard.
-#[must_use]
-pub fn is_xboard(options: &BTreeMap<String, String>) -> bool {
-    options.get(PROTOCOL_OPTION).is_some_and(|it| it.eq_ignore_ascii_case("xboard"))
-}
 
 /// Checks the lengths of an opening and of a game. `path` is the path of their fields, such as `play.`.
 ///

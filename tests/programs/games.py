@@ -1,0 +1,131 @@
+"""Short games of Stockfish through three agents, beside the game runner alone.
+
+`make bench-games` installs what this needs, and writes a page. All ways must play the same games. They play as many pairs
+at a time as there are processors: with more, one slot would hide the waiting of another.
+"""
+
+from __future__ import annotations
+
+import json
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Callable, Dict, Iterator, List, Set, Tuple
+
+from nodes import NODES, SLOTS, Agents, stolen_seconds
+
+TURNS = 5
+PAIRS = 160
+SEED = 1
+STOCKFISH = "/usr/games/stockfish"
+PLAYERS = {"strong": 1_000, "weak": 500}
+AT_ONCE = min(SLOTS, NODES)
+ALONE = "the game runner alone"
+
+# The seconds that the games took, and their PGN.
+Played = Tuple[float, str]
+
+
+def feed_runner(indices: Iterator[int]) -> List[str]:
+    """Gives pairs to one runner after the other, and returns the games."""
+    contestants = [{"name": name, "argv": [STOCKFISH], "limit": {"nodes": nodes}} for name, nodes in PLAYERS.items()]
+    command = [str(Path(sys.executable).parent / "ringrift-match"), "pairs"]
+    games: List[str] = []
+    index = next(indices, None)
+    while index is not None:
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as runner:
+            assert runner.stdin and runner.stdout
+            replies = open(runner.stdout.fileno(), closefd=False)
+            while index is not None:
+                pair = {"contestants": contestants, "seed": SEED, "index": index}
+                try:
+                    runner.stdin.write(json.dumps({"id": "w1", "payload": pair}).encode() + b"\n")
+                except BrokenPipeError:
+                    break
+                # A runner ends after 20 pairs. The next one gets this pair.
+                if not (line := replies.readline()):
+                    break
+                [report] = json.loads(line)["result"].values()
+                assert all(game["score"] and "at_fault" not in game for game in report["games"]), report
+                games += [game["pgn"] for game in report["games"]]
+                index = next(indices, None)
+        assert runner.returncode == 0
+    return games
+
+
+def alone() -> Played:
+    begin, indices = time.perf_counter(), iter(range(PAIRS))
+    with ThreadPoolExecutor(AT_ONCE) as threads:
+        games = [game for of_runner in threads.map(feed_runner, [indices] * AT_ONCE) for game in of_runner]
+    return time.perf_counter() - begin, "\n".join(games)
+
+
+def tournament(*flags: str) -> Played:
+    players = [f"--contestant={name}={STOCKFISH}@nodes={nodes}" for name, nodes in PLAYERS.items()]
+    with tempfile.TemporaryDirectory(prefix="bench") as folder, Agents(Path(folder), slots=1) as agents:
+        # The first agent leads. If it plays no pair, all claims and results cross the network.
+        for number in range(NODES - AT_ONCE):
+            agents.type("drain", f"n{number}").check_returncode()
+        begin = time.perf_counter()
+        command = ["tournament", "run", "--run-id=bench", f"--pairs={PAIRS}", f"--seed={SEED}", *players, *flags]
+        agents.type(*command).check_returncode()
+        return time.perf_counter() - begin, agents.type("games", "bench").stdout.decode()
+
+
+def moves(pgn: str) -> Set[str]:
+    """The moves of each game, without the tags."""
+    games = (game.split("\n\n", 1)[1] for game in pgn.split("[Event ")[1:])
+    return {" ".join(game.split()) for game in games}
+
+
+def page(rates: Dict[str, List[float]], stolen: float) -> str:
+    def row(title: str) -> str:
+        turns = [own / other for own, other in zip(rates[title], rates[ALONE])]
+        figures = " | ".join(f"{pick(rates[title]):.1f}" for pick in (statistics.median, min, max))
+        return f"| {title} | {figures} | {statistics.median(turns):.2f} ({min(turns):.2f} to {max(turns):.2f}) |"
+
+    said = subprocess.run([STOCKFISH], input="quit\n", capture_output=True, text=True, check=True).stdout
+    rows = "\n".join(map(row, rates))
+    return f"""# Games through the cluster
+
+`make bench-games` writes this page. Do not edit it.
+
+{said.split(" by ")[0]} with {PLAYERS["strong"]:,} nodes a move against {PLAYERS["weak"]:,}: {PAIRS} pairs, {AT_ONCE} at a time, \
+in {TURNS} turns on one machine with {SLOTS} processors. Its host took {stolen:.0%} of the processor time away. All ways played the \
+same games. The tournaments ran on {NODES} agents. They are timed from the start of the command to its end, with the trial of the engines.
+
+|  | games a second: median | smallest | largest | beside the runner alone (in single turns) |
+|---|---|---|---|---|
+{rows}
+"""
+
+
+def main() -> None:
+    if len(sys.argv) != 2:
+        raise SystemExit("usage: games.py PAGE")
+    ways: List[Tuple[str, Callable[[], Played]]] = [
+        (ALONE, alone),
+        ("a tournament", tournament),
+        ("a tournament with `Restart=true`", lambda: tournament("--option=weak:Restart=true")),
+    ]
+    rates: Dict[str, List[float]] = {}
+    expected: Set[str] = set()
+    begin, stolen_before = time.monotonic(), stolen_seconds()
+    for turn in range(TURNS):
+        for title, play in reversed(ways) if turn % 2 else ways:
+            seconds, pgn = play()
+            expected = expected or moves(pgn)
+            assert moves(pgn) == expected and len(expected) == 2 * PAIRS, f"{title} played other games"
+            rates.setdefault(title, []).append(2 * PAIRS / seconds)
+        print(f"turn {turn + 1} of {TURNS} done", flush=True)
+    text = page(rates, (stolen_seconds() - stolen_before) / SLOTS / (time.monotonic() - begin))
+    Path(sys.argv[1]).write_text(text)
+    print(text)
+
+
+if __name__ == "__main__":
+    main()
