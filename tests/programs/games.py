@@ -19,7 +19,9 @@ from typing import Callable, Dict, Iterator, List, Set, Tuple
 from nodes import NODES, SLOTS, Agents, stolen_seconds
 
 TURNS = 5
-PAIRS = 160
+PAIRS = 120
+# With new engines each pair costs the same, so fewer pairs show the rate.
+RESTARTED_PAIRS = 30
 SEED = 1
 STOCKFISH = "/usr/games/stockfish"
 PLAYERS = {"strong": 1_000, "weak": 500}
@@ -57,21 +59,21 @@ def feed_runner(indices: Iterator[int]) -> List[str]:
     return games
 
 
-def alone() -> Played:
-    begin, indices = time.perf_counter(), iter(range(PAIRS))
+def alone(pairs: int) -> Played:
+    begin, indices = time.perf_counter(), iter(range(pairs))
     with ThreadPoolExecutor(AT_ONCE) as threads:
         games = [game for of_runner in threads.map(feed_runner, [indices] * AT_ONCE) for game in of_runner]
     return time.perf_counter() - begin, "\n".join(games)
 
 
-def tournament(*flags: str) -> Played:
+def tournament(pairs: int, *flags: str) -> Played:
     players = [f"--contestant={name}={STOCKFISH}@nodes={nodes}" for name, nodes in PLAYERS.items()]
     with tempfile.TemporaryDirectory(prefix="bench") as folder, Agents(Path(folder), slots=1) as agents:
         # The first agent leads. If it plays no pair, all claims and results cross the network.
         for number in range(NODES - AT_ONCE):
             agents.type("drain", f"n{number}").check_returncode()
         begin = time.perf_counter()
-        command = ["tournament", "run", "--run-id=bench", f"--pairs={PAIRS}", f"--seed={SEED}", *players, *flags]
+        command = ["tournament", "run", "--run-id=bench", f"--pairs={pairs}", f"--seed={SEED}", *players, *flags]
         agents.type(*command).check_returncode()
         return time.perf_counter() - begin, agents.type("games", "bench").stdout.decode()
 
@@ -107,20 +109,24 @@ same games. The tournaments ran on {NODES} agents. They are timed from the start
 def main() -> None:
     if len(sys.argv) != 2:
         raise SystemExit("usage: games.py PAGE")
-    ways: List[Tuple[str, Callable[[], Played]]] = [
-        (ALONE, alone),
-        ("a tournament", tournament),
-        ("a tournament with `Restart=true`", lambda: tournament("--option=weak:Restart=true")),
+    ways: List[Tuple[str, int, Callable[[int], Played]]] = [
+        (ALONE, PAIRS, alone),
+        ("a tournament", PAIRS, tournament),
+        (
+            f"the first {RESTARTED_PAIRS} pairs of it with `Restart=true`",
+            RESTARTED_PAIRS,
+            lambda pairs: tournament(pairs, "--option=weak:Restart=true"),
+        ),
     ]
     rates: Dict[str, List[float]] = {}
     expected: Set[str] = set()
     begin, stolen_before = time.monotonic(), stolen_seconds()
     for turn in range(TURNS):
-        for title, play in reversed(ways) if turn % 2 else ways:
-            seconds, pgn = play()
+        for title, pairs, play in reversed(ways) if turn % 2 else ways:
+            seconds, pgn = play(pairs)
             expected = expected or moves(pgn)
-            assert moves(pgn) == expected and len(expected) == 2 * PAIRS, f"{title} played other games"
-            rates.setdefault(title, []).append(2 * PAIRS / seconds)
+            assert moves(pgn) <= expected and len(moves(pgn)) == 2 * pairs, f"{title} played other games"
+            rates.setdefault(title, []).append(2 * pairs / seconds)
         print(f"turn {turn + 1} of {TURNS} done", flush=True)
     text = page(rates, (stolen_seconds() - stolen_before) / SLOTS / (time.monotonic() - begin))
     Path(sys.argv[1]).write_text(text)
