@@ -70,8 +70,8 @@ impl Args {
     pub fn run(self) -> ExitCode {
         match self.command {
             Command::Pair => play_pair(),
-            Command::Pairs => exit_with_error(play_pairs()),
-            Command::Gtp(rules) => exit_with_error(gtp::serve(rules)),
+            Command::Pairs => exit_status(play_pairs()),
+            Command::Gtp(rules) => exit_status(gtp::serve(rules)),
             Command::Engine { misbehave: None } => served(own::serve()),
             Command::Engine { misbehave: Some(kind) } => served(misbehave::serve(kind)),
             Command::Leash { parent, nice, argv } => leash::put_on(parent, nice, &argv),
@@ -88,7 +88,7 @@ fn play(input: impl Read, warm: &mut Option<WarmEngines>) -> Result<PairReport, 
 fn play_pair() -> ExitCode {
     let played = play(io::stdin().lock(), &mut None);
     match played {
-        Ok(report) => exit_with_error(
+        Ok(report) => exit_status(
             serde_json::to_string(&report)
                 .map_err(io::Error::from)
                 .and_then(|line| writeln!(io::stdout(), "{line}")),
@@ -116,7 +116,7 @@ fn play_pairs() -> io::Result<()> {
 }
 
 /// Prints the error, if there is one, and returns the exit status.
-fn exit_with_error(outcome: io::Result<()>) -> ExitCode {
+fn exit_status(outcome: io::Result<()>) -> ExitCode {
     served(outcome.inspect_err(|error| complain(error)))
 }
 

@@ -7,13 +7,18 @@ use crate::program::{pair, report};
 
 const STOCKFISH: &str = "/usr/games/stockfish";
 
-fn spec(first: u64, second: u64) -> Value {
+/// The path of Stockfish. Fails with advice if it is missing.
+pub(crate) fn installed() -> &'static str {
     assert!(
         std::path::Path::new(STOCKFISH).exists(),
         "this test plays against Stockfish, and {STOCKFISH} is missing; \
          install it with `apt-get install stockfish` or run the tests with `make test`"
     );
-    let mut spec = pair(&[STOCKFISH], &[STOCKFISH], &json!({"nodes": first}));
+    STOCKFISH
+}
+
+fn spec(first: u64, second: u64) -> Value {
+    let mut spec = pair(&[installed()], &[installed()], &json!({"nodes": first}));
     spec["contestants"][1]["limit"] = json!({"nodes": second});
     spec["plies_max"] = json!(400);
     spec["reply_timeout_ms"] = json!(30_000);

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
 use crate::program::{PROGRAM, pair, report};
+use crate::stockfish;
 
 /// The replies of one runner. All pairs wait in its input, so it is never idle. It may end before the last one.
 fn replies(pairs: &[Value]) -> Vec<Value> {
@@ -59,7 +60,7 @@ impl Counted {
 
 #[test]
 fn engines_that_stay_play_the_same_games_as_new_ones() {
-    for engine in ["own", "/usr/games/stockfish"] {
+    for engine in ["own", stockfish::installed()] {
         let pairs = [0, 1, 2].map(|index| {
             let mut spec = pair(&[engine], &[engine], &json!({"nodes": 300}));
             (spec["index"], spec["reply_timeout_ms"]) = (json!(index), json!(30_000));
