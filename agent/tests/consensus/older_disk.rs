@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ringrift_consensus::{MembershipError, Part};
+use ringrift_consensus::{MembershipError, Part, ProposeError};
 
 use crate::harness::*;
 
@@ -83,6 +83,10 @@ async fn is_a_full_voter_again(mut agents: Vec<Agent>, returned: Agent) {
                 Ok(part) => return part,
                 // Its last word is not a second old.
                 Err(MembershipError::Doubled { .. }) => tokio::time::sleep(POLL).await,
+                // The leader has only one follower, so one slow heartbeat causes an election. A real agent asks again too.
+                Err(MembershipError::Propose(
+                    ProposeError::NotLeader { .. } | ProposeError::Timeout,
+                )) => {}
                 Err(error) => panic!("{error}"),
             }
         }
