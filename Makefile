@@ -43,11 +43,11 @@ e2e: tools image ## a real three-node Kubernetes: the chart, the examples, tenan
 	$(TEST_CARGO) build --release --workspace --bins
 	$(TEST_CARGO) test --release --workspace --test e2e -- --nocapture --test-threads 1 beyond_ci::pools
 
-e2e-long: tools image ## 10,000 objects; then Kueue, an upgrade and back, a new secret, five minutes without the API server
+e2e-long: tools image ## 10,000 objects; then Kueue, an upgrade and back, a new secret, an eviction, five minutes without the API server
 	@tests/cluster/build-kubernetes neighbours >/dev/null
 	$(TEST_CARGO) build --release --workspace --bins
 	export RINGRIFT_BIN_DIR=$(abspath $(STATIC)); $(TEST_CARGO) test --release --workspace --test api -- --nocapture beyond_ci
-	$(TEST_CARGO) test --release --workspace --test e2e -- --nocapture --test-threads 1 beyond_ci::day_two
+	export DISK_LIMITS=true; $(TEST_CARGO) test --release --workspace --test e2e -- --nocapture --test-threads 1 beyond_ci::day_two
 
 sim: ## the core, and consensus under it, in seeded worlds; SEEDS=200
 	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)

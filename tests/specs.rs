@@ -240,6 +240,11 @@ fn jobs() -> Vec<Case> {
             json!({ "template": { "command": words, "each": table } }),
             json!({ "argv": words, "each": table }),
         ),
+        accepted(
+            Part::Job,
+            json!({ "template": { "command": ["x"], "mode": "Stream", "workingDir": "/" }, "maxFailures": 3 }),
+            json!({ "argv": ["x"], "persistent": true, "cwd": "/", "max_failures": 3 }),
+        ),
         (Part::Job, command(65_537), Some(["command", "argv"])),
         (Part::Job, command(65_536), None),
         (Part::Job, labels(130), Some(["nodeLabels", "labels"])),

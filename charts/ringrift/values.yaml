@@ -112,6 +112,9 @@ runners:
   max: 64
   # runners.idleSeconds is for how long a pool keeps pods that its work does not need.
   idleSeconds: 300
+  # runners.limited makes `resources.cpu` and `resources.disk` of an object limits of its pods, with 2Gi of disk for the
+  # runner itself. Set it where a quota or a LimitRange demands limits.
+  limited: false
   # runners.gpuResource is the name by which pods ask for GPUs.
   gpuResource: nvidia.com/gpu
 

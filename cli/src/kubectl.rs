@@ -8,7 +8,7 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use clap::Parser as _;
+use clap::{CommandFactory as _, FromArgMatches as _};
 
 use crate::args::{Args, DEFAULT_AGENT};
 use crate::output::Failure;
@@ -24,6 +24,12 @@ const INSTALLED_IN: &str = "--installed-in";
 const INSTALLED_IN_DEFAULT: &str = "ringrift";
 /// The kinds of objects that are runs, with their short names.
 const KINDS: [(&str, &str); 3] = [("job", "rrj"), ("gauntlet", "rrg"), ("tournament", "rrt")];
+/// The id of an object's run, the time of its submission, and its sentence.
+const RUN: &str = "--output=jsonpath={.status.runId} {.status.startTime} {.status.message}";
+const HELP: &str = "As a plugin of kubectl:
+  Name a run by its object: job/NAME, gauntlet/NAME or tournament/NAME. Task 13 is job/NAME/13.
+  -n, --namespace, --context and --kubeconfig go to kubectl.
+  --installed-in names the namespace of RingRift [default: ringrift].";
 
 /// A forwarded port. It closes when this is dropped.
 pub(crate) struct Tunnel(Child);
@@ -58,7 +64,9 @@ pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Tunnel>), Fa
             None => Ok(word),
         }
     });
-    let mut args = Args::parse_from(words.collect::<Result<Vec<_>, _>>()?);
+    let command = Args::command().before_help(HELP).mut_subcommands(|it| it.before_help(HELP));
+    let matches = command.get_matches_from(words.collect::<Result<Vec<_>, _>>()?);
+    let mut args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     if !args.command.needs_agent() || args.connection.agents != [DEFAULT_AGENT] {
         return Ok((args, None));
     }
@@ -125,9 +133,10 @@ fn split(words: Vec<OsString>) -> (Vec<String>, Vec<OsString>) {
     (flags, rest)
 }
 
-/// `job/sweep/13` is the short name `rrj`, the name `sweep`, and `/13`.
+/// `job/sweep/13` is the short name `rrj`, the name `sweep`, and `/13`. kubectl prints the kind as `job.ringrift.dev`. `jobs/a.yaml` is a file.
 fn object(word: &str) -> Option<(&'static str, &str, &str)> {
     let (kind, rest) = word.split_once('/')?;
+    let kind = kind.trim_end_matches(".ringrift.dev");
     let (_, short) = KINDS.iter().find(|(long, short)| [*long, *short].contains(&kind))?;
     let (name, task) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     Some((short, name, task))
@@ -155,13 +164,16 @@ impl Kubectl {
     }
 
     fn run_of(&self, kind: &str, name: &str) -> Result<String, Failure> {
-        let run = self.ask(&["get", kind, name, "--output=jsonpath={.status.runId}"])?;
-        if run.is_empty() {
-            return Err(Failure::failed(format!(
+        let status = self.ask(&["get", kind, name, RUN])?;
+        match status.splitn(3, ' ').collect::<Vec<_>>()[..] {
+            [run, submitted, _] if !submitted.is_empty() => Ok(run.to_owned()),
+            [_, _, why] if !why.is_empty() => {
+                Err(Failure::failed(format!("{kind}/{name} has no run: {why}")))
+            }
+            _ => Err(Failure::failed(format!(
                 "{kind}/{name} has no run yet; `kubectl describe {kind}/{name}` says why"
-            )));
+            ))),
         }
-        Ok(run)
     }
 
     /// Returns the address on this machine too.
@@ -215,5 +227,6 @@ mod tests {
             (object("job/sweep/13"), object("rrg/g"), object("sweep/13")),
             (Some(("rrj", "sweep", "/13")), Some(("rrg", "g", "")), None)
         );
+        assert_eq!(["jobs/a", "job.ringrift.dev/a"].map(object), [None, Some(("rrj", "a", ""))]);
     }
 }

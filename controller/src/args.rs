@@ -145,6 +145,10 @@ pub struct PoolSettings {
     #[arg(long, env = "RINGRIFT_RUNNERS_IDLE", value_name = "SECONDS", default_value_t = 300)]
     pub runners_idle: u16,
 
+    /// Limit the processors and the disk of its pods to what their tasks ask for
+    #[arg(long, env = "RINGRIFT_RUNNERS_LIMITED")]
+    pub runners_limited: bool,
+
     /// The resource by which the pods of such a pool ask for GPUs
     #[arg(
         long,

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ringrift_client::{Client as Agents, ClientError};
+use ringrift_crds::condition::Reason;
 use ringrift_crds::status::Summary;
-use ringrift_wire::pool::PoolObstacles;
 use ringrift_wire::problem::Retry;
 use tokio::sync::{Notify, watch};
 
@@ -42,6 +42,18 @@ impl Installation {
     }
 }
 
+/// The report of each pool that is in trouble, by names such as `lab:gpu`.
+pub(crate) type PoolReports = BTreeMap<String, PoolReport>;
+
+/// The troubles of a pool that its objects must show.
+#[derive(Debug, Default)]
+pub(crate) struct PoolReport {
+    /// The reason for which it lacks runners, as the agents know it.
+    pub(crate) obstacle: Option<String>,
+    /// A runner was killed a moment ago. That alone is no obstacle: it would stall each object that waits in line.
+    pub(crate) kill: Option<(Reason, String)>,
+}
+
 /// The shared data of one term of leadership.
 pub(crate) struct Context {
     pub(crate) kube: kube::Client,
@@ -57,11 +69,8 @@ pub(crate) struct Context {
     pub(crate) outage: Outage,
     /// Wakes the loop of the pools when a run was given to one of them.
     pub(crate) pool_has_work: Notify,
-    /// The obstacles of pools that the agents know. The loop of the pools sends them in each round.
-    pub(crate) obstacles: watch::Sender<Arc<PoolObstacles>>,
-    /// A sentence for each pool in which a runner has just run out of memory. It is no obstacle: that would stall each object
-    /// that waits in line.
-    pub(crate) kills: watch::Sender<BTreeMap<String, String>>,
+    /// The loop of the pools sends this in each round.
+    pub(crate) reports: watch::Sender<Arc<PoolReports>>,
     /// Held while a large object is in memory whole.
     pub(crate) large_object: tokio::sync::Mutex<()>,
 }

@@ -6,6 +6,7 @@
 //! a run follows from its object's uid, so any replica can continue the work of another one. Tasks of a run
 //! never wait for this program or for the API server.
 
+mod agents_error;
 pub mod args;
 mod backoff;
 mod clock;

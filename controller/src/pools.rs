@@ -29,15 +29,16 @@ use plan::{Memory, Plan, Sight, Write};
 use preparation::Preparations;
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
-use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacle, PoolObstacles, Pools};
+use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacles, Pools};
 use seen::{DELETION_COST, SeenDeployment, SeenPod};
 use serde_json::json;
 use tracing::{debug, info, warn};
-use trouble::{MESSAGE_BYTES_MAX, Trouble};
+use trouble::Trouble;
 
-use crate::context::Context;
+use crate::agents_error;
+use crate::context::{Context, PoolReport, PoolReports};
 use crate::server::{self, FIELD_MANAGER, ServerError, in_time, name_of, namespace_of};
-use crate::summary::{cut, is_news};
+use crate::summary::is_news;
 
 /// Time between two rounds, unless a run is submitted.
 const ROUND_PERIOD: Duration = Duration::from_secs(1);
@@ -49,8 +50,6 @@ const POOLS_AT_ONCE_MAX: usize = 8;
 const KEYS_PERIOD: Duration = Duration::from_secs(60);
 /// Time between two statuses of a pool with the same state and reason, and between two tries of a call that was refused.
 const CALM_PERIOD: Duration = Duration::from_secs(10);
-/// Obstacles that the agents are told. Together they fit into one request.
-const OBSTACLES_MAX: usize = 1_000;
 
 struct Keeper<'a> {
     context: &'a Context,
@@ -103,16 +102,13 @@ impl Keeper<'_> {
     async fn round(&mut self) {
         let (Pools { cluster_id, pools: mut loads }, outage) =
             match self.context.agents.put("/pools", &self.obstacles).await {
-                Ok(pools) => {
-                    self.context.obstacles.send_replace(Arc::new(self.obstacles.clone()));
-                    (pools, None)
-                }
+                Ok(pools) => (pools, None),
                 Err(error) if self.context.outage.is_brief(self.context.clock.monotonic()) => {
                     return debug!(%error, "cannot read the work of the pools");
                 }
                 Err(error) => (
                     Pools::default(),
-                    Some(Trouble::new(Reason::AgentsUnreachable, error.to_string())),
+                    Some(Trouble::new(agents_error::reason(&error), error.to_string())),
                 ),
             };
         let mut pools: Vec<RunnerPool> =
@@ -130,7 +126,9 @@ impl Keeper<'_> {
             warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
         }
         let mut pods = self.pods_by_pool();
-        self.context.kills.send_replace(diagnosis::recent_kills(&pods, self.context.clock.wall()));
+        if outage.is_none() {
+            self.context.reports.send_replace(Arc::new(self.reports(&pods)));
+        }
         let mut memories = std::mem::take(&mut self.memories);
         let mut sights = Vec::new();
         for pool in pools {
@@ -156,8 +154,23 @@ impl Keeper<'_> {
             troubles.extend(trouble.map(|trouble| (full_name(&pool), trouble)));
             self.memories.insert(pool.metadata.uid.unwrap_or_default(), memory);
         }
-        self.context.metrics.pools_seen(troubles.iter().map(|(_, trouble)| trouble.reason));
-        self.obstacles.obstacles = troubles.into_iter().take(OBSTACLES_MAX).map(obstacle).collect();
+        self.context.metrics.pools_seen(troubles.values().map(|trouble| trouble.reason));
+        self.obstacles = trouble::obstacles(&troubles);
+    }
+
+    /// The obstacles that the agents have just been told, and the recent kills.
+    fn reports(&self, pods: &BTreeMap<String, Vec<Arc<SeenPod>>>) -> PoolReports {
+        let mut reports = PoolReports::new();
+        for (pool, obstacle) in &self.obstacles.obstacles {
+            let obstacle = Some(obstacle.reason.clone());
+            reports.insert(pool.clone(), PoolReport { obstacle, kill: None });
+        }
+        for (pool, pods) in pods {
+            if let Some(kill) = diagnosis::recent_kill(pods, self.context.clock.wall()) {
+                reports.entry(pool.clone()).or_default().kill = Some((kill.reason, kill.message));
+            }
+        }
+        reports
     }
 
     /// The pods that are not being deleted, by the [`full_name`] of their pool.
@@ -200,12 +213,8 @@ fn full_name(pool: &RunnerPool) -> String {
     format!("{}:{}", namespace_of(&pool.metadata), name_of(&pool.metadata))
 }
 
-fn obstacle((pool, Trouble { reason, message }): (String, Trouble)) -> (String, PoolObstacle) {
-    (pool, PoolObstacle { reason: reason.to_string(), message: cut(&message, MESSAGE_BYTES_MAX) })
-}
-
 /// The troubles of pools that have runs and no object.
-fn missing(loads: BTreeMap<String, PoolLoad>) -> Vec<(String, Trouble)> {
+fn missing(loads: BTreeMap<String, PoolLoad>) -> BTreeMap<String, Trouble> {
     let trouble = Trouble::new(
         Reason::PoolMissing,
         "no RunnerPool of this name is served by this installation; create it",
@@ -298,18 +307,24 @@ async fn scale(
         if (1..sight.replicas()).contains(&plan.replicas) {
             mark_busy(context, sight).await.map_err(trouble::refusal)?;
         }
-        let how = PatchParams::apply(FIELD_MANAGER);
-        let (how, patch) = match write {
-            Write::Replicas => {
-                (how, Patch::Merge(json!({ "spec": { "replicas": plan.replicas } })))
-            }
-            Write::Whole => (how.force(), Patch::Apply(whole.unwrap_or_default())),
-        };
         let deployments: Api<SeenDeployment> =
             Api::namespaced(context.kube.clone(), namespace_of(&pool.metadata));
-        let written = in_time(deployments.patch(&deployment::name(pool), &how, &patch))
-            .await
-            .map_err(trouble::refusal)?;
+        let (name, how) = (deployment::name(pool), PatchParams::apply(FIELD_MANAGER));
+        let replicas = Patch::Merge(json!({ "spec": { "replicas": plan.replicas } }));
+        let written = match write {
+            Write::Replicas => in_time(deployments.patch(&name, &how, &replicas)).await,
+            Write::Whole => {
+                let whole = Patch::Apply(whole.unwrap_or_default());
+                let applied = in_time(deployments.patch(&name, &how.clone().force(), &whole)).await;
+                if applied.is_err() && plan::scales_after_refusal(sight, plan) {
+                    in_time(deployments.patch(&name, &how, &replicas))
+                        .await
+                        .map_err(trouble::refusal)?;
+                }
+                applied
+            }
+        };
+        let written = written.map_err(trouble::refusal)?;
         if write == Write::Whole {
             memory.template = Some(written.template);
         }

@@ -218,7 +218,7 @@ async fn expire<K: Kind>(
 async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<Action, LookError> {
     let (context, lost_runs) = (&runs.context, runs.context.settings.lost_runs);
     // It is read before the run, so a change during this look causes another one.
-    let obstacles = context.obstacles.borrow().clone();
+    let reports = context.reports.borrow().clone();
     let progress = match progress(object, claim, context).await {
         Err(StageError::Lost(lost)) if lost_runs == LostRuns::Restart => {
             claim::claim(context, Some(lost.to_string()))
@@ -230,7 +230,7 @@ async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<
     };
     let finding = match &progress {
         Ok(Progress::Claimed(claimed)) => Finding::Claimed(claimed),
-        Ok(Progress::Applied(run)) => Finding::from_run(run, &context.kills.borrow()),
+        Ok(Progress::Applied(run)) => Finding::from_run(run, &reports),
         Err(error) => Finding::from_error(error, lost_runs),
     };
     let is_brief = matches!(
@@ -240,7 +240,7 @@ async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<
     let has_ended = !is_brief && status::write(object, runs, &finding).await?;
     let is_submitted = matches!(claim, Claim::Ours(claim) if claim.submitted);
     let pool = if let Ok(Progress::Applied(run)) = &progress { run.pool.as_deref() } else { None };
-    let pool = pool.map(|name| PoolSeen::new(name, &obstacles));
+    let pool = pool.map(|name| PoolSeen::new(name, &reports));
     match progress {
         // The write has changed the object, so the next look follows at once.
         Ok(Progress::Claimed(_)) => Ok(Action::await_change()),

@@ -167,8 +167,7 @@ async fn run_with_token(settings: &Settings, identity: String) -> Result<End, Ru
         clock,
         outage: Outage::default(),
         pool_has_work: Notify::new(),
-        obstacles: watch::Sender::default(),
-        kills: watch::Sender::default(),
+        reports: watch::Sender::default(),
         large_object: tokio::sync::Mutex::default(),
     };
     let outcome = tokio::select! {

@@ -210,6 +210,8 @@ words! {
         PodsRefused,
         /// Kueue has not admitted a pod yet.
         KueueWaiting,
+        /// A node has ended or rejected a pod, for example because the pod used too much disk.
+        RunnerEvicted,
         /// The WorkQueue has the `stopPolicy` `Hold`.
         QueueHeld,
         /// The WorkQueue was deleted, and waits for the end of its runs.

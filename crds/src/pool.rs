@@ -67,10 +67,15 @@ pub struct RunnerPoolSpec {
     #[serde(default = "minute")]
     #[schemars(range(min = 0, max = 86_400))]
     pub target_wait_seconds: i32,
-    /// The resources of one pod, such as `{cpu: 8, memory: 32Gi, nvidia.com/gpu: 1}`. All but `cpu` are limits too.
+    /// The resources of one pod, such as `{cpu: 8, memory: 32Gi, nvidia.com/gpu: 1}`. All but `cpu` and
+    /// `ephemeral-storage` are limits too.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "quantities")]
     pub resources: BTreeMap<String, Amount>,
+    /// Further limits of one pod, such as `{cpu: 8, ephemeral-storage: 20Gi}`. A quota or a LimitRange may demand them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "quantities")]
+    pub limits: BTreeMap<String, Amount>,
     /// A ResourceClaimTemplate, for devices by Dynamic Resource Allocation. Each pod gets a claim of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253), regex(pattern = NAME))]

@@ -179,6 +179,16 @@ spec:
                 nullable: true
                 pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                 type: string
+              limits:
+                additionalProperties:
+                  maxLength: 20
+                  maximum: 1125899906842624
+                  minimum: 0
+                  pattern: ^[0-9]+(\.[0-9]{1,3})?(m|k|Ki|M|Mi|G|Gi|T|Ti)?$
+                  x-kubernetes-int-or-string: true
+                description: "Further limits of one pod, such as `{cpu: 8, ephemeral-storage: 20Gi}`. A quota or a LimitRange may demand them."
+                maxProperties: 16
+                type: object
               nodeSelector:
                 additionalProperties:
                   maxLength: 128
@@ -218,7 +228,9 @@ spec:
                   minimum: 0
                   pattern: ^[0-9]+(\.[0-9]{1,3})?(m|k|Ki|M|Mi|G|Gi|T|Ti)?$
                   x-kubernetes-int-or-string: true
-                description: "The resources of one pod, such as `{cpu: 8, memory: 32Gi, nvidia.com/gpu: 1}`. All but `cpu` are limits too."
+                description: |-
+                  The resources of one pod, such as `{cpu: 8, memory: 32Gi, nvidia.com/gpu: 1}`. All but `cpu` and
+                  `ephemeral-storage` are limits too.
                 maxProperties: 16
                 type: object
               runAsUser:

@@ -58,6 +58,7 @@ async fn scenarios(world: &mut World) -> Checked<()> {
     lifecycle::objects_that_cannot_be_read_stop_nobody(world).await?;
     pools::a_large_pod_template_stalls_only_its_own_pool(world).await?;
     pools::a_pool_shrinks_although_its_pods_cannot_be_marked(world).await?;
+    pools::a_pool_shrinks_although_its_new_deployment_is_refused(world).await?;
     pools::many_pools_name_their_volumes_together(world).await?;
     pools::a_pool_is_scaled_and_an_edit_of_its_deployment_is_undone(world).await?;
     outage::work_goes_on_without_agents_or_api_server(world).await?;

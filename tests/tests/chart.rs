@@ -171,6 +171,13 @@ async fn server_side(api: &ApiServer) -> Checked<()> {
         for kind in ["statefulset.apps", "deployment.apps", "service/"] {
             assert!(taken.contains(kind), "{kind} is missing in {taken}");
         }
+        if values == LEAST {
+            assert!(taken.contains("networkpolicy."), "policies must be on by default: {taken}");
+            assert!(
+                manifests.contains("topology.kubernetes.io/zone"),
+                "pods must spread over zones by default"
+            );
+        }
     }
     installed_and_uninstalled(api).await
 }

@@ -81,6 +81,8 @@ mod beyond_ci {
         Lab::run(Some("kueue"), |lab| {
             first_day::install(lab)?;
             day_two::a_new_secret_locks_nobody_out(lab)?;
+            faults::a_pod_that_does_not_end_does_not_stop_its_pool(lab)?;
+            faults::an_evicted_runner_is_named_on_the_job(lab)?;
             day_two::kueue_admits_pods_and_its_reason_is_on_the_job(lab)?;
             faults::work_goes_on_without_the_api_server(lab, Duration::from_secs(300))
         })

@@ -21,7 +21,7 @@ voters:
   nodeSelector: { disk: nvme }
   tolerations: [{ key: dedicated, operator: Equal, value: queue, effect: NoSchedule }]
 persistence: { type: volumeClaim, size: 20Gi, storageClassName: fast }
-runners: { defaultImage: "registry.example.com/team/base:1", max: 8, idleSeconds: 0, gpuResource: amd.com/gpu }
+runners: { defaultImage: "registry.example.com/team/base:1", max: 8, idleSeconds: 0, limited: true, gpuResource: amd.com/gpu }
 agents:
   enabled: true
   runtimeClassName: nvidia

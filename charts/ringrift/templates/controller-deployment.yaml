@@ -40,6 +40,9 @@ spec:
             {{- end }}
             - --runners-max={{ .Values.runners.max }}
             - --runners-idle={{ .Values.runners.idleSeconds }}
+            {{- if .Values.runners.limited }}
+            - --runners-limited
+            {{- end }}
             - --gpu-resource={{ .Values.runners.gpuResource }}
             - --lease={{ include "ringrift.lease" . }}
             - --listen=0.0.0.0:8080

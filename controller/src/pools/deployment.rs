@@ -26,6 +26,9 @@ const USER: i64 = 65_532;
 /// The kubelet renews a token after four fifths of its life. So an outage of the API server may last almost five hours.
 const TOKEN_SECONDS: u32 = 86_400;
 
+/// Resources whose request is not a limit too. A limit of disk would also count the runner's programs and the kept output.
+const UNLIMITED: [&str; 2] = ["cpu", "ephemeral-storage"];
+
 /// The JSON of a PodTemplate. The controller merges it into each Deployment once a second, on the thread that serves all tenants.
 const TEMPLATE_BYTES_MAX: usize = 32 * 1024;
 
@@ -114,6 +117,8 @@ pub(super) fn build(
     merge(&mut template, json!(base));
     merge(&mut template, json!({ "metadata": { "labels": labels } }));
     merge(&mut labels, json!({ KUEUE_QUEUE: pool.spec.kueue_queue_name }));
+    // The old pods go first, since the new ones need their GPUs. `Recreate` would wait for ever for a pod on a dead node.
+    let strategy = json!({ "type": "RollingUpdate", "rollingUpdate": { "maxSurge": 0, "maxUnavailable": "100%" } });
     let mut deployment = json!({});
     merge(
         &mut deployment,
@@ -121,8 +126,7 @@ pub(super) fn build(
             "apiVersion": "apps/v1",
             "kind": "Deployment",
             "metadata": { "name": name(pool), "labels": labels, "ownerReferences": [pool.controller_owner_ref(&())] },
-            // New pods would wait for the GPUs of the old ones.
-            "spec": { "selector": { "matchLabels": selector }, "strategy": { "type": "Recreate" }, "revisionHistoryLimit": 0, "template": template },
+            "spec": { "selector": { "matchLabels": selector }, "strategy": strategy, "revisionHistoryLimit": 0, "template": template },
         }),
     );
     let whole = digest(&deployment);
@@ -138,7 +142,8 @@ fn pod(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Value {
     let user = spec.run_as_user.unwrap_or(USER);
     let security =
         json!({ "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] } });
-    let limits: BTreeMap<_, _> = spec.resources.iter().filter(|(name, _)| *name != "cpu").collect();
+    let implied = spec.resources.iter().filter(|(name, _)| !UNLIMITED.contains(&name.as_str()));
+    let limits: BTreeMap<_, _> = implied.chain(&spec.limits).collect();
     let resources = json!({ "requests": spec.resources, "limits": limits });
     let claim = spec.resource_claim_template_name.as_ref();
     let mut with_claim = resources.clone();

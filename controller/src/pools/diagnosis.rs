@@ -1,6 +1,5 @@
 //! Finds the one cause for which a pool lacks runners, among the states of its pods and its Deployment.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use k8s_openapi::jiff::Timestamp;
@@ -17,8 +16,8 @@ use crate::server::{in_time, name_of, namespace_of};
 const KUEUE_POD: &str = "kueue.x-k8s.io/job-uid";
 /// A pod may take so long to start. An image with CUDA has 10 GB, and takes several minutes.
 const START_MINUTES_MAX: i64 = 15;
-/// Statuses report a runner that ran out of memory for this long. Each of 1,000 active objects has a turn meanwhile.
-const OUT_OF_MEMORY_SECONDS: i64 = 60;
+/// Statuses report a runner that was killed for this long. Each of 1,000 active objects has a turn meanwhile.
+const KILL_SECONDS: i64 = 60;
 
 /// A cause that needs a person comes before one that may pass. `None` if the pods are there, or just starting.
 pub(super) fn diagnose(
@@ -42,25 +41,21 @@ pub(super) fn diagnose(
     waiting
         .filter_map(|pod| pod.trouble.clone().or_else(|| of_start(pod, preparations, now)))
         .chain(refused)
+        // An evicted pod has ended, so it has no trouble of its own. This reason does not stall the pool.
+        .chain(recent_kill(&sight.pods, now).filter(|it| it.reason == Reason::RunnerEvicted))
         .min_by_key(|it| (!it.reason.stalls(), it.reason, it.message.clone()))
 }
 
-/// A sentence for each pool in which a runner ran out of memory a moment ago. The kubelet starts that runner again at once, so
-/// the pool may lack none.
-pub(super) fn recent_kills(
-    pools: &BTreeMap<String, Vec<Arc<SeenPod>>>,
-    now: Timestamp,
-) -> BTreeMap<String, String> {
-    let of_pod = |pod: &Arc<SeenPod>| {
-        let (at, trouble) = pod.crash.as_ref()?;
+/// The kill of a runner that ran out of memory or was evicted a moment ago. Kubernetes replaces that runner at once, so the pool
+/// may lack none.
+pub(super) fn recent_kill(pods: &[Arc<SeenPod>], now: Timestamp) -> Option<Trouble> {
+    let is_recent_kill = |(at, trouble): &&(Timestamp, Trouble)| {
         // The clock of its node may be ahead.
-        let is_recent = now.duration_since(*at).as_secs().abs() < OUT_OF_MEMORY_SECONDS;
-        (is_recent && trouble.reason == Reason::RunnerOutOfMemory).then(|| trouble.message.clone())
+        now.duration_since(*at).as_secs().abs() < KILL_SECONDS
+            && matches!(trouble.reason, Reason::RunnerOutOfMemory | Reason::RunnerEvicted)
     };
-    pools
-        .iter()
-        .filter_map(|(pool, pods)| Some((pool.clone(), pods.iter().filter_map(of_pod).min()?)))
-        .collect()
+    let kills = pods.iter().filter_map(|pod| pod.crash.as_ref()).filter(is_recent_kill);
+    kills.map(|(_, trouble)| trouble).min_by_key(|it| (it.reason, &it.message)).cloned()
 }
 
 /// The trouble of a pod that is starting. It stalls the pool only when the start takes so long that a person must look.

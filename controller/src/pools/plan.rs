@@ -164,6 +164,12 @@ pub(super) fn write(
     (present.replicas != plan.replicas).then_some(Write::Replicas)
 }
 
+/// Whether the replicas are written although [`Write::Whole`] has failed. A pool with a mistake must still give its GPUs back.
+/// It does not grow, since new pods would have the old spec.
+pub(super) fn scales_after_refusal(sight: &Sight, plan: &Plan) -> bool {
+    plan.replicas < sight.replicas()
+}
+
 pub(super) fn status(
     sight: &Sight,
     plan: &Plan,

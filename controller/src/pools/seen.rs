@@ -31,7 +31,7 @@ pub(super) struct SeenPod {
     pub(super) starting_since: Option<Timestamp>,
     /// The reason for which it does not run.
     pub(super) trouble: Option<Trouble>,
-    /// The last failure of its runner, which may be running again.
+    /// Its eviction, or the last failure of its runner, which may be running again.
     pub(super) crash: Option<(Timestamp, Trouble)>,
 }
 

@@ -219,7 +219,7 @@ fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_i
             None,
             "the pool lacks no runner"
         );
-        diagnosis::recent_kills(&[("lab:gpu".to_owned(), sight.pods)].into(), now).remove("lab:gpu")
+        diagnosis::recent_kill(&sight.pods, now).map(|kill| kill.message)
     };
     assert_eq!(
         found("runner", "OOMKilled", "2026-01-01T00:00:59Z"),
@@ -232,9 +232,42 @@ fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_i
 }
 
 #[test]
+fn an_evicted_pod_is_named_for_a_minute_and_then_hides_no_other_reason() {
+    let container = json!({
+        "name": "runner", "image": "x", "imageID": "", "ready": false, "restartCount": 0, "state": { "terminated": { "exitCode": 137 } },
+    });
+    let evicted = json!({ "status": {
+        "phase": "Failed", "reason": "Evicted", "message": "too much disk", "startTime": "2025-12-24T00:00:00Z", "containerStatuses": [container],
+        "conditions": [{ "type": "Ready", "status": "False", "lastTransitionTime": "2026-01-01T00:00:00Z" }],
+    } });
+    let found = |other: &Value, now: &str| {
+        let sight = sight(plain(), 1, &[(None, evicted.clone()), (None, other.clone())], 1);
+        let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
+        diagnosis::diagnose(&sight, &plan, &Preparations::default(), now.parse().unwrap())
+    };
+    let named = Trouble::new(Reason::RunnerEvicted, "the node has ended the pod p0: too much disk");
+    assert_eq!(found(&json!({}), "2026-01-01T00:00:59Z"), Some(named));
+    assert_eq!(found(&json!({}), "2026-01-01T00:01:00Z"), None);
+    let gated = json!({ "spec": { "containers": [], "schedulingGates": [{ "name": "kueue.x-k8s.io/admission" }] } });
+    assert_eq!(found(&gated, "2026-01-08T00:00:00Z").unwrap().reason, Reason::KueueWaiting);
+}
+
+#[test]
+fn one_namespace_neither_hides_the_obstacles_of_others_nor_makes_the_request_too_large() {
+    for letter in ["\u{1}", "\""] {
+        let trouble = Trouble::new(Reason::PodsRefused, letter.repeat(2_000));
+        let names = (0..2_000).map(|number| format!("{}:{number:063}", "a".repeat(63)));
+        let troubles = names.chain(["lab:gpu".to_owned()]).map(|name| (name, trouble.clone()));
+        let told = trouble::obstacles(&troubles.collect());
+        assert!(told.obstacles.contains_key("lab:gpu"));
+        assert!(json!(told).to_string().len() < 2 * 1024 * 1024, "the agents refuse a larger body");
+    }
+}
+
+#[test]
 fn a_pod_gets_its_resources_its_claim_and_the_volumes_of_its_template() {
     let spec = json!({
-        "image": "selfplay", "resources": { "cpu": 8, "memory": "1Gi", "nvidia.com/gpu": 2 },
+        "image": "selfplay", "resources": { "cpu": 8, "memory": "1Gi", "ephemeral-storage": "1Gi", "nvidia.com/gpu": 2 },
         "resourceClaimTemplateName": "a100", "kueueQueueName": "research",
     });
     let base = json!({ "spec": {

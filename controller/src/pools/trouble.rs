@@ -1,15 +1,20 @@
 //! Reads the reason why a runner is missing from a pod, a Deployment or an error.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
 use k8s_openapi::jiff::Timestamp;
 use ringrift_crds::condition::Reason;
+use ringrift_wire::pool::{PoolObstacle, PoolObstacles};
 
 use crate::server::{ServerError, name_of};
 use crate::summary::cut;
 
-/// The bytes of a sentence. Those of 1,000 pools fit into one request to the agents.
-pub(super) const MESSAGE_BYTES_MAX: usize = 700;
+/// Obstacles that the agents are told.
+const OBSTACLES_MAX: usize = 1_000;
+/// The bytes of a sentence. Those of all obstacles fit into one request to the agents, even if JSON escapes each quote.
+const MESSAGE_BYTES_MAX: usize = 700;
 /// The beginning of the scheduling gates of Kueue.
 const KUEUE_GATE: &str = "kueue.x-k8s.io/";
 /// The name of the container in which the tasks run.
@@ -26,6 +31,22 @@ impl Trouble {
     pub(super) fn new(reason: Reason, message: impl AsRef<str>) -> Self {
         Self { reason, message: cut(message.as_ref(), MESSAGE_BYTES_MAX) }
     }
+}
+
+/// The troubles that the agents are told, by names such as `lab:gpu`. Namespaces take turns, so one cannot use up all places.
+pub(super) fn obstacles(troubles: &BTreeMap<String, Trouble>) -> PoolObstacles {
+    let (mut counts, mut in_turns) = (BTreeMap::<_, usize>::new(), BTreeMap::new());
+    for (pool, trouble) in troubles {
+        let turn = counts.entry(pool.split(':').next()).or_default();
+        *turn += 1;
+        in_turns.insert((*turn, pool), trouble);
+    }
+    let obstacles = in_turns.into_iter().take(OBSTACLES_MAX).map(|((_, pool), trouble)| {
+        // A tenant can choose the words, and JSON needs six bytes for a control character.
+        let message = cut(&trouble.message, MESSAGE_BYTES_MAX).replace(char::is_control, " ");
+        (pool.clone(), PoolObstacle { reason: trouble.reason.to_string(), message })
+    });
+    PoolObstacles { obstacles: obstacles.collect() }
 }
 
 /// The trouble of a Deployment that could not be applied.
@@ -46,6 +67,10 @@ pub(super) fn of_deployment(deployment: &Deployment) -> Option<Trouble> {
 }
 
 pub(super) fn of_pod(pod: &Pod) -> Option<Trouble> {
+    // A ReplicaSet replaces such a pod and does not delete it, so it may be weeks old.
+    if has_ended(pod) {
+        return None;
+    }
     if is_gated(pod) {
         return Some(Trouble::new(Reason::KueueWaiting, "Kueue has not admitted a pod"));
     }
@@ -82,9 +107,32 @@ fn of_container(pod: &str, container: &ContainerStatus) -> Option<Trouble> {
 
 /// The time and the cause of the last end of a pod's runner, if that was a failure.
 pub(super) fn last_crash(pod: &Pod) -> Option<(Timestamp, Trouble)> {
+    if let Some(eviction) = eviction(pod) {
+        return Some(eviction);
+    }
     let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
     let ended = last_failure(containers.iter().find(|container| container.name == CONTAINER)?)?;
     Some((ended.finished_at.as_ref()?.0, of_end(name_of(&pod.metadata), ended)))
+}
+
+/// The time and the cause, if the node has ended the pod or has rejected it. The pod of a Deployment ends in no other way.
+fn eviction(pod: &Pod) -> Option<(Timestamp, Trouble)> {
+    let (name, status) = (name_of(&pod.metadata), pod.status.as_ref().filter(|_| has_ended(pod))?);
+    // The kubelet often loses its message if the runner ends with status 0.
+    let unknown = format!("`kubectl describe pod {name}` says why, for example too much disk");
+    let cause = status.message.as_deref().map_or(unknown.as_str(), str::trim);
+    // A rejected pod has no conditions.
+    let changes =
+        status.conditions.iter().flatten().filter_map(|it| it.last_transition_time.as_ref());
+    let at = changes.chain(&status.start_time).map(|time| time.0).max()?;
+    Some((
+        at,
+        Trouble::new(Reason::RunnerEvicted, format!("the node has ended the pod {name}: {cause}")),
+    ))
+}
+
+fn has_ended(pod: &Pod) -> bool {
+    matches!(pod.status.as_ref().and_then(|it| it.phase.as_deref()), Some("Failed" | "Succeeded"))
 }
 
 fn last_failure(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {

@@ -20,6 +20,8 @@ use crate::server::namespace_of;
 
 /// Memory of a pod beside that of its tasks: for the runner, its leashes, and pages of files.
 const RUNNER_MIB: u64 = 128;
+/// Disk of a pod beside that of its tasks: for the runner's programs, 1 GiB of kept output, and the pod's log.
+const RUNNER_DISK_MIB: u64 = 2_048;
 /// Tasks that may share one GPU in a pool that the controller makes.
 const SHARES_MAX: u32 = 64;
 /// Characters of the image's name with which the name of such a pool begins.
@@ -125,8 +127,12 @@ fn shape(
     let slots = u64::from(1_000_u32.checked_div(gpu).unwrap_or(1).clamp(1, SHARES_MAX));
     let gpus = gpu.div_ceil(1_000).max(u32::from(gpu_memory > 0));
     let gpu_resource = settings.pools.gpu_resource.as_str();
+    let of_cpu = (cpu > 0).then(|| ("cpu", format!("{}m", slots * u64::from(cpu))));
+    let disk_limit = format!("{}Mi", slots * u64::from(disk) + RUNNER_DISK_MIB);
+    let limits = [of_cpu.clone(), (disk > 0).then_some(("ephemeral-storage", disk_limit))];
+    let limits = limits.into_iter().flatten().filter(|_| settings.pools.runners_limited);
     let resources = [
-        (cpu > 0).then(|| ("cpu", format!("{}m", slots * u64::from(cpu)))),
+        of_cpu,
         (memory > 0).then(|| ("memory", format!("{}Mi", slots * u64::from(memory) + RUNNER_MIB))),
         (disk > 0).then(|| ("ephemeral-storage", format!("{}Mi", slots * u64::from(disk)))),
         (gpus > 0).then(|| (gpu_resource, gpus.to_string())),
@@ -137,6 +143,7 @@ fn shape(
         "runners": { "max": settings.pools.runners_max, "idleSeconds": settings.pools.runners_idle },
         "slotsPerRunner": slots,
         "resources": resources.into_iter().flatten().collect::<BTreeMap<_, _>>(),
+        "limits": limits.collect::<BTreeMap<_, _>>(),
         "env": env,
         "nodeSelector": placement.map(|placement| placement.node_labels).unwrap_or_default(),
         "tolerations": Vec::from_iter((gpus > 0).then(|| json!({ "key": gpu_resource, "operator": "Exists" }))),

@@ -34,7 +34,7 @@ pub(super) fn digest(
     now: Timestamp,
 ) -> Status {
     let mut status = match finding {
-        Finding::Seen(run) | Finding::OutOfMemory { run, .. } => {
+        Finding::Seen(run) | Finding::Killed { run, .. } => {
             Status { cluster_id: before.cluster_id.clone(), ..figures(run) }
         }
         Finding::Claimed(claimed) => {
@@ -65,7 +65,7 @@ pub(super) fn digest(
         if is_suspended { Reason::Suspended } else { Reason::AsExpected },
     );
     let has_ended = matches!(state, State::Complete | State::Failed);
-    let is_at_work = matches!(finding, Finding::OutOfMemory { .. });
+    let is_at_work = matches!(finding, Finding::Killed { .. });
     summing.flag(
         ConditionType::Stalled,
         reason.stalls() && !has_ended && !is_suspended && !is_at_work,
@@ -99,7 +99,7 @@ fn state(before: &Status, after: &Status, finding: &Finding<'_>, suspend: bool) 
         Finding::Away { .. } => earlier.unwrap_or(State::Pending),
         _ if suspend => State::Suspended,
         Finding::Seen(_) if has_begun => State::Running,
-        Finding::OutOfMemory { .. } => State::Running,
+        Finding::Killed { .. } => State::Running,
         Finding::Seen(_) | Finding::Claimed(_) | Finding::Waits { .. } => State::Pending,
     }
 }
@@ -121,9 +121,9 @@ pub(super) fn ending<'a>(finding: &'a Finding<'_>) -> (Reason, &'a str) {
     match finding {
         Finding::Seen(run) if run.suspended => (Reason::Suspended, SUSPENDED),
         Finding::Seen(run) => (reason_of(run), &run.message),
-        Finding::OutOfMemory { message, .. } => (Reason::RunnerOutOfMemory, message),
         Finding::Claimed(claimed) => (Reason::Submitting, &claimed.message),
-        Finding::Waits { reason, message }
+        Finding::Killed { reason, message, .. }
+        | Finding::Waits { reason, message }
         | Finding::Away { reason, message }
         | Finding::Refused { reason, message } => (*reason, message),
     }
@@ -138,7 +138,7 @@ pub(super) fn loss<'a>(before: &Status, finding: &'a Finding<'_>) -> Option<&'a 
             (!is_known).then_some(message)
         }
         Finding::Seen(_)
-        | Finding::OutOfMemory { .. }
+        | Finding::Killed { .. }
         | Finding::Waits { .. }
         | Finding::Away { .. }
         | Finding::Refused { .. } => None,

@@ -1,4 +1,4 @@
-//! Finds the objects that must not wait for their turn: their run has ended, or their pool has a new obstacle. News that
+//! Finds the objects that must not wait for their turn: their run has ended, or their pool has new trouble. News that
 //! this misses is found at the object's next turn.
 
 use std::sync::Arc;
@@ -15,11 +15,11 @@ use super::{Cached, Kind, Runs};
 const WAIT_SECONDS: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// The objects of one kind whose pools get a new obstacle.
+/// The objects of one kind whose pools get new trouble.
 pub(super) fn of_pools<K: Kind>(
     runs: Arc<Runs>,
 ) -> impl Stream<Item = ObjectRef<Cached<K>>> + Send {
-    let told = runs.context.obstacles.subscribe();
+    let told = runs.context.reports.subscribe();
     let rounds = futures::stream::unfold((runs, told), async |(runs, mut told)| {
         told.changed().await.ok()?;
         let woken = runs.turns.wake_by_pools(K::NAME, &told.borrow());

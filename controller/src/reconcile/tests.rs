@@ -23,7 +23,7 @@ use super::dereference::Referenced;
 use super::digest::{differs, digest, loss, malformed};
 use super::*;
 use crate::args::{Arguments, Settings};
-use crate::context::Installation;
+use crate::context::{Installation, PoolReport};
 use crate::summary::{cut, is_true};
 
 const UID: &str = "0a1b2c3d-0000-4000-8000-000000000001";
@@ -235,7 +235,8 @@ fn progress_is_told_in_figures_and_conditions() {
 
 #[test]
 fn a_runner_out_of_memory_is_named_while_its_tasks_seem_to_run() {
-    let kills = [("lab:gpu".to_owned(), "p1 was killed".to_owned())].into();
+    let kill = Some((Reason::RunnerOutOfMemory, "p1 was killed".to_owned()));
+    let kills = [("lab:gpu".to_owned(), PoolReport { obstacle: None, kill })].into();
     let reason = |phase, pool: &str, running| {
         let run = RunStatus { pool: Some(pool.to_owned()), running, ..seen(phase) };
         let summary = told(&Status::default(), &Finding::from_run(&run, &kills), 1).summary;

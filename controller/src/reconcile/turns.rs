@@ -2,14 +2,16 @@
 //! objects together.
 //!
 //! Example: with 10 active objects, each has its turn every 2 s. With 1,000 it is every 50 s, so there are still only 20 looks a
-//! second. An object does not wait for its turn if its spec has changed, its run has ended, or its pool has a new obstacle.
+//! second. An object does not wait for its turn if its spec has changed, its run has ended, or its pool has new trouble.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use kube::api::ObjectMeta;
-use ringrift_wire::pool::PoolObstacles;
+use ringrift_crds::condition::Reason;
+
+use crate::context::PoolReports;
 
 /// The shortest time between two turns of one object.
 const PERIOD_MIN: Duration = Duration::from_secs(2);
@@ -23,21 +25,31 @@ const POOL_WAKES_MAX: u8 = 2;
 /// Objects that are remembered. Beyond it all are forgotten, which costs one look each.
 const OBJECTS_MAX: usize = 100_000;
 
-/// The pool of a run, and the reason of its obstacle when a look began.
+/// The pool of a run, and the reasons of its troubles when a look began.
 #[derive(Debug)]
 pub(super) struct PoolSeen {
     name: String,
-    reason: Option<String>,
+    obstacle: Option<String>,
+    kill: Option<Reason>,
 }
 
 impl PoolSeen {
-    pub(super) fn new(name: &str, obstacles: &PoolObstacles) -> Self {
-        Self { name: name.to_owned(), reason: reason(name, obstacles).cloned() }
+    pub(super) fn new(name: &str, reports: &PoolReports) -> Self {
+        let report = reports.get(name);
+        let obstacle = report.and_then(|it| it.obstacle.clone());
+        Self {
+            name: name.to_owned(),
+            obstacle,
+            kill: report.and_then(|it| Some(it.kill.as_ref()?.0)),
+        }
     }
-}
 
-fn reason<'a>(pool: &str, obstacles: &'a PoolObstacles) -> Option<&'a String> {
-    obstacles.obstacles.get(pool).map(|obstacle| &obstacle.reason)
+    fn has_news(&self, reports: &PoolReports) -> bool {
+        reports.get(&self.name).is_some_and(|now| {
+            now.obstacle.is_some() && now.obstacle != self.obstacle
+                || now.kill.as_ref().is_some_and(|(reason, _)| self.kill != Some(*reason))
+        })
+    }
 }
 
 #[derive(Debug, Default)]
@@ -115,21 +127,14 @@ impl Turns {
         Some(turn.object.clone())
     }
 
-    /// Like [`Self::wake`], for the objects of one kind whose pool has an obstacle that their last look did not see.
-    pub(super) fn wake_by_pools(
-        &self,
-        kind: &str,
-        obstacles: &PoolObstacles,
-    ) -> Vec<(String, String)> {
-        let is_new = |pool: &PoolSeen| {
-            reason(&pool.name, obstacles).is_some_and(|now| pool.reason.as_ref() != Some(now))
-        };
+    /// Like [`Self::wake`], for the objects of one kind whose pool has trouble that their last look did not see.
+    pub(super) fn wake_by_pools(&self, kind: &str, reports: &PoolReports) -> Vec<(String, String)> {
         let mut turns = self.turns();
         let due = turns.iter_mut().filter(|(run_id, turn)| {
             run_id.starts_with(kind)
                 && !turn.is_woken
                 && turn.pool_wakes < POOL_WAKES_MAX
-                && turn.pool.as_ref().is_some_and(is_new)
+                && turn.pool.as_ref().is_some_and(|pool| pool.has_news(reports))
         });
         due.map(|(_, turn)| {
             (turn.is_woken, turn.pool_wakes) = (true, turn.pool_wakes + 1);
@@ -164,9 +169,8 @@ impl Turns {
 
 #[cfg(test)]
 mod tests {
-    use ringrift_wire::pool::PoolObstacle;
-
     use super::*;
+    use crate::context::PoolReport;
 
     const AT: fn(u64) -> Duration = Duration::from_millis;
 
@@ -186,9 +190,20 @@ mod tests {
         assert_eq!(turns.begin("a", &object(2), AT(301)), Ok(()));
     }
 
-    fn with_obstacle(pool: &str, reason: &str) -> PoolObstacles {
-        let obstacle = PoolObstacle { reason: reason.to_owned(), message: String::new() };
-        PoolObstacles { obstacles: [(pool.to_owned(), obstacle)].into() }
+    fn with_obstacle(pool: &str, reason: &str) -> PoolReports {
+        [(pool.to_owned(), PoolReport { obstacle: Some(reason.to_owned()), kill: None })].into()
+    }
+
+    #[test]
+    fn a_kill_wakes_the_objects_of_its_pool_once_although_the_obstacle_is_the_same() {
+        let (turns, mut reports) =
+            (Turns::default(), with_obstacle("lab:gpu", "PodsUnschedulable"));
+        for woken in [1, 0] {
+            turns.begin("job-a", &object(1), AT(0)).unwrap();
+            turns.book("job-a", Some(1), Some(PoolSeen::new("lab:gpu", &reports)), AT(0));
+            reports.get_mut("lab:gpu").unwrap().kill = Some((Reason::RunnerEvicted, String::new()));
+            assert_eq!(turns.wake_by_pools("job", &reports).len(), woken);
+        }
     }
 
     #[test]

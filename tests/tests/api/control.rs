@@ -47,7 +47,16 @@ pub(crate) async fn a_job_is_suspended_scaled_and_deleted_after_its_time(
     world.api.kubectl(&["scale", "--namespace", USERS, "rrj/steered", "--replicas=2"]).await?;
     world.wait("rrj/steered", "runs two tasks", SOON, |job| job["status"]["active"] == 2).await?;
     std::fs::write(gate, "")?;
-    world.complete("rrj/steered").await?;
+    assert_eq!(world.run(&world.complete("rrj/steered").await?).await?.priority, 80);
+    for (selector, is_listed) in
+        [("status.state=Complete,spec.queueName=default", true), ("status.state=Running", false)]
+    {
+        let jobs = world
+            .api
+            .kubectl(&["get", "rrj", "--namespace", USERS, "--field-selector", selector])
+            .await?;
+        assert_eq!(jobs.contains("steered"), is_listed, "{selector}: {jobs}");
+    }
     patch(json!({ "ttlSecondsAfterSucceeded": 1 })).await?;
     world
         .api
@@ -89,6 +98,12 @@ pub(crate) async fn a_failure_passes_to_the_job_after_it_and_a_deadline_ends_a_j
         Ok(world.run(&late).await.ok().filter(|run| run.running == 0))
     })
     .await?;
+    let ttl = r#"--patch={"spec":{"ttlSecondsAfterFailed":1}}"#;
+    world.api.kubectl(&["patch", "--namespace", USERS, "rrj/late", "--type=merge", ttl]).await?;
+    world
+        .api
+        .kubectl(&["wait", "--namespace", USERS, "rrj/late", "--for=delete", "--timeout=30s"])
+        .await?;
     Ok(())
 }
 

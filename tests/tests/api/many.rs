@@ -6,6 +6,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_tests::agents::wait_for;
 use serde_json::json;
 
+use crate::control::apply;
 use crate::world::{Checked, SOON, Trace, USERS, World};
 
 const OBJECTS: usize = 10_000;
@@ -17,6 +18,8 @@ const LIMIT: Duration = Duration::from_secs(1_800);
 const REST: Duration = Duration::from_secs(30);
 
 pub(crate) async fn run_once_and_rest(world: &World) -> Checked<()> {
+    apply(world, "RunnerPool", "idle", json!({ "image": "selfplay" })).await?;
+    apply(world, "WorkQueue", "idle", json!({ "namespaces": {} })).await?;
     let (begin, trace) = (Instant::now(), Trace::new(world, "many"));
     let names: Vec<String> = (0..OBJECTS).map(|number| format!("many-{number:05}")).collect();
     futures::stream::iter(names.chunks(OBJECTS / CREATORS))
@@ -53,7 +56,7 @@ pub(crate) async fn run_once_and_rest(world: &World) -> Checked<()> {
     println!("all had ended after {:.0?}", begin.elapsed());
     let versions = [
         "get",
-        "rrj",
+        "rrj,rrp,workqueues",
         "--namespace",
         USERS,
         "--output=jsonpath={range .items[*]}{.status.state} {.metadata.resourceVersion}{\"\\n\"}{end}",

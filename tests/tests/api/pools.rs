@@ -93,6 +93,21 @@ pub(crate) async fn a_large_pod_template_stalls_only_its_own_pool(world: &World)
     Ok(())
 }
 
+/// The API server refuses a Deployment that asks for half a GPU.
+pub(crate) async fn a_pool_shrinks_although_its_new_deployment_is_refused(
+    world: &World,
+) -> Checked<()> {
+    let pool = |gpus: &str, pods: u32| json!({ "image": "selfplay", "resources": { "nvidia.com/gpu": gpus }, "runners": { "min": pods, "max": pods } });
+    let deployment = "deployment/ringrift-halved";
+    apply(world, "RunnerPool", "halved", pool("1", 2)).await?;
+    world.wait(deployment, "has two replicas", SOON, |it| it["spec"]["replicas"] == 2).await?;
+    apply(world, "RunnerPool", "halved", pool("500m", 0)).await?;
+    has_reason(world, "rrp/halved", "PodsRefused").await?;
+    world.wait(deployment, "has no replicas", SOON, |it| it["spec"]["replicas"] == 0).await?;
+    world.api.kubectl(&["delete", "--namespace", USERS, "rrp/halved"]).await?;
+    Ok(())
+}
+
 /// A pod that seems busy, and a policy that refuses each change of a pod. The gate gives the pool a reason to show.
 const FROZEN_POD: &str = "
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: frozen}}

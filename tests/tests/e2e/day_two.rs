@@ -1,6 +1,7 @@
 //! An administrator changes a cluster that is at work.
 
-use serde_json::json;
+use ringrift_tests::cluster::Look;
+use serde_json::{Value, json};
 
 use crate::faults::{ends_whole, under_way};
 use crate::lab::{Checked, IMAGE, LIMIT, Lab};
@@ -27,7 +28,8 @@ pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<(
         "helm3 upgrade ringrift {PRESENT} {RELEASE} --set agents.enabled=true --set agents.slots=1
          helm3 upgrade ringrift-crds charts/ringrift-crds"
     );
-    let mut before = 0;
+    let read =
+        || Checked::<Value>::Ok(serde_json::from_str(&lab.shell(&format!("{ASK}/runs/load"))?)?);
     for step in [
         upgrade.as_str(),
         &format!("helm3 rollback ringrift-crds; helm3 rollback ringrift {RELEASE}"),
@@ -35,12 +37,16 @@ pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<(
     ] {
         lab.shell(&format!("{step}; kubectl rollout status --namespace ringrift statefulset/ringrift-voter daemonset/ringrift-agent"))?;
         let images = lab.shell("kubectl get pods --namespace ringrift --output jsonpath='{range .items[*]}{.spec.containers[0].image}{\"\\n\"}{end}' | sort | uniq -c")?;
-        let run: serde_json::Value =
-            serde_json::from_str(&lab.shell(&format!("{ASK}/runs/load"))?)?;
+        // The old pods worked during the rollout, so only later tasks show that the new ones work.
+        let enough = read()?["done"].as_u64().ok_or("no count")? + 30;
+        let run = lab.cluster.wait_for("the new pods run 30 tasks", LIMIT, |_| {
+            Ok(match read() {
+                Ok(run) if run["done"].as_u64() >= Some(enough) => Look::Found(run),
+                other => Look::NotYet(format!("{other:?}")),
+            })
+        })?;
         println!("{step}\n{images}{} tasks are done, {} have failed", run["done"], run["failed"]);
-        let done = run["done"].as_u64().unwrap_or_default();
-        assert!(done > before && run["failed"] == 0 && run["phase"] == "active", "{run}");
-        before = done;
+        assert!(run["failed"] == 0 && run["phase"] == "active", "{run}");
     }
     lab.shell("helm3 test ringrift --namespace ringrift").map(drop)
 }
@@ -81,7 +87,7 @@ pub(crate) fn voters_keep_their_log_on_claims(lab: &Lab) -> Checked<()> {
 /// The three upgrades that the values describe. Each waits until the kubelets have renewed the files of the Secret.
 pub(crate) fn a_new_secret_locks_nobody_out(lab: &Lab) -> Checked<()> {
     let (old, new) = ("end-to-end", "the-new-secret");
-    under_way(lab, "secret", "0.5", 1_500)?;
+    under_way(lab, "secret", "0.5", 1_800)?;
     for (step, (token, other)) in [(old, new), (new, old), (new, "")].into_iter().enumerate() {
         // A change of a pod lets its kubelet read the Secret at once, and not within a minute.
         lab.shell(&format!(
@@ -92,11 +98,11 @@ pub(crate) fn a_new_secret_locks_nobody_out(lab: &Lab) -> Checked<()> {
         lab.job(&name, "secret", &["/bin/true"], 1)?;
         lab.complete(&format!("rrj/{name}"))?;
     }
-    assert!(
-        lab.shell(&format!("kubectl ringrift --token {old} ls")).is_err(),
-        "the old secret must be refused"
-    );
-    ends_whole(lab, "secret", 1_500)
+    let status = lab.wait("rrj/secret", LIMIT, |_| true)?;
+    assert_eq!(status["state"], "Running", "all three steps must come while the runners have work");
+    let accepts = |token| lab.shell(&format!("kubectl ringrift --token {token} ls")).is_ok();
+    assert_eq!([old, new].map(accepts), [false, true]);
+    ends_whole(lab, "secret", 1_800)
 }
 
 const QUOTA: &str = "

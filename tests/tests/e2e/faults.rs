@@ -20,7 +20,7 @@ pub(crate) fn under_way(lab: &Lab, name: &str, seconds: &str, tasks: u32) -> Che
     Ok(status["runId"].as_str().ok_or("no run")?.to_owned())
 }
 
-/// Checks that the Job has not ended before the fault was over, and then ends with all its tasks.
+/// Waits for the end of the Job, checks that all its tasks succeeded, and deletes its pool.
 pub(crate) fn ends_whole(lab: &Lab, name: &str, tasks: u32) -> Checked<()> {
     let status = lab.complete(&format!("rrj/{name}"))?;
     assert_eq!(
@@ -111,4 +111,41 @@ pub(crate) fn a_runner_out_of_memory_is_named_on_the_job(lab: &Lab) -> Checked<(
     lab.job("hog", "tight", &["/usr/bin/python3", "-c", hog], 1)?;
     lab.trouble("hog", "RunnerOutOfMemory", "1 running; in its pool")?;
     lab.shell("anna delete rrj/hog rrp/tight").map(drop)
+}
+
+/// A hook keeps the old pod `Terminating` and running for ten minutes, as a dead node would.
+pub(crate) fn a_pod_that_does_not_end_does_not_stop_its_pool(lab: &Lab) -> Checked<()> {
+    let hook = json!({ "preStop": { "sleep": { "seconds": 600 } } });
+    let pod = json!({ "terminationGracePeriodSeconds": 600, "containers": [{ "name": "runner", "image": "unused", "lifecycle": hook }] });
+    let template = json!({ "apiVersion": "v1", "kind": "PodTemplate", "metadata": { "name": "stuck" }, "template": { "spec": pod } });
+    lab.shell(&format!("echo '{template}' | anna create --filename -"))?;
+    let pool =
+        json!({ "image": IMAGE, "runners": { "min": 1, "max": 1 }, "podTemplateName": "stuck" });
+    lab.apply("RunnerPool", "stuck", &pool)?;
+    lab.wait("rrp/stuck", LIMIT, |status| status["state"] == "Steady")?;
+    lab.shell(
+        r#"anna patch rrp/stuck --type merge --patch '{"spec": {"podTemplateName": null}}'
+           for _ in $(seq 30); do [ $(anna get pods --selector ringrift.dev/pool=stuck --output name | wc -l) = 1 ] || break; sleep 1; done"#,
+    )?;
+    let pods = lab.show("anna get pods --selector ringrift.dev/pool=stuck --no-headers")?;
+    assert_eq!(
+        (pods.lines().count(), pods.matches("Terminating").count()),
+        (2, 1),
+        "a new pod must come beside the old one"
+    );
+    lab.wait("rrp/stuck", LIMIT, |status| status["state"] == "Steady")?;
+    lab.shell("anna delete rrp/stuck podtemplate/stuck; anna delete pods --selector ringrift.dev/pool=stuck --grace-period 1 --wait=false").map(drop)
+}
+
+/// The task writes more than the `scratch` of its pool. With `DISK_LIMITS=true`, the kubelet measures volumes once a minute.
+pub(crate) fn an_evicted_runner_is_named_on_the_job(lab: &Lab) -> Checked<()> {
+    lab.apply("RunnerPool", "narrow", &json!({ "image": IMAGE, "scratch": "4Mi" }))?;
+    let writer =
+        "import time; open('/ringrift/work/large', 'wb').write(bytes(2 ** 23)); time.sleep(3600)";
+    lab.job("writer", "narrow", &["/usr/bin/python3", "-c", writer], 1)?;
+    lab.wait("rrj/writer", LIMIT, |status| status["active"] == 1)?;
+    lab.shell("anna wait --for condition=Ready pods --selector ringrift.dev/pool=narrow")?;
+    lab.shell("anna wait --for condition=Ready=false pods --selector ringrift.dev/pool=narrow --timeout 240s")?;
+    lab.trouble("writer", "RunnerEvicted", "the node has ended the pod ringrift-narrow-")?;
+    lab.shell("anna delete rrj/writer rrp/narrow").map(drop)
 }

@@ -24,6 +24,13 @@ pub(crate) fn a_namespace_admin_applies_every_example(lab: &Lab) -> Checked<()> 
         lab.shell("anna auth can-i create workqueues").is_err(),
         "queues are the administrator's"
     );
+    let rights = lab.shell(
+        "for role in edit view; do
+           kubectl create rolebinding $role --namespace lab --clusterrole $role --user $role >/dev/null
+           for verb in list create; do kubectl auth can-i $verb rrj --namespace lab --as $role || true; done
+         done",
+    )?;
+    assert_eq!(rights, "yes\nyes\nyes\nno\n", "the role `view` must only read");
     let applied = lab.show(
         "anna apply --recursive --filename examples --filename docs/examples --output name",
     )?;
@@ -64,7 +71,15 @@ pub(crate) fn a_wrong_image_is_named_on_the_job(lab: &Lab) -> Checked<()> {
     lab.apply("RunnerPool", "typo", &json!({ "image": crate::lab::IMAGE }))?;
     lab.complete("rrj/typo")?;
     assert_eq!(lab.show("kubectl ringrift logs -n lab job/typo/0")?, "at last\n");
-    lab.shell("anna delete rrp/typo").map(drop)
+    lab.apply(
+        "Job",
+        "early",
+        &json!({ "queueName": "absent", "template": { "command": ["/bin/true"] } }),
+    )?;
+    lab.trouble("early", "QueueUnknown", "absent")?;
+    let why = lab.show("kubectl ringrift -n lab why job.ringrift.dev/early 2>&1 || true")?;
+    assert!(why.contains("has no WorkQueue absent"), "a Job without a run must say why: {why}");
+    lab.shell("anna delete rrp/typo rrj/early").map(drop)
 }
 
 /// In the order that the chart's notes give.

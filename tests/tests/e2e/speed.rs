@@ -70,7 +70,13 @@ sys.exit(f"only {{len(names)}} Jobs said {reason}")' < <(anna get rrj --selector
     );
     // The kubelet reports the failure after 5 to 15 s. The bound is for the rest; single Jobs are held to it as a whole.
     assert!(begin.elapsed() - known < TROUBLE_LIMIT);
-    Ok(())
+    // Each Job has just had a look, so only the agents' event can bring its end in time.
+    lab.shell(
+        "job=$(anna get rrj --selector crowd --output name | sed -n 1p)
+         kubectl ringrift -n lab cancel $job
+         anna wait --for condition=Finished $job --timeout 10s",
+    )
+    .map(drop)
 }
 
 pub(crate) fn a_warm_pool_beside_batch_jobs(lab: &Lab) -> Checked<()> {

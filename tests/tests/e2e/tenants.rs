@@ -51,7 +51,15 @@ pub(crate) fn the_rules_of_a_namespace_hold_and_are_named(lab: &Lab) -> Checked<
     lab.shell("kubectl create quota small --namespace lab --hard requests.cpu=200m")?;
     job("large", json!({ "cpu": "900m" }), json!([]))?;
     lab.trouble("large", "PodsRefused", "quota")?;
-    lab.shell("kubectl delete quota small --namespace lab; anna delete rrj gpu root pushy nowhere large; anna delete rrp --all").map(drop)
+    lab.shell("kubectl create quota strict --namespace lab --hard limits.cpu=1")?;
+    lab.apply(
+        "RunnerPool",
+        "limited",
+        &json!({ "image": IMAGE, "resources": { "cpu": "10m" }, "limits": { "cpu": 1 } }),
+    )?;
+    lab.job("limited", "limited", &["/bin/true"], 1)?;
+    lab.complete("rrj/limited")?;
+    lab.shell("kubectl delete quota small strict --namespace lab; anna delete rrj gpu root pushy nowhere large; anna delete rrp --all").map(drop)
 }
 
 /// A task can read the token of its pod, so that token must be worth nothing else.

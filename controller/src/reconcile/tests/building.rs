@@ -137,6 +137,16 @@ fn objects_of_one_shape_share_a_pool_and_their_secrets_go_to_its_pods() {
     );
     assert_eq!(built(&rich.replace("[play]", "[train]"), "").submit.pool, submit.pool);
     assert_ne!(built(&rich.replace("1Gi", "2Gi"), "").submit.pool, submit.pool);
+    let limits = |flags| {
+        serde_json::json!(
+            built(&rich.replace("cpu: 2", "cpu: 2, disk: 1Gi"), flags).pool.unwrap().spec.limits
+        )
+    };
+    assert_eq!(limits(""), serde_json::json!({}));
+    assert_eq!(
+        limits("--runners-limited"),
+        serde_json::json!({ "cpu": "8000m", "ephemeral-storage": "6144Mi" })
+    );
 
     let plain = "{template: {command: [x]}}";
     assert_eq!(built(plain, "").submit.pool, None, "the agents run it");

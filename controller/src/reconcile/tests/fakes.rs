@@ -102,8 +102,7 @@ impl Server {
             clock: Clock::start(),
             outage: Default::default(),
             pool_has_work: Default::default(),
-            obstacles: Default::default(),
-            kills: Default::default(),
+            reports: Default::default(),
             large_object: tokio::sync::Mutex::default(),
         };
         Arc::new(Runs::new(Arc::new(context)))
