@@ -2,9 +2,12 @@
 
 use std::path::Path;
 
-use ringrift_consensus::{MembershipError, Part, ProposeError};
+use ringrift_consensus::{MembershipError, Part, ProposeError, Timing};
 
 use crate::harness::*;
+
+/// These tests need no election. Their leader often has only one follower, so with the usual times a loaded machine causes one.
+const CALM: Timing = Timing { heartbeat_ms: 100, election_min_ms: 5_000, election_max_ms: 7_000 };
 
 /// Copies the files that a backup of the machine would contain.
 fn copy(from: &Path, to: &Path) {
@@ -39,7 +42,7 @@ async fn spoiled(voter: Agent, spoil: impl FnOnce(&Path)) -> Agent {
     let listen = consensus.raft_listen_address();
     consensus.halt().await;
     spoil(&directory.path().join("raft"));
-    let consensus = open(&name, directory.path(), listen).await;
+    let consensus = open_with(&name, directory.path(), listen, CALM).await;
     Agent { name, directory, consensus }
 }
 
@@ -49,14 +52,18 @@ async fn spoiled(voter: Agent, spoil: impl FnOnce(&Path)) -> Agent {
 /// an entry that it never confirmed is no lost promise.
 async fn have_c_confirm_all(agents: &mut Vec<Agent>) {
     // Followers do not remember the entries of a leader, and a loaded machine may have elected `c`.
-    if leader_of(agents).await.name == "c" {
-        agents[2].consensus.transfer(Some(&agents[0].node_id())).await.unwrap();
-    }
+    let moved = async {
+        while leader_of(agents).await.name == "c" {
+            let _may_be_refused = agents[2].consensus.transfer(Some(&agents[0].node_id())).await;
+            tokio::time::sleep(POLL).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, moved).await.expect("c still leads");
     let Agent { name, directory, consensus } = agents.remove(1);
     let listen = consensus.raft_listen_address();
     consensus.halt().await;
     let (_, last) = propose_until_accepted(agents, "without b").await;
-    let consensus = open(&name, directory.path(), listen).await;
+    let consensus = open_with(&name, directory.path(), listen, CALM).await;
     agents.insert(1, Agent { name, directory, consensus });
     eventually("all have it", || agents.iter().all(|agent| has(agent, last))).await;
 }
@@ -83,7 +90,7 @@ async fn is_a_full_voter_again(mut agents: Vec<Agent>, returned: Agent) {
                 Ok(part) => return part,
                 // Its last word is not a second old.
                 Err(MembershipError::Doubled { .. }) => tokio::time::sleep(POLL).await,
-                // The leader has only one follower, so one slow heartbeat causes an election. A real agent asks again too.
+                // On a loaded machine the leader may fail to confirm that it leads. A real agent asks again too.
                 Err(MembershipError::Propose(
                     ProposeError::NotLeader { .. } | ProposeError::Timeout,
                 )) => {}
@@ -109,7 +116,7 @@ async fn is_a_full_voter_again(mut agents: Vec<Agent>, returned: Agent) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_with_an_older_copy_of_its_disk_joins_again_by_itself() {
-    let mut agents = cluster(&["a", "b", "c"]).await;
+    let mut agents = cluster_with(&["a", "b", "c"], CALM).await;
     write(&agents, "before", 20).await;
     let copied = tempfile::tempdir().unwrap();
     let voter = agents.pop().unwrap();
@@ -130,7 +137,7 @@ async fn a_voter_with_an_older_copy_of_its_disk_joins_again_by_itself() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_of_two_voters_cannot_be_replaced_and_is_sent_again_what_it_lacks() {
-    let mut agents = cluster(&["a", "b"]).await;
+    let mut agents = cluster_with(&["a", "b"], CALM).await;
     write(&agents, "before", 20).await;
     let copied = tempfile::tempdir().unwrap();
     let voter = agents.pop().unwrap();
@@ -151,7 +158,7 @@ async fn one_of_two_voters_cannot_be_replaced_and_is_sent_again_what_it_lacks() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_whose_log_was_cut_in_half_joins_again_by_itself() {
-    let mut agents = cluster(&["a", "b", "c"]).await;
+    let mut agents = cluster_with(&["a", "b", "c"], CALM).await;
     write(&agents, "k", 50).await;
     have_c_confirm_all(&mut agents).await;
     let voter = agents.pop().unwrap();
