@@ -113,7 +113,7 @@ runners:
   # runners.idleSeconds is for how long a pool keeps pods that its work does not need.
   idleSeconds: 300
   # runners.limited makes `resources.cpu` and `resources.disk` of an object limits of its pods, with 2Gi of disk for the
-  # runner itself. Set it where a quota or a LimitRange demands limits.
+  # runner itself. Set it where a quota or a LimitRange demands limits. Pools that exist stay unchanged until you delete them.
   limited: false
   # runners.gpuResource is the name by which pods ask for GPUs.
   gpuResource: nvidia.com/gpu
@@ -194,8 +194,8 @@ rbac:
   # rbac.aggregate adds our kinds to the roles admin, edit and view of Kubernetes. WorkQueues stay with the
   # administrators of the cluster.
   aggregate: true
-  # rbac.policies makes admission policies. They limit the controller to the Deployments and pods of pools, and
-  # keep tenants from using the PriorityClass of the release.
+  # rbac.policies makes admission policies. They limit the controller to the Deployments and pods of pools,
+  # keep tenants from using the PriorityClass of the release, and refuse Deployments that would stop all pools.
   policies: true
 
 monitoring:

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use kube::api::{Api, PartialObjectMeta};
+use kube::api::Api;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use ringrift_client::ClientError;
@@ -87,7 +87,7 @@ async fn look(
     queue: Option<&Queue>,
     has_turn: bool,
 ) -> Result<(), QueueError> {
-    let api: Api<PartialObjectMeta<WorkQueue>> = Api::all(context.kube.clone());
+    let api: Api<server::Metadata<WorkQueue>> = Api::all(context.kube.clone());
     let (metadata, name) = (&object.metadata, name_of(&object.metadata));
     let (path, is_deleted) = (format!("/queues/{name}"), metadata.deletion_timestamp.is_some());
     let refusal = match (is_deleted, server::is_held(metadata)) {

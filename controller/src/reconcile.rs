@@ -98,7 +98,7 @@ pub(crate) enum LookError {
 pub(crate) async fn look_after<K: Kind>(runs: Arc<Runs>) {
     let namespace = runs.context.settings.watch_namespace.as_deref();
     let (store, changes) =
-        server::watch(server::within::<Cached<K>>(&runs.context.kube, namespace), None);
+        server::watch::<Cached<K>>(server::within(&runs.context.kube, namespace), None);
     Controller::for_stream(changes, store)
         .reconcile_on(news::ended::<K>(runs.clone()))
         .reconcile_on(news::of_pools::<K>(runs.clone()))

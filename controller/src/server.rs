@@ -1,10 +1,13 @@
 //! The calls to the API server that several kinds need: watches, and writes of statuses and finalizers.
 
+pub(crate) mod bare;
+
 use std::fmt::Debug;
 use std::future::Future;
 use std::time::Duration;
 
-use futures::{Stream, StreamExt as _};
+use bare::Bare;
+use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use k8s_openapi::NamespaceResourceScope;
 use kube::Resource;
 use kube::api::GetParams;
@@ -13,6 +16,7 @@ use kube::api::{
 };
 use kube::core::Request;
 use kube::runtime::reflector::{self, Store};
+use kube::runtime::watcher::Event;
 use kube::runtime::{WatchStreamExt as _, watcher};
 use ringrift_crds::FINALIZER;
 use ringrift_crds::pool::AUTOMATIC;
@@ -45,6 +49,9 @@ impl<K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + S
 {
 }
 
+/// An object of which only the metadata is decoded.
+pub(crate) type Metadata<K> = Bare<PartialObjectMeta<K>>;
+
 /// Why a call failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ServerError {
@@ -63,6 +70,11 @@ impl ServerError {
             }
             Self::Api(_) | Self::Timeout => None,
         }
+    }
+
+    /// Whether the object has changed or gone since it was read.
+    pub(crate) fn is_outdated(&self) -> bool {
+        matches!(self, Self::Api(kube::Error::Api(status)) if status.is_conflict() || status.is_not_found())
     }
 }
 
@@ -109,7 +121,7 @@ pub(crate) fn within<K: Stored<Scope = NamespaceResourceScope>>(
 pub(crate) fn beside<K: Stored<Scope = NamespaceResourceScope>>(
     kube: &kube::Client,
     metadata: &ObjectMeta,
-) -> Api<PartialObjectMeta<K>> {
+) -> Api<Metadata<K>> {
     Api::namespaced(kube.clone(), namespace_of(metadata))
 }
 
@@ -124,23 +136,27 @@ pub(crate) fn name_of(metadata: &ObjectMeta) -> &str {
 /// A copy of the objects with a label, or of all, and the stream of changed objects that keeps it fresh. The copy leaves out the
 /// large parts of the metadata.
 pub(crate) fn watch<K: Stored>(
-    api: Api<K>,
+    api: Api<Bare<K>>,
     label: Option<&str>,
 ) -> (Store<K>, impl Stream<Item = Result<K, watcher::Error>> + Send + use<K>) {
     let (store, writer) = reflector::store();
     let config = watcher::Config { label_selector: label.map(str::to_owned), ..watch_config() };
-    let lighten = |object: &mut K| {
+    let lighten = |Bare(mut object): Bare<K>| {
         let metadata = object.meta_mut();
-        (metadata.managed_fields, metadata.annotations, metadata.owner_references) =
-            (None, None, None);
+        (metadata.annotations, metadata.owner_references) = (None, None);
         if let Some(labels) = &mut metadata.labels {
             labels.retain(|label, _| label == AUTOMATIC);
         }
+        object
     };
-    (
-        store,
-        watcher(api, config).default_backoff().modify(lighten).reflect(writer).applied_objects(),
-    )
+    let events = watcher(api, config).default_backoff().map_ok(move |event| match event {
+        Event::Apply(object) => Event::Apply(lighten(object)),
+        Event::Delete(object) => Event::Delete(lighten(object)),
+        Event::Init => Event::Init,
+        Event::InitApply(object) => Event::InitApply(lighten(object)),
+        Event::InitDone => Event::InitDone,
+    });
+    (store, events.reflect(writer).applied_objects())
 }
 
 /// The objects with these fields, and then each one that changes. No copy is kept. The stream does not pause after an error, so
@@ -165,7 +181,7 @@ pub(crate) async fn follow<K: Stored>(changes: impl Stream<Item = Result<K, watc
 /// Writes a status by server-side apply, and only onto the version of the object that was read. So a replica that was paused does
 /// not overwrite newer data.
 pub(crate) async fn write_status<K: Stored>(
-    api: &Api<PartialObjectMeta<K>>,
+    api: &Api<Metadata<K>>,
     metadata: &ObjectMeta,
     field_manager: &str,
     status: &(impl Serialize + Sync),
@@ -187,7 +203,7 @@ pub(crate) fn is_held(metadata: &ObjectMeta) -> bool {
 
 /// Sets our finalizer, or removes it. An object that has gone is no error.
 pub(crate) async fn hold<K: Stored>(
-    api: &Api<PartialObjectMeta<K>>,
+    api: &Api<Metadata<K>>,
     metadata: &ObjectMeta,
     holds: bool,
 ) -> Result<(), ServerError> {
@@ -205,7 +221,7 @@ pub(crate) async fn hold<K: Stored>(
 
 /// Deletes the version of the object that was read.
 pub(crate) async fn delete<K: Stored>(
-    api: &Api<PartialObjectMeta<K>>,
+    api: &Api<Metadata<K>>,
     metadata: &ObjectMeta,
 ) -> Result<(), ServerError> {
     let same = Preconditions {

@@ -25,6 +25,8 @@ mod outage;
 mod pools;
 #[path = "../specs.rs"]
 mod specs;
+#[path = "api/tenants.rs"]
+mod tenants;
 #[path = "api/world.rs"]
 mod world;
 
@@ -56,9 +58,13 @@ async fn scenarios(world: &mut World) -> Checked<()> {
     lifecycle::a_deleted_object_cancels_its_run(world).await?;
     lifecycle::a_killed_controller_goes_on_with_the_same_run(world).await?;
     lifecycle::objects_that_cannot_be_read_stop_nobody(world).await?;
+    tenants::dates_that_cannot_be_read_stop_nobody(world).await?;
+    tenants::a_namespace_whose_calls_hang_delays_no_other(world).await?;
     pools::a_large_pod_template_stalls_only_its_own_pool(world).await?;
     pools::a_pool_shrinks_although_its_pods_cannot_be_marked(world).await?;
     pools::a_pool_shrinks_although_its_new_deployment_is_refused(world).await?;
+    pools::a_deleted_pool_returns_although_the_predecessor_has_gone(world).await?;
+    pools::a_job_says_why_its_pool_gets_no_status(world).await?;
     pools::many_pools_name_their_volumes_together(world).await?;
     pools::a_pool_is_scaled_and_an_edit_of_its_deployment_is_undone(world).await?;
     outage::work_goes_on_without_agents_or_api_server(world).await?;

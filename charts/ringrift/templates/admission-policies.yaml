@@ -1,7 +1,7 @@
 {{- if .Values.rbac.policies }}
 {{- $name := printf "%s-%s" .Release.Namespace (include "ringrift.fullname" .) }}
 {{- $labels := include "ringrift.labels" (dict "root" . "component" "policy") }}
-{{- $policies := list "pools" }}
+{{- $policies := list "pools" "templates" }}
 # Roles cannot be limited by labels. This limits the controller to the Deployments and pods of pools.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -24,6 +24,25 @@ spec:
       message: RingRift's controller may not change the spec of a pod
     - expression: "!request.namespace.startsWith('kube-')"
       message: a RunnerPool may not be in a namespace of Kubernetes itself
+---
+# Kubernetes does not check the managedFields of a pod template. Invalid bytes there fail each list of Deployments, so
+# no pool of any tenant would scale.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}-templates
+  labels:
+    {{- $labels | nindent 4 }}
+spec:
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+        - { key: ringrift.dev/pool, operator: Exists }
+    resourceRules:
+      - { apiGroups: [apps], apiVersions: [v1], resources: [deployments], operations: [CREATE, UPDATE] }
+  validations:
+    - expression: "!has(object.spec.template.metadata.managedFields)"
+      message: the pod template of a Deployment with the label ringrift.dev/pool may not have managedFields
 {{- if and .Values.priorityClass.create (not .Values.priorityClass.existingName) }}
 {{- $policies = append $policies "priority" }}
 ---

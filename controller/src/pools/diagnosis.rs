@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
-use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
+use kube::api::{Api, ApiResource, GroupVersionKind, ListParams, NotUsed, Object};
 use ringrift_crds::condition::Reason;
+use serde::Deserialize;
 
 use super::plan::{Plan, Sight};
 use super::preparation::Preparations;
@@ -70,6 +72,12 @@ fn of_start(pod: &SeenPod, preparations: &Preparations, now: Timestamp) -> Optio
     Some(Trouble::new(Reason::RunnerCannotStart, known.map_or(unknown, |known| known.message)))
 }
 
+/// The spec of a Workload has a tenant's text, so only this part is decoded.
+#[derive(Debug, Clone, Default, Deserialize)]
+struct WorkloadStatus {
+    conditions: Vec<Condition>,
+}
+
 /// Kueue's own words for the oldest pod that it holds back. They stand on a Workload, where no user looks.
 pub(super) async fn ask_kueue(kube: &kube::Client, sight: &Sight) -> Option<String> {
     let pod = sight
@@ -79,13 +87,11 @@ pub(super) async fn ask_kueue(kube: &kube::Client, sight: &Sight) -> Option<Stri
         .min_by_key(|pod| (pod.metadata.creation_timestamp.clone(), name_of(&pod.metadata)))?;
     let kind =
         ApiResource::from_gvk(&GroupVersionKind::gvk("kueue.x-k8s.io", "v1beta2", "Workload"));
-    let workloads: Api<DynamicObject> =
+    let workloads: Api<Object<NotUsed, WorkloadStatus>> =
         Api::namespaced_with(kube.clone(), namespace_of(&pod.metadata), &kind);
     let of_pod =
         ListParams::default().labels(&format!("{KUEUE_POD}={}", pod.metadata.uid.as_ref()?));
     let workload = in_time(workloads.list(&of_pod)).await.ok()?.items.pop()?;
-    let conditions = workload.data["status"]["conditions"].as_array()?;
-    Some(
-        conditions.iter().find(|it| it["type"] == "QuotaReserved")?["message"].as_str()?.to_owned(),
-    )
+    let mut conditions = workload.status?.conditions.into_iter();
+    Some(conditions.find(|it| it.type_ == "QuotaReserved")?.message)
 }

@@ -18,6 +18,7 @@ use super::rota::Rota;
 use super::seen::SeenPod;
 use crate::context::Context;
 use crate::server;
+use crate::server::bare::Bare;
 
 /// The watches of events, and what they have found.
 #[derive(Default)]
@@ -62,7 +63,7 @@ async fn follow(
         // This uses the event's own namespace, since `regarding` can name a pod of another tenant.
         pods.get(&ObjectRef::new(name).within(&namespace))
     };
-    let learn = |event: DeserializeGuard<Event>| {
+    let learn = |Bare(event): Bare<DeserializeGuard<Event>>| {
         if let Ok(event) = &event.0
             && let Some(pod) = pod_of(event)
         {

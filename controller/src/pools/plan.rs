@@ -161,12 +161,13 @@ pub(super) fn write(
     if wanted.is_some_and(|wanted| is_edited || is_due(wanted)) {
         return Some(Write::Whole);
     }
-    (present.replicas != plan.replicas).then_some(Write::Replicas)
+    let may_scale = wanted.is_some() || shrinks(sight, plan);
+    (may_scale && present.replicas != plan.replicas).then_some(Write::Replicas)
 }
 
-/// Whether the replicas are written although [`Write::Whole`] has failed. A pool with a mistake must still give its GPUs back.
-/// It does not grow, since new pods would have the old spec.
-pub(super) fn scales_after_refusal(sight: &Sight, plan: &Plan) -> bool {
+/// A pool whose Deployment cannot be built or applied must still give its GPUs back. It does not grow, since new pods would
+/// have the old spec.
+pub(super) fn shrinks(sight: &Sight, plan: &Plan) -> bool {
     plan.replicas < sight.replicas()
 }
 

@@ -2,8 +2,10 @@
 
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::Timestamp;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::plan::{Plan, Write};
+use super::preparation::Preparations;
 use super::*;
 
 fn sight(spec: Value, replicas: u32, pods: &[(Option<u64>, Value)], slots: u64) -> Sight {
@@ -335,6 +337,7 @@ fn a_busy_pool_keeps_its_pods_through_an_upgrade_but_not_through_a_change_of_its
         (2, 1, Some(other_image), Some(Write::Whole)),
         (2, 1, Some(other_keys), Some(Write::Whole)),
         (1, 1, None, Some(Write::Replicas)),
+        (3, 1, None, None),
     ] {
         assert_eq!(
             write(&present, replicas, busy, wanted, memory),

@@ -75,7 +75,9 @@ async fn prepare<K: Kind>(
     reader: &mut Reader<'_>,
     context: &Context,
 ) -> Result<Submit, StageError> {
-    let referenced = dereference(&mut object.clone(), reader, context).await?;
+    // A run that is there needs its predecessors no more, and a TTL may have deleted them.
+    let after = if pool_name.is_some() { &[] } else { object.control().after.as_slice() };
+    let referenced = dereference(&mut object.clone(), after, reader, context).await?;
     let whole = reader.whole::<K>(object.meta()).await?;
     let Built { submit, pool } = build(whole, referenced, &context.settings)?;
     let Some(mut pool) = pool else { return Ok(submit) };

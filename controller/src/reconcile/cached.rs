@@ -3,20 +3,17 @@
 //! A Job with 100,000 rows has 1 MB as JSON, and 66 MiB as maps. Only its submission needs the rows, the commands and the
 //! openings. So the copy lacks them, and the submission asks the API server for them.
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
-
-use kube::Resource;
 use kube::api::ObjectMeta;
 use kube::core::DeserializeGuard;
 use ringrift_crds::condition::Reason;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use serde_json::value::{RawValue, to_raw_value};
+use serde_json::value::RawValue;
 use tokio::sync::MutexGuard;
 
 use super::{Kind, StageError};
 use crate::context::Context;
+use crate::server::bare::{forward_resource, without};
 use crate::server::{self, ServerError, Stored, name_of, namespace_of};
 
 /// Larger submissions are made one after the other. One of this size takes about 2 MiB meanwhile.
@@ -41,45 +38,7 @@ impl<'de, K: Kind> Deserialize<'de> for Cached<K> {
     }
 }
 
-/// The JSON without the field at `path`, which is skipped and not decoded; `None` if there is no such field.
-fn without(json: &RawValue, path: &[&str]) -> Option<Box<RawValue>> {
-    let mut fields: BTreeMap<String, Box<RawValue>> = serde_json::from_str(json.get()).ok()?;
-    let (name, rest) = path.split_first()?;
-    let inner = fields.remove(*name)?;
-    if !rest.is_empty() {
-        fields.insert((*name).to_owned(), without(&inner, rest)?);
-    }
-    to_raw_value(&fields).ok()
-}
-
-impl<K: Kind> Resource for Cached<K> {
-    type DynamicType = ();
-    type Scope = K::Scope;
-
-    fn kind((): &()) -> Cow<'_, str> {
-        K::kind(&())
-    }
-
-    fn group((): &()) -> Cow<'_, str> {
-        K::group(&())
-    }
-
-    fn version((): &()) -> Cow<'_, str> {
-        K::version(&())
-    }
-
-    fn plural((): &()) -> Cow<'_, str> {
-        K::plural(&())
-    }
-
-    fn meta(&self) -> &ObjectMeta {
-        self.0.meta()
-    }
-
-    fn meta_mut(&mut self) -> &mut ObjectMeta {
-        self.0.meta_mut()
-    }
-}
+forward_resource!(Cached<K: Kind>);
 
 /// Reads whole objects for one submission. Once they are large together, other large submissions wait until this is dropped.
 pub(super) struct Reader<'a> {

@@ -29,13 +29,14 @@ pub(super) struct Referenced {
 /// [`StageError::Waits`] while one of the objects is missing or not ready, and [`StageError::Fails`] when one has failed.
 pub(super) async fn dereference<K: Kind>(
     object: &mut K,
+    after: &[Predecessor],
     reader: &mut Reader<'_>,
     context: &Context,
 ) -> Result<Referenced, StageError> {
     let namespace = namespace_of(object.meta()).to_owned();
     let kueue_queue = admit(&object.control().queue_name, &namespace, context).await?;
     let mut found = Referenced { kueue_queue, ..Referenced::default() };
-    for Predecessor { kind, name } in &object.control().after {
+    for Predecessor { kind, name } in after {
         found.after.extend(match kind {
             PredecessorKind::Job => predecessor::<Job>(&namespace, name, context).await?,
             PredecessorKind::Gauntlet => predecessor::<Gauntlet>(&namespace, name, context).await?,

@@ -14,6 +14,7 @@ use tracing::warn;
 use super::{Kind, run_id};
 use crate::context::Context;
 use crate::server;
+use crate::server::bare::Bare;
 
 /// Objects in one page of a list, as in kubectl.
 const PAGE: u32 = 500;
@@ -71,11 +72,11 @@ async fn leave_out_held<K: Kind>(
     namespace: Option<&str>,
     runs: &mut BTreeSet<String>,
 ) -> kube::Result<()> {
-    let objects: Api<K> = server::within(&context.kube, namespace);
+    let objects: Api<server::Metadata<K>> = server::within(&context.kube, namespace);
     let mut page = ListParams::default().limit(PAGE);
     loop {
-        let list = objects.list_metadata(&page).await?;
-        for object in &list.items {
+        let list = objects.list(&page).await?;
+        for Bare(object) in &list.items {
             if server::is_held(&object.metadata) {
                 runs.remove(&run_id::<K>(&object.metadata));
             }

@@ -149,6 +149,73 @@ pub(crate) async fn a_pool_shrinks_although_its_pods_cannot_be_marked(
     Ok(())
 }
 
+pub(crate) async fn a_deleted_pool_returns_although_the_predecessor_has_gone(
+    world: &World,
+) -> Checked<()> {
+    apply(world, "Job", "earlier", json!({ "template": { "command": ["/bin/true"] } })).await?;
+    world.complete("rrj/earlier").await?;
+    let template = json!({ "image": "returns", "command": ["x"] });
+    apply(
+        world,
+        "Job",
+        "later",
+        json!({ "template": template, "after": [{ "kind": "Job", "name": "earlier" }] }),
+    )
+    .await?;
+    let job = world
+        .wait("rrj/later", "has a run", SOON, |it| it["status"]["startTime"].is_string())
+        .await?;
+    let pool = format!("rrp/{}", job["status"]["runnerPoolName"].as_str().unwrap_or_default());
+    let uid = world.object(&pool).await?["metadata"]["uid"].clone();
+    world.api.kubectl(&["delete", "--namespace", USERS, "rrj/earlier", &pool]).await?;
+    world.wait(&pool, "is made again", SOON, |it| it["metadata"]["uid"] != uid).await?;
+    world.api.kubectl(&["delete", "--namespace", USERS, "rrj/later"]).await?;
+    world.api.kubectl(&["delete", "--namespace", USERS, &pool]).await?;
+    Ok(())
+}
+
+const NO_STATUS: &str = "
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: mute},
+  spec: {validations: [{expression: 'false', message: no status}], matchConstraints: {resourceRules: [
+  {apiGroups: [ringrift.dev], apiVersions: ['*'], operations: ['*'], resources: [runnerpools/status]}]}}}
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: mute},
+  spec: {policyName: mute, validationActions: [Deny]}}";
+
+pub(crate) async fn a_job_says_why_its_pool_gets_no_status(world: &World) -> Checked<()> {
+    world.api.kubectl_with(&["create", "--filename=-"], Some(NO_STATUS)).await?;
+    apply(world, "RunnerPool", "probe", json!({ "image": "selfplay" })).await?;
+    let probe = [
+        "patch",
+        "--namespace",
+        USERS,
+        "rrp/probe",
+        "--subresource=status",
+        "--type=merge",
+        "--patch={}",
+    ];
+    let is_denied = |error: ApiServerError| error.to_string().contains("no status");
+    let policy_holds = async { while !world.api.kubectl(&probe).await.is_err_and(is_denied) {} };
+    tokio::time::timeout(SOON, policy_holds).await?;
+    apply(world, "RunnerPool", "mute", json!({ "image": "selfplay" })).await?;
+    apply(
+        world,
+        "Job",
+        "mute",
+        json!({ "runnerPoolName": "mute", "template": { "command": ["x"] } }),
+    )
+    .await?;
+    let job = has_reason(world, "rrj/mute", "ApiServerRefused").await?;
+    assert!(job["status"]["message"].to_string().contains("no status"), "{job}");
+    world.api.kubectl_with(&["delete", "--filename=-"], Some(NO_STATUS)).await?;
+    has_reason(world, "rrp/mute", "RunnersStarting").await?;
+    world
+        .api
+        .kubectl(&["delete", "--namespace", USERS, "rrj/mute", "rrp/mute", "rrp/probe"])
+        .await?;
+    Ok(())
+}
+
 /// Pools that lack the same volume.
 const UNPREPARED: usize = 40;
 

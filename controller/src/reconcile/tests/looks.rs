@@ -254,7 +254,7 @@ async fn large_engines_are_read_for_one_object_at_a_time_and_up_to_a_bound() {
         let object = json!({ "metadata": { "name": "t", "namespace": "lab" }, "spec": spec });
         let mut object: Tournament = serde_json::from_value(object).unwrap();
         let mut reader = cached::Reader::new(&runs.context);
-        let found = dereference::dereference(&mut object, &mut reader, &runs.context).await;
+        let found = dereference::dereference(&mut object, &[], &mut reader, &runs.context).await;
         found.map(|_| runs.context.large_object.try_lock().is_err()).map_err(|it| it.to_string())
     };
     assert_eq!(read(&["10000"]).await, Ok(false));
