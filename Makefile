@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo demo-gauntlet test verify fix e2e e2e-long static chaos bench bench-queue bench-tasks bench-games kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
+.PHONY: demo demo-gauntlet test verify fix e2e e2e-long e2e-platform static chaos bench bench-queue bench-tasks bench-games kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -48,6 +48,11 @@ e2e-long: tools image ## 10,000 objects; then Kueue, an upgrade and back, a new 
 	$(TEST_CARGO) build --release --workspace --bins
 	export RINGRIFT_BIN_DIR=$(abspath $(STATIC)); $(TEST_CARGO) test --release --workspace --test api -- --nocapture beyond_ci
 	export DISK_LIMITS=true; $(TEST_CARGO) test --release --workspace --test e2e -- --nocapture --test-threads 1 beyond_ci::day_two
+
+e2e-platform: tools image ## Argo CD and Flux install the charts and wait for verdicts; network and image policies hold
+	@tests/packages git redis-server iptables && tests/cluster/build-kubernetes neighbours >/dev/null && tests/cluster/build-platform >/dev/null
+	$(TEST_CARGO) build --release --workspace --bins
+	$(TEST_CARGO) test --release --workspace --test e2e -- --nocapture --test-threads 1 beyond_ci::platform
 
 sim: ## the core, and consensus under it, in seeded worlds; SEEDS=200
 	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)

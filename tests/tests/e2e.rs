@@ -1,6 +1,7 @@
 //! The whole path on a real three-node Kubernetes. Needs root: the cluster's nodes are network namespaces.
 //!
-//! `make test` runs the first test, `make e2e` those of pools, and `make e2e-long` those of day two.
+//! `make test` runs the first test, `make e2e` those of pools, `make e2e-long` those of day two, and `make e2e-platform`
+//! those with the tools of a platform team.
 #![expect(clippy::disallowed_methods, reason = "a test of a running product waits by the clock")]
 #![expect(clippy::print_stdout, reason = "the test shows what a person would see")]
 
@@ -10,10 +11,14 @@ mod day_two;
 mod faults;
 #[path = "e2e/first_day.rs"]
 mod first_day;
+#[path = "e2e/gitops.rs"]
+mod gitops;
 #[path = "e2e/gpus.rs"]
 mod gpus;
 #[path = "e2e/lab.rs"]
 mod lab;
+#[path = "e2e/policies.rs"]
+mod policies;
 #[path = "e2e/speed.rs"]
 mod speed;
 #[path = "e2e/tenants.rs"]
@@ -67,6 +72,29 @@ mod beyond_ci {
             gpus::a_preemption_costs_no_attempt(lab)?;
             gpus::a_task_gets_the_card_of_a_claim(lab)?;
             speed::a_thousand_jobs_name_the_trouble_of_their_pool(lab)
+        })
+        .unwrap();
+    }
+
+    #[test]
+    fn platform_has_argo_cd() {
+        Lab::run(None, gitops::argo_cd_installs_once_and_shows_the_health_of_objects).unwrap();
+    }
+
+    #[test]
+    fn platform_has_flux() {
+        Lab::run(None, gitops::flux_installs_upgrades_and_waits_for_a_verdict).unwrap();
+    }
+
+    #[test]
+    fn platform_has_policies() {
+        Lab::run(None, |lab| {
+            lab.add(&["policies"])?;
+            first_day::install(lab)?;
+            policies::network_policies_hold_for_tasks(lab)?;
+            policies::an_image_policy_holds_and_is_named(lab)?;
+            policies::a_deployment_of_a_pool_may_not_have_unchecked_bytes(lab)?;
+            policies::limited_pods_fit_a_quota_of_limits(lab)
         })
         .unwrap();
     }

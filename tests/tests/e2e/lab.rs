@@ -83,6 +83,20 @@ impl Lab {
         Ok(output)
     }
 
+    /// Adds tools of `tests/cluster/platform` to the cluster.
+    pub(crate) fn add(&self, tools: &[&str]) -> Checked<()> {
+        let add = |tool| self.shell(&format!("tests/cluster/platform $STATE {tool}")).map(drop);
+        tools.iter().try_for_each(add)
+    }
+
+    /// The block of YAML with this beginning on the page for administrators.
+    pub(crate) fn yaml_on_the_page(&self, beginning: &str) -> Checked<String> {
+        let page = std::fs::read_to_string(self.root.join("docs/kubernetes-operations.md"))?;
+        let mut blocks = page.split("```").filter_map(|block| block.strip_prefix("yaml\n"));
+        let block = blocks.find(|block| block.starts_with(beginning));
+        Ok(block.ok_or(format!("no block of the page begins with `{beginning}`"))?.to_owned())
+    }
+
     /// Anna applies an object.
     pub(crate) fn apply(&self, kind: &str, name: &str, spec: &Value) -> Checked<()> {
         let object = json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": kind, "metadata": { "name": name }, "spec": spec });
@@ -114,10 +128,22 @@ impl Lab {
         limit: Duration,
         is_so: impl Fn(&Value) -> bool,
     ) -> Checked<Value> {
+        self.wait_in("lab", object, limit, is_so)
+    }
+
+    /// Like [`Self::wait`], in any namespace.
+    pub(crate) fn wait_in(
+        &self,
+        namespace: &str,
+        object: &str,
+        limit: Duration,
+        is_so: impl Fn(&Value) -> bool,
+    ) -> Checked<Value> {
         Ok(self.cluster.wait_for(&format!("the status of {object}"), limit, |cluster| {
             let text = cluster.kubectl(&[
                 "get",
-                "--namespace=lab",
+                "--namespace",
+                namespace,
                 object,
                 "--output=jsonpath={.status}",
             ])?;
