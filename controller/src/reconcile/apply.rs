@@ -1,12 +1,14 @@
 //! Makes the agents' run match its object: submits it, or changes it.
 
 use kube::api::{Api, PostParams};
+use ringrift_client::ClientError;
 use ringrift_core::limits;
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
+use ringrift_crds::control::Predecessor;
 use ringrift_wire::problem::Code;
 use ringrift_wire::run::{ChangeRun, Phase, RunStatus, Submit};
-use tracing::info;
+use tracing::{debug, info};
 
 use super::build::{Built, build};
 use super::cached::Reader;
@@ -35,53 +37,98 @@ pub(super) async fn apply<K: Kind>(
     context: &Context,
 ) -> Result<RunStatus, StageError> {
     let run_id = run_id::<K>(object.meta());
-    let lost = || {
-        StageError::Lost(Lost { run_id: run_id.clone(), cluster_id: claim.cluster_id.to_owned() })
-    };
-    let has_code = |error: &ringrift_client::ClientError, code| {
-        error.problem().is_some_and(|it| it.code == code)
-    };
     match context.agents.run(&run_id).await {
         Ok(run) => return adjust(object, run, context).await,
         Err(error) if !has_code(&error, Code::RunUnknown) => return Err(error.into()),
-        Err(_) if claim.submitted => return Err(lost()),
+        Err(_) if claim.submitted => return Err(lost(run_id, claim.cluster_id)),
         Err(_) if object.control().suspend => {
             return Err(StageError::Waits(Reason::Suspended, digest::SUSPENDED.to_owned()));
         }
         Err(_) => {}
     }
-    let owner = Some(context.installation.owner(namespace_of(object.meta())));
     // The reader keeps its lock until the submission has been sent.
     let mut reader = Reader::new(context);
-    let submit = prepare(object, None, &mut reader, context).await?;
-    let submit = Submit { owner, cluster_id: Some(claim.cluster_id.to_owned()), ..submit };
-    // Submitting twice is harmless, so it does not matter whether an earlier attempt took effect.
+    let built = prepare(object, &object.control().after, &mut reader, context).await?;
+    submit(object, built, claim.cluster_id, context).await?;
+    Ok(context.agents.run(&run_id).await?)
+}
+
+/// Builds the run of a new object while `claim` is written, and submits it if that write succeeds. So the first task does not wait
+/// for three reads and a watch event. If the submission fails, the next look repeats it and reports the error.
+pub(super) async fn submit_after_claim<K: Kind, T>(
+    object: &K,
+    claim: impl Future<Output = Result<T, ServerError>>,
+    cluster_id: &str,
+    context: &Context,
+) -> Result<T, ServerError> {
+    let mut reader = Reader::new(context);
+    let (claimed, built) =
+        tokio::join!(claim, prepare(object, &object.control().after, &mut reader, context));
+    let claimed = claimed?;
+    if let Err(error) = async { submit(object, built?, cluster_id, context).await }.await {
+        debug!(name = name_of(object.meta()), %error, "the next look submits the run");
+    }
+    Ok(claimed)
+}
+
+fn lost(run_id: String, cluster_id: &str) -> StageError {
+    StageError::Lost(Lost { run_id, cluster_id: cluster_id.to_owned() })
+}
+
+fn has_code(error: &ClientError, code: Code) -> bool {
+    error.problem().is_some_and(|it| it.code == code)
+}
+
+/// Builds the run and its pool. It only reads.
+async fn prepare<K: Kind>(
+    object: &K,
+    after: &[Predecessor],
+    reader: &mut Reader<'_>,
+    context: &Context,
+) -> Result<Built, StageError> {
+    let referenced = dereference(&mut object.clone(), after, reader, context).await?;
+    let whole = reader.whole::<K>(object.meta()).await?;
+    Ok(build(whole, referenced, &context.settings)?)
+}
+
+/// Submitting twice is harmless, so it does not matter whether an earlier attempt took effect.
+async fn submit<K: Kind>(
+    object: &K,
+    Built { submit, pool }: Built,
+    cluster_id: &str,
+    context: &Context,
+) -> Result<(), StageError> {
+    if let Some(pool) = pool {
+        make_pool(pool, context).await?;
+    }
+    let owner = Some(context.installation.owner(namespace_of(object.meta())));
+    let submit = Submit { owner, cluster_id: Some(cluster_id.to_owned()), ..submit };
+    let run_id = run_id::<K>(object.meta());
     match context.agents.submit(&submit).await {
         Ok(submitted) => info!(run_id, status = %submitted.status, "run submitted"),
-        Err(error) if has_code(&error, Code::OtherCluster) => return Err(lost()),
+        Err(error) if has_code(&error, Code::OtherCluster) => return Err(lost(run_id, cluster_id)),
         Err(error) => return Err(error.into()),
     }
     if submit.pool.is_some() {
         context.pool_has_work.notify_one();
     }
-    Ok(context.agents.run(&run_id).await?)
+    Ok(())
 }
 
-/// Builds the run, and creates its pool if the controller makes that. A run that is there keeps `pool_name`, even
-/// if its Engines or the settings of pools have changed since.
-async fn prepare<K: Kind>(
+/// Makes the deleted pool of a run again. It keeps its name, even if the Engines or the settings of pools have changed since.
+async fn restore_pool<K: Kind>(
     object: &K,
-    pool_name: Option<&str>,
-    reader: &mut Reader<'_>,
+    name: Option<&str>,
     context: &Context,
-) -> Result<Submit, StageError> {
+) -> Result<(), StageError> {
     // A run that is there needs its predecessors no more, and a TTL may have deleted them.
-    let after = if pool_name.is_some() { &[] } else { object.control().after.as_slice() };
-    let referenced = dereference(&mut object.clone(), after, reader, context).await?;
-    let whole = reader.whole::<K>(object.meta()).await?;
-    let Built { submit, pool } = build(whole, referenced, &context.settings)?;
-    let Some(mut pool) = pool else { return Ok(submit) };
-    pool.metadata.name = pool_name.map(str::to_owned).or(pool.metadata.name);
+    let built = prepare(object, &[], &mut Reader::new(context), context).await?;
+    let Some(mut pool) = built.pool else { return Ok(()) };
+    pool.metadata.name = name.map(str::to_owned).or(pool.metadata.name);
+    Ok(make_pool(pool, context).await?)
+}
+
+async fn make_pool(pool: RunnerPool, context: &Context) -> Result<(), ServerError> {
     let pools: Api<RunnerPool> =
         Api::namespaced(context.kube.clone(), namespace_of(&pool.metadata));
     if in_time(pools.get_metadata_opt(name_of(&pool.metadata))).await?.is_none() {
@@ -91,7 +138,7 @@ async fn prepare<K: Kind>(
             created => drop(created?),
         }
     }
-    Ok(submit)
+    Ok(())
 }
 
 /// Gives an active run the settings that may change. The object wins over `ringrift suspend` and `ringrift update`.
@@ -107,7 +154,7 @@ async fn adjust<K: Kind>(
     {
         // Somebody has deleted a pool that the controller made. If it cannot be made again, the status says that it is missing.
         let name = run.pool.as_deref().and_then(|pool| pool.split_once(':')).map(|(_, name)| name);
-        if let Err(error) = prepare(object, name, &mut Reader::new(context), context).await {
+        if let Err(error) = restore_pool(object, name, context).await {
             info!(run_id = run.run_id, %error, "cannot make the pool of a run again");
         }
     }
