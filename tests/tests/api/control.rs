@@ -5,8 +5,13 @@ use serde_json::{Value, json};
 
 use crate::world::{Checked, SOON, USERS, World, holds};
 
+/// An object of one of RingRift's kinds.
+pub(crate) fn ours(kind: &str, name: &str, spec: &Value) -> Value {
+    json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": kind, "metadata": { "name": name }, "spec": spec })
+}
+
 pub(crate) async fn apply(world: &World, kind: &str, name: &str, spec: Value) -> Checked<()> {
-    world.apply(&json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": kind, "metadata": { "name": name }, "spec": spec }).to_string()).await
+    world.apply(&ours(kind, name, &spec).to_string()).await
 }
 
 pub(crate) async fn has_reason(world: &World, object: &str, reason: &str) -> Checked<Value> {

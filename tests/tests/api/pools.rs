@@ -108,6 +108,13 @@ pub(crate) async fn a_pool_shrinks_although_its_new_deployment_is_refused(
     Ok(())
 }
 
+/// Repeats a command of kubectl until it fails with these words. A new admission policy takes a moment.
+async fn wait_for_refusal(world: &World, command: &[&str], words: &str) -> Checked<()> {
+    let is_denied = |error: ApiServerError| error.to_string().contains(words);
+    let policy_holds = async { while !world.api.kubectl(command).await.is_err_and(is_denied) {} };
+    Ok(tokio::time::timeout(SOON, policy_holds).await?)
+}
+
 /// A pod that seems busy, and a policy that refuses each change of a pod. The gate gives the pool a reason to show.
 const FROZEN_POD: &str = "
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: frozen}}
@@ -136,9 +143,7 @@ pub(crate) async fn a_pool_shrinks_although_its_pods_cannot_be_marked(
     let deployment = "deployment/ringrift-frozen";
     world.wait(deployment, "has two replicas", SOON, |it| it["spec"]["replicas"] == 2).await?;
     let change = ["annotate", "--namespace", USERS, "pod/frozen", "any=change", "--dry-run=server"];
-    let is_denied = |error: ApiServerError| error.to_string().contains("ValidatingAdmissionPolicy");
-    let policy_holds = async { while !world.api.kubectl(&change).await.is_err_and(is_denied) {} };
-    tokio::time::timeout(SOON, policy_holds).await?;
+    wait_for_refusal(world, &change, "ValidatingAdmissionPolicy").await?;
     apply(world, "RunnerPool", "frozen", pool(1)).await?;
     world.wait(deployment, "has one replica", SOON, |it| it["spec"]["replicas"] == 1).await?;
     world
@@ -194,9 +199,7 @@ pub(crate) async fn a_job_says_why_its_pool_gets_no_status(world: &World) -> Che
         "--type=merge",
         "--patch={}",
     ];
-    let is_denied = |error: ApiServerError| error.to_string().contains("no status");
-    let policy_holds = async { while !world.api.kubectl(&probe).await.is_err_and(is_denied) {} };
-    tokio::time::timeout(SOON, policy_holds).await?;
+    wait_for_refusal(world, &probe, "no status").await?;
     apply(world, "RunnerPool", "mute", json!({ "image": "selfplay" })).await?;
     apply(
         world,

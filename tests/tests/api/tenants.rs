@@ -4,7 +4,7 @@ use ringrift_tests::agents::wait_for;
 use ringrift_tests::cluster::TROUBLE_LIMIT;
 use serde_json::{Value, json};
 
-use crate::control::apply;
+use crate::control::{apply, ours};
 use crate::world::{Checked, SOON, USERS, World, sleepers};
 
 /// Kubernetes stores this time, and the controller's library cannot read it.
@@ -24,10 +24,6 @@ async fn create(world: &World, namespace: &str, objects: &[Value]) -> Checked<()
 
 fn one_runner() -> Value {
     json!({ "image": "selfplay", "runners": { "min": 1, "max": 1 } })
-}
-
-fn ours(kind: &str, name: &str, spec: &Value) -> Value {
-    json!({ "apiVersion": "ringrift.dev/v1alpha1", "kind": kind, "metadata": { "name": name }, "spec": spec })
 }
 
 async fn a_new_pool_gets_its_deployment(world: &World, name: &str) -> Checked<()> {
