@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo demo-gauntlet test verify fix e2e e2e-long e2e-platform static chaos bench bench-queue bench-tasks bench-games kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
+.PHONY: demo demo-gauntlet test verify fix e2e e2e-long e2e-platform e2e-training static chaos bench bench-queue bench-tasks bench-games bench-training soak kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -54,6 +54,11 @@ e2e-platform: tools image ## Argo CD and Flux install the charts and wait for ve
 	$(TEST_CARGO) build --release --workspace --bins
 	$(TEST_CARGO) test --release --workspace --test e2e -- --nocapture --test-threads 1 beyond_ci::platform
 
+e2e-training: tools image ## a Training in pods, through an outage of the API server and a drained node
+	packaging/build-static $(MACHINE) --bins -p hexzero
+	$(TEST_CARGO) build --release --workspace --bins
+	$(TEST_CARGO) test --release --workspace --test e2e -- --nocapture beyond_ci::training
+
 sim: ## the core, and consensus under it, in seeded worlds; SEEDS=200
 	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)
 
@@ -63,7 +68,7 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 	@$(RELEASE)/ringrift-chaos $(CHAOS)
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
 
-bench: bench-queue bench-tasks bench-games kills ## all four of these
+bench: bench-queue bench-tasks bench-games bench-training kills ## all five of these
 
 bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part, no page: BENCH="--only ours --part failover"
 	@tests/packages rabbitmq-server
@@ -80,6 +85,15 @@ bench-tasks: wheel ## programs and functions beside HyperQueue, Ray and GNU para
 bench-games: wheel ## short games of Stockfish through three agents, beside the game runner alone, then their page
 	@tests/packages python3-venv stockfish
 	@tests/programs/run $(TARGET)/wheel games.py docs/benchmarks/games.md
+
+bench-training: wheel ## the delays of a Training, the errors of its gate, large ratings and five demos, then their page
+	@tests/packages python3-venv
+	packaging/build-static $(MACHINE) --bins -p hexzero && $(TEST_CARGO) build --release --workspace --bins
+	@tests/programs/run $(TARGET)/wheel training.py docs/benchmarks/training.md $(RELEASE)/demo $(abspath $(STATIC))
+
+soak: wheel ## a Training for an hour, and whether memory or disk grow; MINUTES=60
+	@tests/packages python3-venv
+	@tests/programs/run $(TARGET)/wheel soak.py $(or $(MINUTES),60)
 
 kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, leashes and programs get SIGKILL; KILLS="--minutes 5"
 	@tests/packages python3-venv

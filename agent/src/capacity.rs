@@ -123,7 +123,8 @@ impl Offer {
         let nodes = client.get::<Nodes>(&format!("/nodes?node_id={node_id}")).await?;
         let ledger = nodes.nodes.first().map(convert::stated);
         let found = gpus.borrow().clone();
-        let (are_known, Found { gpus, faults }) = (found.is_some(), found.unwrap_or_default());
+        let (are_known, Found { gpus, faults, busy_percent: _ }) =
+            (found.is_some(), found.unwrap_or_default());
         let gpus = named(&gpus);
         let (given, data_dir) = (*given, data_dir.clone());
         // Beside the runtime's threads: a disk that hangs answers this late.
@@ -245,7 +246,7 @@ mod tests {
         let (works, is_inherited, client) = (true, false, client.unwrap());
         let clock = Clock::start();
         let (_, tasks) = mpsc::channel(1);
-        let gpus = gpus::keep_looking(None, tasks, client.clone(), clock);
+        let gpus = gpus::keep_looking(None, tasks, client.clone(), clock, None);
         let mut offer = Offer {
             node_id,
             works,

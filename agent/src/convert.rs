@@ -6,6 +6,7 @@ pub(crate) mod config;
 pub(crate) mod event;
 pub(crate) mod job;
 pub(crate) mod json;
+pub(crate) mod loops;
 pub(crate) mod mode;
 pub(crate) mod optimization;
 pub(crate) mod pair;

@@ -4,6 +4,7 @@
 
 mod blocks;
 mod fetch;
+mod remote;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +16,7 @@ use std::{fmt, io};
 
 use blocks::{BLOB_BYTES_MAX, BLOCK_BYTES, NewBlocks};
 use futures::Stream;
+pub(crate) use remote::RemoteData;
 use ring::digest::{Context, SHA256};
 use ringrift_client::{Client, ClientError};
 use ringrift_core::data::BlobId;
@@ -110,8 +112,24 @@ struct DataState {
     serving: Semaphore,
     fetching: Semaphore,
     syncs: Arc<Semaphore>,
-    /// One task at a time fetches or removes a blob.
-    locks: Mutex<BTreeMap<BlobId, Weak<tokio::sync::Mutex<()>>>>,
+    locks: BlobLocks,
+}
+
+/// One task at a time fetches or removes a blob.
+#[derive(Debug, Default)]
+struct BlobLocks(Mutex<BTreeMap<BlobId, Weak<tokio::sync::Mutex<()>>>>);
+
+impl BlobLocks {
+    async fn take(&self, id: BlobId) -> OwnedMutexGuard<()> {
+        let lock = {
+            let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            locks.retain(|_, lock| lock.strong_count() > 0);
+            let lock = locks.get(&id).and_then(Weak::upgrade).unwrap_or_default();
+            locks.insert(id, Arc::downgrade(&lock));
+            lock
+        };
+        lock.lock_owned().await
+    }
 }
 
 impl fmt::Debug for Data {
@@ -123,7 +141,7 @@ impl fmt::Debug for Data {
 /// The source of a new blob.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Source<'a> {
-    /// A person, who may name the digest that it must have.
+    /// A person or the runner of a pool, who may name the digest that it must have.
     Upload(Option<&'a str>),
     /// A task. Its work is done, so it may use the disk beyond the limit.
     Task,
@@ -146,8 +164,12 @@ impl Data {
             serving: Semaphore::new(BLOCKS_AT_ONCE_MAX),
             fetching: Semaphore::new(BLOCKS_AT_ONCE_MAX),
             syncs: Arc::new(Semaphore::new(SYNCS_MAX)),
-            locks: Mutex::default(),
+            locks: BlobLocks::default(),
         }))
+    }
+
+    pub(crate) fn node_id(&self) -> &NodeId {
+        &self.0.ways.requests.node_id
     }
 
     /// The members that are not known to be dead.
@@ -165,17 +187,6 @@ impl Data {
     ) -> io::Result<T> {
         let store = self.0.store.clone();
         tokio::task::spawn_blocking(move || work(&store)).await?
-    }
-
-    async fn lock(&self, id: BlobId) -> OwnedMutexGuard<()> {
-        let lock = {
-            let mut locks = self.0.locks.lock().unwrap_or_else(PoisonError::into_inner);
-            locks.retain(|_, lock| lock.strong_count() > 0);
-            let lock = locks.get(&id).and_then(Weak::upgrade).unwrap_or_default();
-            locks.insert(id, Arc::downgrade(&lock));
-            lock
-        };
-        lock.lock_owned().await
     }
 
     /// Stores a new blob here, and on one more node if there is one.
@@ -276,7 +287,7 @@ impl Data {
                 "the upload has the digest {found}, not {expected}; nothing was stored"
             )));
         }
-        let _alone = self.lock(blocks.id()).await;
+        let _alone = self.0.locks.take(blocks.id()).await;
         Ok(self.on_disk(move |store| store.keep(&partial, &blocks).map(|()| blocks.id())).await?)
     }
 
@@ -375,7 +386,7 @@ impl Data {
         let [unknown, to_report] = [unknown, to_report]
             .map(|ids| ids.iter().filter_map(|id| id.parse().ok()).collect::<Vec<BlobId>>());
         for id in unknown {
-            let _alone = self.lock(id).await;
+            let _alone = self.0.locks.take(id).await;
             self.on_disk(move |store| Ok(store.is_old(id, now).then(|| store.remove(id)))).await?;
         }
         for blobs in to_report.chunks(limits::BATCH_ITEMS_MAX) {

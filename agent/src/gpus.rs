@@ -6,6 +6,7 @@
 mod amd;
 mod nvidia;
 
+use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Output, Stdio};
@@ -13,9 +14,12 @@ use std::time::Duration;
 
 use ringrift_client::Client;
 use ringrift_cluster::devices::{Devices, Outcomes};
+use ringrift_cluster::idle::IdleGpus;
+use ringrift_core::id::NodeId;
 pub use ringrift_core::queue::resources::Gpu;
 use ringrift_core::time::Span;
 use ringrift_system::clock::Clock;
+use ringrift_wire::admin::NodeIncident;
 use ringrift_wire::run::RunStatus;
 use ringrift_worker::GpuTask;
 use serde::{Deserialize, Serialize};
@@ -23,8 +27,12 @@ use tokio::process::Command;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
+use crate::incidents;
+
 /// Time between two looks. A device can fail, and a driver can be installed while the agent runs.
 const LOOK_INTERVAL: Duration = Duration::from_secs(600);
+/// The same while the driver tells how busy its devices are.
+const BUSY_INTERVAL: Duration = Duration::from_secs(30);
 /// Time from the failure of a task that had a GPU to the next look. More tasks may fail in it.
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);
 /// A driver that takes longer than this is worth a warning. The first call after a boot takes some seconds.
@@ -40,6 +48,9 @@ pub struct Found {
     pub gpus: Vec<Gpu>,
     /// Devices and drivers that do not work, with the reason.
     pub faults: Vec<String>,
+    /// The part of the last second in which each device worked. Only the library of NVIDIA tells it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub busy_percent: BTreeMap<String, u8>,
 }
 
 /// `ringrift-agent probe`.
@@ -65,12 +76,14 @@ pub(crate) fn mebibytes(bytes: u64) -> u32 {
 }
 
 /// Looks for GPUs by a program that prints [`Found`], as long as the result is wanted: now and then, and after each
-/// failure of a task that had one. Without a program there are none.
+/// failure of a task that had one. Without a program there are none. Idle GPUs are reported in the name of `agent`; a runner has
+/// none.
 pub(crate) fn keep_looking(
     program: Option<PathBuf>,
     tasks: mpsc::Receiver<GpuTask>,
     client: Client,
     clock: Clock,
+    agent: Option<NodeId>,
 ) -> Cards {
     let (known, seen) = watch::channel(program.is_none().then(Found::default));
     if let Some(program) = program {
@@ -79,6 +92,8 @@ pub(crate) fn keep_looking(
             tasks,
             client,
             clock,
+            agent,
+            idle: IdleGpus::default(),
             reply: None,
             found: None,
             devices: Devices::default(),
@@ -100,6 +115,8 @@ struct Watcher {
     tasks: mpsc::Receiver<GpuTask>,
     client: Client,
     clock: Clock,
+    agent: Option<NodeId>,
+    idle: IdleGpus,
     /// The last reply of the drivers, and the last one that had a device or no fault.
     reply: Option<Found>,
     found: Option<Found>,
@@ -132,7 +149,12 @@ impl Watcher {
             let look = looking.is_empty().then_some(look);
             let pause = look.into_iter().chain(returns).min().unwrap_or(LOOK_INTERVAL);
             tokio::select! {
-                Some(found) = looking.join_next() => self.learn(found.map_err(io::Error::other).flatten()),
+                Some(found) = looking.join_next() => {
+                    let mut found = found.map_err(io::Error::other).flatten();
+                    let busy = found.as_mut().map(|found| std::mem::take(&mut found.busy_percent));
+                    self.report_idle(&busy.unwrap_or_default());
+                    self.learn(found);
+                }
                 Some(task) = self.tasks.recv() => self.note(task).await,
                 () = tokio::time::sleep(pause) => {}
             }
@@ -141,6 +163,22 @@ impl Watcher {
 
     fn now(&self) -> Span {
         Span(u64::try_from(self.clock.monotonic().as_millis()).unwrap_or(u64::MAX))
+    }
+
+    fn report_idle(&mut self, busy: &BTreeMap<String, u8>) {
+        let Some(node) = self.agent.as_ref().filter(|_| !busy.is_empty()) else { return };
+        self.look_at = self.look_at.min(self.clock.monotonic().saturating_add(BUSY_INTERVAL));
+        let now = self.now();
+        for gpu in self.idle.note(busy, now) {
+            let (client, node) = (self.client.clone(), node.clone());
+            tokio::spawn(async move {
+                if let Err(error) =
+                    incidents::report(&client, &node, &NodeIncident::GpuIdle { gpu }, None).await
+                {
+                    tracing::debug!(%error, "cannot report an idle GPU");
+                }
+            });
+        }
     }
 
     fn learn(&mut self, found: io::Result<Found>) {
@@ -200,10 +238,10 @@ fn without_resting(found: &Found, devices: &Devices, now: Span) -> Found {
     let resting =
         resting.into_iter().map(|gpu| format!("{} ({}): {}", gpu.id, gpu.model, reason(gpu)));
     let faults = found.faults.iter().cloned().chain(resting).collect();
-    Found { gpus: gpus.into_iter().cloned().collect(), faults }
+    Found { gpus: gpus.into_iter().cloned().collect(), faults, ..Found::default() }
 }
 
-fn tell(Found { gpus, faults }: &Found) {
+fn tell(Found { gpus, faults, busy_percent: _ }: &Found) {
     for fault in faults {
         tracing::warn!(fault, "a GPU does not work, and is not offered");
     }

@@ -3,6 +3,7 @@
 //! Handlers translate between the wire and the core and call [`Requests`]; they do not decide. The list of
 //! routes says who may call and which agent carries the request out.
 
+mod abtests;
 mod access;
 mod admin;
 pub(crate) mod auth;
@@ -12,6 +13,7 @@ mod claims;
 mod cluster;
 mod data;
 mod election;
+mod elo;
 mod events;
 pub(crate) mod forward;
 mod gauntlet;
@@ -21,6 +23,7 @@ mod jobs;
 mod locks;
 pub(crate) mod login;
 pub(crate) mod logs;
+mod loop_views;
 mod members;
 mod metrics;
 mod modes;

@@ -7,8 +7,10 @@
 
 mod blobs;
 mod format;
+mod health;
 mod loops;
 mod missing;
+mod pairs;
 mod planner;
 mod runners;
 mod ticker;
@@ -17,7 +19,11 @@ mod voters;
 use std::time::Duration;
 
 use ringrift_consensus::Consensus;
+use ringrift_core::command::Command;
+use ringrift_core::event::{Duty, Incident};
 use ringrift_core::id::NodeId;
+use ringrift_core::limits;
+use ringrift_core::machine::Machine;
 use tokio_util::sync::CancellationToken;
 
 use crate::data::Data;
@@ -38,6 +44,8 @@ pub async fn run(
             missing::expire_missing(&consensus, &gossip, restarts_within),
             runners::forget_gone(&consensus, has_stream),
             voters::keep_voters(&consensus, &gossip),
+            health::watch(&consensus, &gossip),
+            pairs::send(&consensus),
             format::raise_format(&consensus)
         );
     };
@@ -61,6 +69,33 @@ pub(crate) async fn keep_data_and_loops(consensus: Option<&Consensus>, data: &Da
             loops::step(consensus, data)
         );
     }
+}
+
+/// Records an event about the leader, if all members can read it.
+async fn tell(consensus: &Consensus, node: &NodeId, incident: Incident) {
+    let command = Command::RecordIncident { node: node.clone(), incident };
+    if command.format() <= consensus.read(Machine::format)
+        && let Err(error) = consensus.propose(vec![command]).await
+    {
+        tracing::debug!(%error, "cannot record an event of the leader");
+    }
+}
+
+/// Records that a duty has begun to fail, or works again. `is_failing` is the state that was recorded last.
+async fn tell_of_duty(
+    consensus: &Consensus,
+    node: &NodeId,
+    (duty, is_failing): (Duty, &mut bool),
+    error: Option<&String>,
+) {
+    if std::mem::replace(is_failing, error.is_some()) != error.is_some() {
+        tell(consensus, node, Incident::Duty { duty, error: error.map(|error| clipped(error)) })
+            .await;
+    }
+}
+
+fn clipped(error: &str) -> String {
+    error[..error.floor_char_boundary(limits::ERROR_BYTES_MAX)].to_owned()
 }
 
 /// Waits until this agent leads; false when consensus has stopped.

@@ -322,6 +322,6 @@ const fn reason(refusal: &Refusal) -> &'static str {
         Refusal::StaleRun { .. } => "run_stale",
         Refusal::RunEnded(_) => "run_ended",
         Refusal::RunStopping(_) => "run_stopping",
-        Refusal::TooManyRuns(_) => "too_many_runs",
+        Refusal::TooManyRuns(_) | Refusal::TooManyLoops => "too_many_runs",
     }
 }

@@ -19,10 +19,11 @@ use ringrift_cluster::membership::{Member, State as MemberState};
 use ringrift_consensus::Consensus;
 use ringrift_core::access::Principal;
 use ringrift_core::command::{Command, CommandClass, FORMAT_WITH_MODES, Refusal, Reply};
-use ringrift_core::id::{NodeId, Position};
+use ringrift_core::id::{NodeId, Position, RunId};
 use ringrift_core::machine::{Claimer, Explainer, Machine};
 use ringrift_core::mode::{ModeState, ModeWish};
 use ringrift_core::queue::pool::Obstacle;
+use ringrift_core::ratings::PoolFit;
 use ringrift_system::clock::Clock;
 use ringrift_wire::problem::Code;
 use tokio::sync::{Semaphore, watch};
@@ -53,6 +54,8 @@ pub(crate) struct Requests {
     pub(crate) claims: ClaimQueue,
     /// Requests that wait for locks.
     pub(crate) locks: LockWaits,
+    /// The last fit of a pool of ratings, with the name of the pool.
+    pub(crate) last_fit: Arc<tokio::sync::Mutex<Option<(RunId, PoolFit)>>>,
     /// The obstacles of pools by their names, as the controller has last told them to this agent.
     pub(crate) obstacles: watch::Sender<Arc<BTreeMap<String, Obstacle>>>,
     /// Places for requests that wait.

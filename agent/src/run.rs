@@ -251,6 +251,7 @@ impl Agent {
             wish: config.modes.wish,
             learned_mode: watch::Sender::default(),
             metrics: Metrics::new()?,
+            last_fit: Arc::default(),
             claims,
             locks: LockWaits::new(chance),
             obstacles: watch::Sender::default(),

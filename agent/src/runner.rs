@@ -32,6 +32,7 @@ use tower::ServiceExt as _;
 
 use crate::capacity::Offer;
 use crate::config::Given;
+use crate::data::RemoteData;
 use crate::gpus;
 use crate::http::logs;
 use crate::http::serve::REQUEST_PATIENCE;
@@ -142,6 +143,7 @@ pub async fn serve(
         None => return Ok(()),
     }
     let (clock, (gpu_tasks, ended)) = (Clock::start(), mpsc::channel(GPU_TASKS_MAX));
+    let data = RemoteData::new(client.clone(), node_id.clone(), args.data_dir.join("data"));
     let worker = WorkerConfig {
         node_id: node_id.clone(),
         slots: args.slots,
@@ -157,7 +159,7 @@ pub async fn serve(
         task_user: None,
         gpu_tasks,
         pod: Some(of_image()),
-        data: None,
+        data: Some(data.clone()),
     };
     let offer = Offer {
         node_id: node_id.clone(),
@@ -169,7 +171,7 @@ pub async fn serve(
             until: None,
         },
         disk_limit: worker.disk_limit,
-        gpus: gpus::keep_looking(gpu_probe, ended, client.clone(), clock),
+        gpus: gpus::keep_looking(gpu_probe, ended, client.clone(), clock, None),
         is_inherited: false,
         data_dir: args.data_dir.clone(),
         clock,
@@ -187,7 +189,7 @@ pub async fn serve(
     };
     tokio::select! {
         (worked, ()) = async { tokio::join!(working, offer.run(has_stopped.clone())) } => Ok(worked?),
-        _ = async { tokio::join!(streams, renew_token(&client, &args.token_file)) } => Ok(()),
+        _ = async { tokio::join!(streams, renew_token(&client, &args.token_file), data.clean_up(clock)) } => Ok(()),
     }
 }
 

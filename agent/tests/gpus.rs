@@ -54,7 +54,8 @@ fn a_probe_finds_the_cards_that_work_and_names_the_others() {
     std::fs::write(&cards, text).unwrap();
     let driver =
         |cards: &Path| found(probe().env("LD_LIBRARY_PATH", dir.path()).env("FAKE_CARDS", cards));
-    let Found { gpus, faults } = driver(&cards);
+    let Found { gpus, faults, busy_percent } = driver(&cards);
+    assert_eq!(busy_percent.get(&gpus[0].id), Some(&3));
     let expected = [
         gpu("GPU-a", "NVIDIA GeForce RTX 4090", 24_576),
         gpu("GPU-b", "NVIDIA H200", 143_771),
@@ -86,7 +87,7 @@ echo '00000000:1A:00.0, GPU-a, 24576, NVIDIA GeForce RTX 4090'
     std::fs::write(&program, script).unwrap();
     std::fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
     let mut probe = probe();
-    let Found { gpus, faults } =
+    let Found { gpus, faults, .. } =
         found(probe.env("LD_LIBRARY_PATH", dir.path()).env("PATH", dir.path()));
     let said = String::from_utf8(probe.output().unwrap().stderr).unwrap();
     assert!(said.starts_with("cannot use NVIDIA's library ("), "{said}");
@@ -97,7 +98,7 @@ echo '00000000:1A:00.0, GPU-a, 24576, NVIDIA GeForce RTX 4090'
 
 #[test]
 fn the_driver_of_this_machine_is_asked_without_harm() {
-    let Found { gpus, faults } = found(&mut probe());
+    let Found { gpus, faults, .. } = found(&mut probe());
     if std::env::var_os("RINGRIFT_REAL_GPU").is_some() {
         assert!(
             !gpus.is_empty() && gpus.iter().all(|gpu| gpu.memory_mib > 0),

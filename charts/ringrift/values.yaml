@@ -96,7 +96,7 @@ persistence:
   # persistence.type is where a voter's log lies: volumeClaim for a PersistentVolumeClaim each, hostPath
   # for a folder of the node, emptyDir for nothing that outlives the pod, which is for tests alone.
   type: volumeClaim
-  # persistence.size is that of a claim.
+  # persistence.size is that of a claim. It also holds the models and games of Trainings, up to 70 % of it.
   size: 8Gi
   # persistence.storageClassName of a claim; empty for the cluster's default.
   storageClassName: ""

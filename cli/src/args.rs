@@ -290,7 +290,12 @@ impl Command {
     /// Whether the command asks an agent.
     pub(crate) const fn needs_agent(&self) -> bool {
         match self {
-            Self::Elo(elo) => !elo.runs.is_empty(),
+            Self::Elo(elo) => {
+                !elo.runs.is_empty()
+                    || elo.files.is_empty()
+                    || elo.pool.is_some()
+                    || elo.import.is_some()
+            }
             other => !matches!(
                 other,
                 Self::Completions { .. } | Self::Man { .. } | Self::Node(_) | Self::Stats(_)

@@ -47,6 +47,9 @@ pub(crate) fn show(status: &RunStatus) {
     if let Some(openings) = &status.openings {
         output::line(&format!("openings: {openings}"));
     }
+    if let Some(compared) = &status.compared {
+        output::line(&format!("played twice: {compared}"));
+    }
     if !status.standings.is_empty() {
         output::line("");
         let mut table = output::table(&[

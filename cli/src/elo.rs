@@ -1,12 +1,15 @@
-//! `ringrift elo`: one fit of all games of some runs and files.
+//! `ringrift elo`: one fit of all games of some runs and files, or of a pool of the cluster.
+
+mod cluster;
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use ringrift_client::Client;
-use ringrift_stats::rating::{Fit, Meeting, Pool, PoolError, Rating, Results, Transitivity};
+use ringrift_stats::rating::{Fit, Meeting, Pool, PoolError, Results, Transitivity};
+use ringrift_wire::elo::EloFit;
 use ringrift_wire::run::{MatchupStatus, Phase, RunKind};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::args::Elo;
 use crate::last;
@@ -23,7 +26,13 @@ impl From<PoolError> for Failure {
 }
 
 pub(crate) async fn run(client: &Client, args: Elo, json: bool) -> Result<ExitCode, Failure> {
+    if args.runs.is_empty() && args.files.is_empty() && args.pool.is_none() {
+        return cluster::list(client, args.forget, json).await;
+    }
     let (mut tally, mut runs) = (Tally::default(), BTreeSet::new());
+    if let Some(pool) = &args.pool {
+        cluster::download(client, pool, &mut tally).await?;
+    }
     for mut run_id in args.runs {
         last::resolve(client, &mut run_id).await?;
         if runs.insert(run_id.clone()) {
@@ -35,6 +44,9 @@ pub(crate) async fn run(client: &Client, args: Elo, json: bool) -> Result<ExitCo
         tally.end_pairs();
     }
     let (names, meetings) = tally.finish();
+    if let Some(pool) = &args.import {
+        return cluster::import(client, pool, (&names, &meetings), json).await;
+    }
     if args.export {
         return export(&names, &meetings, json);
     }
@@ -55,9 +67,9 @@ pub(crate) async fn run(client: &Client, args: Elo, json: bool) -> Result<ExitCo
         );
     }
     if json {
-        output::json(
-            &json!({ "pools": fits.iter().map(|fit| as_json(fit, &names.all)).collect::<Vec<_>>() }),
-        )?;
+        let fits =
+            fits.iter().map(|fit| EloFit::new(fit, (0, usize::MAX), |at| names.all[at].clone()));
+        output::json(&json!({ "pools": Vec::from_iter(fits) }))?;
         return Ok(ExitCode::SUCCESS);
     }
     for (number, fit) in fits.iter().enumerate() {
@@ -176,20 +188,4 @@ fn remarks(fit: &Fit, names: &[String]) -> Vec<String> {
         }
     }));
     remarks
-}
-
-fn as_json(fit: &Fit, names: &[String]) -> Value {
-    let Fit { ratings, advantage, draw_rate, sweeps, transitivity } = fit;
-    let line = |&Rating { player, elo, error, coin_error, games, points, above_next }| {
-        json!({
-            "name": names[player], "elo": elo, "error": error, "coin_error": coin_error, "games": games, "points": points,
-            "above_next": above_next,
-        })
-    };
-    let named = |players: &[usize; 2]| players.map(|player| &names[player]);
-    let check = |Transitivity { chi_squared, freedom, p, surprise }| json!({ "chi_squared": chi_squared, "freedom": freedom, "p": p, "surprise": named(&surprise) });
-    json!({
-        "ratings": ratings.iter().map(line).collect::<Vec<_>>(), "advantage": advantage, "draw_rate": draw_rate,
-        "sweeps": sweeps.iter().map(named).collect::<Vec<_>>(), "transitivity": transitivity.map(check),
-    })
 }

@@ -33,7 +33,7 @@ pub(crate) struct RunFile {
 struct Manifest {
     /// `ringrift.dev/v1alpha1`.
     api_version: String,
-    /// `Job`, `Gauntlet` or `Tournament`.
+    /// Such as `Job`.
     kind: String,
     /// The name, and what Kubernetes needs besides.
     metadata: Metadata,
@@ -66,8 +66,7 @@ impl RunFile {
     }
 
     fn parse(text: &str) -> Result<Self, String> {
-        let head: Result<Head, _> = serde_saphyr::from_str(text);
-        if !head.is_ok_and(|head| head.api_version.is_some()) {
+        if !is_resource(text) {
             return serde_saphyr::from_str(text).map_err(|error| error.to_string());
         }
         let resource: Manifest = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
@@ -80,9 +79,24 @@ impl RunFile {
     }
 }
 
-/// Reads the body of a request, as YAML or JSON.
-pub(crate) fn body<T: DeserializeOwned>(path: &Path) -> Result<T, Failure> {
-    let parse = |text: String| serde_saphyr::from_str(&text).map_err(|error| error.to_string());
+fn is_resource(text: &str) -> bool {
+    serde_saphyr::from_str::<Head>(text).is_ok_and(|head| head.api_version.is_some())
+}
+
+/// Reads the body of a request, as YAML or JSON. `of_resource` makes it from the name, the queue and the spec of a custom resource,
+/// and returns `None` for another kind.
+pub(crate) fn body<T: DeserializeOwned>(
+    path: &Path,
+    of_resource: impl FnOnce(String, String, RunSpec) -> Option<T>,
+) -> Result<T, Failure> {
+    let parse = |text: String| {
+        if !is_resource(&text) {
+            return serde_saphyr::from_str(&text).map_err(|error| error.to_string());
+        }
+        let RunFile { run_id, queue, spec } = RunFile::parse(&text)?;
+        let body = of_resource(run_id.unwrap_or_default(), queue.unwrap_or_default(), spec);
+        body.ok_or_else(|| "it is a resource of another kind".to_owned())
+    };
     text(path).and_then(parse).map_err(|cause| unreadable(path, &cause))
 }
 

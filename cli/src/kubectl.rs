@@ -23,11 +23,18 @@ const INSTALLED_IN: &str = "--installed-in";
 /// Other namespaces are not searched, since any tenant could give a Service that label.
 const INSTALLED_IN_DEFAULT: &str = "ringrift";
 /// The kinds of objects that are runs, with their short names.
-const KINDS: [(&str, &str); 3] = [("job", "rrj"), ("gauntlet", "rrg"), ("tournament", "rrt")];
+const KINDS: [(&str, &str); 5] = [
+    ("job", "rrj"),
+    ("gauntlet", "rrg"),
+    ("tournament", "rrt"),
+    ("training", "rrtr"),
+    ("optimization", "rro"),
+];
 /// The id of an object's run, the time of its submission, and its sentence.
 const RUN: &str = "--output=jsonpath={.status.runId} {.status.startTime} {.status.message}";
 const HELP: &str = "As a plugin of kubectl:
-  Name a run by its object: job/NAME, gauntlet/NAME or tournament/NAME. Task 13 is job/NAME/13.
+  Name a run by its object: job/NAME, gauntlet/NAME, training/NAME and so on. Task 13 is job/NAME/13.
+  Write a file in a folder of such a name as ./training/FILE.
   -n, --namespace, --context and --kubeconfig go to kubectl.
   --installed-in names the namespace of RingRift [default: ringrift].";
 

@@ -9,6 +9,7 @@ use ringrift_wire::optimization::{
     OptimizationAction, OptimizationList, OptimizationPhase, OptimizationStatus,
     OptimizationSummary, StartOptimization,
 };
+use ringrift_wire::run::RunSpec;
 use ringrift_wire::run::Verdict;
 
 use crate::args::{NewOptimization, Optimization};
@@ -50,7 +51,12 @@ pub(crate) async fn run(
 
 async fn start(client: &Client, new: NewOptimization, json: bool) -> Result<ExitCode, Failure> {
     let NewOptimization { file, id, wait, expect, folder } = new;
-    let mut start: StartOptimization = file::body(&file)?;
+    let mut start = file::body(&file, |optimization_id, queue, spec| match spec {
+        RunSpec::Optimization(spec) => {
+            Some(StartOptimization { optimization_id, queue, spec: *spec })
+        }
+        _ => None,
+    })?;
     start.optimization_id = id.map_or(start.optimization_id, String::from);
     start.spec.play.cwd = folder.over(start.spec.play.cwd)?;
     let started: OptimizationSummary = client.post("/optimizations", &start).await?;

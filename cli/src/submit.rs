@@ -13,7 +13,7 @@ use ringrift_wire::run::{
 use ringrift_wire::work::{Pending, PendingReason, Resources};
 
 use crate::args;
-use crate::file::RunFile;
+use crate::file::{self, RunFile};
 use crate::openings::Openings;
 use crate::output::{self, Failure};
 use crate::{drain, forget, wait};
@@ -49,6 +49,12 @@ pub(crate) async fn run(
                 RunSpec::Job(job) => {
                     refuse_openings(&args.openings)?;
                     &mut job.cwd
+                }
+                RunSpec::Training(_) | RunSpec::Optimization(_) => {
+                    return Err(file::unreadable(
+                        path,
+                        "it is a loop; use `ringrift training start` or `ringrift optimization start`",
+                    ));
                 }
             };
             *folder = args.folder.over(folder.take())?;

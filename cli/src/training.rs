@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use ringrift_client::Client;
 use ringrift_core::id::RunId;
+use ringrift_wire::run::RunSpec;
 use ringrift_wire::training::{
     NewChampion, StartTraining, TrainingAction, TrainingList, TrainingPhase, TrainingStatus,
     TrainingSummary,
@@ -81,7 +82,10 @@ async fn status(client: &Client, id: &RunId, last: usize) -> Result<TrainingStat
 
 async fn start(client: &Client, new: NewTraining, json: bool) -> Result<ExitCode, Failure> {
     let NewTraining { file, id, seed, generations, wait, folder } = new;
-    let mut start: StartTraining = file::body(&file)?;
+    let mut start = file::body(&file, |training_id, queue, spec| match spec {
+        RunSpec::Training(spec) => Some(StartTraining { training_id, queue, spec: *spec }),
+        _ => None,
+    })?;
     start.training_id = id.map_or(start.training_id, String::from);
     start.spec.seed = seed.unwrap_or(start.spec.seed);
     start.spec.generations = generations.unwrap_or(start.spec.generations);

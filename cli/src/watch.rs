@@ -133,7 +133,8 @@ const fn units(status: &RunStatus) -> &'static str {
     match status.kind {
         RunKind::Job => "of {len} tasks",
         RunKind::Gauntlet => "of at most {len} pairs",
-        RunKind::Tournament | RunKind::Unknown(_) => "of {len} pairs",
+        RunKind::Training => "of {len} generations",
+        RunKind::Tournament | RunKind::Optimization | RunKind::Unknown(_) => "of {len} pairs",
     }
 }
 

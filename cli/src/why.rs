@@ -53,7 +53,14 @@ async fn of_run(client: &Client, id: &str, json: bool) -> Result<ExitCode, Failu
         output::line(&format!("{id} does not wait: it has ended ({})", status.phase));
     } else if status.waits.is_empty() {
         output::line(&format!("{id}: {}", status.message));
-        if status.running > 0 && status.done + status.failed + status.running < status.total {
+        let is_loop = matches!(
+            status.kind,
+            ringrift_wire::run::RunKind::Training | ringrift_wire::run::RunKind::Optimization
+        );
+        if !is_loop
+            && status.running > 0
+            && status.done + status.failed + status.running < status.total
+        {
             output::line("the others wait for the run's own limit, --parallelism");
         }
     }

@@ -24,6 +24,7 @@ VIEWS = HERE / "src/ringrift/views.py"
 
 USED = (
     "LedgerPage",
+    "PriorityReply",
     "ResultPage",
     "Retried",
     "RetryTasks",
@@ -33,6 +34,7 @@ USED = (
     "Submit",
     "Submitted",
     "TaskPage",
+    "TriggerReply",
 )
 
 HEAD = '''"""Types of requests and replies. make_types.py writes this file; do not edit it."""

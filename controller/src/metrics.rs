@@ -91,7 +91,7 @@ impl Metrics {
             IntGauge::new(name, "1 on the active replica, 0 on the others.")
         })?;
         let active = registry.register("ringrift_controller_active_objects", |name| {
-            IntGauge::new(name, "Jobs, Gauntlets and Tournaments that have not ended.")
+            IntGauge::new(name, "Objects that are runs and have not ended.")
         })?;
         let away = registry.register("ringrift_controller_agents_away_seconds", |name| {
             Gauge::new(

@@ -1,4 +1,4 @@
-//! The reconciliation of a Job, Gauntlet or Tournament. One look has these stages:
+//! The reconciliation of an object that is a run. One look has these stages:
 //!
 //! | stage | calls | does |
 //! |---|---|---|
@@ -174,7 +174,11 @@ async fn attend<K: Kind>(Cached(object): &Cached<K>, runs: &Runs) -> Result<Acti
         }
         _ if !is_live(metadata) => {}
         (Err(invalid), _, _) => status::tell_malformed::<K>(runs, metadata, &invalid.error).await?,
-        (Ok(_), _, Some(_)) if server::is_held(metadata) => {
+        (Ok(readable), _, Some(false)) if K::IS_LOOP => {
+            release::pause::<K>(metadata, context).await?;
+            return expire(readable, false, context).await;
+        }
+        (Ok(_), _, Some(_)) if server::is_held(metadata) && !K::IS_LOOP => {
             release::let_go::<K>(metadata, runs).await?
         }
         (Ok(readable), _, Some(is_complete)) => {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use kube::api::Api;
 use ringrift_client::{Client as Agents, ClientError};
-use ringrift_crds::{Gauntlet, Job, Tournament};
+use ringrift_crds::{Gauntlet, Job, Optimization, Tournament, Training};
 use ringrift_telemetry::logging;
 use ringrift_trust::{Secrets, Trust};
 use tokio::signal::unix::{SignalKind, signal};
@@ -250,6 +250,8 @@ async fn lead(context: Arc<Context>) -> &'static str {
         () = look_after::<Gauntlet>(runs.clone()) => "the watch of Gauntlets",
         () = look_after::<Job>(runs.clone()) => "the watch of Jobs",
         () = look_after::<Tournament>(runs.clone()) => "the watch of Tournaments",
+        () = look_after::<Training>(runs.clone()) => "the watch of Trainings",
+        () = look_after::<Optimization>(runs.clone()) => "the watch of Optimizations",
     }
 }
 

@@ -12,13 +12,14 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 pub use self::format::{
-    FORMAT, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS,
-    FORMAT_WITH_TRAINING, in_first_format,
+    FORMAT, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS,
+    FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING, in_first_format,
 };
 pub use self::reply::{Refusal, Reply};
 use crate::access::AccessChange;
 use crate::data::DataChange;
 use crate::event::Incident;
+use crate::health::Absence;
 use crate::id::{CallerName, LockName, NodeId, Owner, QueueName, RunId, SessionId, Token, WorkId};
 use crate::mode::ModeChange;
 use crate::optimization::OptimizationChange;
@@ -27,6 +28,7 @@ use crate::queue::item::NewItem;
 use crate::queue::lock::RequestId;
 use crate::queue::resources::{Capacity, ReportedBy};
 use crate::queue::tenant::QueueSettings;
+use crate::ratings::RatingsChange;
 use crate::run::change::RunChange;
 use crate::run::{Advance, GameResult, RunSpec};
 use crate::time::{Moment, Span};
@@ -381,6 +383,25 @@ pub enum Command {
         #[serde(with = "crate::by_name")]
         change: OptimizationChange,
     },
+    /// Adds a second item for a pair, which other nodes get first. If the pair has a result already, the two are compared. Returns
+    /// [`Reply::Done`], also for a repeat.
+    CopyPair {
+        /// The gauntlet or tournament.
+        run: RunId,
+        /// The match-up.
+        matchup: u16,
+        /// The pair.
+        index: u32,
+    },
+    /// Adds results to a pool of ratings, or forgets it. Returns [`Reply::Done`], also for a repeat.
+    ChangeRatings {
+        /// The pool.
+        pool: RunId,
+        /// The change.
+        change: RatingsChange,
+    },
+    /// Says that the cluster is unhealthy for this cause, or with `None` that it is healthy. Returns [`Reply::Done`].
+    SetHealth(Option<Absence>),
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -442,7 +463,8 @@ impl Command {
             | Self::ChangeOptimization { change: OptimizationChange::Start { .. }, .. } => CommandClass::Brings,
             Self::AdvanceRun { advance, .. } if advance.enqueue.is_empty() => CommandClass::Upkeep,
             Self::StepJob { most: 0, .. } => CommandClass::Upkeep,
-            Self::AdvanceRun { .. } | Self::StepJob { .. } => CommandClass::Brings,
+            Self::AdvanceRun { .. } | Self::StepJob { .. } | Self::CopyPair { .. }
+            | Self::ChangeRatings { change: RatingsChange::Import { .. }, .. } => CommandClass::Brings,
             Self::InSession { command, .. } | Self::By { command, .. } => command.class(),
             Self::Claim(_)
             | Self::ClaimItem { .. }
@@ -478,6 +500,8 @@ impl Command {
             | Self::InitCluster { .. }
             | Self::ChangeMembers { .. }
             | Self::ChangeMode(_)
+            | Self::ChangeRatings { .. }
+            | Self::SetHealth(_)
             | Self::ChangeAccess(_)
             // A task ends only when its output is in the catalog.
             | Self::ChangeData(_)

@@ -5,13 +5,16 @@
 //! events are recorded: the ends of thousands of short items a second would push out the failure of one.
 //! The end of an item is recorded only if its submitter asked for it.
 
+mod table;
+
 use alloc::string::String;
-use core::fmt;
 
 use serde::{Deserialize, Serialize};
+pub use table::{EventKind, FieldType, KindFacts, Severity};
 
 use crate::access::AccessChange;
 use crate::data::BlobId;
+use crate::health::Absence;
 use crate::id::{NodeId, QueueName, RunId, WorkId};
 use crate::mode::{ModeChange, ModeState};
 use crate::queue::item::{Cause, Status};
@@ -20,7 +23,7 @@ use crate::run::change::RunChange;
 use crate::run::report::RunKind;
 use crate::run::{RunOutcome, Verdict};
 use crate::time::Moment;
-use crate::training::TrainingState;
+use crate::training::{Finding, TrainingState};
 
 /// An event as it is kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -178,6 +181,42 @@ pub enum Event {
         /// The verdict on its values.
         verdict: Verdict,
     },
+    /// A node offers capacity.
+    NodeCame {
+        /// The node.
+        node: NodeId,
+        /// Whether it was lost before.
+        is_back: bool,
+    },
+    /// The cluster is unhealthy for this cause, or with `None` healthy again.
+    HealthChanged(Option<Absence>),
+    /// A pair was played twice, with different games.
+    PairDiffers {
+        /// Its run.
+        run: RunId,
+        /// Its match-up.
+        matchup: u16,
+        /// Its index.
+        index: u32,
+        /// The node of the pair that counts, and that of its copy.
+        nodes: [NodeId; 2],
+    },
+    /// A pool of ratings has new games.
+    RatingsChanged {
+        /// The pool.
+        pool: RunId,
+        /// The tournament; `None` for an import.
+        run: Option<RunId>,
+        /// The number of new games.
+        games: u64,
+    },
+    /// The games of a tournament are in no pool of ratings.
+    RatingsFull {
+        /// The tournament.
+        run: RunId,
+        /// The bound that they would exceed.
+        problem: String,
+    },
 }
 
 /// A change on one node, outside of the replicated state.
@@ -202,10 +241,48 @@ pub enum Incident {
         /// The successor.
         to: NodeId,
     },
+    /// It leads, and one of its duties has begun to fail, or works again.
+    Duty {
+        /// The duty.
+        duty: Duty,
+        /// The first error; `None` if it works again.
+        error: Option<String>,
+    },
+    /// It leads, and cannot take the next step of a Training or an Optimization.
+    StepFailed {
+        /// The Training or Optimization.
+        of: RunId,
+        /// The error.
+        error: String,
+    },
+    /// It leads, and has blobs copied that have lost a holder.
+    SyncStarted {
+        /// Their number.
+        blobs: u32,
+    },
+    /// All of them have their copies again.
+    SyncCompleted {
+        /// Their number.
+        blobs: u32,
+    },
+    /// One of its GPUs has been nearly unused for a minute.
+    GpuIdle {
+        /// The id of the GPU.
+        gpu: String,
+    },
+}
+
+/// A duty of the leader that can fail while the cluster goes on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Duty {
+    /// It takes the steps of Trainings and Optimizations.
+    Planner,
+    /// It keeps two copies of each blob.
+    Copier,
 }
 
 /// The progress of a Training in one generation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TrainingNews {
     /// The Training was started, paused or resumed, or it is complete.
     State(TrainingState),
@@ -247,79 +324,8 @@ pub enum TrainingNews {
         /// Pairs lost twice, lost and drawn, level, won and drawn, won twice.
         pairs: [u32; 5],
     },
-}
-
-macro_rules! kinds {
-    ($($kind:ident = $word:literal,)+) => {
-        /// The kind of an event. Consumers can filter by it.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum EventKind {
-            $(#[doc = concat!("`", $word, "`.")] $kind,)+
-        }
-
-        impl EventKind {
-            /// All kinds.
-            pub const ALL: [Self; [$($word),+].len()] = [$(Self::$kind),+];
-
-            /// The kind in lower-case words.
-            #[must_use]
-            pub const fn as_str(self) -> &'static str {
-                match self {
-                    $(Self::$kind => $word,)+
-                }
-            }
-        }
-    };
-}
-
-kinds! {
-    ItemDied = "item_died",
-    ItemEnded = "item_ended",
-    RunSubmitted = "run_submitted",
-    RunEnded = "run_ended",
-    NodeGone = "node_gone",
-    QueueSet = "queue_set",
-    QueueRemoved = "queue_removed",
-    ArrayCancelled = "array_cancelled",
-    MembersChanged = "members_changed",
-    ClusterNamed = "cluster_named",
-    TermBegan = "term_began",
-    RunRetried = "run_retried",
-    NodeDrained = "node_drained",
-    NodeResumed = "node_resumed",
-    RunChanged = "run_changed",
-    SwimRecovered = "swim_recovered",
-    CheckoutUpdateBegan = "checkout_update_began",
-    ModeChanged = "mode_changed",
-    ElectionReset = "election_reset",
-    LeaderForced = "leader_forced",
-    AccessChanged = "access_changed",
-    TrainingChanged = "training_changed",
-    SelfplayComplete = "selfplay_complete",
-    ShardsReplayed = "shards_replayed",
-    TrainingStarted = "training_started",
-    TrainingCompleted = "training_completed",
-    EvaluationCompleted = "evaluation_completed",
-    PromotionFailed = "promotion_failed",
-    ModelPromoted = "model_promoted",
-    ModelRolledBack = "model_rolled_back",
-    EloUpdated = "elo_updated",
-    OptimizationStarted = "optimization_started",
-    OptimizationEnded = "optimization_ended",
-}
-
-impl EventKind {
-    /// The kind that these words name, in upper or lower case.
-    #[must_use]
-    pub fn named(words: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.as_str().eq_ignore_ascii_case(words))
-    }
-}
-
-impl fmt::Display for EventKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
+    /// The planner has found something to react to.
+    Found(Finding),
 }
 
 impl Event {
@@ -346,6 +352,13 @@ impl Event {
             Self::AccessChanged(_) => EventKind::AccessChanged,
             Self::OptimizationStarted { .. } => EventKind::OptimizationStarted,
             Self::OptimizationEnded { .. } => EventKind::OptimizationEnded,
+            Self::NodeCame { is_back: false, .. } => EventKind::NodeJoined,
+            Self::NodeCame { is_back: true, .. } => EventKind::NodeBack,
+            Self::HealthChanged(None) => EventKind::ClusterHealthy,
+            Self::HealthChanged(Some(_)) => EventKind::ClusterUnhealthy,
+            Self::PairDiffers { .. } => EventKind::PairDiffers,
+            Self::RatingsChanged { .. } => EventKind::RatingsChanged,
+            Self::RatingsFull { .. } => EventKind::RatingsFull,
             Self::OfTraining { news, training: _, generation: _ } => match news {
                 TrainingNews::State(_) => EventKind::TrainingChanged,
                 TrainingNews::Played { .. } => EventKind::SelfplayComplete,
@@ -357,13 +370,61 @@ impl Event {
                 TrainingNews::Promoted(_) => EventKind::ModelPromoted,
                 TrainingNews::RolledBack(_) => EventKind::ModelRolledBack,
                 TrainingNews::Rated { .. } => EventKind::EloUpdated,
+                TrainingNews::Found(Finding::Pace { .. }) => EventKind::EloVelocityChanged,
+                TrainingNews::Found(Finding::Plateau { .. }) => EventKind::PlateauDetected,
+                TrainingNews::Found(Finding::Boost { .. }) => EventKind::ExplorationBoost,
+                TrainingNews::Found(Finding::Drift(_) | Finding::WrongNode { .. }) => {
+                    EventKind::QualityDegraded
+                }
             },
             Self::OnNode { incident, node: _ } => match incident {
                 Incident::ElectionReset => EventKind::ElectionReset,
                 Incident::LeaderForced { .. } => EventKind::LeaderForced,
                 Incident::SwimRecovered { .. } => EventKind::SwimRecovered,
                 Incident::CheckoutUpdateBegan { .. } => EventKind::CheckoutUpdateBegan,
+                Incident::Duty { .. } => EventKind::DutyChanged,
+                Incident::StepFailed { .. } => EventKind::StepFailed,
+                Incident::SyncStarted { .. } => EventKind::DataSyncStarted,
+                Incident::SyncCompleted { .. } => EventKind::DataSyncCompleted,
+                Incident::GpuIdle { .. } => EventKind::GpuIdle,
             },
+        }
+    }
+
+    /// The severity of its kind, or a higher one if it tells of a failure.
+    #[must_use]
+    pub const fn severity(&self) -> Severity {
+        match self {
+            Self::RunEnded { outcome: RunOutcome::Failed { .. }, .. }
+            | Self::OnNode { incident: Incident::Duty { error: Some(_), .. }, .. } => {
+                Severity::Error
+            }
+            _ => self.kind().facts().severity,
+        }
+    }
+
+    /// The name that the original orchestrator has for it: one of [`KindFacts::originals`].
+    #[must_use]
+    pub fn original_name(&self) -> Option<&'static str> {
+        match self {
+            Self::RunEnded {
+                outcome: RunOutcome::Failed { .. } | RunOutcome::Cancelled, ..
+            } => Some("TASK_FAILED"),
+            // A Training reports the verdict of its gate, so it is not reported twice.
+            Self::RunEnded { outcome: RunOutcome::Verdict(_), run }
+                if !crate::training::Stage::Gate.is_of(run.as_str()) =>
+            {
+                Some("EVALUATION_COMPLETED")
+            }
+            Self::ItemEnded { status: Status::Completed, work_type, .. } => {
+                Some(match work_type.as_str() {
+                    "selfplay" => "SELFPLAY_COMPLETE",
+                    "training" => "TRAINING_COMPLETED",
+                    _ => "TASK_COMPLETED",
+                })
+            }
+            Self::ItemEnded { .. } => None,
+            _ => self.kind().facts().originals.first().copied(),
         }
     }
 }

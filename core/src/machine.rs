@@ -17,6 +17,7 @@ mod optimizations;
 mod owners;
 mod places;
 mod query;
+mod ratings;
 mod runs;
 mod state;
 mod trainings;
@@ -138,6 +139,11 @@ impl Machine {
         Frozen { facts: self.facts.clone() }
     }
 
+    fn close_session(&mut self, session: crate::id::SessionId) -> Reply {
+        self.drop_session(session);
+        Reply::Done
+    }
+
     fn carry_out(
         &mut self,
         command: &Command,
@@ -170,10 +176,7 @@ impl Machine {
             Command::ExpireNode { node } => Ok(Reply::Ticked { expired: self.expire_node(node) }),
             Command::RecordIncident { node, incident } => Ok(self.record_incident(node, incident)),
             Command::OpenSession => self.open_session(),
-            Command::CloseSession { session } => {
-                self.drop_session(*session);
-                Ok(Reply::Done)
-            }
+            Command::CloseSession { session } => Ok(self.close_session(*session)),
             Command::InSession { session, seq, acknowledged, command } => {
                 self.in_session(*session, *seq, *acknowledged, command, expired, grants)
             }
@@ -211,6 +214,9 @@ impl Machine {
             Command::ChangeData(change) => self.change_data(change),
             Command::ChangeTraining { training, change } => self.change_training(training, change),
             Command::ChangeOptimization { id, change } => self.change_optimization(id, change),
+            Command::CopyPair { run, matchup, index } => self.copy_pair(run, *matchup, *index),
+            Command::ChangeRatings { pool, change } => self.change_ratings(pool, change),
+            Command::SetHealth(absence) => Ok(self.set_health(*absence)),
             Command::By { caller, command } => self.carry_out_for(caller, command, expired, grants),
             Command::RaiseFormat { format } => Ok(self.raise_format(*format)),
         }

@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 pub use spec::{Method, OptimizationSpec, Parameter};
 
-use crate::id::{QueueName, RunId};
+use crate::id::{Owner, QueueName, RunId};
 use crate::run::RunSpec;
 use crate::run::report::Judgement;
 use crate::time::Moment;
@@ -68,6 +68,9 @@ pub struct Optimization {
     pub submitted: Option<Moment>,
     /// The test of the last values against those of the start. With it the Optimization is complete.
     pub confirmation: Option<Judgement>,
+    /// The program that has started it, and will disown it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
 }
 
 /// All that a search has learnt.
@@ -94,6 +97,9 @@ pub enum OptimizationChange {
         queue: QueueName,
         /// The spec.
         spec: Box<OptimizationSpec>,
+        /// The program that will disown it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        owner: Option<Owner>,
     },
     /// A step of its planner.
     Step {
@@ -140,6 +146,7 @@ impl Optimization {
             search: SearchState { values, distribution: Vec::new(), sums: Vec::new(), forfeits: 0 },
             submitted: None,
             confirmation: None,
+            owner: None,
         }
     }
 

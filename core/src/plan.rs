@@ -29,6 +29,8 @@ pub mod training;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub(crate) use pairs::pair_item;
+
 use crate::command::{Command, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS};
 use crate::limits;
 use crate::run::trial::Trial;

@@ -2,6 +2,7 @@
 //! ledger of accepted results, an outcome.
 
 pub mod change;
+pub mod copies;
 mod data;
 pub mod ledger;
 pub mod matchup;

@@ -5,7 +5,9 @@
 //! champion from that log entry on. [`crate::plan::training`] decides these steps.
 
 mod children;
+mod reactions;
 mod spec;
+mod trainers;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -14,12 +16,18 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 pub use children::Stage;
+pub use reactions::{
+    Finding, Findings, Pace, PaceRule, PlateauRule, Reactions, Remedy, Review, RollbackRule, Signal,
+};
+pub(crate) use reactions::{UNCHANGED, decimal};
 use ringrift_stats::rating::{Meeting, Pool, Results};
 use serde::{Deserialize, Serialize};
 pub use spec::{GateSpec, Initial, MODEL, Order, TrainingSpec, Trigger, WindowSpec};
+pub(crate) use trainers::preferences;
+pub use trainers::training_priority;
 
 use crate::data::BlobId;
-use crate::id::{CallerName, QueueName, RunId};
+use crate::id::{CallerName, Owner, QueueName, RunId};
 use crate::limits;
 use crate::run::{RunSpec, Verdict};
 use crate::time::{Moment, Span};
@@ -50,6 +58,12 @@ pub struct Training {
     pub reigns: Vec<Reign>,
     /// The runs that it has submitted and still keeps, each with its generation and the time of its submission.
     pub children: BTreeMap<RunId, (u32, Moment)>,
+    /// The program that has started it, and will disown it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
+    /// The cause for which it has paused itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused_for: Option<Finding>,
 }
 
 /// Whether a Training goes on.
@@ -85,6 +99,12 @@ pub struct Generation {
     pub gate: Option<GateResult>,
     /// The pairs of its model against older champions. Their number was fixed, so they do not exaggerate as a gate does.
     pub meetings: BTreeMap<u32, [u32; 5]>,
+    /// The state of the reactions after its verdict.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub review: Option<Review>,
+    /// The findings about its games and its verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
 }
 
 /// The games of a generation.
@@ -99,6 +119,12 @@ pub struct Played {
     pub cost: Span,
     /// The output of each task. Empty once the generation has left the window.
     pub shards: Arc<[BlobId]>,
+    /// The games that the first player won, if the Training looks at quality and all tasks reported them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_wins: Option<u64>,
+    /// The games that repeat another one, in the same way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeats: Option<u64>,
 }
 
 /// The inputs of a training.
@@ -161,7 +187,7 @@ pub struct Reign {
     pub by_hand: Option<ByHand>,
 }
 
-/// A person names the champion.
+/// A person names the champion, or the planner rolls back.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ByHand {
@@ -169,7 +195,7 @@ pub struct ByHand {
     pub is_rollback: bool,
     /// The reason.
     pub reason: String,
-    /// The person.
+    /// The person; `None` for the planner, and in a cluster without a secret.
     pub by: Option<CallerName>,
 }
 
@@ -183,6 +209,9 @@ pub enum TrainingChange {
         queue: QueueName,
         /// The spec.
         spec: Box<TrainingSpec>,
+        /// The program that will disown it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        owner: Option<Owner>,
     },
     /// A step of its planner.
     Step {
@@ -242,6 +271,21 @@ pub enum TrainingStep {
     Rated(u32, [u32; 5]),
     /// The last generation is settled.
     End,
+    /// All shards are there, and some were played again.
+    Checked {
+        /// The games.
+        played: Played,
+        /// Shards that had the same digest again.
+        same: u32,
+        /// Those with another one.
+        other: u32,
+        /// The faulty node, if there is one.
+        findings: Findings,
+    },
+    /// The reactions to a verdict.
+    Reviewed(Review, Findings),
+    /// This older model is the champion again, for this reason.
+    RollBack(u32, String),
 }
 
 /// The ratings of a Training's champions.
@@ -303,21 +347,46 @@ impl Training {
     /// Fits the meetings of the champions. `None` before the first one, and beyond 2,000 champions.
     #[must_use]
     pub fn ratings(&self) -> Option<ChampionRatings> {
-        let champions =
-            Vec::from_iter(self.reigns.iter().map(|reign| reign.model).collect::<BTreeSet<_>>());
+        self.fit(0, u32::MAX)
+    }
+
+    /// The newest review with its generation.
+    #[must_use]
+    pub fn last_review(&self) -> (u32, Review) {
+        self.numbered()
+            .rev()
+            .find_map(|(number, it)| Some((number, it.review?)))
+            .unwrap_or_default()
+    }
+
+    /// The factors with which a generation is played.
+    pub(crate) fn review_for(&self, generation: u32) -> Review {
+        let mut reviews = self.generations.iter().rev().filter_map(|it| it.review);
+        reviews.find(|review| review.plays_from <= generation).unwrap_or_default()
+    }
+
+    /// Fits the meetings of the champions from `first` to `last`, with `first` at 0.
+    pub(crate) fn fit(&self, first: u32, last: u32) -> Option<ChampionRatings> {
+        let all = self.numbered().filter(|(newer, _)| (first..=last).contains(newer)).flat_map(
+            |(newer, it)| it.meetings.iter().map(move |(older, pairs)| (newer, *older, *pairs)),
+        );
+        let all = Vec::from_iter(all);
+        let champions = Vec::from_iter(
+            all.iter().flat_map(|(newer, older, _)| [*newer, *older]).collect::<BTreeSet<_>>(),
+        );
         let place = |model: &u32| champions.binary_search(model).ok();
-        let all = self.numbered().flat_map(|(newer, it)| {
-            it.meetings.iter().map(move |(older, pairs)| (newer, *older, *pairs))
-        });
-        let meetings = all.filter_map(|(newer, older, pairs)| {
+        let meetings = all.into_iter().filter_map(|(newer, older, pairs)| {
             Some(Meeting {
                 players: [place(&newer)?, place(&older)?],
                 results: Results::Pairs(pairs.into()),
             })
         });
-        let pools = Pool::split(meetings.collect()).ok()?;
-        let fit =
-            pools.iter().find(|pool| pool.members().contains(&0))?.fit(&[(0, 0.0)], false).ok()?;
+        let (pools, anchor) = (Pool::split(meetings.collect()).ok()?, place(&first)?);
+        let fit = pools
+            .iter()
+            .find(|pool| pool.members().contains(&anchor))?
+            .fit(&[(anchor, 0.0)], false)
+            .ok()?;
         let ratings = fit
             .ratings
             .iter()

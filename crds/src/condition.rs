@@ -124,6 +124,10 @@ words! {
         InLine,
         /// The first waiting item is next, but no suitable node has asked for work.
         NoClaimer,
+        /// Many nodes or a voter are gone, so work with a priority below 50 waits.
+        ClusterUnhealthy,
+        /// A step of a Training or an Optimization has failed, or it has paused itself.
+        NeedsAttention,
         /// Workers hold items.
         ItemsRunning,
         /// The run is about to be submitted. The status names the agents before they get the run.
@@ -156,6 +160,8 @@ words! {
         CandidateInconclusive,
         /// A Tournament's last pair was played.
         PairsPlayed,
+        /// A Training's last generation is settled.
+        GenerationsSettled,
         /// A task failed for good, after all its attempts.
         TasksFailed,
         /// Too many pairs gave no score, or a baseline broke down in too many games.
@@ -228,6 +234,7 @@ impl Reason {
             Self::NoNodeLargeEnough
                 | Self::NoCapableNode
                 | Self::NoFolder
+                | Self::NeedsAttention
                 | Self::AgentsUnauthorized
                 | Self::RunLost
                 | Self::QueueUnknown

@@ -1,4 +1,4 @@
-//! The fields that Job, Gauntlet and Tournament have in common: where and when a run goes on, and for how long its object stays.
+//! The fields that all kinds of runs have in common: where and when a run goes on, and for how long its object stays.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -37,7 +37,7 @@ pub struct Control {
     #[serde(default = "default")]
     #[schemars(length(min = 1, max = 63), regex(pattern = NAME))]
     pub queue_name: String,
-    /// Priority; larger numbers run first. It may change.
+    /// Priority; larger numbers run first. It may change, except in a Training or an Optimization.
     #[serde(default = "priority")]
     #[schemars(range(min = 0, max = 100))]
     pub priority: i32,
@@ -94,6 +94,8 @@ pub enum PredecessorKind {
     Job,
     Gauntlet,
     Tournament,
+    Training,
+    Optimization,
 }
 
 pub(crate) fn default() -> String {

@@ -1,6 +1,6 @@
 //! RingRift's custom resources: group `ringrift.dev`, version `v1alpha1`, category `ringrift`.
 //!
-//! The work of a Job, Gauntlet or Tournament cannot change, so that games or tasks of two specs are never mixed. The
+//! The work of an object cannot change, so that games or tasks of two specs are never mixed. The
 //! status is a digest of limited size; the full record (every pair, every log) stays with the agents.
 //!
 //! The API server itself enforces every rule here: bounds by the schema, relations between fields by CEL.
@@ -17,11 +17,13 @@ pub mod control;
 pub mod engine;
 pub mod gauntlet;
 pub mod job;
+pub mod optimization;
 pub mod pool;
 pub mod queue;
 pub mod resources;
 pub mod status;
 pub mod tournament;
+pub mod training;
 
 pub use engine::Engine;
 pub use gauntlet::{Gauntlet, GauntletSpec};
@@ -30,11 +32,13 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, ValidationRule,
 };
 use kube::CustomResourceExt as _;
+pub use optimization::Optimization;
 pub use pool::RunnerPool;
 pub use queue::WorkQueue;
 use serde_json::Value;
 pub use status::Status;
 pub use tournament::{Tournament, TournamentSpec};
+pub use training::Training;
 
 /// The API group of all kinds.
 pub const GROUP: &str = "ringrift.dev";
@@ -49,9 +53,13 @@ const KEEP: (&str, &str) = ("helm.sh/resource-policy", "keep");
 pub fn all() -> Vec<CustomResourceDefinition> {
     let [gauntlet, job, tournament] = [Gauntlet::crd(), Job::crd(), Tournament::crd()]
         .map(|kind| freeze(kind, |field| !control::CHANGING.contains(&field)));
+    let [optimization, training] = [Optimization::crd(), Training::crd()].map(|kind| {
+        freeze(kind, |field| field == "priority" || !control::CHANGING.contains(&field))
+    });
     let [pool, queue] = [RunnerPool::crd(), WorkQueue::crd()]
         .map(|kind| freeze(kind, |field| field == "clusterName"));
-    let mut definitions = vec![Engine::crd(), gauntlet, job, pool, tournament, queue];
+    let mut definitions =
+        vec![Engine::crd(), gauntlet, job, optimization, pool, tournament, training, queue];
     for definition in &mut definitions {
         let annotations = definition.metadata.annotations.get_or_insert_default();
         annotations.insert(KEEP.0.to_owned(), KEEP.1.to_owned());

@@ -1,4 +1,4 @@
-//! Resources that each item of a Job, Gauntlet or Tournament reserves, as the quantities of Kubernetes.
+//! Resources that each item of a run reserves, as the quantities of Kubernetes.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};

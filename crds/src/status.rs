@@ -1,6 +1,8 @@
 //! The status of every kind: a digest of the run with limited size. Fractional figures are text, since
 //! Kubernetes objects should not hold floats.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -80,7 +82,7 @@ pub struct Status {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub progress: Option<String>,
-    /// Finished items: accepted pairs, or tasks that succeeded.
+    /// Finished items: accepted pairs, tasks that succeeded, or settled generations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub succeeded: Option<i64>,
     /// Largest number of items that the run can need.
@@ -92,10 +94,14 @@ pub struct Status {
     /// Items that failed for good.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<i64>,
-    /// A Gauntlet's verdict: `Promote`, `Reject` or `Inconclusive`.
+    /// The verdict of a Gauntlet or an Optimization: `Promote`, `Reject` or `Inconclusive`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub verdict: Option<String>,
+    /// The `champion` of a Training with its `digest`, or the best values of an Optimization so far.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = 64))]
+    pub results: BTreeMap<String, String>,
     /// Elo difference of the first match-ups with its 95 % interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]

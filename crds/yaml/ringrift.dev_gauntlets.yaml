@@ -90,6 +90,8 @@ spec:
                       - Job
                       - Gauntlet
                       - Tournament
+                      - Training
+                      - Optimization
                       type: string
                     name:
                       description: Its name.
@@ -453,7 +455,9 @@ spec:
                   rule: "!has(self.runner) || !has(self.openings) || size(self.openings) == 0"
               priority:
                 default: 50
-                description: Priority; larger numbers run first. It may change.
+                description: >-
+                  Priority; larger numbers run first. It may change, except in a Training or an
+                  Optimization.
                 format: int32
                 maximum: 100
                 minimum: 0
@@ -935,6 +939,14 @@ spec:
                 maxLength: 128
                 nullable: true
                 type: string
+              results:
+                additionalProperties:
+                  type: string
+                description: >-
+                  The `champion` of a Training with its `digest`, or the best values of an
+                  Optimization so far.
+                maxProperties: 64
+                type: object
               runId:
                 description: Id of the run in the agents' cluster.
                 maxLength: 128
@@ -991,12 +1003,12 @@ spec:
                 nullable: true
                 type: string
               succeeded:
-                description: "Finished items: accepted pairs, or tasks that succeeded."
+                description: "Finished items: accepted pairs, tasks that succeeded, or settled generations."
                 format: int64
                 nullable: true
                 type: integer
               verdict:
-                description: "A Gauntlet's verdict: `Promote`, `Reject` or `Inconclusive`."
+                description: "The verdict of a Gauntlet or an Optimization: `Promote`, `Reject` or `Inconclusive`."
                 maxLength: 32
                 nullable: true
                 type: string

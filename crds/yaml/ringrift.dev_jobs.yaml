@@ -82,6 +82,8 @@ spec:
                       - Job
                       - Gauntlet
                       - Tournament
+                      - Training
+                      - Optimization
                       type: string
                     name:
                       description: Its name.
@@ -165,7 +167,9 @@ spec:
                 type: object
               priority:
                 default: 50
-                description: Priority; larger numbers run first. It may change.
+                description: >-
+                  Priority; larger numbers run first. It may change, except in a Training or an
+                  Optimization.
                 format: int32
                 maximum: 100
                 minimum: 0
@@ -704,6 +708,14 @@ spec:
                 maxLength: 128
                 nullable: true
                 type: string
+              results:
+                additionalProperties:
+                  type: string
+                description: >-
+                  The `champion` of a Training with its `digest`, or the best values of an
+                  Optimization so far.
+                maxProperties: 64
+                type: object
               runId:
                 description: Id of the run in the agents' cluster.
                 maxLength: 128
@@ -760,12 +772,12 @@ spec:
                 nullable: true
                 type: string
               succeeded:
-                description: "Finished items: accepted pairs, or tasks that succeeded."
+                description: "Finished items: accepted pairs, tasks that succeeded, or settled generations."
                 format: int64
                 nullable: true
                 type: integer
               verdict:
-                description: "A Gauntlet's verdict: `Promote`, `Reject` or `Inconclusive`."
+                description: "The verdict of a Gauntlet or an Optimization: `Promote`, `Reject` or `Inconclusive`."
                 maxLength: 32
                 nullable: true
                 type: string

@@ -143,6 +143,8 @@ mod tests {
             message: String::new(),
             waits: Vec::new(),
             queue_full: false,
+            compared: None,
+            results: [].into(),
             verdict: Some(Verdict::Promote),
             reason: None,
             matchups: vec![matchup],

@@ -13,6 +13,8 @@ mod control;
 mod leadership;
 #[path = "api/lifecycle.rs"]
 mod lifecycle;
+#[path = "api/loops.rs"]
+mod loops;
 #[path = "api/many.rs"]
 mod many;
 #[path = "api/old_agents.rs"]
@@ -53,6 +55,7 @@ async fn scenarios(world: &mut World) -> Checked<()> {
     control::a_failure_passes_to_the_job_after_it_and_a_deadline_ends_a_job(world).await?;
     control::a_work_queue_admits_only_its_namespaces(world).await?;
     control::the_work_queue_default_guards_every_installation(world).await?;
+    loops::loops_keep_their_results_until_they_are_deleted(world).await?;
     many::large_jobs_leave_the_controller_small(world).await?;
     lifecycle::a_spec_that_the_agents_refuse_fails(world).await?;
     lifecycle::a_deleted_object_cancels_its_run(world).await?;

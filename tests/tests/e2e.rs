@@ -1,6 +1,6 @@
 //! The whole path on a real three-node Kubernetes. Needs root: the cluster's nodes are network namespaces.
 //!
-//! `make test` runs the first test, `make e2e` those of pools, `make e2e-long` those of day two, and `make e2e-platform`
+//! `make test` runs the first test, `make e2e` those of pools, `make e2e-long` those of day two, `make e2e-training` a Training, and `make e2e-platform`
 //! those with the tools of a platform team.
 #![expect(clippy::disallowed_methods, reason = "a test of a running product waits by the clock")]
 #![expect(clippy::print_stdout, reason = "the test shows what a person would see")]
@@ -23,6 +23,8 @@ mod policies;
 mod speed;
 #[path = "e2e/tenants.rs"]
 mod tenants;
+#[path = "e2e/training.rs"]
+mod training;
 
 use std::time::Duration;
 
@@ -72,6 +74,15 @@ mod beyond_ci {
             gpus::a_preemption_costs_no_attempt(lab)?;
             gpus::a_task_gets_the_card_of_a_claim(lab)?;
             speed::a_thousand_jobs_name_the_trouble_of_their_pool(lab)
+        })
+        .unwrap();
+    }
+
+    #[test]
+    fn training_has_the_same_champion_through_an_outage_and_a_drain() {
+        Lab::run(Some("hexzero"), |lab| {
+            first_day::install(lab)?;
+            training::an_outage_and_a_drain_change_no_model(lab)
         })
         .unwrap();
     }

@@ -43,7 +43,9 @@ pub fn run(run: &RunStatus, parts: &JobParts, made: Made) -> Result<String, Page
     match run.kind {
         RunKind::Gauntlet => gauntlet::page(run, made),
         RunKind::Tournament => tournament::page(run, made),
-        RunKind::Job | RunKind::Unknown(_) => job::page(run, parts, made),
+        RunKind::Job | RunKind::Training | RunKind::Optimization | RunKind::Unknown(_) => {
+            job::page(run, parts, made)
+        }
     }
 }
 

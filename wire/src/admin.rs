@@ -49,4 +49,9 @@ pub enum NodeIncident {
         /// The commit afterwards.
         new_commit: String,
     },
+    /// A GPU has been below 10 % for a minute.
+    GpuIdle {
+        /// Its id.
+        gpu: String,
+    },
 }

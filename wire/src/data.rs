@@ -109,3 +109,10 @@ pub struct Compared {
     /// Blobs whose records and the disk disagree about this node.
     pub to_report: Vec<String>,
 }
+
+/// Reply of `POST /nodes/{node_id}/outputs`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Stored {
+    /// The digest of the body.
+    pub digest: String,
+}

@@ -18,7 +18,7 @@ pub struct EventsQuery {
     /// Seconds to wait if there is no event yet, at most 60.
     #[serde(default)]
     pub wait_seconds: f64,
-    /// Only these kinds, separated by commas; all kinds if absent.
+    /// Only these kinds or names of the original, separated by commas; all kinds if absent.
     #[serde(default)]
     pub kinds: Option<String>,
 }
@@ -56,6 +56,15 @@ pub struct Event {
     pub time: f64,
     /// The kind of event, such as `item_died`; docs/events.md lists all kinds.
     pub kind: String,
+    /// The name that the original orchestrator has for this event, such as `TASK_FAILED`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub original: Option<String>,
+    /// `info`, `warning`, `error` or `critical`.
+    #[serde(default)]
+    pub severity: String,
+    /// The event in one sentence.
+    #[serde(default)]
+    pub message: String,
     /// Version of this kind's `data`. New fields do not raise it; removed or changed fields do.
     pub version: u32,
     /// The name of the token or node whose request caused it, or `secret` for a person with the cluster's secret. Absent if

@@ -9,6 +9,7 @@ pub mod admin;
 pub mod any_game;
 pub mod backup;
 pub mod data;
+pub mod elo;
 pub mod event;
 pub mod job;
 pub mod lock;

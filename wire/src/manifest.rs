@@ -3,6 +3,7 @@
 //! The spec `{template: {command: [train]}, maxAttempts: 2}` of a Job is `{"argv": ["train"], "max_attempts": 2}` for the
 //! agents. The tables here name each field on both sides.
 
+mod loops;
 pub mod number;
 
 use serde::Deserialize;
@@ -11,7 +12,7 @@ use serde_json::{Map, Value, json};
 use crate::run::{RunSpec, default_queue};
 
 /// The fields that only the controller carries out. It removes them before it calls [`run`].
-pub const OF_CONTROLLER: [&str; 10] = [
+pub const OF_CONTROLLER: [&str; 11] = [
     "activeDeadlineSeconds",
     "after",
     "engineName",
@@ -20,6 +21,7 @@ pub const OF_CONTROLLER: [&str; 10] = [
     "runnerPoolName",
     "suspend",
     "template.image",
+    "train.runnerPoolName",
     "ttlSecondsAfterFailed",
     "ttlSecondsAfterSucceeded",
 ];
@@ -123,10 +125,14 @@ pub fn run(kind: &str, mut spec: Value) -> Result<(String, RunSpec), ManifestErr
         "Job" => [JOB, RESOURCES].concat(),
         "Gauntlet" => [GAUNTLET, PLAY, RESOURCES].concat(),
         "Tournament" => [TOURNAMENT, PLAY, RESOURCES].concat(),
+        "Training" => loops::TRAINING.into(),
+        "Optimization" => [loops::OPTIMIZATION, &PLAY[1..], RESOURCES].concat(),
         other => {
             return Err(ManifestError::new(
                 "kind",
-                format!("is {other:?}, not one of Job, Gauntlet, Tournament"),
+                format!(
+                    "is {other:?}, not one of Job, Gauntlet, Tournament, Training, Optimization"
+                ),
             ));
         }
     };
@@ -140,7 +146,10 @@ pub fn run(kind: &str, mut spec: Value) -> Result<(String, RunSpec), ManifestErr
     if spec["suspend"] == false {
         take(&mut spec, "suspend");
     }
-    let spec = convert(spec, &fields).map_err(|error| error.inside("spec"))?;
+    let mut spec = convert(spec, &fields).map_err(|error| error.inside("spec"))?;
+    if kind == "Training" {
+        loops::share_resources(&mut spec);
+    }
     let read = serde_path_to_error::deserialize(json!({ kind.to_ascii_lowercase(): spec }));
     let spec = read.map_err(|error| {
         let path = error.path().to_string();

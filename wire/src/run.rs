@@ -1,7 +1,8 @@
 //! Runs: what the controller, the CLI and `POST /gauntlet/execute` submit ([`RunSpec`]), and what they see.
 
-mod spec;
+pub(crate) mod spec;
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use ringrift_core::run::{self, report};
@@ -63,6 +64,16 @@ pub struct Disowned {
     pub run_id: String,
 }
 
+/// Query of `GET /owned_runs`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct OwnedQuery {
+    /// Lists Trainings and Optimizations too. An older controller does not know their objects, and would disown them.
+    #[serde(default)]
+    pub loops: bool,
+}
+
 /// Reply of `GET /owned_runs`: the runs whose owner has not disowned them, active and ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OwnedRuns {
@@ -95,7 +106,7 @@ pub struct RunStatus {
     /// Resources that each item of the run reserves on its node.
     #[serde(default)]
     pub resources: Resources,
-    /// `job`, `gauntlet` or `tournament`.
+    /// Its kind.
     pub kind: RunKind,
     /// The command of a Job as a shell would read it, or those of the contestants with their names; at most 1,000
     /// characters.
@@ -160,6 +171,35 @@ pub struct RunStatus {
     /// The first failures, at most 16.
     #[serde(default)]
     pub failures: Vec<FailureStatus>,
+    /// The pairs that were played again to be compared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compared: Option<ComparedPairs>,
+    /// The champion of a Training with its digest, or the values of an Optimization.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub results: BTreeMap<String, String>,
+}
+
+/// The pairs that were played again to be compared.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ComparedPairs {
+    /// Those with the same games.
+    pub same: u32,
+    /// Those with other games. After the first one, no further pair is played twice.
+    pub other: u32,
+}
+
+impl fmt::Display for ComparedPairs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self { same, other: 0 } => write!(f, "{same} of {same} pairs had the same games again"),
+            Self { same, other } => write!(
+                f,
+                "{other} of {} pairs had OTHER games: play is not repeatable, or a node is faulty; `ringrift events --kind \
+                 pair_differs` names the nodes",
+                same + other
+            ),
+        }
+    }
 }
 
 impl RunStatus {
@@ -179,6 +219,10 @@ words! {
         Gauntlet = "gauntlet",
         /// Every player against every other.
         Tournament = "tournament",
+        /// The loop of play, training and judging.
+        Training = "training",
+        /// The search for the strongest values of parameters.
+        Optimization = "optimization",
     }
 }
 
@@ -256,6 +300,8 @@ words! {
         PairUnplayable = "PairUnplayable",
         /// A run that it waited for failed or was cancelled.
         DependencyFailed = "DependencyFailed",
+        /// A Training or an Optimization is still active, and a step of it has failed, or it has paused itself.
+        NeedsAttention = "NeedsAttention",
     }
 }
 

@@ -1,14 +1,14 @@
 //! Trainings: their state, and the orders of people. `docs/training.md` explains them.
 
-mod spec;
+pub mod views;
 
 use serde::{Deserialize, Serialize};
-pub use spec::{
-    Gate, GenerationSize, InitialModel, Learning, Program, RatingSpec, TrainingOrder, TrainingSpec,
-    When, Window,
-};
 use utoipa::{IntoParams, ToSchema};
 
+pub use crate::run::spec::training::{
+    Gate, GenerationSize, InitialModel, Learning, PaceSpec, PlateauSpec, Program, RatingSpec,
+    React, RollbackSpec, TrainingOrder, TrainingSpec, When, Window,
+};
 use crate::run::{RunStatus, Verdict, default_queue};
 use crate::word::words;
 
@@ -30,7 +30,7 @@ words! {
     pub enum TrainingPhase {
         /// It does.
         Running = "running",
-        /// A person has paused it.
+        /// A person has paused it, or it has paused itself.
         Paused = "paused",
         /// Its last generation has a verdict.
         Complete = "complete",
@@ -72,7 +72,7 @@ words! {
         Verdict = "verdict",
         /// A person promoted it.
         Promotion = "promotion",
-        /// A person rolled back to it.
+        /// A person or `react.rollback` rolled back to it.
         Rollback = "rollback",
     }
 }
@@ -172,6 +172,9 @@ pub struct GenerationStatus {
     pub gate: Option<GateStatus>,
     /// Its Elo over the first model, and half the width of the 95 % interval. Only champions have one.
     pub rating: Option<[f64; 2]>,
+    /// One sentence for each reaction to its games or its verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<String>,
 }
 
 /// The test of a candidate.

@@ -310,6 +310,9 @@ fn items_of(command: &Command) -> usize {
         | Command::ChangeData(_)
         | Command::ChangeTraining { .. }
         | Command::ChangeOptimization { .. }
+        | Command::CopyPair { .. }
+        | Command::ChangeRatings { .. }
+        | Command::SetHealth(_)
         | Command::RaiseFormat { .. }
         | Command::Tick => 1,
     }

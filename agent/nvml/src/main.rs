@@ -3,6 +3,7 @@
 //! A static agent can load no library, so each agent carries this program inside itself. It reads the output in
 //! `agent/src/gpus/nvidia.rs`.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
@@ -24,6 +25,7 @@ const RECOVERY: FieldId = FieldId(230);
 struct Found {
     gpus: Vec<Gpu>,
     faults: Vec<String>,
+    busy_percent: BTreeMap<String, u32>,
 }
 
 #[derive(Clone, Serialize)]
@@ -46,7 +48,7 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
         Err(error) => {
-            Found { gpus: Vec::new(), faults: vec![format!("the driver of NVIDIA: {error}")] }
+            Found { faults: vec![format!("the driver of NVIDIA: {error}")], ..Found::default() }
         }
     };
     // The library may print lines of its own.
@@ -77,6 +79,9 @@ fn find(nvml: &Nvml) -> Found {
     for at in 0..placed.len() {
         let group = group(&placed, at);
         let Placed { device, gpu, .. } = &placed[at];
+        found
+            .busy_percent
+            .extend(device.utilization_rates().map(|it| (gpu.id.clone(), it.gpu.min(100))));
         match need(device) {
             None => found.gpus.push(Gpu { group, ..gpu.clone() }),
             Some(need) => found.faults.push(format!("{} ({}): it needs {need}", gpu.id, gpu.model)),

@@ -1,6 +1,10 @@
 //! Events as consumers see them.
 
-use ringrift_core::event::{Event, Incident, Recorded};
+#[cfg(test)]
+mod tests;
+
+use ringrift_core::event::{Duty, Event, EventKind, FieldType, Incident, KindFacts, Recorded};
+use ringrift_core::health::Absence;
 use ringrift_core::id::WorkId;
 use ringrift_core::machine::{EventPage, Machine};
 use ringrift_core::mode::{ModeChange, ModeState};
@@ -34,16 +38,58 @@ pub(crate) fn page(machine: &Machine, page: &EventPage<'_>) -> event::Events {
 
 fn one(machine: &Machine, recorded: &Recorded) -> event::Event {
     let Recorded { seq, at, event } = recorded;
-    let cluster_id = machine.cluster_id();
+    let (cluster_id, data) = (machine.cluster_id(), data(machine, event));
     event::Event {
         seq: *seq,
         id: format!("{cluster_id}/{seq}"),
         time: unix_seconds(*at),
         kind: event.kind().to_string(),
+        original: event.original_name().map(str::to_owned),
+        severity: event.severity().as_str().to_owned(),
+        message: sentence(event.kind().facts().sentence, &data),
         version: VERSION,
         by: machine.author_of_event(*seq).map(ToString::to_string),
-        data: data(machine, event),
+        data,
     }
+}
+
+/// Puts the fields in the places of their names.
+fn sentence(pattern: &str, data: &Value) -> String {
+    let part = |part: &str| match part.split_once('}') {
+        Some((name, rest)) => format!(
+            "{}{rest}",
+            data[name].as_str().map_or_else(|| data[name].to_string(), str::to_owned)
+        ),
+        None => part.to_owned(),
+    };
+    pattern.split('{').map(part).collect()
+}
+
+/// The JSON Schema of all events. Later versions may add fields, so it allows others.
+pub(crate) fn schema() -> Value {
+    let of_field = |(name, of): &(&str, FieldType)| {
+        let types = match of {
+            FieldType::Text => json!(["string"]),
+            FieldType::MaybeText => json!(["string", "null"]),
+            FieldType::Number => json!(["integer"]),
+            FieldType::MaybeNumber => json!(["integer", "null"]),
+            FieldType::Flag => json!(["boolean"]),
+            FieldType::MaybeFlag => json!(["boolean", "null"]),
+            FieldType::Numbers => json!(["array"]),
+        };
+        ((*name).to_owned(), json!({ "type": types }))
+    };
+    let of_kind = |kind: EventKind| {
+        let KindFacts { word, when, fields, .. } = kind.facts();
+        let names = Vec::from_iter(fields.iter().map(|(name, _)| name));
+        let data = json!({ "required": names, "properties": Value::from_iter(fields.iter().map(of_field)) });
+        json!({ "title": word, "description": when, "properties": { "kind": { "const": word }, "data": data } })
+    };
+    json!({
+        "$schema": "https://json-schema.org/draft/2020-12/schema",
+        "required": ["kind", "data"],
+        "oneOf": Vec::from(EventKind::ALL.map(of_kind)),
+    })
 }
 
 /// The name of a Job's task, such as `sweep1/13`, as long as the queue remembers it.
@@ -77,16 +123,7 @@ fn data(machine: &Machine, event: &Event) -> Value {
         Event::NodeGone { node, claims } => {
             json!({ "node_id": node.to_string(), "claims": claims })
         }
-        Event::QueueSet { queue, settings } => {
-            let QueueSettings { weight, max_running, max_queued, max_gpu_milli } = settings;
-            json!({
-                "queue": queue.to_string(),
-                "weight": weight,
-                "max_running": max_running,
-                "max_queued": max_queued,
-                "max_gpu_milli": max_gpu_milli,
-            })
-        }
+        Event::QueueSet { queue, settings } => queue_set(queue.as_str(), settings),
         Event::QueueRemoved { queue } => json!({ "queue": queue.to_string() }),
         Event::ArrayCancelled { array, items } => {
             json!({ "array_id": array.to_string(), "items": items })
@@ -110,7 +147,7 @@ fn data(machine: &Machine, event: &Event) -> Value {
         Event::OnNode { node, incident } => on_node(node.as_str(), incident),
         Event::ModeChanged { state, change } => mode_changed(*state, *change),
         Event::AccessChanged(change) => super::access::event(change),
-        Event::OfTraining { training, generation, news } => of_news(training, *generation, *news),
+        Event::OfTraining { training, generation, news } => of_news(training, *generation, news),
         Event::OptimizationStarted { optimization } => {
             json!({ "optimization_id": optimization.as_str() })
         }
@@ -118,7 +155,31 @@ fn data(machine: &Machine, event: &Event) -> Value {
             json!({ "optimization_id": optimization.as_str(), "verdict": verdict.as_str() })
         }
         Event::RunRetried { run, tasks } => json!({ "run_id": run.to_string(), "tasks": tasks }),
+        Event::NodeCame { node, is_back: _ } => json!({ "node_id": node }),
+        Event::HealthChanged(absence) => absence.map_or_else(|| json!({}), unhealthy),
+        Event::PairDiffers { run, matchup, index, nodes: [node, other] } => {
+            json!({ "run_id": run, "matchup": matchup, "index": index, "node_id": node, "copy_node_id": other })
+        }
+        Event::RatingsChanged { pool, run, games } => {
+            json!({ "pool": pool, "run_id": run, "games": games })
+        }
+        Event::RatingsFull { run, problem } => json!({ "run_id": run, "message": problem }),
     }
+}
+
+fn unhealthy(Absence { voters, lost, nodes }: Absence) -> Value {
+    json!({ "voters_away": voters, "nodes_lost": lost, "nodes": nodes })
+}
+
+fn queue_set(queue: &str, settings: &QueueSettings) -> Value {
+    let QueueSettings { weight, max_running, max_queued, max_gpu_milli } = settings;
+    json!({
+        "queue": queue,
+        "weight": weight,
+        "max_running": max_running,
+        "max_queued": max_queued,
+        "max_gpu_milli": max_gpu_milli,
+    })
 }
 
 /// The item that did not succeed, if that was the cause.
@@ -172,6 +233,21 @@ fn on_node(node: &str, incident: &Incident) -> Value {
         Incident::SwimRecovered { recoveries } => {
             json!({ "node_id": node, "recoveries": recoveries })
         }
+        Incident::Duty { duty, error } => {
+            let duty = match duty {
+                Duty::Planner => "planner",
+                Duty::Copier => "copier",
+            };
+            let status = if error.is_some() { "failing" } else { "running" };
+            json!({ "node_id": node, "daemon_type": duty, "status": status, "error": error })
+        }
+        Incident::StepFailed { of, error } => {
+            json!({ "node_id": node, "run_id": of, "error": error })
+        }
+        Incident::SyncStarted { blobs } | Incident::SyncCompleted { blobs } => {
+            json!({ "node_id": node, "blobs": blobs })
+        }
+        Incident::GpuIdle { gpu } => json!({ "node_id": node, "gpu": gpu }),
         Incident::ElectionReset => json!({ "node_id": node }),
         Incident::LeaderForced { to } => json!({ "node_id": node, "leader_id": to.to_string() }),
         Incident::CheckoutUpdateBegan { from, to } => {

@@ -12,6 +12,7 @@ use ringrift_core::queue::pool;
 use ringrift_core::queue::process;
 use ringrift_core::queue::resources::Demand;
 use ringrift_core::queue::why::Reason;
+use ringrift_core::run::copies::PairCopies;
 use ringrift_core::run::report::{self, MatchupReport, RunReport, Standing};
 use ringrift_core::run::{self as core, Fallen, Faults, Openings, Parameters, Run, Score, opening};
 use ringrift_core::time::Span;
@@ -39,6 +40,9 @@ pub(crate) fn spec(path: &str, id: &RunId, spec: wire::RunSpec) -> Result<core::
         wire::RunSpec::Tournament(tournament) => {
             ("tournament", tournament_spec(tournament, id).map(core::RunSpec::Tournament))
         }
+        wire::RunSpec::Training(_) | wire::RunSpec::Optimization(_) => {
+            return Err(Failure::invalid(path, "must be a Job, a gauntlet or a tournament here"));
+        }
     };
     let path = if path.is_empty() { String::new() } else { format!("{path}.{kind}.") };
     let validated = spec.and_then(|mut spec| {
@@ -49,20 +53,22 @@ pub(crate) fn spec(path: &str, id: &RunId, spec: wire::RunSpec) -> Result<core::
     validated.map_err(|failure| failure.rename(|field| format!("{path}{field}")))
 }
 
+/// The need of an item that only the runners of a pool may run.
+pub(super) fn need_of_pool(name: &str) -> Result<String, Failure> {
+    let problem = || format!("is {name:?}, not a namespace and a name such as lab:gpu");
+    pool::is_name(name)
+        .then(|| pool::capability(name))
+        .ok_or_else(|| Failure::invalid("pool", problem()))
+}
+
 /// Lets only the runners of a pool run the items of a spec.
 pub(crate) fn put_into_pool(spec: &mut core::RunSpec, name: &str) -> Result<(), Failure> {
-    if !pool::is_name(name) {
-        return Err(Failure::invalid(
-            "pool",
-            format!("is {name:?}, not a namespace and a name such as lab:gpu"),
-        ));
-    }
     let capabilities = match spec {
         core::RunSpec::Job(spec) => &mut spec.needs.capabilities,
         core::RunSpec::Gauntlet(spec) => &mut spec.play.capabilities,
         core::RunSpec::Tournament(spec) => &mut spec.play.capabilities,
     };
-    capabilities.insert(pool::capability(name));
+    capabilities.insert(need_of_pool(name)?);
     Ok(())
 }
 
@@ -288,7 +294,13 @@ pub(crate) fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::Ru
         standings: standings.into_iter().map(standing).collect(),
         openings,
         failures: run.failures.iter().map(failure).collect(),
+        compared: machine.copies_of(&run.id).and_then(compared),
+        results: BTreeMap::new(),
     }
+}
+
+fn compared(&PairCopies { same, other, .. }: &PairCopies) -> Option<wire::ComparedPairs> {
+    (same + other > 0).then_some(wire::ComparedPairs { same, other })
 }
 
 const fn faults_of(faults: Faults) -> wire::Faults {

@@ -8,8 +8,9 @@ use ringrift_core::limits;
 use ringrift_core::run::{JobSpec, Verdict};
 use ringrift_core::time::Span;
 use ringrift_core::training::{
-    ByHand, ChampionRatings, GateResult, GateSpec, Generation, Initial, Order, Reign, Training,
-    TrainingChange, TrainingSpec, TrainingState, Trigger, WindowSpec,
+    ByHand, ChampionRatings, Finding, GateResult, GateSpec, Generation, Initial, Order, PaceRule,
+    PlateauRule, Reactions, Reign, RollbackRule, Training, TrainingChange, TrainingSpec,
+    TrainingState, Trigger, WindowSpec,
 };
 use ringrift_wire::training::{
     self as wire, GenerationState, ReignCause, TrainingAction, TrainingOrder, TrainingPhase,
@@ -41,6 +42,7 @@ pub(crate) fn spec(id: &RunId, spec: wire::TrainingSpec) -> Result<TrainingSpec,
         learning,
         gate,
         rating,
+        react,
     } = spec;
     let wire::Gate { argv, options, limit, play: games, stop, resources } = gate;
     if games.seed.is_some() {
@@ -91,6 +93,7 @@ pub(crate) fn spec(id: &RunId, spec: wire::TrainingSpec) -> Result<TrainingSpec,
         rating_pairs: rating.pairs,
         rating_back: rating.back,
         generations,
+        react: reactions(react),
     };
     spec.validate().map(|()| spec).map_err(|error| Failure::invalid(error.field, error.problem))
 }
@@ -107,15 +110,42 @@ fn order_of(
             "needs order: free; in lockstep each generation is trained",
         )),
         (TrainingOrder::Free, Some(_), _) => Err(Failure::invalid("lag", "needs order: lockstep")),
-        (TrainingOrder::Free, None, when) => {
-            let wire::When { games_min, hours_min, hours_max } = when.unwrap_or_default();
-            let (time_min, time_max) = (
-                span("when.hours_min", hours_min * 3_600.0)?,
-                span("when.hours_max", hours_max * 3_600.0)?,
-            );
-            Ok(Order::Free(Trigger { games_min, time_min, time_max }))
-        }
+        (TrainingOrder::Free, None, when) => trigger(when.unwrap_or_default())
+            .map(Order::Free)
+            .map_err(|it| it.rename(|field| format!("when.{field}"))),
     }
+}
+
+pub(crate) fn trigger(
+    wire::When { games_min, hours_min, hours_max }: wire::When,
+) -> Result<Trigger, Failure> {
+    let (time_min, time_max) =
+        (span("hours_min", hours_min * 3_600.0)?, span("hours_max", hours_max * 3_600.0)?);
+    Ok(Trigger { games_min, time_min, time_max })
+}
+
+fn reactions(
+    wire::React { pace, plateau, quality, rollback, audit_ppm }: wire::React,
+) -> Reactions {
+    Reactions {
+        pace: pace.map(|wire::PaceSpec { generations, elo_slow, elo_fast }| PaceRule {
+            generations,
+            elo_slow,
+            elo_fast,
+        }),
+        plateau: plateau
+            .map(|wire::PlateauSpec { candidates, elo_max }| PlateauRule { candidates, elo_max }),
+        quality,
+        rollback: rollback.map(|wire::RollbackSpec { elo_drop, per_day_max }| RollbackRule {
+            elo_drop,
+            per_day_max,
+        }),
+        audit_ppm,
+    }
+}
+
+pub(crate) fn loss(ppm: u64) -> f64 {
+    ppm as f64 / 1e6
 }
 
 fn job_of(program: wire::Program, cwd: Option<String>, priority: u8) -> Result<JobSpec, Failure> {
@@ -261,8 +291,9 @@ fn generation(
         model,
         gate,
         meetings: _,
+        review: _,
+        findings,
     } = generation;
-    let loss = |ppm: u64| ppm as f64 / 1e6;
     let costs: [Option<Span>; 2] = [played.as_ref().map(|it| it.cost), model.map(|it| it.cost)];
     wire::GenerationStatus {
         generation: number,
@@ -283,6 +314,7 @@ fn generation(
         holdout_loss: model.and_then(|it| it.holdout_loss_ppm).map(loss),
         gate: gate.map(gate_status),
         rating,
+        findings: findings.iter().map(ToString::to_string).collect(),
     }
 }
 
@@ -308,8 +340,9 @@ fn reign(Reign { model, since, by_hand, plays_from: _, after }: &Reign) -> wire:
 }
 
 /// The data of an event.
-pub(super) fn of_news(training: &RunId, generation: u32, news: TrainingNews) -> Value {
-    let mut data = match news {
+pub(super) fn of_news(training: &RunId, generation: u32, news: &TrainingNews) -> Value {
+    let mut data = match *news {
+        TrainingNews::Found(ref finding) => of_finding(finding),
         TrainingNews::State(state) => json!({ "phase": phase(state) }),
         TrainingNews::Played { games, positions } => {
             json!({ "games": games, "positions": positions })
@@ -328,5 +361,25 @@ pub(super) fn of_news(training: &RunId, generation: u32, news: TrainingNews) -> 
         }
     };
     (data["training_id"], data["generation"]) = (training.as_str().into(), generation.into());
+    data
+}
+
+fn of_finding(finding: &Finding) -> Value {
+    let mut data = match finding {
+        Finding::Pace { pace, elo, error } => {
+            json!({ "pace": pace.as_str(), "elo": elo, "error": error })
+        }
+        Finding::Plateau { remedy, elo_upper } => {
+            json!({ "remedy": remedy.words()[0], "elo_upper": elo_upper })
+        }
+        Finding::Boost { milli } => json!({ "factor_milli": milli }),
+        Finding::Drift(signal) => {
+            json!({ "signal": signal.words()[0], "node_id": null, "replaced": 0 })
+        }
+        Finding::WrongNode { node, signal, replaced } => {
+            json!({ "signal": signal.map(|it| it.words()[0]), "node_id": node, "replaced": replaced })
+        }
+    };
+    data["message"] = finding.to_string().into();
     data
 }

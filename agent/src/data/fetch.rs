@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -27,13 +27,26 @@ use crate::gossip::{Link, Member, State};
 use crate::peers::{CALL_PATIENCE, REPLY_BYTES_MAX, collect_reply};
 
 /// Blocks of one blob, and blobs of one list, that are on their way at once.
-const AT_ONCE_MAX: usize = 4;
+pub(super) const AT_ONCE_MAX: usize = 4;
 /// Nodes that are asked for a further copy, one after the other.
 const CANDIDATES_MAX: usize = 4;
 /// A request for a copy gets a reply after this time, and the copy goes on.
 const SYNC_WAIT: Duration = Duration::from_secs(10);
 /// A list may name all blobs of the cluster, with some words behind each.
 const LIST_BYTES_MAX: u64 = limits::BLOBS_MAX as u64 * 160;
+
+/// The blobs that a list names. `path` is its file.
+pub(super) async fn listed(id: BlobId, path: &Path) -> Result<Vec<BlobId>, DataError> {
+    let wrong =
+        |problem: &str| DataError::Refused(format!("{id} is no list of digests: {problem}"));
+    if tokio::fs::metadata(path).await?.len() > LIST_BYTES_MAX {
+        return Err(wrong("it is too long"));
+    }
+    let text = tokio::fs::read(path).await?;
+    let lines = str::from_utf8(&text).map_err(|error| wrong(&error.to_string()))?.lines();
+    let blobs = lines.filter_map(|line| line.split_ascii_whitespace().next()).map(str::parse);
+    blobs.collect::<Result<_, String>>().map_err(|problem| wrong(&problem))
+}
 
 impl Data {
     /// Sends a request without a body to another node, and returns the body of its success.
@@ -117,7 +130,7 @@ impl Data {
 
     /// Brings a blob to this node, unless it is here.
     pub(super) async fn fetch(&self, id: BlobId) -> Result<PathBuf, DataError> {
-        let _alone = self.lock(id).await;
+        let _alone = self.0.locks.take(id).await;
         if self.0.store.bytes(id).is_some() {
             return Ok(self.0.store.path(id));
         }
@@ -175,22 +188,13 @@ impl Data {
 
     async fn fetch_list(&self, id: BlobId) -> Result<PathBuf, DataError> {
         let path = insist(|| self.fetch(id)).await?;
-        let wrong =
-            |problem: &str| DataError::Refused(format!("{id} is no list of digests: {problem}"));
-        if self.0.store.bytes(id) > Some(LIST_BYTES_MAX) {
-            return Err(wrong("it is too long"));
-        }
-        let text = tokio::fs::read(path).await?;
-        let lines = str::from_utf8(&text).map_err(|error| wrong(&error.to_string()))?.lines();
-        let blobs = lines.filter_map(|line| line.split_ascii_whitespace().next()).map(str::parse);
-        let blobs: Vec<BlobId> =
-            blobs.collect::<Result<_, String>>().map_err(|problem| wrong(&problem))?;
+        let blobs = listed(id, &path).await?;
         let one = |blob| async move { insist(|| self.fetch(blob)).await.map(drop) };
         futures::stream::iter(blobs.clone())
             .map(Ok)
             .try_for_each_concurrent(AT_ONCE_MAX, one)
             .await?;
-        let _alone = self.lock(id).await;
+        let _alone = self.0.locks.take(id).await;
         Ok(self.on_disk(move |store| store.write_list(id, &blobs)).await?)
     }
 

@@ -37,7 +37,7 @@ pub(super) fn find() -> Found {
 
 /// The agent keeps the devices that it knows if it finds only a fault.
 fn fault(text: String) -> Found {
-    Found { gpus: Vec::new(), faults: vec![text] }
+    Found { faults: vec![text], ..Found::default() }
 }
 
 /// Asks by `agent/nvml`. That fails without the library, and if the C library of this machine is too old for it.
@@ -69,5 +69,5 @@ fn ask_program() -> Found {
         let (id, memory, model) = (fields.next()?, fields.next()?, fields.next()?);
         Some(Gpu { id, model, memory_mib: memory.parse().unwrap_or(0), group: 0 })
     };
-    Found { gpus: lines.into_iter().filter_map(gpu).collect(), faults: Vec::new() }
+    Found { gpus: lines.into_iter().filter_map(gpu).collect(), ..Found::default() }
 }

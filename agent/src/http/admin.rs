@@ -9,6 +9,7 @@ use ringrift_core::access::{Principal, Role};
 use ringrift_core::command::Command;
 use ringrift_core::event::Incident;
 use ringrift_core::id::CallerName;
+use ringrift_core::limits;
 use ringrift_wire::admin::{CheckoutStatus, CheckoutUpdated, NodeIncident};
 use ringrift_wire::problem::{Code, Problem};
 use serde::Deserialize;
@@ -127,6 +128,9 @@ pub(crate) async fn record(
     let incident = match &reported {
         NodeIncident::SwimRecovered { recoveries } => {
             Incident::SwimRecovered { recoveries: *recoveries }
+        }
+        NodeIncident::GpuIdle { gpu } => {
+            Incident::GpuIdle { gpu: gpu.chars().take(limits::NAME_BYTES_MAX).collect() }
         }
         NodeIncident::CheckoutUpdateBegan { old_commit, new_commit } => {
             Incident::CheckoutUpdateBegan {

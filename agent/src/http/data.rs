@@ -14,8 +14,8 @@ use ringrift_core::command::Command;
 use ringrift_core::data::{Blob, BlobId, DataChange, Differences};
 use ringrift_core::id::{NodeId, RunId};
 use ringrift_wire::data::{
-    BlobName, BlobPage, BlobStatus, BlobsQuery, Compared, DataReport, OnDisk, SyncQuery, Synced,
-    UploadQuery,
+    BlobName, BlobPage, BlobStatus, BlobsQuery, Compared, DataReport, OnDisk, Stored, SyncQuery,
+    Synced, UploadQuery,
 };
 use ringrift_wire::problem::{Code, Problem};
 use tokio_util::io::StreamReader;
@@ -78,6 +78,33 @@ pub(crate) async fn upload(
             .await
             .map_err(DataError::from)?,
     ))
+}
+
+/// For runners of pools: stores the output of a task on this agent and on one more. It is deleted unless a result names it.
+#[utoipa::path(
+    post, path = "/nodes/{node_id}/outputs", operation_id = "data_output", tag = "data",
+    params(("node_id" = String, Path, description = "The runner.")),
+    request_body(content = String, content_type = "application/octet-stream"),
+    responses((status = 200, body = Stored), (status = "default", body = Problem))
+)]
+pub(crate) async fn output(
+    State(doors): State<Doors>,
+    Path(node_id): Path<String>,
+    body: Body,
+) -> Answer<Stored> {
+    let node: NodeId = convert::id("node_id", &node_id)?;
+    // A voter that is behind may not know the claim. Without a leader it then says so, and the runner tries again.
+    let is_expected = |machine: &ringrift_core::machine::Machine| machine.expects_output(&node);
+    if !doors.requests.replica()?.read(is_expected) && !doors.requests.view(is_expected).await? {
+        return Err(Failure::problem(
+            Code::Forbidden,
+            format!("{node} holds no task that has an output"),
+        ));
+    }
+    let content = StreamReader::new(body.into_data_stream().map_err(io::Error::other));
+    Ok(Json(Stored {
+        digest: doors.port.data.store(content, Source::Upload(None)).await?.to_string(),
+    }))
 }
 
 /// The blobs with a name, or all.

@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use ringrift_core::event::EventKind;
+use ringrift_core::event::{Event, EventKind};
 use ringrift_wire::event::{Events, EventsQuery};
 use ringrift_wire::problem::Problem;
+use serde_json::Value;
 
 use super::body::UrlQuery;
 use super::reply::Answer;
@@ -33,7 +34,7 @@ pub(crate) async fn list(
     let EventsQuery { mut after, max, wait_seconds, kinds } = query;
     let max = convert::page("max", max, PAGE_MAX)?;
     let wait = convert::wait("wait_seconds", wait_seconds)?;
-    let kinds = wanted(kinds.as_deref())?;
+    let filter = Filter::read(kinds.as_deref())?;
     let replica = requests.replica()?;
     let mut last = replica.last_event();
     let mut place = None;
@@ -45,7 +46,10 @@ pub(crate) async fn list(
         let page = replica.read(|machine| {
             // The id of an event has the cluster's name in it.
             let max = if machine.cluster_id().is_empty() { 0 } else { max };
-            convert::event::page(machine, &machine.events(after, max, &kinds))
+            convert::event::page(
+                machine,
+                &machine.events_where(after, max, |event| filter.takes(event)),
+            )
         });
         if !page.events.is_empty() || page.gap || wait.is_zero() {
             return Ok(Json(page));
@@ -66,13 +70,46 @@ pub(crate) async fn list(
     }
 }
 
-fn wanted(kinds: Option<&str>) -> Result<BTreeSet<EventKind>, Failure> {
-    let words = kinds.into_iter().flat_map(|kinds| kinds.split(','));
-    let kinds = words.map(|word| {
-        EventKind::named(word).ok_or_else(|| {
-            let known = EventKind::ALL.map(EventKind::as_str).join(", ");
-            Failure::invalid("kinds", format!("names {word:?}, which is none of {known}"))
-        })
-    });
-    kinds.collect()
+/// The kinds and the names of the original that a query asks for.
+#[derive(Default)]
+struct Filter {
+    kinds: BTreeSet<EventKind>,
+    originals: BTreeSet<&'static str>,
+}
+
+impl Filter {
+    fn read(words: Option<&str>) -> Result<Self, Failure> {
+        let mut filter = Self::default();
+        for word in words.into_iter().flat_map(|words| words.split(',')) {
+            let original = EventKind::ALL
+                .iter()
+                .flat_map(|kind| kind.facts().originals)
+                .find(|it| **it == word);
+            if original.is_none() && EventKind::named(word).is_none() {
+                let known = EventKind::ALL.map(|kind| kind.facts().word).join(", ");
+                return Err(Failure::invalid(
+                    "kinds",
+                    format!("names {word:?}, which is none of {known}"),
+                ));
+            }
+            filter.originals.extend(original);
+            filter.kinds.extend(EventKind::named(word));
+        }
+        Ok(filter)
+    }
+
+    fn takes(&self, event: &Event) -> bool {
+        self.kinds.is_empty() && self.originals.is_empty()
+            || self.kinds.contains(&event.kind())
+            || event.original_name().is_some_and(|name| self.originals.contains(name))
+    }
+}
+
+/// The JSON Schema of the kind and the data of an event.
+#[utoipa::path(
+    get, path = "/events/schema", operation_id = "events_schema", tag = "events",
+    responses((status = 200, body = Object), (status = "default", body = Problem))
+)]
+pub(crate) async fn schema() -> Json<Value> {
+    Json(convert::event::schema())
 }

@@ -11,7 +11,7 @@ use ringrift_core::machine::Machine;
 use ringrift_core::optimization::{Method, Optimization, OptimizationChange};
 use ringrift_core::plan::optimization::OptimizationPlan;
 use ringrift_wire::optimization::{
-    CmaesQuery, CmaesStarted, OptimizationAction, OptimizationList, OptimizationStatus,
+    CmaesQuery, LoopStarted, OptimizationAction, OptimizationList, OptimizationStatus,
     OptimizationSummary, SearchMethod, StartOptimization,
 };
 use ringrift_wire::problem::{Code, Problem};
@@ -85,8 +85,11 @@ pub(crate) async fn start(
     let id: RunId = convert::id(ID, &optimization_id)?;
     let spec = convert::optimization::spec(&id, spec)
         .map_err(|failure| failure.rename(|field| format!("spec.{field}")))?;
-    let change =
-        OptimizationChange::Start { queue: convert::id("queue", &queue)?, spec: Box::new(spec) };
+    let change = OptimizationChange::Start {
+        queue: convert::id("queue", &queue)?,
+        spec: Box::new(spec),
+        owner: None,
+    };
     requests.commit(Command::ChangeOptimization { id: id.clone(), change }).await?;
     summary(&requests, &id).await
 }
@@ -157,12 +160,12 @@ pub(crate) async fn forget(
 #[utoipa::path(
     post, path = "/cmaes/start", operation_id = "cmaes_start", tag = "optimizations",
     request_body = StartOptimization,
-    responses((status = 200, body = CmaesStarted), (status = "default", body = Problem))
+    responses((status = 200, body = LoopStarted), (status = "default", body = Problem))
 )]
 pub(crate) async fn start_cmaes(
     requests: State<Arc<Requests>>,
     JsonBody(mut new): JsonBody<StartOptimization>,
-) -> Answer<CmaesStarted> {
+) -> Answer<LoopStarted> {
     if *new.spec.method.get_or_insert(SearchMethod::Cmaes) != SearchMethod::Cmaes {
         return Err(Failure::invalid(
             "spec.method",
@@ -170,7 +173,7 @@ pub(crate) async fn start_cmaes(
         ));
     }
     let Json(started) = start(requests, JsonBody(new)).await?;
-    Ok(Json(CmaesStarted { success: true, job_id: started.optimization_id }))
+    Ok(Json(LoopStarted { success: true, job_id: started.optimization_id }))
 }
 
 /// The Optimizations by CMA-ES, by their ids.

@@ -19,6 +19,22 @@ const VIEWS_IN_QUEUE: &[&str] = &[
 /// Views across queues.
 const VIEWS: &[&str] = &[
     "GET /events",
+    "GET /events/schema",
+    "GET /elo/table",
+    "GET /elo/sync/status",
+    "GET /elo/sync/db",
+    "POST /elo/sync/trigger",
+    "GET /training/status",
+    "GET /training/metrics",
+    "GET /training/trigger",
+    "GET /training/priority",
+    "GET /improvement/status",
+    "GET /games/analytics",
+    "GET /abtest/status",
+    "GET /abtest/list",
+    "GET /sync/status",
+    "GET /data_manifest",
+    "GET /cluster_data_manifest",
     "GET /work/status",
     "GET /work/history",
     "GET /work/node/{node_id}",
@@ -73,6 +89,11 @@ const SUBMITS: &[&str] = &[
     "DELETE /optimizations/{optimization_id}",
     "POST /optimizations/{optimization_id}/orders",
     "POST /cmaes/start",
+    "POST /training/start",
+    "POST /improvement/start",
+    "POST /abtest/create",
+    "POST /abtest/cancel",
+    "POST /elo/sync/upload",
     "POST /work/cancel_array",
     "POST /work/redrive_dead",
     "POST /gauntlet/quick-eval",
@@ -104,8 +125,13 @@ const OF_NODES: &[&str] = &[
     "DELETE /nodes/{node_id}/drain",
     "GET /cluster/mode/own",
 ];
-/// A runner in a pod offers its output by this stream.
-const OF_RUNNERS: &[&str] = &["GET /relay/stream/{node_id}"];
+/// A runner in a pod offers its logs by a stream, and has its blobs from the voters.
+const OF_RUNNERS: &[&str] = &[
+    "GET /relay/stream/{node_id}",
+    "GET /data/{digest}/content",
+    "POST /nodes/{node_id}/outputs",
+    "POST /nodes/{node_id}/data/compare",
+];
 /// Agents with an identity use these too, and tokens do not.
 const BETWEEN_AGENTS: &[&str] = &[
     "POST /cluster/join",
@@ -120,7 +146,7 @@ const BETWEEN_AGENTS: &[&str] = &[
     "GET /ca/keys",
     "POST /ca/renew",
 ];
-/// Nodes use these, as people do. Runners of pools have no data.
+/// Nodes use these, as people do.
 const DATA_OF_NODES: &[&str] = &["GET /data/{digest}", "POST /data/{digest}/sync"];
 /// A stream would outlive the token that opened it.
 const OF_SECRET: &[&str] = &["GET /work/stream", "POST /tokens/check"];
@@ -151,6 +177,7 @@ pub(super) fn is_audited(route: &str) -> bool {
     !route.starts_with("GET ")
         && !route.starts_with("POST /work/add")
         && route != "PUT /pools"
+        && route != "POST /nodes/{node_id}/outputs"
         && !is_in(&[SESSIONS, LOCKS, WORK, BETWEEN_AGENTS], route)
 }
 

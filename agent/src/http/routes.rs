@@ -13,10 +13,10 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter, UtoipaMethodRouterE
 use utoipa_axum::routes;
 
 use super::{
-    Doors, access, admin, auth, backup, claims, cluster, data, election, events, forward, gauntlet,
-    gossip, health, jobs, locks, login, logs, members, metrics, modes, optimizations, pages, pools,
-    queue, raft, relay, runs, sessions, status, stream, swim, tasks, tenancy, tournament,
-    trainings, work,
+    Doors, abtests, access, admin, auth, backup, claims, cluster, data, election, elo, events,
+    forward, gauntlet, gossip, health, jobs, locks, login, logs, loop_views, members, metrics,
+    modes, optimizations, pages, pools, queue, raft, relay, runs, sessions, status, stream, swim,
+    tasks, tenancy, tournament, trainings, work,
 };
 
 type Methods = UtoipaMethodRouter<Doors>;
@@ -63,20 +63,7 @@ impl RouteTable {
 pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
     let t = RouteTable { doors: doors.clone() };
     OpenApiRouter::with_openapi(Document::openapi())
-        // Open: health, and counts and addresses of the cluster.
-        .routes(routes!(health::index))
-        .routes(routes!(health::health))
-        .routes(routes!(metrics::metrics))
-        .routes(routes!(health::openapi))
-        .routes(routes!(status::status))
-        .routes(routes!(swim::status))
-        .routes(routes!(swim::members))
-        .routes(routes!(gauntlet::status))
-        .routes(t.replica(routes!(raft::status)))
-        .routes(t.replica(routes!(raft::work)))
-        .routes(t.replica(routes!(raft::jobs)))
-        .routes(t.leader(routes!(queue::populator)))
-        .routes(t.leader(routes!(members::list)))
+        .merge(open_to_all(&t))
         // Guarded: whatever changes something, or shows payloads, results or output.
         .routes(t.guarded(t.leader(routes!(locks::acquire, locks::show))))
         .routes(t.guarded(t.leader(routes!(locks::release))))
@@ -104,6 +91,7 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(sessions::open))))
         .routes(t.guarded(t.leader(routes!(sessions::close))))
         .routes(t.guarded(t.replica(routes!(events::list))))
+        .routes(t.guarded(routes!(events::schema)))
         .routes(t.guarded(t.leader(routes!(queue::why))))
         .routes(t.guarded(t.leader(routes!(queue::status))))
         .routes(t.guarded(t.leader(routes!(queue::history))))
@@ -128,6 +116,7 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.guarded(routes!(cluster::snapshot)))
         .routes(t.guarded(routes!(backup::take)))
         .merge(data_and_loops(&t))
+        .merge(ratings_and_views_of_loops(&t))
         .merge(files_of_attempts(&t))
         .merge(views_of_runs(&t))
         .merge(between_agents(&t))
@@ -135,10 +124,29 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .merge(tokens_and_identities(&t))
 }
 
+/// Health, and counts and addresses of the cluster.
+fn open_to_all(t: &RouteTable) -> OpenApiRouter<Doors> {
+    OpenApiRouter::new()
+        .routes(routes!(health::index))
+        .routes(routes!(health::health))
+        .routes(routes!(metrics::metrics))
+        .routes(routes!(health::openapi))
+        .routes(routes!(status::status))
+        .routes(routes!(swim::status))
+        .routes(routes!(swim::members))
+        .routes(routes!(gauntlet::status))
+        .routes(t.replica(routes!(raft::status)))
+        .routes(t.replica(routes!(raft::work)))
+        .routes(t.replica(routes!(raft::jobs)))
+        .routes(t.leader(routes!(queue::populator)))
+        .routes(t.leader(routes!(members::list)))
+}
+
 /// The leader has the catalog, and each agent its own blobs.
 fn data_and_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
     OpenApiRouter::new()
         .routes(t.guarded(routes!(data::upload)))
+        .routes(t.guarded(t.confined(routes!(data::output))))
         .routes(t.guarded(t.leader(routes!(data::list))))
         .routes(t.guarded(t.leader(routes!(data::show))))
         .routes(t.guarded(t.leader(routes!(data::name))))
@@ -157,6 +165,32 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(optimizations::order))))
         .routes(t.guarded(t.leader(routes!(optimizations::start_cmaes))))
         .routes(t.guarded(t.leader(routes!(optimizations::of_cmaes))))
+}
+
+/// Each replica has the ratings. The other routes are those of the original for Trainings, matches and data.
+fn ratings_and_views_of_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
+    OpenApiRouter::new()
+        .routes(t.guarded(t.replica(routes!(elo::status))))
+        .routes(t.guarded(t.replica(routes!(elo::catch_up))))
+        .routes(t.guarded(t.replica(routes!(elo::table))))
+        .routes(t.guarded(t.replica(routes!(elo::rows))))
+        .routes(t.guarded(t.leader(routes!(elo::upload))))
+        .routes(t.guarded(t.leader(routes!(elo::forget))))
+        .routes(t.guarded(t.leader(routes!(loop_views::start_training))))
+        .routes(t.guarded(t.leader(routes!(loop_views::start_improvement))))
+        .routes(t.guarded(t.leader(routes!(loop_views::trainings))))
+        .routes(t.guarded(t.leader(routes!(loop_views::improvements))))
+        .routes(t.guarded(t.leader(routes!(loop_views::metrics))))
+        .routes(t.guarded(t.leader(routes!(loop_views::analytics))))
+        .routes(t.guarded(t.leader(routes!(loop_views::sync_status))))
+        .routes(t.guarded(t.leader(routes!(loop_views::cluster_manifest))))
+        .routes(t.guarded(t.replica(routes!(loop_views::own_manifest))))
+        .routes(t.guarded(routes!(loop_views::trigger)))
+        .routes(t.guarded(routes!(loop_views::priority)))
+        .routes(t.guarded(t.leader(routes!(abtests::create))))
+        .routes(t.guarded(t.leader(routes!(abtests::status))))
+        .routes(t.guarded(t.leader(routes!(abtests::list))))
+        .routes(t.guarded(t.leader(routes!(abtests::cancel))))
 }
 
 fn modes_and_elections(t: &RouteTable) -> OpenApiRouter<Doors> {

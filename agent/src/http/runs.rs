@@ -12,13 +12,14 @@ use ringrift_core::run::change::RunChange;
 use ringrift_core::run::{Run, RunSpec};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::run::{
-    ChangeRun, Disowned, LedgerPage, LedgerQuery, OwnedRun, OwnedRuns, RunList, RunQuery,
-    RunStatus, RunsQuery, Submit, SubmitOutcome, Submitted,
+    ChangeRun, Disowned, LedgerPage, LedgerQuery, OwnedQuery, OwnedRun, OwnedRuns, RunList,
+    RunQuery, RunSpec as WireSpec, RunStatus, RunsQuery, Submit, SubmitOutcome, Submitted,
 };
 
 use super::body::{JsonBody, UrlQuery};
 use super::reply::Answer;
 use crate::convert;
+use crate::convert::loops::LoopStart;
 use crate::requests::failure::Failure;
 use crate::requests::session::SessionSlot;
 use crate::requests::{Requests, caller};
@@ -30,7 +31,7 @@ const EXPLAINED_MAX: usize = 100;
 /// Pairs of one page of a ledger.
 const LEDGER_PAGE_MAX: u32 = 10_000;
 
-/// Submits a run. The same run under the same id again is harmless.
+/// Submits a run, which may be a Training or an Optimization. The same run under the same id again is harmless.
 #[utoipa::path(
     post, path = "/runs", operation_id = "run_submit", tag = "runs",
     request_body = Submit,
@@ -38,13 +39,10 @@ const LEDGER_PAGE_MAX: u32 = 10_000;
 )]
 pub(crate) async fn submit(
     State(requests): State<Arc<Requests>>,
-    JsonBody(Submit { run_id, queue, owner, cluster_id, after, pool, spec }): JsonBody<Submit>,
+    JsonBody(submit): JsonBody<Submit>,
 ) -> Answer<Submitted> {
+    let Submit { run_id, queue, owner, cluster_id, after, pool, train_pool, spec } = submit;
     let run = convert::id("run_id", &run_id)?;
-    let mut spec = convert::run::spec("spec", &run, spec)?;
-    if let Some(pool) = pool {
-        convert::run::put_into_pool(&mut spec, &pool)?;
-    }
     let owner = owner.map(|owner| convert::id("owner", &owner)).transpose()?;
     if let Some(wanted) = cluster_id {
         // A cluster keeps its name for ever, so the answer still holds when the run is committed.
@@ -56,8 +54,34 @@ pub(crate) async fn submit(
         }
     }
     let after = after.iter().map(|id| convert::id("after", id)).collect::<Result<Vec<_>, _>>()?;
-    let origin = SubmissionOrigin { owner, after };
-    submit_spec(&requests, run, &queue, spec, origin, "spec").await
+    let is_training = matches!(spec, WireSpec::Training(_));
+    if train_pool.is_some() && !is_training {
+        return Err(Failure::invalid("train_pool", "is for a Training only"));
+    }
+    if !after.is_empty() && (is_training || matches!(spec, WireSpec::Optimization(_))) {
+        return Err(Failure::invalid("after", "is not for a Training or an Optimization"));
+    }
+    let start =
+        LoopStart { id: run, queue: convert::id("queue", &queue)?, owner, pool, train_pool };
+    let command = match spec {
+        WireSpec::Training(spec) => start.training(*spec)?,
+        WireSpec::Optimization(spec) => start.optimization(*spec)?,
+        spec @ (WireSpec::Job(_) | WireSpec::Gauntlet(_) | WireSpec::Tournament(_)) => {
+            let LoopStart { id, owner, pool, .. } = start;
+            let mut spec = convert::run::spec("spec", &id, spec)?;
+            pool.iter().try_for_each(|pool| convert::run::put_into_pool(&mut spec, pool))?;
+            return submit_spec(
+                &requests,
+                id,
+                &queue,
+                spec,
+                SubmissionOrigin { owner, after },
+                "spec",
+            )
+            .await;
+        }
+    };
+    accepted(&requests, run_id, requests.commit(command).await?)
 }
 
 /// The words of a caller about a run, beside its spec.
@@ -107,7 +131,11 @@ async fn submit_spec(
         Some(owner) => Command::SubmitOwnedRun { run, queue, spec, owner },
         None => Command::SubmitRun { run, queue, spec },
     };
-    match requests.commit(command).await.map_err(in_spec)? {
+    accepted(requests, run_id, requests.commit(command).await.map_err(in_spec)?)
+}
+
+fn accepted(requests: &Requests, run_id: String, reply: Reply) -> Answer<Submitted> {
+    match reply {
         Reply::RunAccepted { fresh } => Ok(Json(Submitted {
             success: true,
             node_id: requests.node_id.to_string(),
@@ -189,7 +217,10 @@ pub(super) async fn until_ended(
     wait: Duration,
 ) -> Result<(), Failure> {
     let replica = requests.replica()?;
-    let is_active = |machine: &Machine| machine.run(id).is_some_and(|run| run.ended.is_none());
+    let is_active = |machine: &Machine| match machine.run(id) {
+        Some(run) => run.ended.is_none(),
+        None => status(requests, machine, id).is_ok_and(|it| it.ended_at.is_none()),
+    };
     // The end of a run is an event.
     let mut last_event = replica.last_event();
     let ended = async { while replica.read(is_active) && last_event.changed().await.is_ok() {} };
@@ -212,7 +243,12 @@ pub(super) fn status(
     id: &RunId,
 ) -> Result<RunStatus, Failure> {
     let found = statuses(requests, machine, machine.run(id).into_iter()).pop();
-    found.ok_or_else(|| Refusal::UnknownRun(id.clone()).into())
+    let of_loop = || {
+        convert::loops::status(machine, id, machine.now(), |runs| {
+            statuses(requests, machine, runs.into_iter())
+        })
+    };
+    found.or_else(of_loop).ok_or_else(|| Refusal::UnknownRun(id.clone()).into())
 }
 
 /// The id that a caller chose, or a new one such as `job-3f0c9a61d2b87e54`.
@@ -270,11 +306,14 @@ pub(crate) async fn change(
     State(requests): State<Arc<Requests>>,
     Path(run_id): Path<String>,
     session: SessionSlot,
-    JsonBody(ChangeRun { version, suspended, parallelism, priority }): JsonBody<ChangeRun>,
+    JsonBody(asked): JsonBody<ChangeRun>,
 ) -> Answer<RunStatus> {
     let run: RunId = convert::id("run_id", &run_id)?;
+    let of_loop = requests.view(|machine| convert::loops::change(machine, &run, &asked)).await?;
+    let ChangeRun { version, suspended, parallelism, priority } = asked;
     let change = RunChange { suspended, parallelism, priority };
-    let command = Command::ChangeRun { run: run.clone(), version, change };
+    let command =
+        of_loop.unwrap_or_else(|| Ok(Command::ChangeRun { run: run.clone(), version, change }))?;
     match requests.commit_in(session, command).await? {
         Reply::Done => status_of(&requests, run).await,
         other => Err(Failure::unexpected(&other)),
@@ -319,11 +358,15 @@ pub(crate) async fn disown(
 /// The runs that are kept for their owners, active and ended: at most as many as runs are kept at all.
 #[utoipa::path(
     get, path = "/owned_runs", operation_id = "run_owners", tag = "runs",
+    params(OwnedQuery),
     responses((status = 200, body = OwnedRuns), (status = "default", body = Problem))
 )]
-pub(crate) async fn owned(State(requests): State<Arc<Requests>>) -> Answer<OwnedRuns> {
+pub(crate) async fn owned(
+    State(requests): State<Arc<Requests>>,
+    UrlQuery(query): UrlQuery<OwnedQuery>,
+) -> Answer<OwnedRuns> {
     let runs = requests.view(|machine| {
-        let runs = machine.owned_runs();
+        let runs = machine.owned_runs().filter(|(id, _)| query.loops || machine.run(id).is_some());
         runs.map(|(run, owner)| OwnedRun { run_id: run.to_string(), owner: owner.to_string() })
             .collect()
     });

@@ -16,6 +16,9 @@ use crate::requests::failure::Failure;
 /// Less memory needs no share, so that uploads do not keep small requests out. The share of requests bounds these.
 const SMALL_BYTES_MAX: usize = 32 * 1024;
 
+/// The memory of one block of a blob.
+const BLOCK_KIB: u32 = 4 * 1024;
+
 /// Reads the body of a runner. The shares must live until the request has its reply.
 pub(super) async fn take(
     requests: &Requests,
@@ -24,6 +27,11 @@ pub(super) async fn take(
     body: Body,
 ) -> Result<(Body, [Share; 3]), Failure> {
     let place = requests.request_shares.take(Some(caller), 1)?;
+    // A blob passes through block by block.
+    let path = parts.uri.path();
+    if path.starts_with("/nodes/") && path.ends_with("/outputs") {
+        return Ok((body, [place, requests.body_shares.take(Some(caller), BLOCK_KIB)?, None]));
+    }
     if caller.role != Role::Runner || matches!(parts.method, Method::GET | Method::HEAD) {
         return Ok((body, [place, None, None]));
     }

@@ -52,8 +52,11 @@ pub(crate) async fn start(
     let id: RunId = convert::id("training_id", &training_id)?;
     let spec = convert::training::spec(&id, spec)
         .map_err(|failure| failure.rename(|field| format!("spec.{field}")))?;
-    let change =
-        TrainingChange::Start { queue: convert::id("queue", &queue)?, spec: Box::new(spec) };
+    let change = TrainingChange::Start {
+        queue: convert::id("queue", &queue)?,
+        spec: Box::new(spec),
+        owner: None,
+    };
     match requests.commit(Command::ChangeTraining { training: id.clone(), change }).await? {
         Reply::RunAccepted { fresh: _ } => summary(&requests, &id).await,
         other => Err(Failure::unexpected(&other)),

@@ -5,15 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use ringrift_cluster::copying::Copying;
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::command::Command;
 use ringrift_core::data::{BlobId, Catalog, DataChange};
+use ringrift_core::event::Duty;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
 
 use crate::data::Data;
-use crate::leader::leads;
+use crate::leader::{leads, tell, tell_of_duty};
 
 /// Time between two searches for blobs with too few copies.
 const COPY_PERIOD: Duration = Duration::from_secs(5);
@@ -24,24 +26,40 @@ const FORGET_PERIOD: Duration = Duration::from_secs(60);
 
 /// Has blobs copied whose holders have gone. Returns when consensus has stopped.
 pub(super) async fn copy(consensus: &Consensus, data: &Data) {
-    while leads(consensus).await {
-        let (catalog, alive) =
-            (consensus.read(|machine| Arc::clone(machine.catalog())), data.alive());
-        let endangered = aside(move || {
-            catalog
-                .endangered(&alive)
-                .map(|(id, blob)| (*id, blob.holders.clone()))
-                .collect::<Vec<_>>()
+    let (mut copying, mut is_failing) = (Copying::default(), false);
+    loop {
+        if !consensus.leadership().borrow().is_leader {
+            (copying, is_failing) = Default::default();
+        }
+        let (catalog, now) = match leads(consensus).await {
+            true => {
+                (consensus.read(|machine| Arc::clone(machine.catalog())), consensus.next_moment())
+            }
+            false => return,
+        };
+        let (alive, mut moved) = (data.alive(), std::mem::take(&mut copying));
+        let look = aside(move || {
+            let endangered =
+                catalog.endangered(&alive).map(|(id, blob)| (*id, blob.holders.clone()));
+            (Vec::from_iter(endangered), moved.note(&catalog, &alive, now), moved)
         });
+        let (endangered, incident);
+        (endangered, incident, copying) = look.await.unwrap_or_default();
+        if let Some(incident) = incident {
+            tell(consensus, data.node_id(), incident).await;
+        }
         let one = |(id, holders): (BlobId, BTreeSet<NodeId>)| async move {
-            if consensus.leadership().borrow().is_leader
-                && let Err(error) = data.spread(id, &holders, 1).await
-            {
-                tracing::debug!(%id, %error, "cannot have a blob copied");
+            let is_leader = consensus.leadership().borrow().is_leader;
+            if is_leader {
+                data.spread(id, &holders, 1).await.err().map(|error| format!("{id}: {error}"))
+            } else {
+                None
             }
         };
-        futures::stream::iter(endangered.await.unwrap_or_default())
-            .for_each_concurrent(COPIES_AT_ONCE_MAX, one)
+        let errors =
+            futures::stream::iter(endangered).map(one).buffer_unordered(COPIES_AT_ONCE_MAX);
+        let error = errors.fold(None, async |first, error| first.or(error)).await;
+        tell_of_duty(consensus, data.node_id(), (Duty::Copier, &mut is_failing), error.as_ref())
             .await;
         tokio::time::sleep(COPY_PERIOD).await;
     }

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::command::{Command, Refusal};
+use ringrift_core::event::{Duty, Incident};
 use ringrift_core::id::RunId;
 use ringrift_core::plan::optimization::OptimizationPlan;
 use ringrift_core::plan::training::Move;
 
 use crate::data::{Data, Source};
-use crate::leader::leads;
+use crate::leader::{clipped, leads, tell, tell_of_duty};
 
 /// The end of a run is an event, and wakes the planners at once. Their rules about time are looked at this often.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
@@ -27,6 +28,7 @@ enum Loop {
 /// Steps all loops while this agent leads. Returns when consensus has stopped.
 pub(super) async fn step(consensus: &Consensus, data: &Data) {
     let (mut events, mut problems) = (consensus.last_event(), BTreeMap::new());
+    let mut is_failing = false;
     while leads(consensus).await {
         events.borrow_and_update();
         let loops: Vec<Loop> = consensus.read(|machine| {
@@ -46,10 +48,26 @@ pub(super) async fn step(consensus: &Consensus, data: &Data) {
                 Err(problem) if problems.get(it) == Some(&problem) => {}
                 Err(problem) => {
                     tracing::warn!(of = ?it, problem, "cannot take the next step; trying again");
-                    problems.insert(it.clone(), problem);
+                    let (Loop::Training(of) | Loop::Optimization(of)) = it.clone();
+                    // The text of a problem may change with each try.
+                    if problems.insert(it.clone(), problem.clone()).is_none() {
+                        tell(
+                            consensus,
+                            data.node_id(),
+                            Incident::StepFailed { of, error: clipped(&problem) },
+                        )
+                        .await;
+                    }
                 }
             }
         }
+        tell_of_duty(
+            consensus,
+            data.node_id(),
+            (Duty::Planner, &mut is_failing),
+            problems.values().next(),
+        )
+        .await;
         if !has_moved {
             tokio::time::sleep(PAUSE_MIN).await;
             let patience = if loops.is_empty() { Duration::MAX } else { LOOK_PERIOD };

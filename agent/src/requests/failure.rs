@@ -163,6 +163,7 @@ impl From<Refusal> for Failure {
             | Refusal::SessionFull { .. }
             | Refusal::TooManySessions(_)
             | Refusal::LockCrowded { .. }
+            | Refusal::TooManyLoops
             | Refusal::TooManyRuns(_) => {
                 Self::problem(Code::Backpressure, error.clone()).retry_after(FULL_RETRY_SECONDS)
             }

@@ -71,7 +71,7 @@ impl Work {
             works,
             given: config.given,
             disk_limit: config.disk_limit,
-            gpus: gpus::keep_looking(probe, ended, client.clone(), clock),
+            gpus: gpus::keep_looking(probe, ended, client.clone(), clock, Some(node_id.clone())),
             is_inherited: !config.restarts_within.is_zero(),
             data_dir: data_dir.path().to_owned(),
             clock,

@@ -43,6 +43,7 @@ int nvmlDeviceGetUUID(card *c, char *text, unsigned length) { snprintf(text, len
 int nvmlDeviceGetName(card *c, char *text, unsigned length) { snprintf(text, length, "%s", c->model); return OK; }
 int nvmlDeviceGetPciInfo_v3(card *c, pci *info) { memset(info, 0, sizeof *info); strcpy(info->place, c->place); return OK; }
 int nvmlDeviceGetMemoryInfo_v2(card *c, memory *info) { info->total = c->mebibytes << 20; return OK; }
+int nvmlDeviceGetUtilizationRates(card *c, unsigned rates[2]) { rates[0] = 3; rates[1] = 50; return OK; }
 int nvmlDeviceGetP2PStatus(card *c, card *other, int what, int *status) {
   *status = what == 2 && !strcmp(c->state, "linked") && !strcmp(other->state, "linked") ? 0 : 5;
   return OK;

@@ -44,7 +44,7 @@ async fn leader_and_client() -> [Running; 2] {
 async fn each_role_is_refused_all_changes_but_its_own() {
     let a = start(&format!("--node-id a --slots 0 {SECRET}")).await;
     let own: [(&str, &[&str]); 4] = [
-        ("read", &[]),
+        ("read", &["/elo/sync/trigger"]),
         ("join", &["/ca/identities"]),
         (
             "work",
@@ -75,6 +75,10 @@ async fn each_role_is_refused_all_changes_but_its_own() {
                 "/trainings",
                 "/optimizations",
                 "/cmaes",
+                "/training/start",
+                "/improvement/start",
+                "/abtest",
+                "/elo/sync",
             ],
         ),
     ];

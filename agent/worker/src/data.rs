@@ -68,9 +68,7 @@ pub(super) async fn fill(
     data: Option<&dyn TaskData>,
     (folder, user): (PathBuf, Option<&TaskUser>),
 ) -> Result<Option<Outputs>, InputError> {
-    let data = data.ok_or_else(|| {
-        InputError::Wrong("the runners of pools have no data by digest; use a volume".to_owned())
-    })?;
+    let data = data.ok_or_else(|| InputError::Wrong("this worker keeps no data".to_owned()))?;
     let (mut found, mut names) = (Vec::new(), BTreeSet::new());
     words(config, &mut found);
     for text in found {

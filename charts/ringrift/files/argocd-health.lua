@@ -1,4 +1,4 @@
--- The health of a Job, Gauntlet or Tournament for Argo CD.
+-- The health of a Job, Gauntlet, Tournament, Training or Optimization for Argo CD.
 local status = obj.status or {}
 local by_state = { Complete = "Healthy", Failed = "Degraded", Suspended = "Suspended" }
 local health = by_state[status.state] or "Progressing"

@@ -12,13 +12,13 @@ metadata:
 rules:
   # Patch is for the finalizer, delete for the TTL, get for `after`.
   - apiGroups: [ringrift.dev]
-    resources: [gauntlets, jobs, tournaments]
+    resources: [gauntlets, jobs, optimizations, tournaments, trainings]
     verbs: [get, list, watch, patch, delete]
   - apiGroups: [ringrift.dev]
     resources: [runnerpools]
     verbs: [get, list, watch, create, delete]
   - apiGroups: [ringrift.dev]
-    resources: [gauntlets/status, jobs/status, runnerpools/status, tournaments/status]
+    resources: [gauntlets/status, jobs/status, optimizations/status, runnerpools/status, tournaments/status, trainings/status]
     verbs: [patch]
   # Some clusters demand this of a program that makes a pool the owner of its Deployment.
   - apiGroups: [ringrift.dev]

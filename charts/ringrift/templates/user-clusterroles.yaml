@@ -10,7 +10,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [ringrift.dev]
-    resources: [engines, gauntlets, jobs, runnerpools, tournaments]
+    resources: [engines, gauntlets, jobs, optimizations, runnerpools, tournaments, trainings]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [ringrift.dev]
     resources: [gauntlets/scale, jobs/scale, runnerpools/scale, tournaments/scale]
@@ -29,7 +29,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [ringrift.dev]
-    resources: [engines, gauntlets, jobs, runnerpools, tournaments]
+    resources: [engines, gauntlets, jobs, optimizations, runnerpools, tournaments, trainings]
     verbs: [get, list, watch]
   - apiGroups: [""]
     resources: [podtemplates]

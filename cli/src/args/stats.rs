@@ -3,16 +3,26 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum, value_parser};
+use ringrift_core::id::RunId;
 
 /// Rate all players of runs and files together.
 #[derive(Debug, Args)]
 pub(crate) struct Elo {
     /// Tournaments and gauntlets. A name must mean the same player in all of them.
-    #[arg(value_name = "RUN", required_unless_present = "files")]
+    #[arg(value_name = "RUN")]
     pub(crate) runs: Vec<String>,
     /// A file with games: PGN, CSV or JSON lines. `-` reads standard input. Repeat the flag for more.
     #[arg(short, long = "file", value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
+    /// A pool of the cluster's ratings. Without any run, file or pool, the pools are listed.
+    #[arg(long, conflicts_with = "runs")]
+    pub(crate) pool: Option<RunId>,
+    /// Add the games of the files to this pool of the cluster instead. Import each game only once.
+    #[arg(long, value_name = "POOL", requires = "files", conflicts_with_all = ["runs", "pool", "anchors", "export"])]
+    pub(crate) import: Option<RunId>,
+    /// Forget this pool of the cluster instead.
+    #[arg(long, value_name = "POOL", conflicts_with_all = ["runs", "files", "pool", "anchors", "export"])]
+    pub(crate) forget: Option<RunId>,
     /// Fix the rating of a player, such as `old=1500`. Repeat the flag for more [default: the mean is 0].
     #[arg(long = "anchor", value_name = "NAME=ELO", value_parser = anchor)]
     pub(crate) anchors: Vec<(String, f64)>,

@@ -118,7 +118,7 @@ pub(crate) enum Cost {
 /// Start a Training from a file.
 #[derive(Debug, Args)]
 pub(crate) struct NewTraining {
-    /// YAML or JSON file with the body of `POST /trainings`. `-` reads standard input.
+    /// YAML or JSON file with a resource `Training`, or the body of `POST /trainings`. `-` reads standard input.
     #[arg(short, long)]
     pub(crate) file: PathBuf,
     /// Its id, instead of that in the file.

@@ -103,8 +103,9 @@ pub(super) fn show(status: &TrainingStatus) {
 
 pub(super) fn concerns(status: &TrainingStatus) -> Concerns<'_> {
     let id = &status.summary.training_id;
-    let paused = (status.summary.phase == TrainingPhase::Paused)
-        .then(|| format!("{id} is paused; type `ringrift training resume {id}`"));
+    let paused = (status.summary.phase == TrainingPhase::Paused
+        && !status.why.iter().any(|it| it.contains("paused itself")))
+    .then(|| format!("{id} is paused; type `ringrift training resume {id}`"));
     let needs_person = |sentence: &&String| {
         sentence.contains("`ringrift ") || sentence.contains(" cannot begin: ")
     };
@@ -188,8 +189,9 @@ fn line(it: &GenerationStatus, from: f64, step: f64) -> String {
         loss(it.holdout_loss),
         it.rating.map(|[elo, error]| format!("{elo:+.0} ± {error:.0}")),
     ];
-    columns(
+    let line = columns(
         cells.each_ref().map(|cell| cell.as_deref().unwrap_or("-")),
         &"█".repeat(it.rating.map_or(0, steps)),
-    )
+    );
+    it.findings.iter().fold(line, |lines, finding| format!("{lines}\n       {finding}"))
 }

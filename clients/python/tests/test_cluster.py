@@ -43,6 +43,14 @@ class Cluster(unittest.TestCase):
         self.assertEqual([(row["x"], row["twice"]) for row in results], [(3, 6), (1, 2), (2, 4)])
         self.assertEqual({row["in"] for row in results}, {str(self.folder)})
 
+    def test_the_agents_say_when_and_where_to_train(self) -> None:
+        is_due, reason = ringrift.should_trigger_training(games_available=5000, hours_since_last_training=12.0)
+        self.assertTrue(is_due and reason.startswith("5000 of 5000 new games"), reason)
+        self.assertFalse(ringrift.should_trigger_training(4999, 11.9)[0])
+        self.assertTrue(ringrift.should_trigger_training(10, 1, games_min=10, client=self.client)[0])
+        node = ringrift.calculate_training_priority(gpu_type="H100", memory_gb=80, current_load=30, has_training_data=True)
+        self.assertEqual(node, 990 + 125 - 60 + 200)
+
     def test_failed_tasks_are_named_and_run_again(self) -> None:
         run = self.client.submit(["sh", "-c", ODD_FAILS], count=4, cwd=self.folder)
         status = run.wait(timeout=SECONDS_MAX)

@@ -94,11 +94,11 @@ async fn prepare<K: Kind>(
 /// Submitting twice is harmless, so it does not matter whether an earlier attempt took effect.
 async fn submit<K: Kind>(
     object: &K,
-    Built { submit, pool }: Built,
+    Built { submit, pool, train_pool }: Built,
     cluster_id: &str,
     context: &Context,
 ) -> Result<(), StageError> {
-    if let Some(pool) = pool {
+    for pool in pool.into_iter().chain(train_pool) {
         make_pool(pool, context).await?;
     }
     let owner = Some(context.installation.owner(namespace_of(object.meta())));
@@ -121,10 +121,19 @@ async fn restore_pool<K: Kind>(
     name: Option<&str>,
     context: &Context,
 ) -> Result<(), StageError> {
+    if object.pool_of_trainer().is_some_and(|own| Some(own.as_str()) == name) {
+        return Ok(());
+    }
     // A run that is there needs its predecessors no more, and a TTL may have deleted them.
     let built = prepare(object, &[], &mut Reader::new(context), context).await?;
     let Some(mut pool) = built.pool else { return Ok(()) };
-    pool.metadata.name = name.map(str::to_owned).or(pool.metadata.name);
+    let is_named = |it: &RunnerPool| it.metadata.name.as_deref() == name;
+    if let Some(of_trainer) = built.train_pool {
+        // With two pools, the trainer's is made again only if the name matches.
+        pool = if is_named(&of_trainer) { of_trainer } else { pool };
+    } else {
+        pool.metadata.name = name.map(str::to_owned).or(pool.metadata.name);
+    }
     Ok(make_pool(pool, context).await?)
 }
 
@@ -170,11 +179,14 @@ fn change<K: Kind>(object: &K, run: &RunStatus) -> Option<ChangeRun> {
     let change = ChangeRun {
         version: None,
         suspended: Some(object.control().suspend).filter(|it| *it != run.suspended),
-        parallelism: u32::try_from(object.parallelism())
-            .ok()
+        parallelism: object
+            .parallelism()
+            .and_then(|it| u32::try_from(it).ok())
             .map(|it| it.min(widest))
             .filter(|it| *it != run.parallelism),
-        priority: u8::try_from(object.control().priority).ok().filter(|it| *it != run.priority),
+        priority: u8::try_from(object.control().priority)
+            .ok()
+            .filter(|it| *it != run.priority && !K::IS_LOOP),
     };
     (change != ChangeRun::default()).then_some(change)
 }

@@ -33,6 +33,8 @@ pub(super) struct Built {
     pub(super) submit: Submit,
     /// The pool that the controller makes for it, unless that exists.
     pub(super) pool: Option<RunnerPool>,
+    /// The same for the trainer of a Training.
+    pub(super) train_pool: Option<RunnerPool>,
 }
 
 /// The API server has checked bounds by the schema and relations by CEL. So a spec that is refused here was stored under an older
@@ -47,38 +49,38 @@ pub(super) fn build<K: Kind>(
 ) -> Result<Built, ManifestError> {
     let image = complete_contestants(&mut object, &referenced)?
         .or_else(|| settings.pools.default_image.clone());
-    let pool = match image.filter(|_| object.control().runner_pool_name.is_none()) {
-        Some(image) => {
-            let label =
-                object.meta().labels.as_ref().and_then(|labels| labels.get(KUEUE_QUEUE)).cloned();
-            let of_pods = object.take_for_pods();
-            let spec = shape(
-                &image,
-                json!(object.control().resources),
-                of_pods,
-                referenced.kueue_queue.or(label),
-                settings,
-            )?;
-            Some(automatic(namespace_of(object.meta()), spec, settings))
+    let namespace = namespace_of(object.meta()).to_owned();
+    let label = object.meta().labels.as_ref().and_then(|labels| labels.get(KUEUE_QUEUE)).cloned();
+    let kueue_queue = referenced.kueue_queue.or(label);
+    let (mut pool, mut train_pool) = (None, None);
+    if let Some(image) = image.filter(|_| object.control().runner_pool_name.is_none()) {
+        let pool_for = |resources, of_pods| {
+            let spec = shape(&image, resources, of_pods, kueue_queue.clone(), settings)?;
+            Ok::<_, ManifestError>(automatic(&namespace, spec, settings))
+        };
+        pool = Some(pool_for(json!(object.control().resources), object.take_for_pods())?);
+        if object.pool_of_trainer().is_none()
+            && let Some((resources, env)) = object.take_for_trainer()
+        {
+            train_pool = Some(pool_for(json!(resources), (env, None))?);
         }
-        None => None,
-    };
+    }
     let mut spec = json!(object.spec());
     for field in manifest::OF_CONTROLLER {
         manifest::take(&mut spec, field);
     }
     let (queue, spec) = manifest::run(&K::kind(&()), spec)?;
-    let name = object
-        .control()
-        .runner_pool_name
-        .as_ref()
-        .or(pool.as_ref().and_then(|pool| pool.metadata.name.as_ref()));
+    let name = |given: Option<&String>, made: &Option<RunnerPool>| {
+        let name = given.or(made.as_ref().and_then(|pool| pool.metadata.name.as_ref()))?;
+        Some(format!("{namespace}:{name}"))
+    };
     let submit = Submit {
         after: referenced.after,
-        pool: name.map(|name| format!("{}:{name}", namespace_of(object.meta()))),
+        pool: name(object.control().runner_pool_name.as_ref(), &pool),
+        train_pool: name(object.pool_of_trainer(), &train_pool),
         ..Submit::new(run_id::<K>(object.meta()), queue, spec)
     };
-    Ok(Built { submit, pool })
+    Ok(Built { submit, pool, train_pool })
 }
 
 /// Fills in what contestants take from their Engines. Returns the image of the object, or else that of its Engines.

@@ -1,4 +1,4 @@
-//! The copy of a Job, Gauntlet or Tournament that the controller keeps in memory, and the reading of the whole object.
+//! The copy of an object that the controller keeps in memory, and the reading of the whole object.
 //!
 //! A Job with 100,000 rows has 1 MB as JSON, and 66 MiB as maps. Only its submission needs the rows, the commands and the
 //! openings. So the copy lacks them, and the submission asks the API server for them.

@@ -7,7 +7,7 @@ use kube::api::Api;
 use ringrift_crds::condition::Reason;
 use ringrift_crds::control::{self, Predecessor, PredecessorKind};
 use ringrift_crds::engine::EngineSpec;
-use ringrift_crds::{Engine, Gauntlet, Job, Tournament, WorkQueue};
+use ringrift_crds::{Engine, Gauntlet, Job, Optimization, Tournament, Training, WorkQueue};
 
 use super::cached::{Cached, Reader};
 use super::claim::{Claim, claim_of};
@@ -37,12 +37,13 @@ pub(super) async fn dereference<K: Kind>(
     let kueue_queue = admit(&object.control().queue_name, &namespace, context).await?;
     let mut found = Referenced { kueue_queue, ..Referenced::default() };
     for Predecessor { kind, name } in after {
+        let place = (namespace.as_str(), name.as_str(), K::IS_LOOP);
         found.after.extend(match kind {
-            PredecessorKind::Job => predecessor::<Job>(&namespace, name, context).await?,
-            PredecessorKind::Gauntlet => predecessor::<Gauntlet>(&namespace, name, context).await?,
-            PredecessorKind::Tournament => {
-                predecessor::<Tournament>(&namespace, name, context).await?
-            }
+            PredecessorKind::Job => predecessor::<Job>(place, context).await?,
+            PredecessorKind::Gauntlet => predecessor::<Gauntlet>(place, context).await?,
+            PredecessorKind::Tournament => predecessor::<Tournament>(place, context).await?,
+            PredecessorKind::Training => predecessor::<Training>(place, context).await?,
+            PredecessorKind::Optimization => predecessor::<Optimization>(place, context).await?,
         });
     }
     let names: Vec<String> =
@@ -101,10 +102,10 @@ async fn admit(
     }
 }
 
-/// The run to wait for; `None` if the object is complete. The agents do the waiting, so it needs no API server.
+/// The run to wait for; `None` if the object is complete. The agents do the waiting, so it needs no API server. If one of
+/// the two is a loop, the controller waits instead.
 async fn predecessor<K: Kind>(
-    namespace: &str,
-    name: &str,
+    (namespace, name, is_for_loop): (&str, &str, bool),
     context: &Context,
 ) -> Result<Option<String>, StageError> {
     let objects: Api<Cached<K>> = Api::namespaced(context.kube.clone(), namespace);
@@ -123,7 +124,9 @@ async fn predecessor<K: Kind>(
             Reason::DependencyFailed,
             format!("the {kind} {name} has failed"),
         )),
-        (None, Claim::Ours(claim)) if claim.submitted => Ok(Some(run_id::<K>(object.meta()))),
+        (None, Claim::Ours(claim)) if claim.submitted && !is_for_loop && !K::IS_LOOP => {
+            Ok(Some(run_id::<K>(object.meta())))
+        }
         (None, Claim::Ours(_) | Claim::Free | Claim::Theirs(_)) => Err(waits("is not complete")),
     }
 }

@@ -164,9 +164,12 @@ pub(super) fn reason_of(run: &RunStatus) -> Reason {
             Some(RunFailure::TasksFailed) => Reason::TasksFailed,
             Some(RunFailure::PairUnplayable) => Reason::PairUnplayable,
             Some(RunFailure::DependencyFailed) => Reason::DependencyFailed,
-            Some(RunFailure::Unknown(_)) | None => Reason::RunFailed,
+            Some(RunFailure::NeedsAttention | RunFailure::Unknown(_)) | None => Reason::RunFailed,
         },
         Phase::Cancelled => Reason::Cancelled,
+        Phase::Active if run.reason == Some(RunFailure::NeedsAttention) => Reason::NeedsAttention,
+        // The trainer of a Training may wait for a pod while its players run.
+        Phase::Active if run.kind == RunKind::Training && !run.waits.is_empty() => waiting(run),
         Phase::Active | Phase::Unknown(_) if run.running > 0 => Reason::ItemsRunning,
         Phase::Active | Phase::Unknown(_) => waiting(run),
     }
@@ -195,6 +198,7 @@ fn waiting(run: &RunStatus) -> Reason {
             first.about.as_deref().and_then(Reason::parse).unwrap_or(Reason::RunnersStarting)
         }
         PendingReason::Drained => Reason::Drained,
+        PendingReason::ClusterUnhealthy => Reason::ClusterUnhealthy,
         PendingReason::NoRoom => Reason::NoRoom,
         PendingReason::InLine => Reason::InLine,
         PendingReason::NoClaimer => Reason::NoClaimer,
@@ -205,13 +209,14 @@ fn waiting(run: &RunStatus) -> Reason {
 
 fn good_end(run: &RunStatus) -> Reason {
     match &run.kind {
-        RunKind::Gauntlet => match &run.verdict {
+        RunKind::Gauntlet | RunKind::Optimization => match &run.verdict {
             Some(Verdict::Promote) => Reason::CandidatePromoted,
             Some(Verdict::Reject) => Reason::CandidateRejected,
             Some(Verdict::Inconclusive | Verdict::Unknown(_)) | None => {
                 Reason::CandidateInconclusive
             }
         },
+        RunKind::Training => Reason::GenerationsSettled,
         RunKind::Tournament => Reason::PairsPlayed,
         RunKind::Job | RunKind::Unknown(_) => Reason::TasksSucceeded,
     }
@@ -249,6 +254,8 @@ fn figures(run: &RunStatus) -> Status {
         standings,
         openings,
         failures,
+        compared: _,
+        results,
     } = run;
     // After its end, a run is observed only once. Workers may still hold items then, whose results are
     // ignored, and these must not stay in the status for ever.
@@ -264,6 +271,7 @@ fn figures(run: &RunStatus) -> Status {
         active: Some(count(running)),
         failed: Some(count(*failed)),
         verdict: verdict.as_ref().map(|verdict| word(verdict.as_str())),
+        results: results.clone(),
         elo: elo_column(matchups),
         matchups: matchups.iter().take(MATCHUPS_MAX).map(matchup).collect(),
         standings: standings.iter().take(STANDINGS_MAX).map(standing).collect(),

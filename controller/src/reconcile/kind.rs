@@ -1,4 +1,4 @@
-//! The differences between Job, Gauntlet and Tournament.
+//! The differences between the kinds of runs.
 
 #[cfg(test)]
 mod bounds;
@@ -8,7 +8,8 @@ use kube::core::object::{HasSpec, HasStatus};
 use ringrift_crds::contest::Contestant;
 use ringrift_crds::control::Control;
 use ringrift_crds::job::{EnvVar, Placement};
-use ringrift_crds::{Gauntlet, Job, Status, Tournament};
+use ringrift_crds::resources::Resources;
+use ringrift_crds::{Gauntlet, Job, Optimization, Status, Tournament, Training};
 use serde::Serialize;
 
 use crate::server::Stored;
@@ -20,9 +21,16 @@ pub(crate) trait Kind:
     /// Its name in run ids, logs and metrics.
     const NAME: &'static str;
 
+    /// Whether its items are runs. The agents keep such a run, with its models, until the object is deleted. They can
+    /// only suspend it, and they make it wait for no other run.
+    const IS_LOOP: bool = false;
+
     fn control(&self) -> &Control;
 
-    fn parallelism(&self) -> i32;
+    /// `None` for a loop.
+    fn parallelism(&self) -> Option<i32> {
+        None
+    }
 
     fn image(&self) -> Option<&String>;
 
@@ -38,6 +46,16 @@ pub(crate) trait Kind:
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
         (Vec::new(), None)
     }
+
+    /// The RunnerPool that a trainer names.
+    fn pool_of_trainer(&self) -> Option<&String> {
+        None
+    }
+
+    /// If a trainer needs other pods than the other programs: its resources, and its variables with a source, which it removes.
+    fn take_for_trainer(&mut self) -> Option<(Resources, Vec<EnvVar>)> {
+        None
+    }
 }
 
 impl Kind for Job {
@@ -47,8 +65,8 @@ impl Kind for Job {
         &self.spec.control
     }
 
-    fn parallelism(&self) -> i32 {
-        self.spec.parallelism
+    fn parallelism(&self) -> Option<i32> {
+        Some(self.spec.parallelism)
     }
 
     fn image(&self) -> Option<&String> {
@@ -61,9 +79,7 @@ impl Kind for Job {
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
-        let sourced =
-            self.spec.template.env.extract_if(.., |variable| variable.value_from.is_some());
-        (sourced.collect(), self.spec.placement.take())
+        (take_sourced(&mut self.spec.template.env), self.spec.placement.take())
     }
 }
 
@@ -74,8 +90,8 @@ impl Kind for Gauntlet {
         &self.spec.control
     }
 
-    fn parallelism(&self) -> i32 {
-        self.spec.parallelism
+    fn parallelism(&self) -> Option<i32> {
+        Some(self.spec.parallelism)
     }
 
     fn image(&self) -> Option<&String> {
@@ -99,8 +115,8 @@ impl Kind for Tournament {
         &self.spec.control
     }
 
-    fn parallelism(&self) -> i32 {
-        self.spec.parallelism
+    fn parallelism(&self) -> Option<i32> {
+        Some(self.spec.parallelism)
     }
 
     fn image(&self) -> Option<&String> {
@@ -115,6 +131,64 @@ impl Kind for Tournament {
     fn contestants(&mut self) -> Vec<&mut Contestant> {
         self.spec.contestants.iter_mut().collect()
     }
+}
+
+impl Kind for Training {
+    const NAME: &'static str = "training";
+    const IS_LOOP: bool = true;
+
+    fn control(&self) -> &Control {
+        &self.spec.control
+    }
+
+    fn image(&self) -> Option<&String> {
+        self.spec.image.as_ref()
+    }
+
+    fn lighten(&mut self) {
+        let (initial, gate) = (&mut self.spec.initial, &mut self.spec.gate);
+        (initial.command, gate.command, gate.options, gate.play.openings) = Default::default();
+        for program in [&mut self.spec.play, &mut self.spec.train.program] {
+            (program.command, program.env) = Default::default();
+        }
+    }
+
+    fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
+        (take_sourced(&mut self.spec.play.env), None)
+    }
+
+    fn pool_of_trainer(&self) -> Option<&String> {
+        self.spec.train.runner_pool_name.as_ref()
+    }
+
+    fn take_for_trainer(&mut self) -> Option<(Resources, Vec<EnvVar>)> {
+        let (env, own) =
+            (take_sourced(&mut self.spec.train.program.env), self.spec.train.resources.clone());
+        (own.is_some() || !env.is_empty())
+            .then(|| (own.unwrap_or_else(|| self.spec.control.resources.clone()), env))
+    }
+}
+
+impl Kind for Optimization {
+    const NAME: &'static str = "optimization";
+    const IS_LOOP: bool = true;
+
+    fn control(&self) -> &Control {
+        &self.spec.control
+    }
+
+    fn image(&self) -> Option<&String> {
+        self.spec.image.as_ref()
+    }
+
+    fn lighten(&mut self) {
+        (self.spec.play.openings, self.spec.engine.command, self.spec.engine.options) =
+            Default::default();
+    }
+}
+
+fn take_sourced(env: &mut Vec<EnvVar>) -> Vec<EnvVar> {
+    env.extract_if(.., |variable| variable.value_from.is_some()).collect()
 }
 
 fn lighten(contestant: &mut Contestant) {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use kube::api::{Api, ListParams};
 use ringrift_client::ClientError;
-use ringrift_crds::{Gauntlet, Job, Tournament};
+use ringrift_crds::{Gauntlet, Job, Optimization, Tournament, Training};
 use tracing::warn;
 
 use super::{Kind, run_id};
@@ -58,6 +58,8 @@ pub(super) async fn compare(
     leave_out_held::<Gauntlet>(context, namespace, &mut orphans).await?;
     leave_out_held::<Job>(context, namespace, &mut orphans).await?;
     leave_out_held::<Tournament>(context, namespace, &mut orphans).await?;
+    leave_out_held::<Training>(context, namespace, &mut orphans).await?;
+    leave_out_held::<Optimization>(context, namespace, &mut orphans).await?;
     for run_id in orphans.intersection(suspects) {
         context.agents.disown_run(run_id).await?;
         context.metrics.orphan_cancelled();
@@ -75,7 +77,14 @@ async fn leave_out_held<K: Kind>(
     let objects: Api<server::Metadata<K>> = server::within(&context.kube, namespace);
     let mut page = ListParams::default().limit(PAGE);
     loop {
-        let list = objects.list(&page).await?;
+        let list = match objects.list(&page).await {
+            // The definition of this kind is not installed, so its runs are left alone.
+            Err(kube::Error::Api(status)) if status.is_not_found() => {
+                runs.retain(|run| !run.starts_with(K::NAME));
+                return Ok(());
+            }
+            list => list?,
+        };
         for Bare(object) in &list.items {
             if server::is_held(&object.metadata) {
                 runs.remove(&run_id::<K>(&object.metadata));

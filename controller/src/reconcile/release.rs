@@ -8,6 +8,7 @@ use kube::api::ObjectMeta;
 use kube::runtime::controller::Action;
 use ringrift_client::ClientError;
 use ringrift_wire::problem::Code;
+use ringrift_wire::run::{ChangeRun, Phase, RunStatus};
 use tracing::{info, warn};
 
 use super::events::Event;
@@ -58,6 +59,26 @@ pub(super) async fn let_go<K: Kind>(metadata: &ObjectMeta, runs: &Runs) -> Resul
     let told = disown(&runs.context, &run_id::<K>(metadata)).await;
     told.map_err(|error| LookError::Agents(Box::new(error)))?;
     remove_finalizer::<K>(metadata, runs).await
+}
+
+/// Pauses the loop of an object that has failed, for example at its deadline. So its champion stays until the object is deleted.
+///
+/// # Errors
+/// [`LookError::Agents`] when the agents refuse or do not answer.
+pub(super) async fn pause<K: Kind>(
+    metadata: &ObjectMeta,
+    context: &Context,
+) -> Result<(), LookError> {
+    let run_id = run_id::<K>(metadata);
+    let change = ChangeRun { suspended: Some(true), ..ChangeRun::default() };
+    let paused = match context.agents.run(&run_id).await {
+        Ok(run) if run.phase == Phase::Active && !run.suspended => {
+            context.agents.patch(&format!("/runs/{run_id}"), &change).await.map(drop::<RunStatus>)
+        }
+        Err(error) if error.problem().is_none_or(|it| it.code != Code::RunUnknown) => Err(error),
+        Ok(_) | Err(_) => Ok(()),
+    };
+    paused.map_err(|error| LookError::Agents(Box::new(error)))
 }
 
 /// Leaves an object to the installation that handles it. If the object is deleted and that installation

@@ -82,6 +82,8 @@ fn seen(phase: Phase) -> RunStatus {
         message: "7 of 9 pairs".to_owned(),
         waits: Vec::new(),
         queue_full: false,
+        compared: None,
+        results: [].into(),
         verdict: is(Phase::Succeeded).then_some(Verdict::Promote),
         reason: is(Phase::Failed).then_some(RunFailure::PairUnplayable),
         matchups: vec![MatchupStatus {

@@ -15,7 +15,9 @@ extern crate alloc;
 
 pub mod breaker;
 pub mod bully;
+pub mod copying;
 pub mod devices;
+pub mod idle;
 pub mod membership;
 pub mod room;
 pub mod voters;

@@ -3,6 +3,7 @@
 use crate::access::AccessChange;
 use crate::command::Command;
 use crate::event::Incident;
+use crate::optimization::OptimizationChange;
 use crate::queue::capability;
 use crate::queue::item::{NewItem, Payload};
 use crate::queue::pool;
@@ -10,13 +11,14 @@ use crate::queue::resources::{Capacity, Demand};
 use crate::queue::work_type::PROCESS;
 use crate::run::runner_option::is_xboard;
 use crate::run::{Contestant, Ending, Limit, RunSpec};
+use crate::training::{Reactions, TrainingChange};
 
 /// The newest format of log entries, snapshots and messages between agents that this version knows.
 ///
 /// A version that adds a command, or a field to what is in an entry, raises this number. Its agents write the new
 /// format only when [`crate::machine::Machine::format`] has reached it: until then, agents of the version before can
 /// be members too.
-pub const FORMAT: u16 = 6;
+pub const FORMAT: u16 = 7;
 
 /// The first format in which Jobs keep how each task ended, failed tasks can be retried, tasks run in folders, a
 /// lost node costs a task no attempt, a claim can name its item, nodes name their GPUs, nodes can be drained or go away
@@ -35,6 +37,10 @@ pub const FORMAT_WITH_ANY_GAME: u16 = 5;
 /// The first format with data by digest, Trainings and Optimizations.
 pub const FORMAT_WITH_TRAINING: u16 = 6;
 
+/// The first format in which Trainings react to their results, objects of Kubernetes own Trainings and Optimizations, pairs are
+/// played twice, items prefer nodes, and the log has ratings and the health of the cluster.
+pub const FORMAT_WITH_REACTIONS: u16 = 7;
+
 impl Command {
     /// The first format that has the command. An older agent cannot read it.
     #[must_use]
@@ -43,6 +49,27 @@ impl Command {
             Self::ChangeAccess(AccessChange::TrustPods(_)) => FORMAT_WITH_POOLS,
             Self::By { command, .. } => command.format().max(FORMAT_WITH_MODES),
             Self::InSession { command, .. } => command.format(),
+            Self::ChangeTraining { change: TrainingChange::Start { spec, owner, .. }, .. }
+                if owner.is_some() || spec.react != Reactions::default() =>
+            {
+                FORMAT_WITH_REACTIONS
+            }
+            Self::ChangeOptimization {
+                change: OptimizationChange::Start { owner: Some(_), .. },
+                ..
+            }
+            | Self::CopyPair { .. }
+            | Self::ChangeRatings { .. }
+            | Self::SetHealth(_)
+            | Self::RecordIncident {
+                incident:
+                    Incident::Duty { .. }
+                    | Incident::StepFailed { .. }
+                    | Incident::SyncStarted { .. }
+                    | Incident::SyncCompleted { .. }
+                    | Incident::GpuIdle { .. },
+                node: _,
+            } => FORMAT_WITH_REACTIONS,
             Self::ChangeData(_) | Self::ChangeTraining { .. } | Self::ChangeOptimization { .. } => {
                 FORMAT_WITH_TRAINING
             }
@@ -116,6 +143,12 @@ impl Command {
             Self::SubmitRun { spec, .. }
             | Self::SubmitOwnedRun { spec, .. }
             | Self::SubmitRunAfter { spec, .. } => spec.pool().is_some(),
+            Self::ChangeTraining { change: TrainingChange::Start { spec, .. }, .. } => {
+                spec.pools().next().is_some()
+            }
+            Self::ChangeOptimization { change: OptimizationChange::Start { spec, .. }, .. } => {
+                spec.pool().is_some()
+            }
             _ => false,
         }
     }

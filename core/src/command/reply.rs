@@ -244,4 +244,7 @@ pub enum Refusal {
     /// Workers are still stopping tasks of the run, which was cancelled.
     #[error("workers are still stopping tasks of run {0}; retry in some seconds")]
     RunStopping(RunId),
+    /// The cluster keeps as many Trainings or Optimizations as it may, and the owner of a new one tries again.
+    #[error("the cluster keeps as many of this kind as it may; delete one that has ended")]
+    TooManyLoops,
 }

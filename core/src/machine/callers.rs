@@ -84,6 +84,9 @@ impl Machine {
                 ))
             }
             (Command::InSession { command, .. }, _) => self.check_rights(caller, command),
+            (Command::DisownRun { run }, _) if self.is_loop(run) => {
+                Err(format!("{name} may not disown {run}, since its models would be deleted"))
+            }
             (Command::Complete { then, .. }, _) if !then.is_empty() => {
                 Err(format!("{name} may complete items, but not add others"))
             }
@@ -252,7 +255,7 @@ impl Machine {
 }
 
 /// Whether the id of a run begins like `hex.g7`, where `hex` is a Training or an Optimization.
-fn is_kept_for(parent: &RunId, run: &RunId) -> bool {
+pub(super) fn is_kept_for(parent: &RunId, run: &RunId) -> bool {
     let rest = run.as_str().strip_prefix(parent.as_str()).and_then(|rest| rest.strip_prefix(".g"));
     rest.is_some_and(|rest| rest.starts_with(|it: char| it.is_ascii_digit()))
 }

@@ -7,16 +7,60 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::{Frozen, Machine, invalid};
-use crate::command::{FORMAT_WITH_TRAINING, Refusal, Reply};
+use crate::command::{FORMAT_WITH_REACTIONS, FORMAT_WITH_TRAINING, Refusal, Reply};
 use crate::data::{BlobId, Catalog, DataChange, DataWord};
-use crate::limits;
+use crate::id::NodeId;
+use crate::run::{JobSpec, RunSpec};
 use crate::time::Moment;
+use crate::{limits, preference};
+
+/// Each is looked up for each claim while the task waits.
+const INPUTS_PREFERRED_MAX: usize = 8;
 
 impl Machine {
     /// The catalog. A copy of the pointer stays as it is while the machine goes on.
     #[must_use]
     pub const fn catalog(&self) -> &Arc<Catalog> {
         &self.facts.catalog
+    }
+
+    /// Whether a node holds a task of a Job that writes an output.
+    #[must_use]
+    pub fn expects_output(&self, node: &NodeId) -> bool {
+        let mut runs = self.held_by(node).filter_map(|item| self.run(&item.origin()?.run));
+        runs.any(|run| {
+            let RunSpec::Job(JobSpec { task, .. }) = &run.spec else { return false };
+            task.argv
+                .iter()
+                .chain(task.env.values())
+                .chain(task.each.rows.iter().flatten())
+                .any(|word| DataWord::is_output(word))
+        })
+    }
+
+    /// Lets a Job prefer the holders of its large inputs, if it has no more tasks than a blob has copies. A larger one needs other
+    /// nodes anyway. Each such Job is a kind of work of its own, so they may take half of the kinds.
+    pub(super) fn near_holders(&self, mut spec: RunSpec) -> RunSpec {
+        let is_small =
+            matches!(&spec, RunSpec::Job(job) if job.completions as usize <= limits::COPIES_MIN);
+        if is_small
+            && self.facts.format >= FORMAT_WITH_REACTIONS
+            && self.index.classes < limits::CLASSES_MAX / 2
+        {
+            let is_large = |id: &BlobId| {
+                self.facts
+                    .catalog
+                    .blobs()
+                    .get(id)
+                    .is_some_and(|it| it.bytes >= preference::BYTES_THAT_MATTER)
+            };
+            let inputs = spec.data_words().into_iter().flatten().filter_map(|word| word.blob());
+            let words = inputs.filter(is_large).take(INPUTS_PREFERRED_MAX).map(preference::near);
+            if let RunSpec::Job(job) = &mut spec {
+                preference::add(&mut job.needs.capabilities, words);
+            }
+        }
+        spec
     }
 
     pub(super) fn change_data(&mut self, change: &DataChange) -> Result<Reply, Refusal> {

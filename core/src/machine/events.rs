@@ -59,6 +59,12 @@ impl Events {
 
 impl Machine {
     pub(super) fn record_incident(&mut self, node: &NodeId, incident: &Incident) -> Reply {
+        match incident {
+            // A trainer leaves its GPU idle while it reads games, and the players wait for it.
+            Incident::GpuIdle { .. } if self.is_training() => return Reply::Done,
+            Incident::SyncCompleted { .. } => self.retry_trainings(),
+            _ => {}
+        }
         self.record(Event::OnNode { node: node.clone(), incident: incident.clone() });
         Reply::Done
     }
@@ -82,6 +88,17 @@ impl Machine {
     /// none. A replica that is behind the consumer's cursor returns no events yet.
     #[must_use]
     pub fn events(&self, after: u64, max: usize, kinds: &BTreeSet<EventKind>) -> EventPage<'_> {
+        self.events_where(after, max, |event| kinds.is_empty() || kinds.contains(&event.kind()))
+    }
+
+    /// Like [`Self::events`], with any filter.
+    #[must_use]
+    pub fn events_where(
+        &self,
+        after: u64,
+        max: usize,
+        is_wanted: impl Fn(&Event) -> bool,
+    ) -> EventPage<'_> {
         let Events { kept, last } = &self.facts.events;
         let first_kept = self.facts.events.first_kept();
         let mut page = EventPage {
@@ -96,11 +113,7 @@ impl Machine {
                 page.next = seq.saturating_sub(1);
                 break;
             }
-            let recorded = kept.get(&seq);
-            page.events.extend(
-                recorded
-                    .filter(|recorded| kinds.is_empty() || kinds.contains(&recorded.event.kind())),
-            );
+            page.events.extend(kept.get(&seq).filter(|recorded| is_wanted(&recorded.event)));
         }
         page
     }

@@ -7,7 +7,7 @@ use alloc::sync::Arc;
 use super::{Machine, invalid};
 use crate::command::{Refusal, Reply};
 use crate::event::Event;
-use crate::id::{QueueName, RunId};
+use crate::id::{Owner, QueueName, RunId};
 use crate::limits;
 use crate::optimization::{Optimization, OptimizationChange, OptimizationSpec, OptimizationStep};
 use crate::plan::optimization::{self, OptimizationPlan};
@@ -48,8 +48,8 @@ impl Machine {
             .and_then(|it| Some((Optimization::clone(it), it.run_id()?)));
         let known = known.ok_or_else(|| Refusal::UnknownRun(id.clone()));
         let mut changed = match change {
-            OptimizationChange::Start { queue, spec } => {
-                return self.start_optimization(id, queue, spec);
+            OptimizationChange::Start { queue, spec, owner } => {
+                return self.start_optimization(id, queue, spec, owner.as_ref());
             }
             OptimizationChange::Forget => return self.forget_optimization(&known?),
             OptimizationChange::Step { started, version, step } => {
@@ -96,9 +96,21 @@ impl Machine {
                 format!("is running; type `ringrift optimization pause {id}` first"),
             ));
         }
+        if let Some(owner) = &optimization.owner {
+            return Err(invalid(ID, format!("belongs to {owner}; delete its object")));
+        }
         self.drop_child(run, *submitted);
         self.facts.optimizations.remove(id);
         Ok(Reply::Done)
+    }
+
+    /// Forgets an Optimization that has an owner, also while it runs.
+    pub(super) fn disown_optimization(&mut self, id: &RunId) {
+        let owned = self.facts.optimizations.get(id).filter(|it| it.owner.is_some());
+        if let Some((run, submitted)) = owned.and_then(|it| Some((it.run_id()?, it.submitted))) {
+            self.drop_child(&run, submitted);
+            self.facts.optimizations.remove(id);
+        }
     }
 
     fn step_optimization(
@@ -132,6 +144,7 @@ impl Machine {
         id: &RunId,
         queue: &QueueName,
         spec: &OptimizationSpec,
+        owner: Option<&Owner>,
     ) -> Result<Reply, Refusal> {
         if let Some(known) = self.facts.optimizations.get(id) {
             let is_same = known.queue == *queue && known.spec == *spec;
@@ -140,8 +153,15 @@ impl Machine {
                 .then_some(Reply::RunAccepted { fresh: false })
                 .ok_or_else(|| invalid(ID, problem));
         }
-        let optimization =
-            Optimization::new(id.clone(), queue.clone(), spec.clone(), self.facts.now);
+        let optimization = Optimization {
+            owner: owner.cloned(),
+            ..Optimization::new(id.clone(), queue.clone(), spec.clone(), self.facts.now)
+        };
+        self.check_new_loop(
+            id,
+            owner,
+            self.facts.optimizations.len() >= limits::OPTIMIZATIONS_MAX,
+        )?;
         if optimization.last_run_id().is_none() {
             return Err(invalid(ID, "must be shorter: the ids of its runs begin with it"));
         }

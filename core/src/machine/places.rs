@@ -2,6 +2,7 @@
 //! cluster.
 
 mod drains;
+mod health;
 pub(super) mod members;
 mod modes;
 pub(super) mod nodes;

@@ -5,7 +5,6 @@ use alloc::collections::BTreeMap;
 use super::state::line::Merge;
 use super::{Counts, Machine, QueueLoad, Totals};
 use crate::id::{LockName, NodeId, Owner, Position, QueueName, RunId, SessionId, Token, WorkId};
-use crate::limits;
 use crate::queue::item::{Item, Status};
 use crate::queue::lock::Lock;
 use crate::queue::resources::{ReportedCapacity, Reserved};
@@ -13,6 +12,7 @@ use crate::queue::tenant::QueueSettings;
 use crate::run::Run;
 pub use crate::run::report::RunItems;
 use crate::time::Moment;
+use crate::{limits, preference};
 
 /// Unfinished items of a run that are examined to find one that waits. Most runs have fewer.
 const WAITING_LOOKED_AT_MAX: usize = 1_000;
@@ -175,7 +175,11 @@ impl Machine {
 
     /// Runs whose owner has yet to learn how they end, by id.
     pub fn owned_runs(&self) -> impl Iterator<Item = (&RunId, &Owner)> {
-        self.facts.owners.iter()
+        let trainings =
+            self.facts.trainings.iter().filter_map(|(id, it)| Some((id, it.owner.as_ref()?)));
+        let searches =
+            self.facts.optimizations.iter().filter_map(|(id, it)| Some((id, it.owner.as_ref()?)));
+        self.facts.owners.iter().chain(trainings).chain(searches)
     }
 
     /// All remembered runs, newest first.
@@ -251,6 +255,18 @@ impl Machine {
         let session = self.index.heard.first().map(|(heard, _)| heard.after(limits::SESSION_TTL));
         let lock = self.index.locks_due.first().map(|(due, _)| *due);
         let wait = self.index.waits_due.first().map(|(until, _, _)| *until);
-        item.into_iter().chain(stop).chain(range).chain(session).chain(lock).chain(wait).min()
+        [item, stop, range, session, lock, wait, self.next_rank()].into_iter().flatten().min()
+    }
+
+    /// The next time at which a [preference] lets more nodes have an item.
+    fn next_rank(&self) -> Option<Moment> {
+        let classes =
+            self.index.types.values().flat_map(|of_type| of_type.lanes.values()).flatten();
+        let heads = classes.flat_map(|(needs, class)| {
+            class.ready.values().filter_map(move |line| {
+                preference::next_rank(&needs.capabilities, line.first()?.since, self.facts.now)
+            })
+        });
+        heads.min()
     }
 }

@@ -2,6 +2,7 @@
 
 pub(super) mod changes;
 mod children;
+mod copies;
 mod order;
 pub(super) mod tasks;
 
@@ -47,6 +48,9 @@ impl Machine {
         if self.index.past_runs.contains_key(id) {
             return Err(Refusal::RunEnded(id.clone()));
         }
+        if self.is_id_taken(id) {
+            return Err(Refusal::RunConflict(id.clone()));
+        }
         check_spec(spec)?;
         let awaited = self.check_awaited_runs(after)?;
         self.use_data(spec.data_words())?;
@@ -63,7 +67,7 @@ impl Machine {
         let run = Run {
             id: id.clone(),
             queue: queue.clone(),
-            spec: spec.clone(),
+            spec: self.near_holders(spec.clone()),
             version: 0,
             submitted: self.facts.now,
             ended: None,
@@ -165,6 +169,12 @@ impl Machine {
         if self.run(id).is_some_and(|run| run.outcome == Some(RunOutcome::Cancelled)) {
             return Ok(Reply::Done);
         }
+        if self.run(id).is_none() && self.is_id_taken(id) {
+            return Err(invalid(
+                "run_id",
+                "is a Training or an Optimization; pause it, or delete its object",
+            ));
+        }
         self.active_run(id)?;
         self.mark_run_cancelled(id);
         Ok(Reply::Done)
@@ -183,6 +193,8 @@ impl Machine {
             self.mark_run_cancelled(id);
         }
         self.facts.owners.remove(id);
+        self.disown_training(id);
+        self.disown_optimization(id);
         match self.facts.runs.get(id) {
             Some(run) => self.index.insert_run(run, false),
             None => self.remember_past_run(id),
@@ -232,7 +244,11 @@ impl Machine {
             if let Some(changed) = self.facts.changed_runs.get_mut(id) {
                 changed.suspended = false;
             }
+            let is_rated = outcome == RunOutcome::Standings;
             self.record(Event::RunEnded { run: id.clone(), outcome });
+            if is_rated {
+                self.rate_tournament(id);
+            }
         }
     }
 
@@ -281,6 +297,7 @@ impl Machine {
         if let Some(run) = self.facts.runs.remove(id) {
             self.index.remove_run(&run);
             self.facts.changed_runs.remove(id);
+            self.facts.copies.remove(id);
             self.facts.authors.runs.remove(id);
             self.facts.awaited_runs.remove(id);
             self.index.results.resize(&run, results::bytes_of(&run), 0);
@@ -332,15 +349,17 @@ impl Machine {
             return;
         };
         let node = &lease.node;
-        if pairs.contains_key(&origin.index) {
-            return;
-        }
         match scored(result.pair.as_ref()) {
+            Ok(result) if pairs.contains_key(&origin.index) => {
+                self.compare_copy(&origin, node, result)
+            }
+            Err(_) if pairs.contains_key(&origin.index) => {}
             Ok(result) => {
                 let pair =
                     Pair { work_id: id, node: node.clone(), at, games: result.games.clone() };
                 pairs.insert(origin.index, pair);
                 run.version += 1;
+                self.cancel_twin(&origin);
             }
             Err(error) => self.fail_part(id, None, clip(&format!("on {node}: {error}"))),
         }
@@ -367,6 +386,9 @@ impl Machine {
         }
         if matches!(run.spec, RunSpec::Job(_)) {
             run.ledger.tasks_failed = run.ledger.tasks_failed.saturating_add(1);
+        } else if origin.is_copy() {
+            // The first item of the pair goes on, or has its result.
+            return;
         }
         let fallen = Fallen { origin, error };
         if run.failures.len() < limits::RUN_FAILURES_KEPT {

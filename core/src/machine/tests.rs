@@ -6,11 +6,13 @@ mod changes;
 mod claims;
 mod dependencies;
 mod events;
+mod health;
 mod items;
 mod locks;
 mod members;
 mod nodes;
 mod optimizations;
+mod pairs;
 mod pools;
 mod runs;
 mod sessions;
@@ -25,10 +27,11 @@ mod why;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Machine;
-use crate::command::{Batch, Claim, Command, PairResult, Refusal, Reply, WorkResult};
+use crate::command::{Batch, Claim, Command, FORMAT, PairResult, Refusal, Reply, WorkResult};
+use crate::event::EventKind;
 use crate::id::{Position, QueueName, Token, WorkId};
 use crate::queue::item::{Needs, NewItem, Payload, State, Status};
-use crate::queue::resources::Demand;
+use crate::queue::resources::{Capacity, Demand, ReportedBy};
 use crate::run::{
     Contestant, Ending, GameResult, GauntletSpec, JobSpec, Limit, Openings, Play, RunSpec, Score,
     Sprt, SprtModel, Stop, Task,
@@ -126,6 +129,23 @@ pub(super) struct Bench {
 }
 
 impl Bench {
+    /// A machine of the newest format, with nodes whose agents have reported.
+    fn with_nodes(names: &[&str]) -> Self {
+        let mut bench = Self::default();
+        bench.apply(Command::RaiseFormat { format: FORMAT }).unwrap();
+        names.iter().for_each(|name| bench.report(name));
+        bench
+    }
+
+    fn report(&mut self, node: &str) {
+        let (node, capacity) = (node.parse().unwrap(), Some(Capacity::default()));
+        self.apply(Command::SetCapacity { node, capacity, by: ReportedBy::Agent }).unwrap();
+    }
+
+    fn count(&self, kind: EventKind) -> usize {
+        self.machine.events(0, 10_000, &[kind].into()).events.len()
+    }
+
     pub(super) fn apply(&mut self, command: Command) -> Result<Reply, Refusal> {
         self.index += 1;
         let position = Position { term: 1, index: self.index };

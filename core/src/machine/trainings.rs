@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -10,15 +11,18 @@ use super::{Machine, invalid};
 use crate::command::{Refusal, Reply};
 use crate::data::BlobId;
 use crate::event::{Event, TrainingNews};
-use crate::id::{QueueName, RunId};
-use crate::limits;
+use crate::id::{NodeId, Owner, QueueName, RunId};
 use crate::plan::training::Planner;
+use crate::queue::item::Needs;
+use crate::queue::pool;
+use crate::queue::resources::{ReportedCapacity, Reserved};
 use crate::run::{Run, RunSpec, Verdict};
 use crate::time::Moment;
 use crate::training::{
-    ByHand, GateResult, Generation, Lesson, Order, Reign, Stage, Training, TrainingChange,
-    TrainingSpec, TrainingState, TrainingStep,
+    ByHand, Findings, GateResult, Generation, Lesson, Order, Played, Reign, Stage, Training,
+    TrainingChange, TrainingSpec, TrainingState, TrainingStep, preferences, training_priority,
 };
+use crate::{limits, preference};
 
 impl Machine {
     /// All Trainings by id.
@@ -45,7 +49,61 @@ impl Machine {
         };
         let find = |id: &RunId| self.run(id);
         let runs = self.runs_for(&training.queue, now, &find);
-        ask(&Planner { training, runs, has_waiting: &has_waiting, lost: self.facts.catalog.lost() })
+        let (trainers, lost) = (
+            |shards: &[BlobId]| self.trainers(&training.spec.train.needs, shards),
+            self.facts.catalog.lost(),
+        );
+        ask(&Planner { training, runs, has_waiting: &has_waiting, lost, trainers: &trainers })
+    }
+
+    /// The preferences of a training with these needs and shards. A node has the games if it holds more than half of them, or lacks few bytes.
+    fn trainers(&self, needs: &Needs, shards: &[BlobId]) -> Vec<String> {
+        let (mut all, mut held) = (0_u64, BTreeMap::<&NodeId, u64>::new());
+        for blob in shards.iter().filter_map(|shard| self.facts.catalog.blobs().get(shard)) {
+            all = all.saturating_add(blob.bytes);
+            for node in &blob.holders {
+                let sum = held.entry(node).or_default();
+                *sum = sum.saturating_add(blob.bytes);
+            }
+        }
+        let able = self.capacities().filter(|(node, stated, _)| {
+            pool::of_runner(node.as_str()) == pool::among(&needs.capabilities)
+                && !self.facts.drains.contains_key(*node)
+                && Reserved::default().place(&needs.demand, &stated.capacity).is_some()
+        });
+        let priorities = able.map(|(node, ReportedCapacity { capacity, .. }, reserved)| {
+            let gpu =
+                capacity.gpus.values().next().filter(|_| needs.demand.gpus_wanted_milli() > 0);
+            let load = 100.0 * reserved.cpu_milli as f64 / f64::from(capacity.cpu_milli.max(1));
+            let has_games =
+                all - held.get(node).unwrap_or(&0) < preference::BYTES_THAT_MATTER.max(all / 2);
+            let memory_gb = f64::from(capacity.memory_mib) / 1_024.0;
+            (training_priority(gpu.map_or("", |gpu| &gpu.model), memory_gb, load, has_games), node)
+        });
+        preferences(priorities.collect())
+    }
+
+    /// Whether a model is being trained: by a Training, or by an item of the work type `training`.
+    pub(super) fn is_training(&self) -> bool {
+        let is_active = |run: &Run| run.ended.is_none() && Stage::Train.is_of(run.id.as_str());
+        self.facts.trainings.values().any(|training| self.runs_of(training).any(is_active))
+            || self.index.types.contains_key("training")
+    }
+
+    /// Lets all Trainings try their failed runs again, which may have lacked their data.
+    pub(super) fn retry_trainings(&mut self) {
+        let now = self.facts.now;
+        self.facts
+            .trainings
+            .values_mut()
+            .for_each(|training| Arc::make_mut(training).resumed = now);
+    }
+
+    /// Forgets a Training that has an owner, also while it runs.
+    pub(super) fn disown_training(&mut self, id: &RunId) {
+        if self.facts.trainings.get(id).is_some_and(|training| training.owner.is_some()) {
+            let _is_known = self.remove_training(id);
+        }
     }
 
     pub(super) fn change_training(
@@ -54,7 +112,9 @@ impl Machine {
         change: &TrainingChange,
     ) -> Result<Reply, Refusal> {
         match change {
-            TrainingChange::Start { queue, spec } => return self.start_training(id, queue, spec),
+            TrainingChange::Start { queue, spec, owner } => {
+                return self.start_training(id, queue, spec, owner.as_ref());
+            }
             TrainingChange::Forget => return self.forget_training(id),
             TrainingChange::Step { version, generation, step } => {
                 let current = self.training(id)?.version;
@@ -124,6 +184,7 @@ impl Machine {
         id: &RunId,
         queue: &QueueName,
         spec: &TrainingSpec,
+        owner: Option<&Owner>,
     ) -> Result<Reply, Refusal> {
         if let Some(known) = self.facts.trainings.get(id) {
             let is_same = known.queue == *queue && known.spec == *spec;
@@ -138,6 +199,7 @@ impl Machine {
                 "must be shorter: the ids of its runs begin with it",
             ));
         }
+        self.check_new_loop(id, owner, self.facts.trainings.len() >= limits::TRAININGS_MAX)?;
         if self.facts.trainings.len() >= limits::TRAININGS_MAX {
             return Err(invalid(
                 "training_id",
@@ -158,6 +220,8 @@ impl Machine {
             settled: 0,
             reigns: Vec::new(),
             children: BTreeMap::new(),
+            owner: owner.cloned(),
+            paused_for: None,
         };
         self.facts.trainings.insert(id.clone(), Arc::new(training));
         self.tell_news(id, 0, TrainingNews::State(TrainingState::Running));
@@ -169,7 +233,14 @@ impl Machine {
         if training.state == TrainingState::Running {
             return Err(invalid("training_id", "is running; type `ringrift training pause` first"));
         }
-        for run in Vec::from_iter(training.children.keys().cloned()) {
+        if let Some(owner) = &training.owner {
+            return Err(invalid("training_id", format!("belongs to {owner}; delete its object")));
+        }
+        self.remove_training(id)
+    }
+
+    fn remove_training(&mut self, id: &RunId) -> Result<Reply, Refusal> {
+        for run in Vec::from_iter(self.training(id)?.children.keys().cloned()) {
             self.drop_stage(id, Some(run))?;
         }
         self.facts.trainings.remove(id);
@@ -179,6 +250,7 @@ impl Machine {
     fn set_training_state(&mut self, id: &RunId, state: TrainingState) -> Result<(), Refusal> {
         let training = self.training(id)?;
         let settled = training.settled;
+        training.paused_for = None;
         if core::mem::replace(&mut training.state, state) == state {
             return Ok(());
         }
@@ -215,13 +287,24 @@ impl Machine {
             TrainingStep::Retry(stage) => {
                 drop(stage.run(id, number).map(|run| self.retry_run(&run, None)).transpose()?)
             }
-            TrainingStep::Close(played) => {
-                self.generation(id, number)?.played = Some(played.clone());
-                self.tell_news(
+            TrainingStep::Close(played) => self.close_generation(id, number, played)?,
+            TrainingStep::Checked { played, same, other, findings } => {
+                self.generation(id, number)?.replayed = Some([*same, *other]);
+                self.tell_news(id, number, TrainingNews::Replayed { same: *same, other: *other });
+                self.close_generation(id, number, played)?;
+                self.take_findings(id, number, findings)?;
+            }
+            TrainingStep::Reviewed(review, findings) => {
+                self.generation(id, number)?.review = Some(*review);
+                self.take_findings(id, number, findings)?;
+            }
+            TrainingStep::RollBack(model, reason) => {
+                let champion = self.training(id)?.champion().unwrap_or(0);
+                self.crown_by_hand(
                     id,
-                    number,
-                    TrainingNews::Played { games: played.games, positions: played.positions },
-                );
+                    [champion, *model],
+                    &ByHand { is_rollback: true, reason: reason.clone(), by: None },
+                )?;
             }
             TrainingStep::Replayed(shards) => self.take_replay(id, number, shards)?,
             TrainingStep::Trained(model) => {
@@ -245,6 +328,37 @@ impl Machine {
                 );
             }
             TrainingStep::End => self.set_training_state(id, TrainingState::Complete)?,
+        }
+        Ok(())
+    }
+
+    fn close_generation(
+        &mut self,
+        id: &RunId,
+        number: u32,
+        played: &Played,
+    ) -> Result<(), Refusal> {
+        self.generation(id, number)?.played = Some(played.clone());
+        self.tell_news(
+            id,
+            number,
+            TrainingNews::Played { games: played.games, positions: played.positions },
+        );
+        Ok(())
+    }
+
+    fn take_findings(
+        &mut self,
+        id: &RunId,
+        number: u32,
+        Findings { all, pauses }: &Findings,
+    ) -> Result<(), Refusal> {
+        self.generation(id, number)?.findings.extend_from_slice(all);
+        all.iter()
+            .for_each(|finding| self.tell_news(id, number, TrainingNews::Found(finding.clone())));
+        if *pauses && self.training(id)?.state == TrainingState::Running {
+            self.set_training_state(id, TrainingState::Paused)?;
+            self.training(id)?.paused_for = all.last().cloned();
         }
         Ok(())
     }
@@ -404,7 +518,7 @@ impl Machine {
         Arc::make_mut(&mut self.facts.catalog).touch(&digest, now);
         // An open gate tests against the old champion. The planner begins it again, unless this is a rollback.
         let stages: &[_] = if by_hand.is_rollback {
-            &[Stage::Gate, Stage::Train, Stage::Play]
+            &[Stage::Gate, Stage::Train, Stage::Play, Stage::Check(1), Stage::Check(2)]
         } else {
             &[Stage::Gate]
         };

@@ -10,6 +10,7 @@ use crate::queue::pool::{self, Backlog};
 use crate::queue::resources::Reserved;
 use crate::run::{Run, RunSpec};
 use crate::time::Span;
+use crate::training::TrainingState;
 
 /// The room that a queue could use now.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -96,6 +97,12 @@ impl Machine {
                 Some(left) => backlog.work = Span(backlog.work.0.saturating_add(left.0)),
                 None => backlog.slots_untimed += slots,
             }
+        }
+        // The pool of a trainer may have no run for hours, and must stay.
+        let trainings =
+            self.facts.trainings.values().filter(|it| it.state != TrainingState::Complete);
+        for pool in trainings.flat_map(|training| training.spec.pools()) {
+            backlogs.entry(pool).or_default().runs += 1;
         }
         backlogs
     }

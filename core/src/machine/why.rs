@@ -133,7 +133,9 @@ impl Explainer<'_> {
         let lanes = types.flat_map(|(name, of)| of.lanes.iter().map(move |lane| (name, lane)));
         for (name, (queue, classes)) in lanes {
             for (needs, class) in classes.iter().filter(|(_, class)| !class.is_idle()) {
-                let places = class.ready.values().map(|line| line.len() as u64).sum();
+                let open =
+                    class.ready.iter().filter(|(priority, _)| !facts.health.holds_back(priority.0));
+                let places = open.map(|(_, line)| line.len() as u64).sum();
                 let mut limits = self.queue_limits(queue, &needs.demand).into_iter();
                 let reason = limits.next().map(|reason| reason.as_str());
                 let reason = reason.or_else(|| self.word_of((name, needs), &mut by_kind));
@@ -147,7 +149,8 @@ impl Explainer<'_> {
             };
             let request = &array.request;
             let class = (request.work_type.as_str(), &request.queue, &request.needs);
-            let Some((reason, places)) = by_class.get_mut(&class) else {
+            let is_open = !facts.health.holds_back(request.priority);
+            let Some((reason, places)) = by_class.get_mut(&class).filter(|_| is_open) else {
                 continue;
             };
             let more = range.len(*first).saturating_sub(1);
@@ -166,7 +169,9 @@ impl Explainer<'_> {
             in_line = in_line.saturating_add(items);
             *counts.entry(reason).or_default() += items;
         }
-        counts.insert("group_busy", index.counts.ready.saturating_sub(in_line));
+        // While the cluster is unhealthy, items that wait for their group are counted as `cluster_unhealthy` too.
+        let rest = facts.health.absence.map_or("group_busy", |it| Reason::Unhealthy(it).as_str());
+        counts.insert(rest, index.counts.ready.saturating_sub(in_line));
         counts
     }
 
@@ -190,10 +195,20 @@ impl Explainer<'_> {
     fn why_ready(&self, item: &Item, since: Moment) -> Vec<Reason> {
         let needs = &item.request.needs;
         let mut reasons = Vec::new();
+        let health = &self.machine.facts.health;
+        reasons.extend(
+            health
+                .absence
+                .filter(|_| health.holds_back(item.request.priority))
+                .map(Reason::Unhealthy),
+        );
         reasons.extend(self.busy_group(item, PlaceInClass::of(item, since)));
         reasons.extend(self.queue_limits(&item.request.queue, &needs.demand));
         reasons.extend(self.nodes((&item.request.work_type, needs)));
         reasons.extend(self.must_stay(item.id));
+        let waited = self.machine.facts.now.since(since);
+        reasons
+            .extend(crate::preference::avoids_for(&needs.capabilities, waited).map(Reason::Avoids));
         if reasons.is_empty() {
             let line =
                 self.line.get_or_init(|| Merge::for_all(self.machine).in_order(LINE_LOOKED_AT_MAX));

@@ -13,6 +13,7 @@ use super::Real;
 use crate::check::{Checked, SpecError, fault, quoted, refuse_if, within};
 use crate::data::DataWord;
 use crate::limits;
+use crate::queue::pool;
 use crate::run::validate::pair;
 use crate::run::{Contestant, GauntletSpec, Openings, Play, RunSpec, Stop, TournamentSpec};
 
@@ -143,6 +144,12 @@ impl Parameter {
 }
 
 impl OptimizationSpec {
+    /// The pool of pods that plays its pairs; `None` if agents do.
+    #[must_use]
+    pub fn pool(&self) -> Option<&str> {
+        pool::among(&self.play.capabilities)
+    }
+
     /// The pairs of so many generations.
     #[must_use]
     pub fn pairs(&self, generations: u32) -> u32 {

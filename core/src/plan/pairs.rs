@@ -17,7 +17,7 @@ use crate::limits;
 use crate::queue::item::{NewItem, Origin, Payload};
 use crate::queue::work_type;
 use crate::run::matchup::game_time;
-use crate::run::{Advance, Play, Run, RunOutcome, trial};
+use crate::run::{Advance, Play, Run, RunOutcome, copies, trial};
 use crate::time::Span;
 
 /// Number of windows that a match-up may be ahead of its first missing pair. While that pair is slow, other
@@ -43,6 +43,11 @@ pub(super) fn trial(run: &Run) -> Option<Advance> {
     step.advance.enqueue.push(item);
     step.advance.plan.add_trial();
     Some(step.advance)
+}
+
+/// The work item of a pair; `None` for a Job.
+pub(crate) fn pair_item(run: &Run, origin: Origin) -> Option<NewItem> {
+    Some(Step::new(run, run.spec.play()?, 0, 1).item(origin))
 }
 
 /// An unfinished step of the planner.
@@ -120,7 +125,7 @@ impl<'a> Step<'a> {
             limits::SCORELESS_PLAYS_FREE + accepted / limits::SCORELESS_PLAYS_SHARE
         };
         // The number of a replay has 16 bits.
-        if scoreless <= allowed.min(u64::from(u16::MAX)) {
+        if scoreless <= allowed.min(u64::from(copies::REPLAY - 1)) {
             return self.broken_matchup(last.origin.matchup);
         }
         if is_broken {

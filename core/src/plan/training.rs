@@ -5,7 +5,9 @@
 //!
 //! Each rule returns a step, or the reason for which it has none. The leader proposes the first step, and people see the reasons.
 
+mod check;
 mod results;
+mod review;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -20,7 +22,7 @@ use crate::run::{Run, RunSpec};
 use crate::time::{Moment, Span};
 use crate::training::{
     Generation, Initial, Lesson, Model, Order, Stage, Training, TrainingChange, TrainingState,
-    TrainingStep,
+    TrainingStep, UNCHANGED, decimal,
 };
 
 /// Meetings for the rating that are played at the same time.
@@ -38,6 +40,8 @@ pub struct Planner<'a> {
     pub has_waiting: &'a dyn Fn(&Run) -> bool,
     /// The blobs without a holder.
     pub lost: &'a BTreeSet<BlobId>,
+    /// The preferences of a training that reads these shards.
+    pub trainers: &'a dyn Fn(&[BlobId]) -> Vec<String>,
 }
 
 /// The next thing for the leader to do.
@@ -60,20 +64,32 @@ pub struct Syllabus {
     positions: u64,
     begun: Moment,
     samples: u64,
+    preferences: Vec<String>,
 }
 
 impl Syllabus {
     /// The step that records the lesson and submits its Job.
     #[must_use]
     pub fn change(&self, training: &Training, manifest: BlobId) -> Option<TrainingChange> {
-        let Self { generation, parent, oldest, positions, begun, samples, manifest: _ } = *self;
-        let variables = [
+        let Self { generation, parent, oldest, positions, begun, samples, .. } = *self;
+        let mut variables = Vec::from([
             ("MODEL", DataWord::Input(training.digest(parent)?).to_string()),
             ("WINDOW", DataWord::List(manifest).to_string()),
             ("SAMPLES", samples.to_string()),
-        ];
+        ]);
         let spec = &training.spec;
-        let job = spec.job(&spec.train, (Stage::Train, generation), 0..1, &variables);
+        variables.extend(
+            spec.react
+                .has_reviews()
+                .then(|| ("RATE_FACTOR", decimal(training.last_review().1.rate_milli))),
+        );
+        let job = spec.job(
+            &spec.train,
+            (Stage::Train, generation),
+            0..1,
+            &variables,
+            self.preferences.clone(),
+        );
         let step = TrainingStep::Submit(
             Stage::Train,
             Box::new(job),
@@ -92,6 +108,8 @@ enum Ruling {
     /// Does something else that a paused Training leaves undone.
     Go(u32, TrainingStep),
     Wait(String),
+    /// A run has failed or cannot begin, so a person may have to act.
+    Stuck(String),
     /// A run is active, and has its own status.
     Busy,
 }
@@ -105,7 +123,7 @@ impl Planner<'_> {
             Ruling::Record(generation, step) => Some(self.propose(generation, step)),
             Ruling::Go(generation, step) => goes_on.then(|| self.propose(generation, step)),
             Ruling::Begin(generation, stage) => goes_on.then(|| self.begin(generation, stage))?,
-            Ruling::Wait(_) | Ruling::Busy => None,
+            Ruling::Wait(_) | Ruling::Stuck(_) | Ruling::Busy => None,
         })
     }
 
@@ -113,13 +131,29 @@ impl Planner<'_> {
     #[must_use]
     pub fn why(&self) -> Vec<String> {
         let sentences = self.rulings().into_iter().filter_map(|ruling| match ruling {
-            Ruling::Wait(sentence) => Some(sentence),
+            Ruling::Wait(sentence) | Ruling::Stuck(sentence) => Some(sentence),
             Ruling::Begin(generation, stage) => {
                 Some(format!("{} is next", stage.run(&self.training.id, generation)?))
             }
             Ruling::Record(..) | Ruling::Go(..) | Ruling::Busy => None,
         });
-        sentences.collect()
+        self.paused_for().into_iter().chain(sentences).collect()
+    }
+
+    /// The first of these sentences that may need a person.
+    #[must_use]
+    pub fn trouble(&self) -> Option<String> {
+        let stuck =
+            |ruling| if let Ruling::Stuck(sentence) = ruling { Some(sentence) } else { None };
+        self.paused_for().or_else(|| self.rulings().into_iter().find_map(stuck))
+    }
+
+    fn paused_for(&self) -> Option<String> {
+        let Training { id, paused_for, .. } = self.training;
+        Some(format!(
+            "it has paused itself: {}. It goes on after `ringrift training resume {id}`",
+            paused_for.as_ref()?
+        ))
     }
 
     fn propose(&self, generation: u32, step: TrainingStep) -> Move {
@@ -136,21 +170,22 @@ impl Planner<'_> {
         if training.state == TrainingState::Complete {
             return rulings;
         }
-        rulings.extend(self.candidate());
+        let is_review_due = self.is_review_due();
+        rulings.extend((!is_review_due).then(|| self.candidate()).flatten());
         let open = training.numbered().filter(|(number, it)| *number > 0 && it.played.is_none());
         rulings.extend(open.map(|(number, _)| {
-            self.of_run(number, Stage::Play, |run| {
-                results::played(run, training.spec.games_per_shard).map(TrainingStep::Close)
-            })
+            self.close(number).map_or_else(|ruling| ruling, |step| Ruling::Record(number, step))
         }));
         rulings.extend(self.open());
         let meetings = self.meetings();
+        // It comes after all generations that may be opened, so a rollback drops the same ones on any machines.
+        rulings.extend(is_review_due.then(|| self.review(&meetings)));
         // A meeting that fails may do so again and again, and no model depends on it.
-        let is_rated = meetings.iter().all(|meeting| matches!(meeting, Ruling::Wait(_)));
+        let is_rated = meetings.iter().all(|(_, meeting)| matches!(meeting, Ruling::Stuck(_)));
         if rulings.is_empty() && is_rated && training.settled >= training.spec.generations {
             rulings.push(Ruling::Go(training.settled, TrainingStep::End));
         }
-        rulings.extend(meetings);
+        rulings.extend(meetings.into_iter().map(|(_, ruling)| ruling));
         rulings
     }
 
@@ -177,8 +212,19 @@ impl Planner<'_> {
         stage: Stage,
         result: impl FnOnce(&Run) -> Option<TrainingStep>,
     ) -> Ruling {
+        self.result(generation, stage, result)
+            .map_or_else(|ruling| ruling, |step| Ruling::Record(generation, step))
+    }
+
+    /// The result of the run of a stage, or the ruling that leads to it.
+    fn result<T>(
+        &self,
+        generation: u32,
+        stage: Stage,
+        result: impl FnOnce(&Run) -> Option<T>,
+    ) -> Result<T, Ruling> {
         let Training { id, children, resumed, .. } = self.training;
-        let Some(run) = stage.run(id, generation) else { return Ruling::Begin(generation, stage) };
+        let run = stage.run(id, generation).ok_or(Ruling::Begin(generation, stage))?;
         let submitted = children.get(&run).map(|(_, submitted)| *submitted);
         let parent = Parent {
             command: "training",
@@ -187,16 +233,16 @@ impl Planner<'_> {
             pause: limits::TRAINING_RETRY_PAUSE,
             unreadable: results::BROKEN,
         };
-        match self.runs.child(&parent, (&run, submitted), result) {
+        Err(match self.runs.child(&parent, (&run, submitted), result) {
             // The other shards keep their games. A training gets its window anew, since a shard of it may have been replaced.
             Child::Failed if stage == Stage::Play => {
                 Ruling::Go(generation, TrainingStep::Retry(stage))
             }
             Child::Due | Child::Failed => Ruling::Begin(generation, stage),
             Child::Busy => Ruling::Busy,
-            Child::Wait(sentence) => Ruling::Wait(sentence),
-            Child::Done(step) => Ruling::Record(generation, step),
-        }
+            Child::Wait(sentence) => Ruling::Stuck(sentence),
+            Child::Done(result) => return Ok(result),
+        })
     }
 
     /// Adds the next generation.
@@ -205,7 +251,9 @@ impl Planner<'_> {
         let next =
             Some(self.training.next_generation()).filter(|next| *next <= spec.generations)?;
         let ahead = spec.order.ahead();
-        if next > settled + ahead {
+        let decided =
+            if spec.react.has_reviews() { self.training.last_review().0 } else { *settled };
+        if next > decided + ahead {
             return Some(Ruling::Wait(format!(
                 "g{next} is played after the verdict on g{}",
                 next - ahead
@@ -252,10 +300,9 @@ impl Planner<'_> {
             let time =
                 self.runs.now.since(last.map_or(self.training.started, |lesson| lesson.begun));
             if number < spec.generations && !trigger.is_due(games, time) {
-                let (least, [minutes, needed]) =
-                    (trigger.games_min, [time, trigger.time_min].map(|it| it.0 / 60_000));
                 return Some(Ruling::Wait(format!(
-                    "no training yet: {games} of {least} new games, {minutes} of {needed} min"
+                    "no training yet: {}",
+                    trigger.figures(games, time)
                 )));
             }
         }
@@ -294,7 +341,7 @@ impl Planner<'_> {
     }
 
     /// Lets each champion meet some older ones.
-    fn meetings(&self) -> Vec<Ruling> {
+    fn meetings(&self) -> Vec<(u32, Ruling)> {
         let Training { spec, reigns, .. } = self.training;
         let mut seen = BTreeSet::new();
         let champions: Vec<u32> =
@@ -313,13 +360,12 @@ impl Planner<'_> {
                 && !self.is_lost(*older)
         };
         let rule = |(newer, older)| {
-            self.of_run(newer, Stage::Rate(older), |run| {
-                Some(TrainingStep::Rated(older, results::pairs(run)?))
-            })
+            let rated = |run: &Run| Some(TrainingStep::Rated(older, results::pairs(run)?));
+            (newer, self.of_run(newer, Stage::Rate(older), rated))
         };
         let (mut active, mut failed) = (0, 0);
-        let has_room = |ruling: &Ruling| {
-            *(if matches!(ruling, Ruling::Wait(_)) { &mut failed } else { &mut active }) += 1;
+        let has_room = |(_, ruling): &(u32, Ruling)| {
+            *(if matches!(ruling, Ruling::Stuck(_)) { &mut failed } else { &mut active }) += 1;
             active <= MEETINGS_AT_ONCE_MAX && failed <= MEETINGS_FAILED_MAX
         };
         all.filter(is_due).map(rule).take_while(has_room).collect()
@@ -329,32 +375,47 @@ impl Planner<'_> {
     fn begin(&self, number: u32, stage: Stage) -> Option<Move> {
         let (spec, generation) = (&self.training.spec, self.training.generation(number)?);
         let model = |number| Some((number, self.training.digest(number)?));
-        let play = |indexes: &mut dyn Iterator<Item = u32>| {
-            let player = DataWord::Input(self.training.digest(generation.player)?).to_string();
-            Some(spec.job(
-                &spec.play,
-                (stage, number),
-                indexes,
-                &[("MODEL", player), ("GAMES", spec.games_per_shard.to_string())],
-            ))
-        };
         let run = match (stage, &spec.initial) {
-            (Stage::Init, Initial::Program(program)) => spec.job(program, (stage, 0), 0..1, &[]),
+            (Stage::Init, Initial::Program(program)) => {
+                spec.job(program, (stage, 0), 0..1, &[], Vec::new())
+            }
             (Stage::Init, Initial::Model(_)) => return None,
-            (Stage::Play, _) => play(&mut (0..spec.shards()))?,
+            (Stage::Play, _) => self.play_job((stage, number), 0..spec.shards(), Vec::new())?,
+            (Stage::Check(round), _) => self.check_job(number, round)?,
             (Stage::Replay, _) if self.to_replay(generation).next().is_none() => {
                 return Some(self.propose(number, TrainingStep::Replayed(Vec::new())));
             }
-            (Stage::Replay, _) => play(&mut self.to_replay(generation))?,
+            (Stage::Replay, _) => {
+                self.play_job((stage, number), self.to_replay(generation), Vec::new())?
+            }
             (Stage::Train, _) => return self.syllabus(number).map(Move::Store),
             (Stage::Gate, _) => RunSpec::Gauntlet(
                 spec.gauntlet([model(number)?, model(self.training.champion()?)?], number),
             ),
-            (Stage::Rate(older), _) => {
-                RunSpec::Tournament(spec.meeting([model(number)?, model(older)?]))
+            (Stage::Rate(older) | Stage::Redo(older), _) => {
+                RunSpec::Tournament(spec.meeting(stage, [model(number)?, model(older)?]))
             }
         };
         Some(self.propose(number, TrainingStep::Submit(stage, Box::new(run), None)))
+    }
+
+    /// The Job that plays some shards of a generation.
+    fn play_job(
+        &self,
+        (stage, number): (Stage, u32),
+        shards: impl Iterator<Item = u32>,
+        preferences: Vec<String>,
+    ) -> Option<RunSpec> {
+        let (spec, review) = (&self.training.spec, self.training.review_for(number));
+        let player =
+            DataWord::Input(self.training.digest(self.training.generation(number)?.player)?);
+        let mut variables =
+            Vec::from([("MODEL", player.to_string()), ("GAMES", spec.games_per_shard.to_string())]);
+        if spec.react.has_reviews() {
+            variables.push(("EXPLORATION_FACTOR", decimal(review.exploration_milli)));
+            variables.push(("SEARCH_FACTOR", decimal(review.search_milli)));
+        }
+        Some(spec.job(&spec.play, (stage, number), shards, &variables, preferences))
     }
 
     /// The window and the parent of a model; `None` while a lost shard of the window is played again.
@@ -395,8 +456,12 @@ impl Planner<'_> {
                 }
             }
         }
-        let samples = after(*settled).saturating_mul(spec.reuse_milli.into()).div_ceil(1_000);
+        let reuse = u64::from(spec.reuse_milli)
+            * u64::from(self.training.last_review().1.pace.reuse_milli());
+        let samples =
+            after(*settled).saturating_mul(reuse / u64::from(UNCHANGED)).div_ceil(UNCHANGED.into());
         Some(Syllabus {
+            preferences: (self.trainers)(&Vec::from_iter(BlobId::all_in(&manifest))),
             manifest,
             generation: number,
             parent: self.parent()?,

@@ -11,6 +11,7 @@ use core::fmt;
 
 pub use outlook::{Forecast, Outlook};
 
+use crate::health::{Absence, CRITICAL_PRIORITY_MIN};
 use crate::id::{GroupName, NodeId, QueueName, RunId, WorkId};
 use crate::queue::pool::Obstacle;
 use crate::queue::process::SECRET;
@@ -20,6 +21,10 @@ use crate::time::{Moment, Span};
 /// A reason for which an item waits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reason {
+    /// The cluster is unhealthy, and the item is not critical.
+    Unhealthy(Absence),
+    /// It avoids some node for this further time.
+    Avoids(Span),
     /// It cannot be claimed before a certain time.
     Delayed {
         /// The time from which it can be claimed.
@@ -234,6 +239,8 @@ impl Reason {
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
         match self {
+            Self::Unhealthy(_) => "cluster_unhealthy",
+            Self::Avoids(_) => "delayed",
             Self::Delayed { .. } => "delayed",
             Self::Suspended { .. } => "suspended",
             Self::AfterRun { .. } => "after_run",
@@ -264,7 +271,10 @@ impl Reason {
             Self::Delayed { until, left, after: _, attempt: _ } => {
                 vec![("until_ms", until.0), ("left_ms", left.0)]
             }
-            Self::Suspended { run: _ } | Self::Runners { .. } => Vec::new(),
+            Self::Suspended { run: _ }
+            | Self::Runners { .. }
+            | Self::Unhealthy(_)
+            | Self::Avoids(_) => Vec::new(),
             Self::AfterRun { run: _, others } => vec![("others", count(others))],
             Self::Dependencies { open, first: _ } => vec![("open", count(open))],
             Self::GroupBusy { group: _, held, waiting } => {
@@ -358,6 +368,8 @@ impl Reason {
             | Self::NoRoom { .. }
             | Self::Full { .. }
             | Self::TooHeavy { .. }
+            | Self::Unhealthy(_)
+            | Self::Avoids(_)
             | Self::NoClaimer { .. } => None,
         }
     }
@@ -370,12 +382,13 @@ impl fmt::Display for Reason {
                 write!(f, "it can be claimed in {left}")
             }
             Self::Delayed { until: _, left, after: Some(error), attempt: [next, last] } => {
-                write!(f, "it can be tried again in {left} (attempt {next} of {last}); ")?;
-                write!(f, "the last error was: {error}")
+                delayed(f, *left, [*next, *last], error)
             }
             Self::Suspended { run } => {
                 write!(f, "run {run} is suspended; it goes on after `ringrift resume {run}`")
             }
+            Self::Unhealthy(absence) => unhealthy(f, *absence),
+            Self::Avoids(left) => write!(f, "it checks a node, so it needs another one for {left}"),
             Self::AfterRun { run, others } => after_run(f, run, *others),
             Self::Dependencies { open, first } => {
                 write!(f, "other items must end first: {open} unfinished, such as {first}")
@@ -394,11 +407,7 @@ impl fmt::Display for Reason {
                 write!(f, "`ringrift queues set {queue} --max-running N` changes that")
             }
             Self::QueueMaxGpu { queue, taken, asked, limit } => {
-                write!(
-                    f,
-                    "held items of queue {queue} use {taken} thousandths of a GPU device and this item needs \
-                     {asked}, but the queue's limit is {limit}"
-                )
+                max_gpu(f, queue, [taken, asked, limit])
             }
             Self::NoNodeLargeEnough { nodes, short } => too_small(f, *nodes, short.as_ref()),
             Self::NoCapableNode { label: Some(label), .. } => {
@@ -477,6 +486,38 @@ fn no_folder(f: &mut fmt::Formatter<'_>, folder: &str, nodes: usize) -> fmt::Res
         );
     }
     write!(f, " the folder {folder}; create it there, or run the task in another folder")
+}
+
+fn max_gpu(
+    f: &mut fmt::Formatter<'_>,
+    queue: &QueueName,
+    [taken, asked, limit]: [&dyn fmt::Display; 3],
+) -> fmt::Result {
+    write!(
+        f,
+        "held items of queue {queue} use {taken} thousandths of a GPU device and this item needs \
+         {asked}, but the queue's limit is {limit}"
+    )
+}
+
+fn delayed(
+    f: &mut fmt::Formatter<'_>,
+    left: Span,
+    [next, last]: [u32; 2],
+    error: &str,
+) -> fmt::Result {
+    write!(
+        f,
+        "it can be tried again in {left} (attempt {next} of {last}); the last error was: {error}"
+    )
+}
+
+fn unhealthy(f: &mut fmt::Formatter<'_>, absence: Absence) -> fmt::Result {
+    write!(
+        f,
+        "the cluster is unhealthy ({absence}), so work with a priority below {CRITICAL_PRIORITY_MIN} waits; "
+    )?;
+    f.write_str("start those agents again, or raise the priority. A lost node counts for 15 minutes, and a voter until it is removed")
 }
 
 fn after_run(f: &mut fmt::Formatter<'_>, run: &RunId, others: usize) -> fmt::Result {

@@ -3,6 +3,7 @@
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec;
+use alloc::vec::Vec;
 
 use ringrift_stats::chance::Chance;
 use serde::{Deserialize, Serialize};
@@ -10,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::spec::{MODEL, TrainingSpec};
 use crate::data::{BlobId, DataWord};
 use crate::id::RunId;
+use crate::preference;
 use crate::run::{Contestant, GauntletSpec, JobSpec, Parameters, Play, RunSpec, TournamentSpec};
 
 /// One run of a generation.
@@ -27,6 +29,10 @@ pub enum Stage {
     Gate,
     /// Lets it play against this older champion.
     Rate(u32),
+    /// Plays doubtful shards on another node: in round 1, and if those differ, in round 2.
+    Check(u8),
+    /// Lets it play again against this older champion, to which it seems to lose.
+    Redo(u32),
 }
 
 impl Stage {
@@ -40,20 +46,33 @@ impl Stage {
             Self::Train => "train",
             Self::Gate => "gate",
             Self::Rate(against) => &format!("rate.g{against}"),
+            Self::Check(round) => &format!("check{round}"),
+            Self::Redo(against) => &format!("redo.g{against}"),
         };
         format!("{training}.g{generation}.{name}").parse().ok()
+    }
+
+    /// Whether an id is that of this stage in some Training: `hex.g7.gate` is, and `nightly.gate` is not.
+    #[must_use]
+    pub fn is_of(self, run: &str) -> bool {
+        let made_again = || {
+            let (training, generation) = run.rsplit_once('.')?.0.rsplit_once(".g")?;
+            self.run(&training.parse().ok()?, generation.parse().ok()?)
+        };
+        made_again().is_some_and(|id| id.as_str() == run)
     }
 }
 
 impl TrainingSpec {
     /// A seed that no other stage, generation or task has. It has 63 bits, so it fits a signed number too.
-    fn seed_of(&self, stage: Stage, generation: u32, index: u32) -> u64 {
+    pub(crate) fn seed_of(&self, stage: Stage, generation: u32, index: u32) -> u64 {
         let part = match stage {
             Stage::Init => 0,
-            Stage::Play | Stage::Replay => 1,
+            Stage::Play | Stage::Replay | Stage::Check(_) => 1,
             Stage::Train => 2,
             Stage::Gate => 3,
             Stage::Rate(against) => 4 + u64::from(against),
+            Stage::Redo(against) => 1 << 32 | u64::from(against),
         };
         let of_stage = Chance::of_part(self.seed, part).bits();
         Chance::of_part(of_stage, u64::from(generation) << 32 | u64::from(index)).bits() >> 1
@@ -66,8 +85,10 @@ impl TrainingSpec {
         (stage, generation): (Stage, u32),
         indexes: impl Iterator<Item = u32>,
         variables: &[(&str, String)],
+        preferences: Vec<String>,
     ) -> RunSpec {
         let mut job = pattern.clone();
+        preference::add(&mut job.needs.capabilities, preferences);
         let row =
             |index| vec![self.seed_of(stage, generation, index).to_string(), index.to_string()];
         job.task.each = Parameters {
@@ -113,11 +134,11 @@ impl TrainingSpec {
     }
 
     /// The pairs of a new champion against an older one. No step waits for them, so they have the priority of play.
-    pub(crate) fn meeting(&self, models: [(u32, BlobId); 2]) -> TournamentSpec {
-        let [(newer, _), (older, _)] = models;
+    pub(crate) fn meeting(&self, stage: Stage, models: [(u32, BlobId); 2]) -> TournamentSpec {
+        let [(newer, _), _] = models;
         let contestants =
             models.map(|(number, model)| self.contestant(format!("g{number}"), model)).into();
-        let (seed, priority) = (self.seed_of(Stage::Rate(older), newer, 0), self.play.priority);
+        let (seed, priority) = (self.seed_of(stage, newer, 0), self.play.priority);
         TournamentSpec {
             contestants,
             play: Play { seed, priority, ..self.gate.play.clone() },

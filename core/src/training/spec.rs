@@ -8,9 +8,11 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::Reactions;
 use crate::check::{Checked, SpecError, at_most, fault, refuse_if, within};
 use crate::data::{BlobId, DataWord};
 use crate::limits;
+use crate::queue::pool;
 use crate::run::{Contestant, JobSpec, Play, RunSpec, Stop};
 use crate::time::Span;
 
@@ -53,6 +55,9 @@ pub struct TrainingSpec {
     pub rating_back: BTreeSet<u32>,
     /// The last generation.
     pub generations: u32,
+    /// Its reactions to its own results.
+    #[serde(default, skip_serializing_if = "Reactions::is_empty")]
+    pub react: Reactions,
 }
 
 /// When generations are played and trained.
@@ -94,6 +99,16 @@ impl Trigger {
     pub fn is_due(&self, games: u64, time: Span) -> bool {
         games >= self.games_min && time >= self.time_min
             || games >= self.games_min / 4 && time >= self.time_max
+    }
+
+    /// The figures that [`Self::is_due`] compares.
+    #[must_use]
+    pub fn figures(&self, games: u64, time: Span) -> String {
+        let [minutes, least, most] = [time, self.time_min, self.time_max].map(|it| it.0 / 60_000);
+        let (all, quarter) = (self.games_min, self.games_min / 4);
+        format!(
+            "{games} of {all} new games, {minutes} of {least} min; after {most} min, {quarter} games are enough"
+        )
     }
 }
 
@@ -150,6 +165,11 @@ impl TrainingSpec {
     #[must_use]
     pub fn shards(&self) -> u32 {
         self.games / self.games_per_shard.max(1)
+    }
+
+    /// The pools of pods that play and that train.
+    pub fn pools(&self) -> impl Iterator<Item = &str> {
+        [&self.play, &self.train].into_iter().filter_map(|job| pool::among(&job.needs.capabilities))
     }
 
     /// The patterns of its runs, each with its field.
@@ -228,6 +248,7 @@ impl TrainingSpec {
         refuse_if(!is_linked, "rating.back", || {
             "must be empty, or have 1 as its smallest number".to_string()
         })?;
+        self.react.validate(!self.rating_back.is_empty())?;
         match self.order {
             Order::Lockstep(lag) => within("lag", lag, 0..=limits::GENERATIONS_AHEAD_MAX - 1),
             Order::Free(trigger) => {

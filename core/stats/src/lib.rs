@@ -18,6 +18,7 @@ pub mod estimate;
 pub mod likelihood;
 mod matrix;
 mod normal;
+pub mod outlier;
 pub mod rating;
 mod root;
 pub mod schedule;

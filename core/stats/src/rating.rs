@@ -6,6 +6,7 @@
 mod covariance;
 mod fit;
 pub mod history;
+mod live;
 pub mod models;
 mod newton;
 mod pool;
@@ -14,6 +15,7 @@ pub mod running;
 mod tests;
 
 pub use fit::{Fit, Rating, Transitivity};
+pub use live::LiveFit;
 pub use pool::{Meeting, PLAYERS_MAX, Pool, PoolError, Results};
 
 /// The Elo that multiply the odds of winning by e.

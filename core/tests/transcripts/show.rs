@@ -68,6 +68,7 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         Event::NodeGone { node, .. }
         | Event::OnNode { node, .. }
         | Event::NodeDrained { node, .. }
+        | Event::NodeCame { node, .. }
         | Event::NodeResumed { node } => node.to_string(),
         Event::QueueSet { queue, .. } | Event::QueueRemoved { queue } => queue.to_string(),
         Event::ArrayCancelled { array, items } => format!("{array}, {items} items"),
@@ -75,6 +76,10 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         | Event::ClusterNamed { .. }
         | Event::TermBegan { .. }
         | Event::ModeChanged { .. }
+        | Event::HealthChanged(_)
+        | Event::PairDiffers { .. }
+        | Event::RatingsChanged { .. }
+        | Event::RatingsFull { .. }
         | Event::AccessChanged(_) => {
             return None;
         }

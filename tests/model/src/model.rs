@@ -237,18 +237,14 @@ impl Model {
             Command::EnqueueArray { request, count } => self.enqueue_array(request, *count),
             Command::Claim(claim) => self.claim(claim, None),
             Command::ClaimItem { work_id, claim } => self.claim(claim, Some(work_id.0)),
-            Command::Start { work_id, token } => {
-                self.held(work_id.0, *token).map_or_else(|refused| refused, |at| self.begin(at))
-            }
+            Command::Start { work_id, token } => self.start_held(work_id.0, *token),
             Command::Heartbeat { node, claims, lease } => {
                 self.heartbeat(node.as_str(), claims, lease.0)
             }
             Command::Complete { work_id, token, result, then } => {
                 self.complete(work_id.0, *token, result.pair.as_ref(), then)
             }
-            Command::Fail { work_id, token, retry, .. } => {
-                self.fail_held(work_id.0, *token, *retry)
-            }
+            Command::Fail { work_id: id, token, retry, .. } => self.fail_held(id.0, *token, *retry),
             Command::Release { work_id, token, delay } => {
                 self.give_back(work_id.0, *token, delay.0)
             }
@@ -290,6 +286,9 @@ impl Model {
             | Command::ChangeData(_)
             | Command::ChangeTraining { .. }
             | Command::ChangeOptimization { .. }
+            | Command::CopyPair { .. }
+            | Command::ChangeRatings { .. }
+            | Command::SetHealth(_)
             | Command::CancelTask { .. } => Answer::Refused("Invalid"),
             Command::DisownRun { run } => self.disown(run),
             Command::AdvanceRun { run, version, advance } => self.advance(run, *version, advance),
@@ -302,6 +301,10 @@ impl Model {
             | Command::ChangeMode(_)
             | Command::RaiseFormat { .. } => Answer::Done,
         }
+    }
+
+    fn start_held(&mut self, id: u64, token: Token) -> Answer {
+        self.held(id, token).map_or_else(|refused| refused, |at| self.begin(at))
     }
 
     fn fail_held(&mut self, id: u64, token: Token, retry: bool) -> Answer {

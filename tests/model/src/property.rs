@@ -399,7 +399,7 @@ fn the_histories_reach_every_answer_and_every_end() {
             }
         }
         let page = replica.events(0, usize::MAX, &BTreeSet::new());
-        seen.extend(page.events.iter().map(|recorded| recorded.event.kind().as_str()));
+        seen.extend(page.events.iter().map(|recorded| recorded.event.kind().facts().word));
         for run in replica.runs() {
             let pairs = run.ledger.pairs.iter().any(|pairs| !pairs.is_empty());
             seen.extend(pairs.then_some("a pair"));

@@ -79,6 +79,12 @@ async fn demo(args: Args) -> Outcome<()> {
         .stdout(Stdio::null())
         .status()
         .await?;
+    let TrainingStatus { summary, generations, .. } = status(&rough).await?;
+    let rating = generations
+        .iter()
+        .find(|it| Some(it.generation) == summary.champion)
+        .and_then(|it| it.rating);
+    let [elo, error] = rating.ok_or("the champion has no rating")?;
     drop((rough, calm));
     let hexzero = || Command::new(binaries.cli().with_file_name("hexzero"));
     let solved = hexzero()
@@ -88,7 +94,7 @@ async fn demo(args: Args) -> Outcome<()> {
         .await?;
     let solved: serde_json::Value = serde_json::from_slice(&solved.stdout)?;
     say(&format!(
-        "the same champion; it finds a winning move in {} of {} late positions, by the exact solver",
+        "the same champion, rated {elo:+.0} ± {error:.0} over the first net; it finds a winning move in {} of {} late positions, by the exact solver",
         solved["right_with_search"], solved["positions"]
     ));
     if std::io::stdin().is_terminal() {

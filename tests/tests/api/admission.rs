@@ -27,7 +27,7 @@ pub(crate) async fn definitions_install_without_a_warning(world: &World) -> Chec
     .await?;
     assert!(explained.contains("pairsMin"), "{explained}");
     let known = world.api.kubectl(&["api-resources", "--categories=ringrift"]).await?;
-    for short in ["rre", "rrg", "rrj", "rrp", "rrq", "rrt"] {
+    for short in ["rre", "rrg", "rrj", "rro", "rrp", "rrq", "rrt", "rrtr"] {
         assert!(known.contains(short), "{short} is missing in {known}");
     }
     Ok(())

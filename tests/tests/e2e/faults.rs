@@ -63,15 +63,9 @@ pub(crate) fn work_goes_on_without_the_api_server(lab: &Lab, outage: Duration) -
     // Six slots end twelve tasks a second.
     let tasks = 12 * (u32::try_from(outage.as_secs())? + 10);
     let run = under_way(lab, "outage", "0.5", tasks)?;
-    let voter = lab.shell(
-        "kubectl get pod --namespace ringrift ringrift-voter-0 --output jsonpath={.status.podIP}",
-    )?;
-    let secret = lab.shell("kubectl get secret --namespace ringrift ringrift-token --output jsonpath={.data.token} | base64 -d")?;
+    let cli = lab.command_line()?;
     let done = || -> Checked<u64> {
-        let run: Value =
-            serde_json::from_str(&lab.shell(&format!(
-                "ringrift --agent {voter}:8770 --token {secret} --json get {run}"
-            ))?)?;
+        let run: Value = serde_json::from_str(&lab.shell(&format!("{cli} --json get {run}"))?)?;
         Ok(run["done"].as_u64().ok_or("no count")?)
     };
     let restarts = || -> Checked<u32> {

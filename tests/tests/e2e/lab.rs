@@ -83,6 +83,13 @@ impl Lab {
         Ok(output)
     }
 
+    /// The beginning of a command for the first voter, with the cluster's secret. It needs no API server.
+    pub(crate) fn command_line(&self) -> Checked<String> {
+        let voter = self.shell("kubectl get pod --namespace ringrift ringrift-voter-0 --output jsonpath={.status.podIP}")?;
+        let secret = self.shell("kubectl get secret --namespace ringrift ringrift-token --output jsonpath={.data.token} | base64 -d")?;
+        Ok(format!("ringrift --agent {voter}:8770 --token {secret}"))
+    }
+
     /// Adds tools of `tests/cluster/platform` to the cluster.
     pub(crate) fn add(&self, tools: &[&str]) -> Checked<()> {
         let add = |tool| self.shell(&format!("tests/cluster/platform $STATE {tool}")).map(drop);

@@ -70,7 +70,7 @@ impl Client {
     /// # Errors
     /// As [`ClientError`] says.
     pub async fn owned_runs(&self) -> Result<run::OwnedRuns, ClientError> {
-        self.get("/owned_runs").await
+        self.get("/owned_runs?loops=true").await
     }
 
     /// `GET /cluster/members`.

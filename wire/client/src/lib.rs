@@ -339,6 +339,13 @@ impl Client {
             cause,
         };
         if !status.is_success() {
+            if status.is_server_error() {
+                self.addresses
+                    .iter()
+                    .position(|it| *it == address)
+                    .into_iter()
+                    .for_each(|at| self.avoid(at));
+            }
             let bytes = response.bytes().await.map_err(|error| foreign(root_cause(&error)))?;
             return Err(match serde_json::from_slice::<Problem>(&bytes) {
                 Ok(problem) => ClientError::Refused(Box::new(problem)),

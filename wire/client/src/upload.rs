@@ -22,7 +22,9 @@ impl Client {
         file: &Path,
     ) -> Result<R, ClientError> {
         let mut cause = String::new();
-        for address in self.turns(self.addresses.len()).filter_map(|at| self.addresses.get(at)) {
+        for (at, address) in
+            self.turns(self.addresses.len()).filter_map(|at| Some((at, self.addresses.get(at)?)))
+        {
             let body = tokio::fs::File::open(file)
                 .await
                 .map_err(|error| self.unreachable(error.to_string()))?;
@@ -40,7 +42,8 @@ impl Client {
                 })
             };
             match exchange.await {
-                Ok(reply) => return reply.read(),
+                // Another agent may have the room that this one lacks.
+                Ok(reply) => return reply.read().inspect_err(|_| self.avoid(at)),
                 Err(error) => Lost::of(&error).explain(&mut cause),
             }
         }

@@ -1,5 +1,8 @@
 //! The specs of runs: a job, a gauntlet or a tournament.
 
+pub(crate) mod optimization;
+pub(crate) mod training;
+
 use std::collections::BTreeMap;
 
 use ringrift_core::id::DEFAULT_QUEUE;
@@ -9,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
+use self::optimization::OptimizationSpec;
+use self::training::TrainingSpec;
 use crate::any_game::GameRunner;
 use crate::pair::{self, Contestant};
 use crate::texts;
@@ -37,7 +42,10 @@ pub struct Submit {
     /// The pool of pods that runs its items, as namespace and name: `lab:gpu`. Without it, agents run them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
-    /// The job, gauntlet or tournament.
+    /// Another pool for the trainer of a Training.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub train_pool: Option<String>,
+    /// Its kind and its spec.
     pub spec: RunSpec,
 }
 
@@ -45,7 +53,16 @@ impl Submit {
     /// A run without an owner, for any cluster.
     #[must_use]
     pub const fn new(run_id: String, queue: String, spec: RunSpec) -> Self {
-        Self { run_id, queue, owner: None, cluster_id: None, after: Vec::new(), pool: None, spec }
+        Self {
+            run_id,
+            queue,
+            owner: None,
+            cluster_id: None,
+            after: Vec::new(),
+            pool: None,
+            train_pool: None,
+            spec,
+        }
     }
 }
 
@@ -83,6 +100,10 @@ pub enum RunSpec {
     Gauntlet(GauntletSpec),
     /// Every player against every other.
     Tournament(TournamentSpec),
+    /// The loop of play, training and judging. Its items are runs.
+    Training(Box<TrainingSpec>),
+    /// The search for the strongest values of parameters. Its items are runs.
+    Optimization(Box<OptimizationSpec>),
 }
 
 impl RunSpec {
@@ -93,6 +114,8 @@ impl RunSpec {
             Self::Job(JobSpec { resources, .. })
             | Self::Gauntlet(GauntletSpec { resources, .. })
             | Self::Tournament(TournamentSpec { resources, .. }) => resources,
+            Self::Training(spec) => &spec.play.resources,
+            Self::Optimization(spec) => &spec.resources,
         }
     }
 
@@ -102,6 +125,8 @@ impl RunSpec {
             Self::Job(JobSpec { resources, .. })
             | Self::Gauntlet(GauntletSpec { resources, .. })
             | Self::Tournament(TournamentSpec { resources, .. }) => resources,
+            Self::Training(spec) => &mut spec.play.resources,
+            Self::Optimization(spec) => &mut spec.resources,
         }
     }
 }

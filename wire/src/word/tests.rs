@@ -46,6 +46,8 @@ fn the_words_of_runs_stay() {
         (RunKind::Job, "job"),
         (RunKind::Gauntlet, "gauntlet"),
         (RunKind::Tournament, "tournament"),
+        (RunKind::Training, "training"),
+        (RunKind::Optimization, "optimization"),
     ]);
     check(&[
         (Phase::Active, "active"),
@@ -62,6 +64,7 @@ fn the_words_of_runs_stay() {
         (RunFailure::TasksFailed, "TasksFailed"),
         (RunFailure::PairUnplayable, "PairUnplayable"),
         (RunFailure::DependencyFailed, "DependencyFailed"),
+        (RunFailure::NeedsAttention, "NeedsAttention"),
     ]);
     check(&[
         (Decision::AcceptH1, "accept_h1"),
@@ -127,6 +130,7 @@ fn the_words_of_work_items_stay() {
         (PendingReason::TooHeavy, "too_heavy"),
         (PendingReason::InLine, "in_line"),
         (PendingReason::NoClaimer, "no_claimer"),
+        (PendingReason::ClusterUnhealthy, "cluster_unhealthy"),
     ]);
 }
 

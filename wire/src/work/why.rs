@@ -89,6 +89,8 @@ words! {
         InLine = "in_line",
         /// It is next, but no suitable node has asked for work.
         NoClaimer = "no_claimer",
+        /// A voter or a tenth of the nodes is gone, and its priority is below 50.
+        ClusterUnhealthy = "cluster_unhealthy",
     }
 }
 
@@ -113,6 +115,8 @@ impl From<&Reason> for PendingReason {
             Reason::Full { .. } => Self::Full,
             Reason::TooHeavy { .. } => Self::TooHeavy,
             Reason::InLine { .. } => Self::InLine,
+            Reason::Avoids(_) => Self::Delayed,
+            Reason::Unhealthy(_) => Self::ClusterUnhealthy,
             Reason::NoClaimer { .. } => Self::NoClaimer,
         }
     }

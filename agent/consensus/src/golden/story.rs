@@ -1,6 +1,7 @@
 //! A short life of a queue in which every command comes, and which leaves every kind of record behind.
 
 mod optimization;
+mod reactions;
 mod training;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +52,7 @@ pub(super) fn tell() -> Story {
     story.access();
     story.training();
     story.optimization();
+    story.reactions();
     story.act(Command::ExpireNode { node: name("node-b") });
     story.act(Command::Tick);
     let work_id = story.add(NewItem { key: Some("named".to_owned()), ..item("named") });

@@ -24,11 +24,12 @@ if TYPE_CHECKING:
     from .problem import RingRiftError
     from .run import Outcome, Results, Run
     from .spec import engine
+    from .training import calculate_training_priority, should_trigger_training
 else:
     # Names are imported at their first use. Each runner imports this file, and needs neither TLS nor asyncio.
     def __getattr__(name):
         if name in __all__:
-            for part in ("problem", "spec", "run", "functions", "client", "coroutines"):
+            for part in ("problem", "spec", "run", "functions", "client", "coroutines", "training"):
                 names = vars(importlib.import_module(f"{__name__}.{part}"))
                 if name in names:
                     return globals().setdefault(name, names[name])
@@ -50,6 +51,8 @@ __all__ = [
     "Results",
     "RingRiftError",
     "Run",
+    "calculate_training_priority",
     "engine",
+    "should_trigger_training",
     "task",
 ]

@@ -87,6 +87,7 @@ class RunStatusView(Dict[str, Any]):
     def __init__(self, fields: wire.RunStatus) -> None:
         super().__init__(fields)
         self.command = fields.get("command")
+        self.compared = fields.get("compared")
         self.cwd = fields.get("cwd")
         self.done = fields["done"]
         self.ended_at = fields.get("ended_at")
@@ -105,6 +106,7 @@ class RunStatusView(Dict[str, Any]):
         self.queue_full = fields.get("queue_full")
         self.reason = fields.get("reason")
         self.resources = fields.get("resources")
+        self.results = fields.get("results")
         self.run_id = fields["run_id"]
         self.running = fields["running"]
         self.standings = [StandingView(entry) for entry in fields.get("standings", [])]
@@ -119,6 +121,8 @@ class RunStatusView(Dict[str, Any]):
     if TYPE_CHECKING:
         @overload
         def __getitem__(self, key: Literal["command", "cwd", "pool", "submitted_by"]) -> Optional[str]: ...
+        @overload
+        def __getitem__(self, key: Literal["compared"]) -> Optional[wire.ComparedPairs]: ...
         @overload
         def __getitem__(self, key: Literal["done", "failed", "log_index", "parallelism", "priority", "running", "total", "version"]) -> int: ...
         @overload
@@ -141,6 +145,8 @@ class RunStatusView(Dict[str, Any]):
         def __getitem__(self, key: Literal["reason"]) -> Optional[wire.RunFailure]: ...
         @overload
         def __getitem__(self, key: Literal["resources"]) -> wire.Resources: ...
+        @overload
+        def __getitem__(self, key: Literal["results"]) -> Dict[str, str]: ...
         @overload
         def __getitem__(self, key: Literal["standings"]) -> List[wire.Standing]: ...
         @overload

@@ -23,6 +23,10 @@ class LedgerPage(_LedgerPage, total=False):
     next_offset: Optional[int]
 
 
+class PriorityReply(TypedDict):
+    priority: float
+
+
 class TaskResult(TypedDict):
     index: int
     result: Any
@@ -47,13 +51,18 @@ class RetryTasks(TypedDict, total=False):
     index: Optional[int]
 
 
+class ComparedPairs(TypedDict):
+    other: int
+    same: int
+
+
 class FailureStatus(TypedDict):
     error: str
     index: int
     matchup: int
 
 
-RunKind = Literal["job", "gauntlet", "tournament"]
+RunKind = Literal["job", "gauntlet", "tournament", "training", "optimization"]
 
 
 Decision = Literal["accept_h1", "accept_h0", "inconclusive"]
@@ -99,7 +108,7 @@ class OpeningsStatus(TypedDict):
 Phase = Literal["active", "succeeded", "failed", "cancelled"]
 
 
-RunFailure = Literal["TasksFailed", "PairUnplayable", "DependencyFailed"]
+RunFailure = Literal["TasksFailed", "PairUnplayable", "DependencyFailed", "NeedsAttention"]
 
 
 class Resources(TypedDict, total=False):
@@ -149,6 +158,7 @@ PendingReason = Literal[
     "too_heavy",
     "in_line",
     "no_claimer",
+    "cluster_unhealthy",
 ]
 
 
@@ -179,6 +189,7 @@ class _RunStatus(TypedDict):
 
 class RunStatus(_RunStatus, total=False):
     command: Optional[str]
+    compared: Optional[ComparedPairs]
     cwd: Optional[str]
     ended_at: Optional[float]
     failures: List[FailureStatus]
@@ -190,6 +201,7 @@ class RunStatus(_RunStatus, total=False):
     queue_full: bool
     reason: Optional[RunFailure]
     resources: Resources
+    results: Dict[str, str]
     standings: List[Standing]
     submitted_by: Optional[str]
     suspended: bool
@@ -448,6 +460,156 @@ class TournamentSpec(_TournamentSpec, total=False):
     resources: Resources
 
 
+class _Gate(TypedDict):
+    limit: Limit
+
+
+class Gate(_Gate, total=False):
+    argv: List[str]
+    options: Dict[str, str]
+    play: Play
+    resources: Resources
+    stop: Stop
+
+
+class GenerationSize(TypedDict):
+    games: int
+    games_per_shard: int
+
+
+class _Program(TypedDict):
+    argv: List[str]
+
+
+class Program(_Program, total=False):
+    env: Dict[str, str]
+    labels: Dict[str, str]
+    max_attempts: int
+    parallelism: Optional[int]
+    resources: Resources
+    timeout_seconds: Optional[int]
+
+
+class InitialModelProgram(TypedDict):
+    program: Program
+
+
+class InitialModelModel(TypedDict):
+    model: str
+
+
+InitialModel = Union[InitialModelProgram, InitialModelModel]
+
+
+class Learning(TypedDict, total=False):
+    restart_after: int
+    reuse_milli: int
+
+
+TrainingOrder = Literal["lockstep", "free"]
+
+
+class RatingSpec(TypedDict, total=False):
+    back: List[int]
+    pairs: int
+
+
+class PaceSpec(TypedDict, total=False):
+    elo_fast: int
+    elo_slow: int
+    generations: int
+
+
+class PlateauSpec(TypedDict, total=False):
+    candidates: int
+    elo_max: int
+
+
+class RollbackSpec(TypedDict, total=False):
+    elo_drop: int
+    per_day_max: int
+
+
+class React(TypedDict, total=False):
+    audit_ppm: int
+    pace: Optional[PaceSpec]
+    plateau: Optional[PlateauSpec]
+    quality: bool
+    rollback: Optional[RollbackSpec]
+
+
+class When(TypedDict, total=False):
+    games_min: int
+    hours_max: float
+    hours_min: float
+
+
+class Window(TypedDict, total=False):
+    positions_max: int
+    positions_min: int
+
+
+class _TrainingSpec(TypedDict):
+    gate: Gate
+    generation: GenerationSize
+    initial: InitialModel
+    play: Program
+    train: Program
+
+
+class TrainingSpec(_TrainingSpec, total=False):
+    cwd: Optional[str]
+    generations: int
+    lag: Optional[int]
+    learning: Learning
+    order: TrainingOrder
+    rating: RatingSpec
+    react: React
+    seed: int
+    when: Optional[When]
+    window: Window
+
+
+class _TunedEngine(TypedDict):
+    argv: List[str]
+    limit: Limit
+
+
+class TunedEngine(_TunedEngine, total=False):
+    options: Dict[str, str]
+
+
+SearchMethod = Literal["spsa", "cmaes"]
+
+
+class _TunedParameter(TypedDict):
+    max: float
+    min: float
+    name: str
+    start: float
+
+
+class TunedParameter(_TunedParameter, total=False):
+    decimals: int
+    step: Optional[float]
+
+
+class _OptimizationSpec(TypedDict):
+    engine: TunedEngine
+    pairs: int
+    parameters: List[TunedParameter]
+
+
+class OptimizationSpec(_OptimizationSpec, total=False):
+    confirm: Stop
+    duels: Optional[int]
+    method: Optional[SearchMethod]
+    pairs_per_duel: Optional[int]
+    play: Play
+    rate: Optional[float]
+    resources: Resources
+
+
 class RunSpecJob(TypedDict):
     job: JobSpec
 
@@ -460,7 +622,15 @@ class RunSpecTournament(TypedDict):
     tournament: TournamentSpec
 
 
-RunSpec = Union[RunSpecJob, RunSpecGauntlet, RunSpecTournament]
+class RunSpecTraining(TypedDict):
+    training: TrainingSpec
+
+
+class RunSpecOptimization(TypedDict):
+    optimization: OptimizationSpec
+
+
+RunSpec = Union[RunSpecJob, RunSpecGauntlet, RunSpecTournament, RunSpecTraining, RunSpecOptimization]
 
 
 class _Submit(TypedDict):
@@ -474,6 +644,7 @@ class Submit(_Submit, total=False):
     owner: Optional[str]
     pool: Optional[str]
     queue: str
+    train_pool: Optional[str]
 
 
 SubmitOutcome = Literal["accepted", "exists"]
@@ -511,3 +682,8 @@ class _TaskPage(TypedDict):
 
 class TaskPage(_TaskPage, total=False):
     next_offset: Optional[int]
+
+
+class TriggerReply(TypedDict):
+    reason: str
+    should_train: bool

@@ -90,3 +90,16 @@ fn games_have_the_bounds_of_the_agents() {
         }
     }
 }
+
+#[test]
+fn loops_have_the_bounds_of_the_agents() {
+    let of_trainings = [
+        ("generations", "maximum", limits::GENERATIONS_MAX.into()),
+        ("lag", "maximum", u64::from(limits::GENERATIONS_AHEAD_MAX) - 1),
+        ("play/parallelism", "maximum", OUTSTANDING),
+        ("train/maxAttempts", "maximum", limits::ATTEMPTS_MAX.into()),
+        ("rating/pairs", "maximum", ITEMS),
+    ];
+    compare(&spec("Training"), &of_trainings);
+    compare(&spec("Optimization"), &[("confirm/pairsMax", "maximum", ITEMS)]);
+}

@@ -120,7 +120,7 @@ fn objects_of_one_shape_share_a_pool_and_their_secrets_go_to_its_pods() {
     };
     let rich = "{template: {image: 'ghcr.io/lab/self-play:2', command: [play], env: [{name: KEY, valueFrom: {secretKeyRef: {name: s3, key: k}}}]},
                  resources: {cpu: 2, memory: 1Gi, gpu: 250m}, placement: {nodeLabels: {zone: a}}}";
-    let build::Built { submit, pool } = built(rich, "");
+    let build::Built { submit, pool, .. } = built(rich, "");
     let (pool, RunSpec::Job(job)) = (pool.unwrap(), submit.spec) else { panic!("a job") };
     assert!(
         submit.pool.as_ref().unwrap().starts_with("lab:selfplay-")
@@ -169,7 +169,7 @@ fn contestants_take_what_they_lack_from_their_engines() {
             [("one".to_owned(), engine(images[0])), ("two".to_owned(), engine(images[1]))].into();
         build::build(given.clone(), Referenced { engines, ..Referenced::default() }, &settings(""))
     };
-    let build::Built { submit, pool } = built(["sea", "sea"]).unwrap();
+    let build::Built { submit, pool, .. } = built(["sea", "sea"]).unwrap();
     let RunSpec::Tournament(spec) = submit.spec else { panic!("a tournament") };
     let first = &spec.contestants[0];
     assert_eq!(
@@ -178,4 +178,33 @@ fn contestants_take_what_they_lack_from_their_engines() {
     );
     assert_eq!(pool.unwrap().spec.image, "sea");
     assert_eq!(built(["sea", "lake"]).unwrap_err().field, "spec.image");
+}
+
+#[test]
+fn a_trainer_with_resources_or_secrets_gets_pods_of_its_own() {
+    let example: ringrift_crds::Training =
+        object(include_str!("../../../../hexzero/kubernetes.yaml"));
+    kube::core::cel::validate_cel(&example).expect("the rules hold");
+    let built = |change: fn(&mut ringrift_crds::training::Trainer)| {
+        let mut training = example.clone();
+        change(&mut training.spec.train);
+        build::build(training, Referenced::default(), &settings("")).unwrap()
+    };
+    let own = built(|_| {});
+    assert!(
+        own.train_pool.is_some()
+            && own.submit.train_pool.is_some()
+            && own.submit.train_pool != own.submit.pool
+    );
+    let RunSpec::Training(spec) = own.submit.spec else { panic!("a Training") };
+    assert_eq!((spec.train.resources.memory_mib, spec.play.resources.memory_mib), (512, 0));
+    assert_eq!((spec.gate.stop.elo1_milli, spec.window.positions_max), (60_000, 200_000));
+    assert_eq!(built(|trainer| trainer.resources = None).submit.train_pool, None);
+    let named = built(|trainer| trainer.runner_pool_name = Some("gpu".to_owned()));
+    assert!(named.train_pool.is_none() && named.submit.train_pool.unwrap().ends_with(":gpu"));
+    let secret = built(|trainer| {
+        trainer.resources = None;
+        trainer.program.env = vec![serde_json::from_value(serde_json::json!({ "name": "KEY", "valueFrom": { "secretKeyRef": { "name": "s", "key": "k" } } })).unwrap()];
+    });
+    assert_eq!([secret.pool, secret.train_pool].map(|pool| pool.unwrap().spec.env.len()), [0, 1]);
 }

@@ -46,6 +46,8 @@ impl Server {
             .route("/apis/ringrift.dev/v1alpha1/jobs", get(list))
             .route("/apis/ringrift.dev/v1alpha1/gauntlets", none())
             .route("/apis/ringrift.dev/v1alpha1/tournaments", none())
+            .route("/apis/ringrift.dev/v1alpha1/trainings", none())
+            .route("/apis/ringrift.dev/v1alpha1/optimizations", none())
             .route(
                 "/apis/ringrift.dev/v1alpha1/workqueues/{name}",
                 get(async || refused(StatusCode::NOT_FOUND, "NotFound")),

@@ -58,6 +58,9 @@ impl Machine {
         }
         let stated = ReportedCapacity { capacity: capacity.clone(), by };
         let before = self.facts.capacities.insert(node.clone(), stated);
+        if before.is_none() && by == ReportedBy::Agent {
+            self.note_arrival(node);
+        }
         let before = before.map(|stated| stated.capacity).unwrap_or_default();
         self.end_stops(node, |stop| !capacity.has_gpus_of(&stop.share, &before));
         self.end_claims(node, |lease| !capacity.has_gpus_of(&lease.share, &before));
@@ -82,6 +85,7 @@ impl Machine {
         self.end_stops(node, |_| true);
         let claims = self.end_claims(node, |_| true);
         if self.is_counted_on(node) {
+            self.note_loss(node);
             self.facts.capacities.remove(node);
         }
         if self.facts.drains.get(node).is_some_and(|drain| drain.by == ReportedBy::Agent) {

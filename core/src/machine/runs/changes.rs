@@ -88,9 +88,19 @@ impl Machine {
 
     /// Whether this is the spec that the run was submitted with.
     pub(super) fn was_submitted_as(&self, run: &Run, spec: &RunSpec) -> bool {
-        let Some(changed) = self.facts.changed_runs.get(&run.id) else { return run.spec == *spec };
         let mut first = run.spec.clone();
-        first.adjust(changed.first_parallelism, changed.first_priority);
+        if let Some(changed) = self.facts.changed_runs.get(&run.id) {
+            first.adjust(changed.first_parallelism, changed.first_priority);
+        }
+        if let (RunSpec::Job(first), RunSpec::Job(given)) = (&mut first, spec)
+            && self.facts.format >= crate::command::FORMAT_WITH_REACTIONS
+        {
+            // The machine may have added preferences.
+            crate::preference::remove(&mut first.needs.capabilities);
+            first.needs.capabilities.extend(
+                given.needs.capabilities.intersection(&run.spec.needs().capabilities).cloned(),
+            );
+        }
         first == *spec
     }
 

@@ -2,7 +2,7 @@
 //! whose run it is.
 
 use crate::command::Refusal;
-use crate::id::{QueueName, RunId};
+use crate::id::{Owner, QueueName, RunId};
 use crate::machine::Machine;
 use crate::plan::child::Runs;
 use crate::run::change::RunChange;
@@ -10,8 +10,33 @@ use crate::run::{Run, RunSpec};
 use crate::time::Moment;
 
 impl Machine {
+    /// Runs, Trainings and Optimizations are all found under `/runs`, so they share their ids.
+    pub(in crate::machine) fn is_id_taken(&self, id: &RunId) -> bool {
+        self.facts.format >= crate::command::FORMAT_WITH_REACTIONS
+            && (self.facts.runs.contains_key(id) || self.is_loop(id))
+    }
+
+    pub(in crate::machine) fn is_loop(&self, id: &RunId) -> bool {
+        self.facts.trainings.contains_key(id) || self.facts.optimizations.contains_key(id)
+    }
+
     pub(in crate::machine) fn child(&self, run: &RunId, submitted: Moment) -> Option<&Run> {
         self.run(run).filter(|run| run.submitted == submitted)
+    }
+
+    /// Refuses a new Training or Optimization whose id is taken or disowned. If there is no room, its owner tries again later.
+    pub(in crate::machine) fn check_new_loop(
+        &self,
+        id: &RunId,
+        owner: Option<&Owner>,
+        is_full: bool,
+    ) -> Result<(), Refusal> {
+        match owner {
+            _ if self.is_id_taken(id) => Err(Refusal::RunConflict(id.clone())),
+            Some(_) if self.index.past_runs.contains_key(id) => Err(Refusal::RunEnded(id.clone())),
+            Some(_) if is_full => Err(Refusal::TooManyLoops),
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// The runs as the planner of a parent with this queue sees them.

@@ -11,6 +11,7 @@ use crate::access::Access;
 use crate::command::session::Session;
 use crate::cow_map::CowMap;
 use crate::data::Catalog;
+use crate::health::Health;
 use crate::id::{
     GroupName, LockName, NodeId, Owner, Position, QueueName, RunId, SessionId, Token, WorkId,
 };
@@ -25,8 +26,10 @@ use crate::queue::lock::Lock;
 use crate::queue::resources::{ReportedCapacity, Share};
 use crate::queue::tenant::{QueueSettings, Service};
 use crate::queue::waits::Waits;
+use crate::ratings::RatingPool;
 use crate::run::Run;
 use crate::run::change::ChangedRun;
+use crate::run::copies::PairCopies;
 use crate::time::Moment;
 use crate::training::Training;
 
@@ -103,6 +106,15 @@ pub(in crate::machine) struct Facts {
     /// Optimizations, until a person forgets them.
     #[serde(skip)]
     pub(in crate::machine) optimizations: BTreeMap<RunId, Arc<Optimization>>,
+    /// The health of the cluster. Format 7 added it and the next two.
+    #[serde(skip)]
+    pub(in crate::machine) health: Health,
+    /// The results of tournaments and imports, by pool.
+    #[serde(skip)]
+    pub(in crate::machine) ratings: BTreeMap<RunId, Arc<RatingPool>>,
+    /// The kept runs of which pairs were played twice.
+    #[serde(skip)]
+    pub(in crate::machine) copies: BTreeMap<RunId, PairCopies>,
     /// Runs that are no longer kept, or that were disowned before they were submitted, in the order in
     /// which this happened.
     pub(in crate::machine) past_runs: CowMap<u64, RunId>,

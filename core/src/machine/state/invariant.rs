@@ -18,9 +18,9 @@ use crate::run::Run;
 const EVENTS_LOOKED_AT: usize = 64;
 
 /// Broken invariants as they are found.
-struct Findings(Vec<String>);
+struct Violations(Vec<String>);
 
-impl Findings {
+impl Violations {
     fn expect(&mut self, holds: bool, name: &str, detail: impl FnOnce() -> String) {
         if !holds {
             self.0.push(format!("{name}: {}", detail()));
@@ -33,7 +33,7 @@ impl Machine {
     /// over everything: for tests and the simulator.
     #[must_use]
     pub fn violations(&self) -> Vec<String> {
-        let mut findings = Findings(Vec::new());
+        let mut findings = Violations(Vec::new());
         self.check_index(&mut findings);
         self.check_bounds(&mut findings);
         self.check_conservation(&mut findings);
@@ -55,7 +55,7 @@ impl Machine {
         findings.0
     }
 
-    fn check_index(&self, findings: &mut Findings) {
+    fn check_index(&self, findings: &mut Violations) {
         let Index {
             counts,
             in_ranges,
@@ -127,7 +127,7 @@ impl Machine {
         }
     }
 
-    fn check_bounds(&self, findings: &mut Findings) {
+    fn check_bounds(&self, findings: &mut Violations) {
         let records = usize::try_from(self.records()).unwrap_or(usize::MAX);
         let records_max = self.bounds.records.saturating_add(self.bounds.follow_ups);
         let records_max = usize::try_from(records_max).unwrap_or(usize::MAX);
@@ -164,7 +164,7 @@ impl Machine {
     }
 
     /// No item appears from nowhere or disappears.
-    fn check_conservation(&self, findings: &mut Findings) {
+    fn check_conservation(&self, findings: &mut Violations) {
         let totals = self.facts.totals;
         let ended = totals.completed + totals.dead + totals.cancelled;
         let unfinished = self.index.counts.unfinished();
@@ -174,7 +174,7 @@ impl Machine {
     }
 
     /// At most one right is granted under one token, by an entry that was applied.
-    fn check_tokens(&self, findings: &mut Findings) {
+    fn check_tokens(&self, findings: &mut Violations) {
         let leases = self.facts.items.values().filter_map(|item| match &item.state {
             State::Claimed(lease) => Some(lease.token),
             State::Completed(completion) => Some(completion.token),
@@ -198,7 +198,7 @@ impl Machine {
         }
     }
 
-    fn check_keys(&self, findings: &mut Findings) {
+    fn check_keys(&self, findings: &mut Violations) {
         let of_arrays = self.facts.arrays.values().filter(|array| array.request.key.is_some());
         let of_items = self.facts.items.values().filter(|item| item.request.key.is_some());
         let keyed = of_items.count() + of_arrays.count();
@@ -214,7 +214,7 @@ impl Machine {
     }
 
     /// No group, device or processor is given away twice. Items that are being stopped still have theirs.
-    fn check_exclusion(&self, findings: &mut Findings) {
+    fn check_exclusion(&self, findings: &mut Violations) {
         for (id, _) in &self.facts.stops {
             let ended = self.item(id).is_none_or(|item| item.state.ended().is_some());
             findings.expect(ended, "what is stopped has ended", || format!("{id}"));
@@ -235,7 +235,7 @@ impl Machine {
 
     /// No owner waits for a lock that it holds, waits twice, or waits too long. A free lock cannot have
     /// waiting owners, because the line is stored with the holder.
-    fn check_locks(&self, findings: &mut Findings) {
+    fn check_locks(&self, findings: &mut Violations) {
         let now = self.facts.now;
         for (name, lock) in &self.facts.locks {
             let Lock { owner, token: _, acquired, expires, notified: _, waiters } = lock;
@@ -259,7 +259,7 @@ impl Machine {
 
     /// Numbers without gaps, up to the last, in the order of time. Events never change, so a look at
     /// the newest of them after every entry is a look at all.
-    fn check_events(&self, findings: &mut Findings) {
+    fn check_events(&self, findings: &mut Violations) {
         let Events { kept, last } = &self.facts.events;
         let (first, now) = (self.facts.events.first_kept(), self.facts.now);
         let next = first.saturating_add(kept.len() as u64);
@@ -277,7 +277,7 @@ impl Machine {
         }
     }
 
-    fn check_arrays(&self, findings: &mut Findings) {
+    fn check_arrays(&self, findings: &mut Violations) {
         let mut left: BTreeMap<WorkId, u64> = BTreeMap::new();
         for (first, range) in &self.facts.ranges {
             *left.entry(range.array).or_default() += range.len(*first);
@@ -303,7 +303,7 @@ impl Machine {
         findings.expect(left.is_empty(), "arrays are counted", || format!("no array for {left:?}"));
     }
 
-    fn check_item(&self, item: &Item, findings: &mut Findings) {
+    fn check_item(&self, item: &Item, findings: &mut Violations) {
         let Item {
             id,
             request,
@@ -340,8 +340,11 @@ impl Machine {
         // An ended item may be of an earlier run with the same id.
         let origin = item.origin().filter(|_| item.state.ended().is_none());
         let run = origin.and_then(|origin| self.run(&origin.run));
-        let is_its_own =
-            |run: &Run| request.queue == run.queue && request.needs == run.spec.needs();
+        let mut needs = request.needs.clone();
+        if origin.is_some_and(|it| it.is_copy()) {
+            crate::preference::remove(&mut needs.capabilities);
+        }
+        let is_its_own = |run: &Run| request.queue == run.queue && needs == run.spec.needs();
         findings.expect(run.is_none_or(is_its_own), "a run's items are where it says", || {
             format!("{id} is in {} and needs {:?}", request.queue, request.needs)
         });
@@ -371,7 +374,7 @@ impl Machine {
         }
     }
 
-    fn check_run(&self, run: &Run, findings: &mut Findings) {
+    fn check_run(&self, run: &Run, findings: &mut Violations) {
         let id = &run.id;
         findings.expect(run.ended.is_some() == run.outcome.is_some(), "a run ends once", || {
             format!("{id}: ended {:?} with {:?}", run.ended, run.outcome)

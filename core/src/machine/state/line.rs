@@ -17,7 +17,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use crate::command::Claim;
+use crate::command::{Claim, FORMAT_WITH_REACTIONS};
 use crate::id::{NodeId, QueueName, WorkId};
 use crate::limits;
 use crate::machine::Machine;
@@ -25,15 +25,18 @@ use crate::machine::state::bounds::Bounds;
 use crate::machine::state::class::PlaceInClass;
 use crate::machine::state::facts::{Facts, Queue};
 use crate::machine::state::index::{Index, Lanes, QueueLoad, group_of};
+use crate::preference;
 use crate::queue::capability;
 use crate::queue::item::{Item, Needs, NewItem, State};
 use crate::queue::resources::{Capacity, Demand, Reserved, Share};
-use crate::time::Moment;
+use crate::time::{Moment, Span};
 
 /// The claimable items of one class and one priority, in order.
 struct Line<'a> {
     places: btree_set::Iter<'a, PlaceInClass>,
     demand: &'a Demand,
+    /// The time for which an item must have waited before this claimer gets it.
+    delay: Span,
     /// The range of an array that items are being taken from.
     range: Option<Rest>,
 }
@@ -141,7 +144,7 @@ impl<'a> Merge<'a> {
             named.map(|of_type| &of_type.lanes).collect()
         };
         let mut merge = Self::on_node(machine, &claim.node);
-        merge.fill(&types, |needs| fits(needs, claim));
+        merge.fill(&types, |needs| fits(needs, claim).then(|| delay(&machine.facts, needs, claim)));
         merge
     }
 
@@ -159,6 +162,7 @@ impl<'a> Merge<'a> {
         });
         if let State::Ready { since } = item.state
             && is_next
+            && !facts.health.holds_back(item.request.priority)
             && !facts.drains.contains_key(&claim.node)
             && (claim.work_types.is_empty() || claim.work_types.contains(work_type))
             && fits(needs, claim)
@@ -169,7 +173,7 @@ impl<'a> Merge<'a> {
                 name,
                 queue: facts.queues.get(name).copied().unwrap_or_default(),
                 load: index.load(name),
-                lines: vec![Line { places, demand: &needs.demand, range: None }],
+                lines: vec![Line { places, demand: &needs.demand, delay: Span(0), range: None }],
                 heads: BTreeSet::from([Head { aged, since, id: item.id, line: 0 }]),
             });
             merge.enqueue(0);
@@ -182,7 +186,7 @@ impl<'a> Merge<'a> {
         let types = machine.index.types.values().map(|of_type| &of_type.lanes);
         let types: Vec<&Lanes> = types.collect();
         let mut merge = Self::empty(machine);
-        merge.fill(&types, |_| true);
+        merge.fill(&types, |_| Some(Span(0)));
         merge
     }
 
@@ -212,14 +216,19 @@ impl<'a> Merge<'a> {
         }
     }
 
-    fn fill(&mut self, types: &[&'a Lanes], fits: impl Fn(&Needs) -> bool) {
+    /// `delay` returns `None` for the items that the claimer can never have.
+    fn fill(&mut self, types: &[&'a Lanes], delay: impl Fn(&Needs) -> Option<Span>) {
         let mut found: BTreeMap<&QueueName, Vec<Line<'a>>> = BTreeMap::new();
+        let health = &self.facts.health;
         for (name, classes) in types.iter().flat_map(|lanes| lanes.iter()) {
-            let fitting = classes.iter().filter(|(needs, class)| !class.is_idle() && fits(needs));
-            for (needs, class) in fitting {
-                let lines = class.ready.values().map(|line| Line {
+            for (needs, class) in classes.iter().filter(|(_, class)| !class.is_idle()) {
+                let Some(delay) = delay(needs) else { continue };
+                let open =
+                    class.ready.iter().filter(|(priority, _)| !health.holds_back(priority.0));
+                let lines = open.map(|(_, line)| Line {
                     places: line.iter(),
                     demand: &needs.demand,
+                    delay,
                     range: None,
                 });
                 found.entry(name).or_default().extend(lines);
@@ -314,8 +323,10 @@ impl<'a> Merge<'a> {
             let Some(lane) = self.lanes.get(at) else {
                 continue;
             };
-            let demand = lane.lines.get(head.line).map(|line| *line.demand).unwrap_or_default();
-            let share = self.place(&demand).filter(|share| lane.allows(share));
+            let waited = self.facts.now.since(head.since);
+            let line = lane.lines.get(head.line).filter(|line| waited >= line.delay);
+            let share =
+                line.and_then(|line| self.place(line.demand)).filter(|share| lane.allows(share));
             if let Some(share) = share {
                 self.reserved.add(&share);
                 self.note_leaving(range);
@@ -375,6 +386,13 @@ impl<'a> Merge<'a> {
         }
         ids
     }
+}
+
+fn delay(facts: &Facts, needs: &Needs, claim: &Claim) -> Span {
+    if facts.format < FORMAT_WITH_REACTIONS {
+        return Span(0);
+    }
+    preference::delay(&needs.capabilities, &claim.node, &facts.catalog)
 }
 
 /// Whether a claimer has the capabilities and labels that a class needs. Room is checked elsewhere.

@@ -147,8 +147,8 @@ fn a_cluster_from_a_backup_goes_on_beyond_the_numbers_of_the_old_one() {
 
 #[test]
 fn kinds_have_names_of_their_own() {
-    let names: BTreeSet<_> = EventKind::ALL.iter().map(|kind| kind.as_str()).collect();
+    let names: BTreeSet<_> = EventKind::ALL.iter().map(|kind| kind.facts().word).collect();
     assert_eq!(names.len(), EventKind::ALL.len());
-    assert!(EventKind::ALL.iter().all(|kind| EventKind::named(kind.as_str()) == Some(*kind)));
+    assert!(EventKind::ALL.iter().all(|kind| EventKind::named(kind.facts().word) == Some(*kind)));
     assert_eq!(EventKind::named("item"), None);
 }

@@ -109,7 +109,11 @@ impl World {
         };
         world.bench.apply(Command::RaiseFormat { format: FORMAT }).unwrap();
         world
-            .change(OptimizationChange::Start { queue: QueueName::default(), spec: Box::new(spec) })
+            .change(OptimizationChange::Start {
+                queue: QueueName::default(),
+                spec: Box::new(spec),
+                owner: None,
+            })
             .unwrap();
         world
     }
@@ -237,7 +241,7 @@ fn a_step_for_a_forgotten_optimization_does_not_reach_the_next_one_of_its_id() {
     for change in [
         OptimizationChange::Pause,
         OptimizationChange::Forget,
-        OptimizationChange::Start { queue: QueueName::default(), spec },
+        OptimizationChange::Start { queue: QueueName::default(), spec, owner: None },
     ] {
         world.change(change).unwrap();
     }

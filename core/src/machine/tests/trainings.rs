@@ -1,5 +1,7 @@
 //! Whole Trainings in a seeded world. Its programs are hashes of their inputs, and tasks end in any order.
 
+mod reactions;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use ringrift_stats::chance::Chance;
@@ -48,6 +50,7 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         rating_pairs: 2,
         rating_back: [1, 2].into(),
         generations,
+        react: Default::default(),
     }
 }
 
@@ -70,6 +73,14 @@ struct Loop {
     noise: u32,
     /// The runs of the tasks that ended well.
     done: Vec<String>,
+    /// The variables of each Job.
+    variables: BTreeMap<String, BTreeMap<String, String>>,
+    /// The nodes that claim.
+    nodes: &'static [&'static str],
+    /// A node that plays other shards than the rest, and their positions.
+    wrong: Option<(&'static str, u32)>,
+    /// The runs in which the first player loses all games, or whose shards have a tenth of the usual positions.
+    bad: &'static [&'static str],
 }
 
 impl Loop {
@@ -77,7 +88,7 @@ impl Loop {
         assert_eq!(spec.validate(), Ok(()));
         let mut bench = Bench::default();
         bench.apply(Command::RaiseFormat { format: FORMAT }).unwrap();
-        let (held, manifests, weak, done) = Default::default();
+        let (held, manifests, weak, done, variables) = Default::default();
         let mut world = Self {
             bench,
             chance: Chance::new(seed),
@@ -87,9 +98,17 @@ impl Loop {
             broken: "none",
             noise: 0,
             done,
+            variables,
+            nodes: &["a"],
+            wrong: None,
+            bad: &[],
         };
         world
-            .change(TrainingChange::Start { queue: QueueName::default(), spec: Box::new(spec) })
+            .change(TrainingChange::Start {
+                queue: QueueName::default(),
+                spec: Box::new(spec),
+                owner: None,
+            })
             .unwrap();
         world
     }
@@ -146,7 +165,7 @@ impl Loop {
             .active_runs()
             .filter_map(|run| next_command(run, machine.room_to_plan(run, 64), FORMAT));
         let steps: Vec<_> = steps.collect();
-        let claimed = self.bench.claim("a", 2);
+        let claimed = Vec::from_iter(self.nodes.iter().flat_map(|node| self.bench.claim(node, 2)));
         self.held.extend(&claimed);
         steps.into_iter().map(|step| self.bench.apply(step)).count() + claimed.len() > 0
     }
@@ -163,6 +182,8 @@ impl Loop {
         else {
             return true;
         };
+        let node = machine.item(work_id).and_then(|item| item.last_node.clone());
+        let is_bad = self.bad.contains(&run.id.as_str());
         let result = match &run.spec {
             _ if index == 0 && run.id.as_str().ends_with(self.broken) => {
                 let _ended = self.bench.apply(Command::Fail {
@@ -176,22 +197,29 @@ impl Loop {
             RunSpec::Job(job) => {
                 let inputs: Vec<_> =
                     job.task.env.values().map(|value| job.task.each.fill(index, value)).collect();
-                let output = self.hold(hash(&format!("{inputs:?}{}", self.noise)));
+                let plays = job.task.env.contains_key("RINGRIFT_GAMES");
+                let wrong = self.wrong.filter(|(name, _)| plays && node == name.parse().ok());
+                let positions = wrong.map_or(if is_bad { 10 } else { 100 }, |(_, it)| it);
+                let output = self.hold(hash(&format!("{inputs:?}{}{wrong:?}", self.noise)));
+                self.variables.insert(run.id.to_string(), job.task.env.clone());
                 WorkResult {
-                    text: format!(r#"{{"output":"{output}","positions":100}}"#),
+                    text: format!(r#"{{"output":"{output}","positions":{positions}}}"#),
                     pair: None,
                 }
             }
             RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => {
                 let is_weak =
                     self.weak.iter().any(|weak| run.id.as_str() == format!("t.g{weak}.gate"));
-                let game = crate::run::GameResult {
+                let game = |wins| crate::run::GameResult {
                     plies: 0,
-                    ..game(if is_weak { Score::Loss } else { Score::Win })
+                    ..game(if wins { Score::Win } else { Score::Loss })
                 };
+                // Every fourth pair of a meeting is level, so its rating is finite.
+                let is_level = matches!(run.spec, RunSpec::Tournament(_)) && index % 4 == 3;
+                let wins = !is_weak && !is_bad;
                 WorkResult {
                     text: "{}".into(),
-                    pair: Some(PairResult { games: [game.clone(), game] }),
+                    pair: Some(PairResult { games: [game(wins), game(wins != is_level)] }),
                 }
             }
         };
@@ -317,8 +345,11 @@ fn a_run_that_would_be_refused_is_named_with_the_cause() {
     let queue: QueueName = "team".parse().unwrap();
     let set = Command::SetQueue { queue: queue.clone(), settings: QueueSettings::default() };
     world.bench.apply(set.clone()).unwrap();
-    let start =
-        TrainingChange::Start { queue: queue.clone(), spec: Box::new(spec(Order::Lockstep(1), 1)) };
+    let start = TrainingChange::Start {
+        queue: queue.clone(),
+        spec: Box::new(spec(Order::Lockstep(1), 1)),
+        owner: None,
+    };
     for change in [TrainingChange::Pause, TrainingChange::Forget, start] {
         world.change(change).unwrap();
     }

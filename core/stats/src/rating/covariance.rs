@@ -71,6 +71,15 @@ impl Covariance {
         product(one, other) + product(other, one)
     }
 
+    pub(super) fn of_difference(&self, [one, other]: [usize; 2]) -> f64 {
+        self.of(one, one) + self.of(other, other) - 2.0 * self.of(one, other)
+    }
+
+    /// The move of an unknown for one point more than expected in a meeting.
+    pub(super) fn response(&self, unknown: usize, link: &Link) -> f64 {
+        link.difference(self.responses.row(unknown))
+    }
+
     /// The variance of a rating if each game were the flip of a coin.
     pub(super) fn of_coins(&self, player: usize, is_centred: bool) -> f64 {
         let row = self.responses.row(player);

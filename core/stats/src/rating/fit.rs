@@ -85,6 +85,14 @@ pub struct Fit {
     pub transitivity: Option<Transitivity>,
 }
 
+/// A fit with the values that it was made of.
+pub(super) struct Solution {
+    pub(super) fit: Fit,
+    /// The strength of each member, and last the advantage of the first move.
+    pub(super) unknowns: Vec<f64>,
+    pub(super) covariance: Covariance,
+}
+
 impl Pool {
     /// Fits the ratings. `anchors` fix the ratings of some players; those of other pools are ignored. With `fits_advantage`, the
     /// advantage of the first move is fitted too, if the games show it.
@@ -92,17 +100,31 @@ impl Pool {
     /// # Errors
     /// [`PoolError::Diverges`] if anchors are so far apart that no arithmetic holds their expected scores.
     pub fn fit(&self, anchors: &[(usize, f64)], fits_advantage: bool) -> Result<Fit, PoolError> {
+        self.solve(anchors, fits_advantage).map(|solution| solution.fit)
+    }
+
+    pub(super) fn solve(
+        &self,
+        anchors: &[(usize, f64)],
+        fits_advantage: bool,
+    ) -> Result<Solution, PoolError> {
         let fits_advantage = fits_advantage && self.shows_advantage();
-        match self.fit_once(anchors, fits_advantage) {
+        match self.solve_once(anchors, fits_advantage) {
             // The advantage is as one-sided as a sweep. Without it, the test would take it for a cycle.
             Err(_) if fits_advantage => {
-                Ok(Fit { transitivity: None, ..self.fit_once(anchors, false)? })
+                let mut solution = self.solve_once(anchors, false)?;
+                solution.fit.transitivity = None;
+                Ok(solution)
             }
-            fit => fit,
+            solution => solution,
         }
     }
 
-    fn fit_once(&self, anchors: &[(usize, f64)], fits_advantage: bool) -> Result<Fit, PoolError> {
+    fn solve_once(
+        &self,
+        anchors: &[(usize, f64)],
+        fits_advantage: bool,
+    ) -> Result<Solution, PoolError> {
         let players = self.members.len();
         let place = |(player, elo): &(usize, f64)| {
             Some((self.members.binary_search(player).ok()?, elo / ELO_SCALE))
@@ -143,7 +165,7 @@ impl Pool {
         let covariance =
             Covariance::new(&links, &scatters, &is_free, is_centred).ok_or(PoolError::Diverges)?;
         let swept = self.meetings.iter().zip(&draws).filter(|(_, draws)| **draws > 0.0);
-        Ok(Fit {
+        let fit = Fit {
             ratings: self.table(&unknowns, &covariance, is_centred),
             advantage: is_free[players].then(|| unknowns[players] * ELO_SCALE),
             draw_rate: self.draw_rate(&scores),
@@ -152,7 +174,8 @@ impl Pool {
                 .collect(),
             transitivity: self
                 .transitivity(&scores, is_free.iter().filter(|is_free| **is_free).count()),
-        })
+        };
+        Ok(Solution { fit, unknowns, covariance })
     }
 
     fn table(&self, strengths: &[f64], covariance: &Covariance, is_centred: bool) -> Vec<Rating> {
@@ -166,11 +189,8 @@ impl Pool {
         let mut order: Vec<usize> = (0..self.members.len()).collect();
         order.sort_by(|one, other| strengths[*other].total_cmp(&strengths[*one]));
         let error = |variance: f64| Z95 * ELO_SCALE * sqrt(variance.max(0.0));
-        let above = |one: usize, other: usize| {
-            let variance = covariance.of(one, one) + covariance.of(other, other)
-                - 2.0 * covariance.of(one, other);
-            (variance > 0.0)
-                .then(|| normal::below((strengths[one] - strengths[other]) / sqrt(variance)))
+        let is_above = |one: usize, other: usize| {
+            above(strengths[one] - strengths[other], covariance.of_difference([one, other]))
         };
         let line = |(line, &at): (usize, &usize)| Rating {
             player: self.members[at],
@@ -179,7 +199,7 @@ impl Pool {
             coin_error: error(covariance.of_coins(at, is_centred)),
             games: totals[at].0,
             points: totals[at].1,
-            above_next: order.get(line + 1).and_then(|next| above(at, *next)),
+            above_next: order.get(line + 1).and_then(|next| is_above(at, *next)),
         };
         order.iter().enumerate().map(line).collect()
     }
@@ -235,6 +255,11 @@ impl Pool {
         };
         (seen > 0.0).then(|| crossing(excess, 1e-9, 1.0, 0.25, 1e-5))?
     }
+}
+
+/// The likelihood that a difference is positive; `None` between two anchors.
+pub(super) fn above(difference: f64, variance: f64) -> Option<f64> {
+    (variance > 0.0).then(|| normal::below(difference / sqrt(variance)))
 }
 
 fn scatter(results: &Results, score: f64) -> Scatter {

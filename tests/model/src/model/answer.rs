@@ -61,7 +61,7 @@ impl From<&Result<Reply, Refusal>> for Answer {
                 Refusal::StaleRun { .. } => "StaleRun",
                 Refusal::RunEnded(_) => "RunEnded",
                 Refusal::RunStopping(_) => "RunStopping",
-                Refusal::TooManyRuns(_) => "TooManyRuns",
+                Refusal::TooManyRuns(_) | Refusal::TooManyLoops => "TooManyRuns",
             }),
         }
     }

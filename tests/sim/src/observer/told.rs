@@ -69,6 +69,11 @@ impl Told {
             | Event::ModeChanged { .. }
             | Event::AccessChanged(_)
             | Event::OfTraining { .. }
+            | Event::NodeCame { .. }
+            | Event::HealthChanged(_)
+            | Event::PairDiffers { .. }
+            | Event::RatingsChanged { .. }
+            | Event::RatingsFull { .. }
             | Event::OptimizationStarted { .. }
             | Event::OptimizationEnded { .. }
             | Event::NodeDrained { .. }

@@ -32,7 +32,11 @@ impl Story {
                 play: gate.play.clone(),
                 confirm: gate.stop.clone(),
             };
-            OptimizationChange::Start { queue: Default::default(), spec: Box::new(spec) }
+            OptimizationChange::Start {
+                queue: Default::default(),
+                spec: Box::new(spec),
+                owner: None,
+            }
         };
         let duels = TournamentSpec {
             contestants: vec![gate.candidate.clone(); 2],

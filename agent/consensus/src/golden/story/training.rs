@@ -34,8 +34,9 @@ fn start() -> TrainingChange {
         rating_pairs: 2,
         rating_back: [1].into(),
         generations: 1,
+        react: Default::default(),
     };
-    TrainingChange::Start { queue: Default::default(), spec: Box::new(spec) }
+    TrainingChange::Start { queue: Default::default(), spec: Box::new(spec), owner: None }
 }
 
 impl Story {
@@ -58,7 +59,7 @@ impl Story {
         [start(), TrainingChange::Pause, TrainingChange::Forget]
             .into_iter()
             .for_each(|change| self.steer("brief", change));
-        self.steer("hex", start());
+        self.steer("net", start());
         let model = |number| Model {
             digest: blob(number),
             loss_ppm: Some(5),
@@ -77,6 +78,7 @@ impl Story {
                 positions: 90,
                 cost: Span(3),
                 shards: [blob(1), blob(2)].into(),
+                ..Played::default()
             }),
             TrainingStep::Replayed(vec![(1, blob(4))]),
             TrainingStep::Submit(Stage::Train, Box::new(job()), Some(lesson)),
@@ -93,7 +95,7 @@ impl Story {
         ];
         for (version, step) in (0..).zip(steps) {
             self.steer(
-                "hex",
+                "net",
                 TrainingChange::Step { version, generation: u32::from(version > 0), step },
             );
         }
@@ -102,8 +104,8 @@ impl Story {
             reason: "a bug".to_owned(),
             by: Some("anna".parse().unwrap()),
         };
-        self.steer("hex", TrainingChange::Crown { champion: 1, model: 0, by_hand });
-        self.steer("hex", TrainingChange::Replay { generation: 1 });
-        self.steer("hex", TrainingChange::Resume { generations: Some(2) });
+        self.steer("net", TrainingChange::Crown { champion: 1, model: 0, by_hand });
+        self.steer("net", TrainingChange::Replay { generation: 1 });
+        self.steer("net", TrainingChange::Resume { generations: Some(2) });
     }
 }

@@ -7,8 +7,8 @@ use ringrift_core::training::MODEL;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::{Play, Stop};
 use crate::pair::Limit;
-use crate::run::{Play, Stop};
 use crate::texts;
 use crate::work::Resources;
 
@@ -53,6 +53,9 @@ pub struct TrainingSpec {
     /// The games that rate the champions.
     #[serde(default)]
     pub rating: RatingSpec,
+    /// Its reactions to its own results. By default it has none.
+    #[serde(default, skip_serializing_if = "React::is_empty")]
+    pub react: React,
 }
 
 /// When generations are played and trained.
@@ -198,6 +201,78 @@ pub struct RatingSpec {
 impl Default for RatingSpec {
     fn default() -> Self {
         Self { pairs: 100, back: [1, 4].into() }
+    }
+}
+
+/// The reactions of a Training. An empty object switches one on with its defaults.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct React {
+    /// Trains a quarter less on each position while the champions gain fast, and a quarter more when they have stalled.
+    pub pace: Option<PaceSpec>,
+    /// Tries one remedy after the other when the candidates gain nothing, and pauses after the last one.
+    pub plateau: Option<PlateauSpec>,
+    /// Looks for generations and nodes whose games stand out.
+    pub quality: bool,
+    /// Rolls back when a champion loses to an older one.
+    pub rollback: Option<RollbackSpec>,
+    /// The shards in a million that another node plays again.
+    pub audit_ppm: u32,
+}
+
+impl React {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// The meaning of fast and stalled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct PaceSpec {
+    /// The gain is that of so many generations.
+    pub generations: u32,
+    /// Below this gain the Training has stalled.
+    pub elo_slow: u32,
+    /// Above this one it is fast.
+    pub elo_fast: u32,
+}
+
+impl Default for PaceSpec {
+    fn default() -> Self {
+        Self { generations: 6, elo_slow: 10, elo_fast: 100 }
+    }
+}
+
+/// The meaning of a plateau.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct PlateauSpec {
+    /// At least so many candidates in a row were not promoted.
+    pub candidates: u32,
+    /// The 95 % interval of their mean gain ends below this.
+    pub elo_max: u32,
+}
+
+impl Default for PlateauSpec {
+    fn default() -> Self {
+        Self { candidates: 6, elo_max: 30 }
+    }
+}
+
+/// The conditions for a rollback.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct RollbackSpec {
+    /// In two meetings, the 95 % interval shows a loss of more than this.
+    pub elo_drop: u32,
+    /// The most rollbacks in 24 hours.
+    pub per_day_max: u32,
+}
+
+impl Default for RollbackSpec {
+    fn default() -> Self {
+        Self { elo_drop: 30, per_day_max: 1 }
     }
 }
 

@@ -1,0 +1,169 @@
+//! The ratings of the cluster. The log brings them to every replica, so each one replies from its own copy.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use ringrift_consensus::aside;
+use ringrift_core::command::Command;
+use ringrift_core::id::RunId;
+use ringrift_core::machine::Machine;
+use ringrift_core::ratings::{PoolFit, ROWS_MAX, RatingPool, RatingsChange};
+use ringrift_wire::elo::{EloFit, EloPool, EloQuery, EloRow, EloRows, EloStatus, EloTable};
+use ringrift_wire::problem::{Code, Problem};
+
+use super::body::{JsonBody, UrlQuery};
+use super::reply::Answer;
+use crate::convert;
+use crate::requests::Requests;
+use crate::requests::failure::Failure;
+
+fn summary(name: &RunId, pool: &RatingPool) -> EloPool {
+    EloPool {
+        pool: name.to_string(),
+        conditions: pool.conditions.clone(),
+        players: pool.players.len(),
+        games: pool.games,
+        updated_at: convert::unix_seconds(pool.updated),
+    }
+}
+
+fn pools(requests: &Requests, machine: &Machine) -> EloStatus {
+    let pools = machine.ratings().iter().map(|(name, pool)| summary(name, pool)).collect();
+    EloStatus {
+        node_id: requests.node_id.to_string(),
+        applied_index: machine.applied().index,
+        pools,
+    }
+}
+
+/// The pool of a query, and the number of its lines.
+async fn find(
+    requests: &Requests,
+    query: &EloQuery,
+) -> Result<(RunId, Arc<RatingPool>, usize), Failure> {
+    let most = u32::try_from(ROWS_MAX).unwrap_or(u32::MAX);
+    let limit = convert::page("limit", query.limit.unwrap_or(most), most)?;
+    let found = requests.view_or_older(|machine| {
+        let all = machine.ratings().iter();
+        let named =
+            all.filter(|(name, _)| query.pool.as_ref().is_none_or(|it| it == name.as_str()));
+        named
+            .max_by_key(|(_, pool)| pool.updated)
+            .map(|(name, pool)| (name.clone(), Arc::clone(pool), limit))
+    });
+    let text =
+        "there is no such pool of ratings; a tournament makes one, and `ringrift elo` lists them";
+    found.await?.ok_or_else(|| Failure::problem(Code::NotFound, text).at("pool"))
+}
+
+fn name_of(pool: &RatingPool, player: usize) -> String {
+    pool.players.get(player).map(|it| it.name.clone()).unwrap_or_default()
+}
+
+/// The pools as this agent has them now.
+#[utoipa::path(
+    get, path = "/elo/sync/status", operation_id = "elo_status", tag = "ratings",
+    responses((status = 200, body = EloStatus), (status = "default", body = Problem))
+)]
+pub(crate) async fn status(State(requests): State<Arc<Requests>>) -> Answer<EloStatus> {
+    Ok(Json(requests.replica()?.read(|machine| pools(&requests, machine))))
+}
+
+/// The same, once this agent has all that the leader has committed.
+#[utoipa::path(
+    post, path = "/elo/sync/trigger", operation_id = "elo_catch_up", tag = "ratings",
+    responses((status = 200, body = EloStatus), (status = "default", body = Problem))
+)]
+pub(crate) async fn catch_up(State(requests): State<Arc<Requests>>) -> Answer<EloStatus> {
+    Ok(Json(requests.view(|machine| pools(&requests, machine)).await?))
+}
+
+/// The ratings of a pool. An agent keeps its last fit, and follows new results from there.
+#[utoipa::path(
+    get, path = "/elo/table", operation_id = "elo_table", tag = "ratings",
+    params(EloQuery),
+    responses((status = 200, body = EloTable), (status = "default", body = Problem))
+)]
+pub(crate) async fn table(
+    State(requests): State<Arc<Requests>>,
+    UrlQuery(query): UrlQuery<EloQuery>,
+) -> Answer<EloTable> {
+    // The lock stays with the fit, so a caller that leaves cannot have two run at once.
+    let mut last = Arc::clone(&requests.last_fit).lock_owned().await;
+    let (name, pool, limit) = find(&requests, &query).await?;
+    let table = aside(move || {
+        let earlier = last.take().filter(|(of, _)| *of == name).map(|(_, fit)| fit);
+        let fit = PoolFit::of(&pool, earlier)
+            .map_err(|error| Failure::invalid("pool", format!("has no ratings: {error}")))?;
+        let groups =
+            fit.groups().map(|it| EloFit::new(it, (query.offset, limit), |at| name_of(&pool, at)));
+        let table = EloTable { pool: summary(&name, &pool), groups: groups.collect() };
+        *last = Some((name, fit));
+        Ok(Json(table))
+    });
+    table.await.map_err(|error| Failure::internal(error.to_string()))?
+}
+
+/// The counted results of a pool, in the form that the upload takes.
+#[utoipa::path(
+    get, path = "/elo/sync/db", operation_id = "elo_rows", tag = "ratings",
+    params(EloQuery),
+    responses((status = 200, body = EloRows), (status = "default", body = Problem))
+)]
+pub(crate) async fn rows(
+    State(requests): State<Arc<Requests>>,
+    UrlQuery(query): UrlQuery<EloQuery>,
+) -> Answer<EloRows> {
+    let (name, pool, limit) = find(&requests, &query).await?;
+    let rows = pool.results().skip(query.offset).take(limit);
+    let rows =
+        rows.map(|(players, counted)| EloRow::new(players.map(|at| name_of(&pool, at)), counted));
+    Ok(Json(EloRows { pool: name.to_string(), source: None, rows: rows.collect() }))
+}
+
+/// Adds results to a pool, and makes the pool if it is new. A repeat is harmless only with `source`.
+#[utoipa::path(
+    post, path = "/elo/sync/upload", operation_id = "elo_upload", tag = "ratings",
+    request_body = EloRows,
+    responses((status = 200, body = EloStatus), (status = "default", body = Problem))
+)]
+pub(crate) async fn upload(
+    State(requests): State<Arc<Requests>>,
+    JsonBody(EloRows { pool, source, rows }): JsonBody<EloRows>,
+) -> Answer<EloStatus> {
+    let one = |(at, row): (usize, EloRow)| {
+        let wrong = || {
+            Failure::invalid(
+                format!("rows[{at}].counts"),
+                "must be three counts of games or five of pairs",
+            )
+        };
+        row.counted().map(|counted| (row.players, counted)).ok_or_else(wrong)
+    };
+    let change = RatingsChange::Import {
+        source,
+        rows: rows.into_iter().enumerate().map(one).collect::<Result<_, _>>()?,
+    };
+    requests.commit(Command::ChangeRatings { pool: convert::id("pool", &pool)?, change }).await?;
+    status(State(requests)).await
+}
+
+/// Forgets a pool with all its results.
+#[utoipa::path(
+    delete, path = "/elo/pools/{pool}", operation_id = "elo_forget", tag = "ratings",
+    params(("pool" = String, Path, description = "The pool.")),
+    responses((status = 200, body = EloStatus), (status = "default", body = Problem))
+)]
+pub(crate) async fn forget(
+    State(requests): State<Arc<Requests>>,
+    Path(pool): Path<String>,
+) -> Answer<EloStatus> {
+    requests
+        .commit(Command::ChangeRatings {
+            pool: convert::id("pool", &pool)?,
+            change: RatingsChange::Forget,
+        })
+        .await?;
+    status(State(requests)).await
+}

@@ -1,0 +1,165 @@
+//! The check of a generation's shards before it is closed.
+//!
+//! Example: the games of gpu-3 are half as long as all others. Another node plays four of its shards again, and gets other digests.
+//! A third node plays all of them, and agrees with the second. Its shards take the place of those of gpu-3.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::iter::once;
+
+use ringrift_stats::chance::Chance;
+use ringrift_stats::outlier::stands_out;
+
+use super::results::{self, Printed, Shards};
+use super::{Planner, Ruling};
+use crate::id::NodeId;
+use crate::preference;
+use crate::run::RunSpec;
+use crate::training::{Finding, Findings, Signal, Stage, TrainingStep};
+
+/// Fewer shards of other nodes do not show what is usual.
+const OTHERS_MIN: usize = 8;
+/// Shards of a suspect that the first round plays. Chance makes suspects too.
+const SAMPLE_MAX: usize = 4;
+/// The Training pauses if more than one in so many shards of a generation were wrong.
+const SHARDS_PER_WRONG_ONE: usize = 20;
+
+/// The node whose shards are played again. A generation has one at most, so that all other nodes can play them.
+struct Doubt {
+    node: NodeId,
+    signal: Option<Signal>,
+    /// The shards of the first round.
+    sample: Vec<u32>,
+}
+
+fn of_node<'a>(shards: &'a Shards, node: &'a NodeId) -> impl Iterator<Item = u32> + 'a {
+    shards.iter().filter(move |(_, it)| it.node.as_ref() == Some(node)).map(|(index, _)| *index)
+}
+
+/// The number of nodes that have played these shards.
+fn players(shards: &Shards) -> usize {
+    shards.values().map(|shard| &shard.node).collect::<BTreeSet<_>>().len()
+}
+
+impl Planner<'_> {
+    /// Closes a generation whose shards are all there and checked.
+    pub(super) fn close(&self, number: u32) -> Result<TrainingStep, Ruling> {
+        let spec = &self.training.spec;
+        let mut shards = self.result(number, Stage::Play, results::shards)?;
+        let Some(Doubt { node, signal, sample: _ }) = self.doubt(number, &shards) else {
+            return Ok(TrainingStep::Close(results::played(shards.values(), spec)));
+        };
+        let second = self.replays(number, 1, &node)?;
+        let differs = |(index, shard): &(&u32, &Printed)| {
+            shards.get(index).is_none_or(|it| it.output != shard.output)
+        };
+        let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+        let other = second.iter().filter(differs).count();
+        let ([same, other], mut findings) =
+            ([second.len() - other, other].map(count), Findings::default());
+        // Two nodes cannot outvote each other, so only a signal can decide between them.
+        if let Some((index, witness)) =
+            second.iter().find(differs).filter(|_| signal.is_some() || players(&shards) > 2)
+        {
+            let third = self.replays(number, 2, &node)?;
+            let judge = third.get(index).filter(|it| it.node != witness.node).map(|it| it.output);
+            if judge.is_some() && judge == shards.get(index).map(|it| it.output) {
+                findings.all.extend(witness.node.clone().map(|node| Finding::WrongNode {
+                    node,
+                    signal: None,
+                    replaced: 0,
+                }));
+            // Three different digests come from a program that is not deterministic. Only its signal then speaks against the node.
+            } else if judge == Some(witness.output) || signal.is_some() {
+                let replaced = third.iter().filter(differs).count();
+                findings.pauses = replaced * SHARDS_PER_WRONG_ONE > shards.len();
+                findings.all.push(Finding::WrongNode { node, signal, replaced: count(replaced) });
+                shards.extend(third);
+            }
+        }
+        Ok(TrainingStep::Checked {
+            played: results::played(shards.values(), spec),
+            same,
+            other,
+            findings,
+        })
+    }
+
+    /// The results of one round. If the other nodes were busy for long, the doubted one has played some, and those show nothing.
+    fn replays(&self, number: u32, round: u8, doubted: &NodeId) -> Result<Shards, Ruling> {
+        let mut shards = self.result(number, Stage::Check(round), results::shards)?;
+        shards.retain(|_, shard| shard.node.as_ref() != Some(doubted));
+        Ok(shards)
+    }
+
+    /// The Job of one round.
+    pub(super) fn check_job(&self, number: u32, round: u8) -> Option<RunSpec> {
+        let shards = self.result(number, Stage::Play, results::shards).ok()?;
+        let Doubt { node, sample, signal: _ } = self.doubt(number, &shards)?;
+        let mut avoided = Vec::from([preference::not_on(&node)]);
+        let indexes = if round == 1 {
+            sample
+        } else {
+            let mut second = self.replays(number, 1, &node).ok()?.into_iter();
+            let (_, witness) = second.find(|(index, shard)| {
+                shards.get(index).is_none_or(|it| it.output != shard.output)
+            })?;
+            avoided.extend(
+                witness.node.filter(|_| players(&shards) > 2).as_ref().map(preference::not_on),
+            );
+            of_node(&shards, &node).collect()
+        };
+        self.play_job((Stage::Check(round), number), indexes.into_iter(), avoided)
+    }
+
+    fn doubt(&self, number: u32, shards: &Shards) -> Option<Doubt> {
+        let suspect = self.training.spec.react.quality.then(|| self.suspect(shards)).flatten();
+        suspect.or_else(|| self.audited(number, shards).filter(|_| players(shards) > 1))
+    }
+
+    /// The node that stands out from all others. Of several, it is the one whose mean is furthest off.
+    fn suspect(&self, shards: &Shards) -> Option<Doubt> {
+        [Signal::Length, Signal::FirstWins, Signal::Repeats].into_iter().find_map(|signal| {
+            let mut by_node = BTreeMap::<&NodeId, Vec<f64>>::new();
+            for shard in shards.values() {
+                let value =
+                    results::signal(&results::played(once(shard), &self.training.spec), signal)?;
+                by_node.entry(shard.node.as_ref()?).or_default().push(value);
+            }
+            let mean = by_node.values().flatten().sum::<f64>() / shards.len() as f64;
+            // The sum of a node's distances has a variance that grows with its shards, and with those of the others.
+            let distance = |values: &[f64]| {
+                let (sum, own) =
+                    (values.iter().map(|value| value - mean).sum::<f64>(), values.len());
+                sum * sum / (own * (shards.len() - own).max(1)) as f64
+            };
+            let (node, own) = by_node
+                .iter()
+                .max_by(|one, other| distance(one.1).total_cmp(&distance(other.1)))?;
+            let others = by_node.iter().filter(|(other, _)| *other != node);
+            let others: Vec<f64> = others.flat_map(|(_, values)| values).copied().collect();
+            (others.len() >= OTHERS_MIN
+                && stands_out(&others, own, 1.0 / f64::from(self.training.spec.games_per_shard)))
+            .then(|| Doubt {
+                node: (*node).clone(),
+                signal: Some(signal),
+                sample: of_node(shards, node).take(SAMPLE_MAX).collect(),
+            })
+        })
+    }
+
+    /// Draws shards by the seed. If it draws three, it takes the node of one of them, and three shards of that node.
+    fn audited(&self, number: u32, shards: &Shards) -> Option<Doubt> {
+        let spec = &self.training.spec;
+        let is_drawn = |index: &&u32| {
+            let bits = Chance::new(spec.seed_of(Stage::Play, number, **index)).bits();
+            bits % 1_000_000 < u64::from(spec.react.audit_ppm)
+        };
+        let drawn = Vec::from_iter(shards.keys().filter(is_drawn));
+        let first = **drawn.get(number as usize % drawn.len().max(1))?;
+        let node = shards.get(&first)?.node.clone()?;
+        let others = of_node(shards, &node).filter(|index| *index != first);
+        let sample = once(first).chain(others).take(drawn.len()).collect();
+        Some(Doubt { node, signal: None, sample })
+    }
+}

@@ -1,0 +1,128 @@
+//! A fit that follows further results without a new fit.
+//!
+//! Example: A and B have 10,000 games each, and A wins two more against B. One step of Newton's method with the curvature of the
+//! last fit moves all ratings. That takes a pass over the players, and none over the meetings.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use super::ELO_SCALE;
+use super::fit::{Fit, Solution, above};
+use super::newton::logistic;
+use super::pool::{Meeting, Pool, PoolError};
+use crate::matrix::add;
+
+/// The further results together may add this part to the knowledge about any difference. The errors are then at most 1 % too wide.
+const KNOWLEDGE_MAX: f64 = 0.02;
+
+/// The ratings of a pool around a mean of 0. Errors and the test of transitivity stay those of the last whole fit.
+pub struct LiveFit {
+    members: Vec<usize>,
+    solution: Solution,
+    knowledge: f64,
+    /// The variances of the differences between members that were neighbours in the table.
+    variances: BTreeMap<[usize; 2], f64>,
+}
+
+impl LiveFit {
+    /// Fits a pool, with the advantage of the first move if its games show that.
+    ///
+    /// # Errors
+    /// As [`Pool::fit`].
+    pub fn new(pool: &Pool) -> Result<Self, PoolError> {
+        let (members, solution) = (pool.members.clone(), pool.solve(&[], true)?);
+        let mut live = Self { members, solution, knowledge: 0.0, variances: BTreeMap::new() };
+        live.sort();
+        Ok(live)
+    }
+
+    /// The ratings.
+    #[must_use]
+    pub const fn fit(&self) -> &Fit {
+        &self.solution.fit
+    }
+
+    /// Adds results. Returns false and changes nothing if they need a whole fit: they name a stranger, or tell too much.
+    pub fn add(&mut self, Meeting { players, results }: Meeting) -> bool {
+        let [Ok(first), Ok(second)] = players.map(|it| self.members.binary_search(&it)) else {
+            return false;
+        };
+        let Solution { fit, unknowns, covariance } = &mut self.solution;
+        let link = Meeting { players: [first, second], results }.link();
+        let (games, points) = results.games_and_points();
+        let slope = logistic(points, games as f64, link.difference(unknowns));
+        let moves: Vec<f64> =
+            (0..unknowns.len()).map(|at| covariance.response(at, &link)).collect();
+        // A surprise between distant players has little curvature, and still moves them far.
+        let knowledge = slope.curvature.max(slope.gradient.abs()) * link.difference(&moves);
+        if !fit.sweeps.is_empty() || self.knowledge + knowledge > KNOWLEDGE_MAX {
+            return false;
+        }
+        self.knowledge += knowledge;
+        let length = slope.gradient / (1.0 + slope.curvature * link.difference(&moves));
+        add(unknowns, length, &moves);
+        fit.advantage = fit.advantage.and(unknowns.last()).map(|it| it * ELO_SCALE);
+        for (player, points) in players.into_iter().zip([points, games as f64 - points]) {
+            if let Some(line) = fit.ratings.iter_mut().find(|line| line.player == player) {
+                (line.games, line.points) = (line.games + games, line.points + points);
+            }
+        }
+        self.sort();
+        true
+    }
+
+    fn sort(&mut self) {
+        let Self { members, solution: Solution { fit, unknowns, covariance }, variances, .. } =
+            self;
+        let place = |player: usize| members.partition_point(|other| *other < player);
+        fit.ratings.iter_mut().for_each(|it| it.elo = unknowns[place(it.player)] * ELO_SCALE);
+        fit.ratings.sort_by(|one, other| other.elo.total_cmp(&one.elo));
+        let places: Vec<usize> = fit.ratings.iter().map(|line| place(line.player)).collect();
+        let before = core::mem::take(variances);
+        for (at, line) in fit.ratings.iter_mut().enumerate() {
+            line.above_next = places.get(at + 1).and_then(|next| {
+                let both = [places[at], *next];
+                let known = before.get(&both).copied();
+                let variance = known.unwrap_or_else(|| covariance.of_difference(both));
+                variances.insert(both, variance);
+                above(unknowns[both[0]] - unknowns[both[1]], variance)
+            });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rating::Results;
+
+    fn pairs(players: [usize; 2], counts: [u32; 5]) -> Meeting {
+        Meeting { players, results: Results::Pairs(counts.into()) }
+    }
+
+    #[test]
+    fn further_results_give_the_ratings_of_a_whole_fit() {
+        let even = [100, 900, 3_000, 900, 100];
+        let mut meetings = Vec::from([[1, 3], [3, 4], [4, 7], [7, 1]].map(|it| pairs(it, even)));
+        meetings
+            .push(Meeting { players: [1, 4], results: Results::Games([900, 50, 1_100].into()) });
+        let whole = |meetings: &[Meeting]| Pool::split(Vec::from(meetings)).unwrap().remove(0);
+        let mut live = LiveFit::new(&whole(&meetings)).unwrap();
+        for players in [[7, 3], [7, 1], [4, 3], [7, 4]] {
+            meetings.push(pairs(players, [0, 0, 1, 0, 9]));
+            assert!(live.add(meetings[meetings.len() - 1]));
+        }
+        let fit = whole(&meetings).fit(&[], true).unwrap();
+        assert!(fit.ratings[0].player == 7 && fit.ratings[0].elo > 0.2, "{fit:?}");
+        for (live, whole) in live.fit().ratings.iter().zip(&fit.ratings) {
+            assert_eq!((live.player, live.games), (whole.player, whole.games));
+            assert!((live.elo - whole.elo).abs() < 0.01, "{live:?} {whole:?}");
+            assert!((live.error / whole.error - 1.0).abs() < 0.01, "{live:?} {whole:?}");
+            assert!(
+                (live.above_next.unwrap_or(0.0) - whole.above_next.unwrap_or(0.0)).abs() < 0.01
+            );
+        }
+        assert!(!live.add(pairs([1, 2], even)), "2 is a stranger");
+        assert!(!live.add(pairs([1, 3], even)), "they double what is known");
+    }
+}

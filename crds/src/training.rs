@@ -1,0 +1,361 @@
+//! `Training`: the loop of play, training and judging. The agents fill in the defaults that a description names.
+
+use std::collections::BTreeMap;
+
+use kube::{CustomResource, KubeSchema};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::{Deserialize, Serialize};
+
+use crate::contest::{GAME_GOES_ON, Limit, NO_BOOK_WITH_RUNNER, ONE_IMAGE, Play, command, options};
+use crate::control::{Control, IMAGE, LABEL};
+use crate::gauntlet::Test;
+use crate::job::EnvVar;
+use crate::resources::{Amount, Resources, amount};
+use crate::status::Status;
+
+/// The largest window of the agents.
+const POSITIONS_MAX: i64 = 1 << 40;
+
+/// The loop of play, training and judging.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, CustomResource, KubeSchema)]
+#[kube(
+    group = "ringrift.dev",
+    version = "v1alpha1",
+    kind = "Training",
+    plural = "trainings",
+    shortname = "rrtr",
+    category = "ringrift",
+    namespaced,
+    status = "Status",
+    derive = "PartialEq",
+    doc = "Improves a model in a loop of play, training and judging. Its models are kept until the object is deleted.",
+    selectable = ".spec.queueName",
+    selectable = ".status.state",
+    printcolumn(name = "State", type_ = "string", json_path = ".status.state"),
+    printcolumn(name = "Generations", type_ = "string", json_path = ".status.progress"),
+    printcolumn(name = "Champion", type_ = "string", json_path = ".status.results.champion"),
+    printcolumn(name = "Active", type_ = "integer", json_path = ".status.active"),
+    printcolumn(name = "Reason", type_ = "string", json_path = ".status.reason"),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(name = "Run", type_ = "string", json_path = ".status.runId", priority = 1),
+    printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1)
+)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+#[x_kube(validation = Rule::new(ONE_IMAGE).field_path(".runnerPoolName").message("the pool decides about the image: leave out one of the two"))]
+#[x_kube(validation = Rule::new("self.order == 'Lockstep' ? !has(self.when) : !has(self.lag)")
+    .message("lag must be left out with the order Free, and when with Lockstep"))]
+#[x_kube(validation = Rule::new("!has(self.runnerPoolName) || !has(self.train.resources) || has(self.train.runnerPoolName)")
+    .message("train.runnerPoolName must name the pool for train.resources, since runnerPoolName is set"))]
+#[x_kube(validation = Rule::new("(!has(self.runnerPoolName) || !has(self.play.env) || !self.play.env.exists(one, has(one.valueFrom))) \
+    && (!has(self.runnerPoolName) && !has(self.train.runnerPoolName) || !has(self.train.env) || !self.train.env.exists(one, has(one.valueFrom)))")
+    .message("a pool decides about valueFrom: leave that out, or runnerPoolName"))]
+#[x_kube(validation = Rule::new("!has(self.react) || !has(self.react.pace) && !has(self.react.rollback) \
+    || !has(self.rating) || !has(self.rating.back) || size(self.rating.back) > 0")
+    .message("rating.back must not be empty with react.pace or react.rollback"))]
+pub struct TrainingSpec {
+    /// All seeds of its programs and openings follow from it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub seed: Option<i64>,
+    /// The last generation; 10,000 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 10_000))]
+    pub generations: Option<i32>,
+    /// With `Lockstep`, deterministic programs give the same models for the same seed. `Free` keeps the players busy.
+    #[serde(default)]
+    pub order: Order,
+    /// In lockstep: the generations that are played while an older one is trained and judged; 1 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 63))]
+    pub lag: Option<i32>,
+    /// In free order: the conditions for a training. By default one follows the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when: Option<When>,
+    /// The image that has all programs. They run in long-lived pods of it, in this namespace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512), regex(pattern = IMAGE))]
+    pub image: Option<String>,
+    /// The folder that all programs run in. By default it is that of the image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 4095), regex(pattern = r"^/[^\x00]*$"))]
+    pub working_dir: Option<String>,
+    /// The first model.
+    pub initial: Initial,
+    /// The size of a generation.
+    pub generation: Generation,
+    /// The program that plays a shard.
+    pub play: Program,
+    /// The games that a training reads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub window: Option<Window>,
+    /// The program that trains.
+    pub train: Trainer,
+    /// How much it trains, and from which model.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub learning: Option<Learning>,
+    /// The test of a candidate.
+    pub gate: Gate,
+    /// The games that rate the champions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rating: Option<Rating>,
+    /// Its reactions to its own results. By default it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub react: Option<React>,
+    /// The fields of every run. `priority` must not change here.
+    #[serde(flatten)]
+    pub control: Control,
+}
+
+/// When generations are played and trained.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[expect(missing_docs, reason = "a doc comment would split the schema's enum in a oneOf")]
+pub enum Order {
+    #[default]
+    Lockstep,
+    Free,
+}
+
+/// The conditions for a training.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct When {
+    /// New games.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub games_min: Option<i64>,
+    /// Hours since the last training began, such as 2 or "0.5".
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "hours")]
+    pub hours_min: Option<Amount>,
+    /// After these hours, a quarter of the games is enough; 12 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "hours")]
+    pub hours_max: Option<Amount>,
+}
+
+/// The first model.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+#[x_kube(validation = Rule::new("has(self.command) != has(self.model)").message("exactly one of command, model must be set"))]
+pub struct Initial {
+    /// The program that writes it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "command")]
+    pub command: Vec<String>,
+    /// The digest of a file from `ringrift data put`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))]
+    pub model: Option<String>,
+}
+
+/// The size of a generation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+#[x_kube(validation = Rule::new("self.games % self.gamesPerShard == 0").message("games must be a multiple of gamesPerShard"))]
+pub struct Generation {
+    /// Its games.
+    #[schemars(range(min = 1))]
+    pub games: i32,
+    /// The games of one task.
+    #[schemars(range(min = 1))]
+    pub games_per_shard: i32,
+}
+
+/// A program of a Training.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Program {
+    /// Program and arguments; no shell.
+    #[schemars(schema_with = "command")]
+    pub command: Vec<String>,
+    /// Environment variables beside those of the image and of the Training.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub env: Vec<EnvVar>,
+    /// Tasks of one generation that may run at the same time. By default they use all free slots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 20_000))]
+    pub parallelism: Option<i32>,
+    /// Attempts of each task; 3 by default. One that is lost with its pod does not count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100))]
+    pub max_attempts: Option<i32>,
+    /// Seconds that one attempt may take. The default is 31 days, the most.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 2_678_400))]
+    pub task_timeout_seconds: Option<i32>,
+}
+
+/// The program that trains. It has pods of its own if it has `resources`, `runnerPoolName` or a variable with `valueFrom`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Trainer {
+    /// The program.
+    #[serde(flatten)]
+    pub program: Program,
+    /// Resources that it reserves. By default they are those of the other programs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resources: Option<Resources>,
+    /// A RunnerPool of this namespace that runs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 40), regex(pattern = LABEL))]
+    pub runner_pool_name: Option<String>,
+}
+
+/// The newest generations, until they have enough positions. That number grows with the power 2/3 of all positions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Window {
+    /// Up to this number, the window has all positions; 250,000 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = POSITIONS_MAX))]
+    pub positions_min: Option<i64>,
+    /// It grows to this number; 40 million by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = POSITIONS_MAX))]
+    pub positions_max: Option<i64>,
+}
+
+/// How much the trainer trains, and from which model.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Learning {
+    /// Samples to train for each new position, in thousandths; 4,000 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub reuse_milli: Option<i32>,
+    /// After so many candidates have failed in a row, the trainer goes on from the champion; 3 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub restart_after: Option<i32>,
+}
+
+/// The test of a candidate: a gauntlet against the champion.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Gate {
+    /// The arguments of each contestant. The word `{model}` becomes the file of its model; by default that is the only one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "command")]
+    pub command: Vec<String>,
+    /// The options of each contestant. The value `{model}` becomes that file too.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "options")]
+    pub options: BTreeMap<String, String>,
+    /// How long a contestant thinks for a move.
+    pub limit: Limit,
+    /// How games are played. The Training sets the seed.
+    #[serde(default)]
+    #[x_kube(validation = Rule::new(GAME_GOES_ON).message("pliesMax must be greater than openingPlies"))]
+    #[x_kube(validation = Rule::new(NO_BOOK_WITH_RUNNER).message("openings must be left out with runner, since they are positions of chess"))]
+    pub play: Play,
+    /// Pairs that wait or run at the same time; 32 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 20_000))]
+    pub parallelism: Option<i32>,
+    /// When the test ends.
+    #[serde(default)]
+    #[x_kube(validation = Rule::new("double(self.elo0) < double(self.elo1)").message("elo0 must be less than elo1"))]
+    pub test: Test,
+}
+
+/// The games that rate the champions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Rating {
+    /// Pairs of a new champion against each older one of `back`; 100 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub pairs: Option<i32>,
+    /// 1 is the champion before it. The default is 1 and 4. An empty list switches ratings off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 8), inner(range(min = 1)), extend("x-kubernetes-list-type" = "set"))]
+    pub back: Option<Vec<i32>>,
+}
+
+/// The reactions of a Training. An empty object switches one on with its defaults.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct React {
+    /// Trains a quarter less on each position while the champions gain fast, and a quarter more when they have stalled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pace: Option<Pace>,
+    /// Tries one remedy after the other when the candidates gain nothing, and pauses after the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plateau: Option<Plateau>,
+    /// Looks for generations and nodes whose games stand out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quality: Option<bool>,
+    /// Rolls back when a champion loses to an older one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<Rollback>,
+    /// The shards in a million that another node plays again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 1_000_000))]
+    pub audit_ppm: Option<i32>,
+}
+
+/// The meaning of fast and stalled.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Pace {
+    /// The gain is that of so many generations; 6 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100))]
+    pub generations: Option<i32>,
+    /// Below this gain the Training has stalled; 10 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 10_000))]
+    pub elo_slow: Option<i32>,
+    /// Above this one it is fast; 100 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 10_000))]
+    pub elo_fast: Option<i32>,
+}
+
+/// The meaning of a plateau.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Plateau {
+    /// At least so many candidates in a row were not promoted; 6 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100))]
+    pub candidates: Option<i32>,
+    /// The 95 % interval of their mean gain ends below this; 30 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 10_000))]
+    pub elo_max: Option<i32>,
+}
+
+/// The conditions for a rollback.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Rollback {
+    /// In two meetings, the 95 % interval shows a loss of more than this; 30 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 10_000))]
+    pub elo_drop: Option<i32>,
+    /// The most rollbacks in 24 hours; 1 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 10))]
+    pub per_day_max: Option<i32>,
+}
+
+fn hours(_: &mut SchemaGenerator) -> Schema {
+    amount(0, 9_999, r"^[0-9]{1,4}(\.[0-9]{1,3})?$")
+}

@@ -1,0 +1,51 @@
+"""Programs of a Training that do no work. They note their times in the file `trace`, so the time between them is the loop's own."""
+
+import json
+import os
+import sys
+import time
+
+BEGIN = time.time()
+
+
+def note(kind: str, begin: float) -> None:
+    with open("trace", "a") as trace:
+        trace.write(f"{kind} {os.environ.get('RINGRIFT_GENERATION', 0)} {begin} {time.time()}\n")
+
+
+def write(kind: str, seconds: str, size: str) -> None:
+    time.sleep(float(seconds))
+    with open(os.environ["RINGRIFT_OUT"], "w") as file:
+        file.write(f"{os.environ['RINGRIFT_GENERATION']} {os.environ['RINGRIFT_SEED']}\n".ljust(int(size)))
+    note(kind, BEGIN)
+
+
+def generation_of(contestant: dict) -> int:
+    with open(contestant["argv"][0]) as file:
+        return int(file.readline().split()[0])
+
+
+def pairs(every: str) -> None:
+    """The model of every so many generations wins all its games, and the others lose all."""
+    for line in sys.stdin:
+        begin, task = time.time(), json.loads(line)
+        generation = generation_of(task["payload"]["contestants"][0])
+        os.environ["RINGRIFT_GENERATION"] = str(generation)
+        note("pair", begin)
+        game = {"score": "loss" if generation % int(every) else "win"}
+        print(json.dumps({"id": task["id"], "result": {"games": [game, game]}}), flush=True)
+
+
+def coins() -> None:
+    """The first contestant is stronger by the Elo of its argument. There are no draws."""
+    import random
+
+    for line in sys.stdin:
+        task = json.loads(line)
+        chance = random.Random(task["payload"]["opening"])
+        share = 1 / (1 + 10 ** (-float(task["payload"]["contestants"][0]["argv"][1]) / 400))
+        games = [{"score": "win" if chance.random() < share else "loss"} for _ in range(2)]
+        print(json.dumps({"id": task["id"], "result": {"games": games}}), flush=True)
+
+
+{"write": write, "pairs": pairs, "coins": coins}[sys.argv[1]](*sys.argv[2:])

@@ -1,0 +1,177 @@
+"""The delays of a Training, the errors of its gate, the time of ratings, and the demonstration with five seeds.
+
+`make bench-training` installs what this needs, and writes a page. Each row has its goal, so a miss shows.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+import random
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import Callable, Dict, Iterator, List, Tuple
+
+import loops
+from nodes import NODES, SLOTS, Agents, stolen_seconds
+
+GENERATIONS = 100
+SHARD_SECONDS = 10
+GATES = 200
+PLAYERS = 1_000
+GAMES_OF_MEETING = 20
+SEEDS = range(1, 6)
+WAIT_SECONDS = 600
+
+# What is measured, its goal, and its figure.
+Row = Tuple[str, str, str]
+
+
+def timed(call: Callable[[], object]) -> float:
+    begin = time.perf_counter()
+    call()
+    return time.perf_counter() - begin
+
+
+def spread(seconds: List[float]) -> str:
+    high = sorted(seconds)[math.ceil(0.99 * len(seconds)) - 1]
+    return f"median {1_000 * statistics.median(seconds):.1f} ms, p99 {1_000 * high:.1f} ms of {len(seconds)}"
+
+
+def times(trace: Path) -> Dict[Tuple[str, int], List[Tuple[float, float]]]:
+    """The beginnings and ends of the programs, by their kind and generation."""
+    found: Dict[Tuple[str, int], List[Tuple[float, float]]] = {}
+    for kind, generation, begin, end in map(str.split, trace.read_text().splitlines()):
+        found.setdefault((kind, int(generation)), []).append((float(begin), float(end)))
+    return found
+
+
+def finish(agents: Agents, name: str) -> None:
+    assert agents.client.run(name).wait(timeout=WAIT_SECONDS)["phase"] == "succeeded"
+
+
+def delays(agents: Agents) -> Iterator[Row]:
+    trace = loops.start(agents, "quick", NODES, 0, 1_024, 1, generations=GENERATIONS, lag=0)
+    finish(agents, "quick")
+    seen, numbers = times(trace), range(1, GENERATIONS + 1)
+
+    def gap(before: str, after: str, number: int) -> float:
+        return min(seen[after, number])[0] - max(end for _, end in seen[before, number])
+
+    yield "the last player ends → the trainer runs", "p99 < 1 s", spread([gap("play", "train", it) for it in numbers])
+    yield "the trainer ends → the first pair of its gate", "< 1 s", spread([gap("train", "pair", it) for it in numbers])
+    events = agents.client._agents.get("/events?kinds=model_promoted&max=1000")["events"]
+    verdicts = {event["data"]["generation"]: event["time"] for event in events}
+    after = [min(seen["play", it + 1])[0] - verdicts[it] for it in numbers[:-1]]
+    yield "the verdict → the first shard of the new champion", "< 0.5 s", spread(after)
+
+    def command(*words: str) -> float:
+        return timed(lambda: agents.type("training", *words).check_returncode())
+
+    listed = [command("model", "quick", f"g{it}", "--shards") for it in numbers[-20:]]
+    yield "`training model --shards`: the games that made a model", "< 100 ms", spread(listed)
+    yield "`training rollback`", "< 1 s", spread([command("rollback", "quick", "--reason=bench") for _ in range(10)])
+
+
+def own_cost(agents: Agents) -> Row:
+    """The share of the slots' time in which no program runs, from the start of the second generation to that of the last."""
+    trace = loops.start(agents, "busy", 2 * NODES, SHARD_SECONDS, 1 << 20, 1, generations=6)
+    finish(agents, "busy")
+    seen = times(trace)
+    first, last = min(seen["play", 2])[0], min(seen["play", 6])[0]
+    busy = sum(max(0.0, min(end, last) - max(begin, first)) for spans in seen.values() for begin, end in spans)
+    return f"the loop's own cost with shards of {SHARD_SECONDS} s", "< 1 %", f"{100 * (1 - busy / (NODES * (last - first))):.2f} %"
+
+
+def gates(agents: Agents) -> Iterator[Row]:
+    for elo, goal in [(0, "≤ 5 %"), (-30, "< 0.1 %"), (30, "≥ 95 % in about 750 games")]:
+        runs = [f"gate{elo}.{seed}" for seed in range(GATES)]
+        new, old = ({"name": name, "argv": [name, str(elo)], "limit": {"nodes": 1}} for name in ("new", "old"))
+        ends = []
+        for run in runs:
+            play = {"runner": {"argv": loops.stand_in("coins")}, "cwd": str(agents.folder), "window": 128}
+            spec = {"gauntlet": {"candidate": new, "baselines": [old], "play": play}}
+            agents.client._agents.post("/runs", {"run_id": run, "spec": spec})
+            ends.append(agents.client.run(run).wait(timeout=WAIT_SECONDS))
+        passed = sum(end["verdict"] == "promote" for end in ends)
+        games = statistics.mean(2 * end["matchups"][0]["pairs_used"] for end in ends)
+        yield f"the default gate promotes a candidate of {elo:+} Elo", goal, f"{passed} of {GATES}, in {games:.0f} games"
+
+
+def ratings(agents: Agents) -> Iterator[Row]:
+    chance, http = random.Random(1), agents.client._agents
+    elo = [chance.gauss(0, 200) for _ in range(PLAYERS)]
+
+    def row(first: int, second: int, games: int) -> dict:
+        share = 1 / (1 + 10 ** ((elo[second] - elo[first]) / 400))
+        wins = sum(chance.random() < share for _ in range(games))
+        return {"players": [f"p{first}", f"p{second}"], "counts": [games - wins, 0, wins]}
+
+    meetings = itertools.combinations(range(PLAYERS), 2)
+    while rows := [row(*players, GAMES_OF_MEETING) for players in itertools.islice(meetings, 5_000)]:
+        games = http.post("/elo/sync/upload", {"pool": "large", "rows": rows})["pools"][0]["games"]
+    whole = timed(lambda: http.get("/elo/table?pool=large"))
+    yield f"the first table of {PLAYERS:,} players with {games:,} games", "< 0.5 s", f"{whole:.2f} s"
+    unchanged, changed = [], []
+    for _ in range(50):
+        unchanged.append(timed(lambda: http.get("/elo/table?pool=large&limit=1")))
+        http.post("/elo/sync/upload", {"pool": "large", "rows": [row(*chance.sample(range(PLAYERS), 2), 1)]})
+        changed.append(timed(lambda: http.get("/elo/table?pool=large&limit=1")))
+    yield "a request for that table, with a new connection", "", spread(unchanged)
+    yield "the same after one more result", "< 5 ms more", spread(changed)
+
+
+def demonstration(demo: str, programs: str) -> Iterator[Row]:
+    """The program fails if a game is lost or counted twice, or if the kills change the champion."""
+    elos, seconds = [], []
+    for seed in SEEDS:
+        begin, command = time.perf_counter(), [demo, f"--seed={seed}", f"--bin-dir={programs}"]
+        text = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True).stdout
+        seconds.append(round(time.perf_counter() - begin))
+        elos += map(int, re.findall(r"the same champion, rated ([+-]\d+)", text))
+    yield "the demonstration: no game lost or doubled, and the same champion with kills", "always", f"{len(elos)} of {len(SEEDS)} seeds"
+    yield "its champion's rating", "median ≥ +1,500", f"median {statistics.median(elos):+,} of {elos}"
+    yield "its time, with two clusters at once", "< 120 s", f"median {statistics.median(seconds)} s of {seconds}"
+
+
+def main() -> None:
+    if len(sys.argv) != 4:
+        raise SystemExit("usage: training.py PAGE DEMO PROGRAMS")
+    rows: List[str] = []
+
+    def add(*found: Row) -> None:
+        for row in found:
+            rows.append(f"| {' | '.join(row)} |")
+            print(rows[-1], flush=True)
+
+    begin, stolen = time.monotonic(), stolen_seconds()
+    with tempfile.TemporaryDirectory(prefix="bench") as folder, Agents(Path(folder), slots=1) as agents:
+        add(*delays(agents), own_cost(agents))
+        add(*ratings(agents))
+        add(*gates(agents))
+    add(*demonstration(*sys.argv[2:]))
+    share = (stolen_seconds() - stolen) / SLOTS / (time.monotonic() - begin)
+    table = "\n".join(rows)
+    Path(sys.argv[1]).write_text(
+        f"""# The loop of training
+
+`make bench-training` writes this page. Do not edit it.
+
+{NODES} agents with one slot each, on one machine with {SLOTS} processors. Its host took {share:.0%} of the processor time away. \
+Outside of the demonstration, the programs are small ones in Python that do no work, and their start counts as a delay. \
+No file crosses a real network.
+
+|  | goal | measured |
+|---|---|---|
+{table}
+"""
+    )
+
+
+if __name__ == "__main__":
+    main()
