@@ -98,6 +98,6 @@ pub(crate) fn uninstall(lab: &Lab) -> Checked<()> {
     );
     lab.shell("kubectl delete rrj,rrg,rrt --all --all-namespaces --timeout 30s; helm uninstall ringrift-crds --wait")?;
     // Removing a definition deletes every object of its kind: that is left to a person.
-    assert_eq!(lab.shell("kubectl get crd --output name | grep -c ringrift.dev")?.trim(), "6");
+    assert_eq!(lab.shell("kubectl get crd --output name | grep -c ringrift.dev")?.trim(), "8");
     Ok(())
 }
