@@ -92,11 +92,13 @@ def gates(agents: Agents) -> Iterator[Row]:
     for elo, goal in [(0, "≤ 5 %"), (-30, "< 0.1 %"), (30, "≥ 95 % in about 750 games")]:
         runs = [f"gate{elo}.{seed}" for seed in range(GATES)]
         new, old = ({"name": name, "argv": [name, str(elo)], "limit": {"nodes": 1}} for name in ("new", "old"))
+        ends = []
+        # One after the other, since a node starts the runner anew when it changes to another run.
         for run in runs:
             play = {"runner": {"argv": loops.stand_in("coins")}, "cwd": str(agents.folder)}
             spec = {"gauntlet": {"candidate": new, "baselines": [old], "play": play}}
             agents.client._agents.post("/runs", {"run_id": run, "spec": spec})
-        ends = [agents.client.run(run).wait(timeout=WAIT_SECONDS) for run in runs]
+            ends.append(agents.client.run(run).wait(timeout=WAIT_SECONDS))
         passed = sum(end["verdict"] == "promote" for end in ends)
         games = statistics.mean(2 * end["matchups"][0]["pairs_used"] for end in ends)
         yield f"the default gate promotes a candidate of {elo:+} Elo", goal, f"{passed} of {GATES}, in {games:.0f} games"
