@@ -2,13 +2,15 @@
 training_id: hex
 spec:
   seed: 1
-  generations: 16
+  generations: 12
+  # With few machines, the newest champion is worth waiting for.
+  lag: 0
   initial: {program: {argv: [hexzero, init]}}
   generation: {games: 1024, games_per_shard: 256}
   play: {argv: [hexzero, play]}
   window: {positions_min: 100000, positions_max: 200000}
   train: {argv: [hexzero, train]}
-  learning: {reuse_milli: 5000, restart_after: 10}
+  learning: {reuse_milli: 6000, restart_after: 10}
   gate:
     limit: {nodes: 32}
     play: {runner: {argv: [hexzero, pair]}}

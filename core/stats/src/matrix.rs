@@ -2,12 +2,15 @@
 
 use alloc::vec;
 use alloc::vec::Vec;
+use core::array::from_fn;
 use core::ops::{Index, IndexMut, Range};
 
 use libm::{copysign, fabs, hypot, sqrt};
 
-/// Rows that are computed together, so that each other row is read from memory once for all of them.
-const BLOCK: usize = 16;
+/// Rows that are used together, so that each other row is read from memory once for all of them.
+const BLOCK: usize = 64;
+/// Rows and columns of the part of a product that stays in the processor's registers.
+const TILE: usize = 4;
 /// Sums that run side by side in a dot product. They fill the processor's vectors.
 const LANES: usize = 8;
 /// Sweeps of Jacobi's method: about eight reach the last digit.
@@ -56,6 +59,36 @@ fn blocks(size: usize) -> impl Iterator<Item = Range<usize>> {
     (0..size).step_by(BLOCK).map(move |start| start..size.min(start + BLOCK))
 }
 
+/// The sum of the outer products of each factor with its part of a strip.
+#[inline(never)]
+fn tile(factors: &[[f64; TILE]], strip: &[[f64; TILE]]) -> [[f64; TILE]; TILE] {
+    let mut sums = [[0.0; TILE]; TILE];
+    for (factors, part) in factors.iter().zip(strip) {
+        for row in 0..TILE {
+            for lane in 0..TILE {
+                sums[row][lane] += factors[row] * part[lane];
+            }
+        }
+    }
+    sums
+}
+
+/// Sweeps some rows of a symmetric matrix, from the row `first` on; `None` if a pivot is not positive.
+fn sweep(mut rows: Vec<Vec<f64>>, first: usize) -> Option<Vec<Vec<f64>>> {
+    for (at, column) in (0..rows.len()).zip(first..) {
+        let mut own = core::mem::take(&mut rows[at]);
+        let scale = (own[column] > 0.0).then(|| 1.0 / own[column])?;
+        own.iter_mut().for_each(|value| *value *= scale);
+        own[column] = -scale;
+        for other in rows.iter_mut().filter(|other| !other.is_empty()) {
+            let factor = core::mem::take(&mut other[column]);
+            add(other, -factor, &own);
+        }
+        rows[at] = own;
+    }
+    Some(rows)
+}
+
 impl Matrix {
     pub(crate) fn zero(size: usize) -> Self {
         Self { size, cells: vec![0.0; size * size] }
@@ -76,60 +109,70 @@ impl Matrix {
     }
 
     /// The inverse of a symmetric matrix, of which only the lower triangle is read; `None` unless it is positive definite.
-    pub(crate) fn inverse(self) -> Option<Self> {
-        let (size, lower) = (self.size, self.cholesky()?);
-        // Its rows are the columns of the inverse of `lower`.
-        let mut upper = Self::zero(size);
+    ///
+    /// This is the sweep operator of A. Beaton, by blocks. It turns a matrix into its negative inverse.
+    pub(crate) fn inverse(mut self) -> Option<Self> {
+        let size = self.size;
+        let lower = |row: usize, column: usize| (row.max(column), row.min(column));
         for block in blocks(size) {
-            for column in block.start..size {
-                for row in block.start..block.end.min(column + 1) {
-                    let known = dot(&lower.row(column)[row..column], &upper.row(row)[row..]);
-                    upper[(row, column)] =
-                        (f64::from(row == column) - known) / lower[(column, column)];
-                }
+            let mut before = vec![vec![0.0; size]; block.len()];
+            for column in 0..size {
+                block
+                    .clone()
+                    .zip(&mut before)
+                    .for_each(|(row, it)| it[column] = self[lower(row, column)]);
+            }
+            let swept = sweep(before.clone(), block.start)?;
+            self.add_product(|row, at| -before[at][row], &swept, |row| row + 1);
+            for column in 0..size {
+                block
+                    .clone()
+                    .zip(&swept)
+                    .for_each(|(row, it)| self[lower(row, column)] = it[column]);
             }
         }
-        let mut inverse = lower;
-        for block in blocks(size) {
-            for column in 0..block.end {
-                for row in block.start.max(column)..block.end {
-                    let value = dot(&upper.row(row)[row..], &upper.row(column)[row..]);
-                    (inverse[(row, column)], inverse[(column, row)]) = (value, value);
-                }
-            }
-        }
-        Some(inverse)
-    }
-
-    /// Replaces the lower triangle by Cholesky's factor.
-    fn cholesky(mut self) -> Option<Self> {
-        for block in blocks(self.size) {
-            for column in 0..block.end {
-                for row in block.start.max(column)..block.end {
-                    let rest =
-                        self[(row, column)] - dot(&self.row(row)[..column], self.row(column));
-                    self[(row, column)] = if row == column {
-                        (rest > 0.0).then(|| sqrt(rest))?
-                    } else {
-                        rest / self[(column, column)]
-                    };
-                }
-            }
+        for (row, column) in (0..size).flat_map(|row| (0..=row).map(move |column| (row, column))) {
+            let value = -self[(row, column)];
+            (self[(row, column)], self[(column, row)]) = (value, value);
         }
         Some(self)
     }
 
-    /// Multiplies the lower triangle of this matrix with each row of `vectors`, and returns the products as rows.
-    pub(crate) fn lower_times(&self, vectors: &Self) -> Self {
-        let mut products = Self::zero(self.size);
+    /// The product with a matrix that has only zeros above its diagonal.
+    pub(crate) fn times_lower(&self, lower: &Self) -> Self {
+        let mut product = Self::zero(self.size);
         for block in blocks(self.size) {
-            for row in 0..self.size {
-                for vector in block.clone() {
-                    products[(vector, row)] = dot(&self.row(row)[..=row], vectors.row(vector));
+            let rows: Vec<&[f64]> = block.clone().map(|row| lower.row(row)).collect();
+            product.add_product(|row, at| self[(row, block.start + at)], &rows, |_| block.end);
+        }
+        product
+    }
+
+    /// Adds `factor(row, at)` times `others[at]` to each row, at least in its first `width(row)` columns.
+    fn add_product(
+        &mut self,
+        factor: impl Fn(usize, usize) -> f64,
+        others: &[impl AsRef<[f64]>],
+        width: impl Fn(usize) -> usize,
+    ) {
+        let (size, depth) = (self.size, others.len());
+        let part = |column: usize, other: &[f64]| {
+            from_fn(|lane| other.get(column + lane).copied().unwrap_or(0.0))
+        };
+        let strips: Vec<[f64; TILE]> = (0..width(size - 1))
+            .step_by(TILE)
+            .flat_map(|column| others.iter().map(move |other| part(column, other.as_ref())))
+            .collect();
+        for first in (0..size).step_by(TILE) {
+            let last = (first + TILE).min(size) - 1;
+            let factors: Vec<[f64; TILE]> =
+                (0..depth).map(|at| from_fn(|row| factor(last.min(first + row), at))).collect();
+            for (column, strip) in (0..width(last)).step_by(TILE).zip(strips.chunks(depth)) {
+                for (row, sums) in (first..=last).zip(tile(&factors, strip)) {
+                    add(&mut self.row_mut(row)[column..], 1.0, &sums);
                 }
             }
         }
-        products
     }
 
     /// The eigenvalues of a symmetric matrix, and the eigenvectors as rows, by Jacobi's method.
@@ -191,6 +234,18 @@ mod tests {
             );
         }
         assert_eq!(Matrix::zero(3).inverse(), None);
+    }
+
+    #[test]
+    fn a_product_has_the_sums_of_its_definition() {
+        let (matrix, mut lower) = (random(), random());
+        let size = matrix.size;
+        (0..size).for_each(|row| lower.row_mut(row)[row + 1..].fill(0.0));
+        for (at, value) in matrix.times_lower(&lower).cells.into_iter().enumerate() {
+            let terms =
+                (0..size).map(|inner| matrix[(at / size, inner)] * lower[(inner, at % size)]);
+            assert!((terms.sum::<f64>() - value).abs() < 1e-8, "{at}");
+        }
     }
 
     #[test]

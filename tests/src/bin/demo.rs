@@ -33,7 +33,7 @@ struct Args {
     #[arg(long, env = "SEED", default_value_t = 1)]
     seed: u64,
     /// Its last generation.
-    #[arg(long, env = "GENERATIONS", default_value_t = 16, value_parser = clap::value_parser!(u32).range(6..))]
+    #[arg(long, env = "GENERATIONS", default_value_t = 12, value_parser = clap::value_parser!(u32).range(6..))]
     generations: u32,
     /// Folder of the built programs; the one of this program when absent.
     #[arg(long, env = "RINGRIFT_BIN_DIR")]

@@ -5,6 +5,7 @@
 //! scatter of the gradient, times that inverse again.
 
 use alloc::vec;
+use alloc::vec::Vec;
 
 use super::newton::Link;
 use crate::matrix::{Matrix, add, dot};
@@ -47,10 +48,10 @@ impl Covariance {
         responses = responses.inverse()?;
         fixed().for_each(|at| responses[(at, at)] = 0.0);
 
+        let diagonal: Vec<f64> = (0..size).map(|at| responses[(at, at)]).collect();
         let scatter = |(link, it): (&Link, &Scatter)| {
             // The part of its difference that this meeting decides alone: 1 if no other games link the two players.
-            let variance: f64 =
-                link.parts(size).map(|(at, sign)| sign * link.difference(responses.row(at))).sum();
+            let variance = link.square(&responses, &diagonal);
             let least = f64::min(curvature(it) * variance * SQUARES_MIN, it.squares_max);
             it.games_per_unit * it.games_per_unit * it.squares.max(least)
         };
@@ -63,7 +64,7 @@ impl Covariance {
                 .for_each(|player| add(&mut mean, 1.0 / players as f64, responses.row(player)));
             (0..players).for_each(|player| add(responses.row_mut(player), -1.0, &mean));
         }
-        Some(Self { weighted: half.lower_times(&responses), responses })
+        Some(Self { weighted: responses.times_lower(&half), responses })
     }
 
     pub(super) fn of(&self, one: usize, other: usize) -> f64 {
@@ -91,13 +92,19 @@ impl Covariance {
 
 /// The lower triangle of the second derivatives of the sum of each weight times half the square of its difference.
 fn lower_sum<'a>(weights: impl Iterator<Item = (&'a Link, f64)>, is_free: &[bool]) -> Matrix {
-    let mut sum = Matrix::zero(is_free.len());
-    for (link, weight) in weights {
-        let parts = link.parts(is_free.len()).filter(|(at, _)| is_free[*at]);
-        parts.clone().for_each(|(row, sign)| {
-            let left = parts.clone().filter(|(column, _)| *column <= row);
-            left.for_each(|(column, other_sign)| sum[(row, column)] += sign * other_sign * weight);
-        });
+    let (mut sum, advantage) = (Matrix::zero(is_free.len()), is_free.len() - 1);
+    for (&Link { ends: [one, other], has_advantage }, weight) in weights {
+        sum[(one, one)] += weight;
+        sum[(other, other)] += weight;
+        sum[(one.max(other), one.min(other))] -= weight;
+        if has_advantage {
+            sum[(advantage, one)] += weight;
+            sum[(advantage, other)] -= weight;
+            sum[(advantage, advantage)] += weight;
+        }
+    }
+    for fixed in (0..is_free.len()).filter(|at| !is_free[*at]) {
+        (0..is_free.len()).for_each(|at| (sum[(fixed, at)], sum[(at, fixed)]) = (0.0, 0.0));
     }
     sum
 }

@@ -8,7 +8,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use libm::{fabs, sqrt};
+use libm::{fabs, log, sqrt};
 
 use super::ELO_SCALE;
 use super::covariance::{Covariance, SQUARES_MIN, Scatter};
@@ -132,7 +132,13 @@ impl Pool {
         let anchors: Vec<(usize, f64)> = anchors.iter().filter_map(place).collect();
         let is_centred = anchors.is_empty();
         let anchors = if is_centred { vec![(0, 0.0)] } else { anchors };
-        let (mut unknowns, mut is_free) = (vec![anchors[0].1; players], vec![true; players]);
+        let records = self.records();
+        // Each player begins at the odds of its score. That saves half of the steps if most players have met.
+        let odds =
+            |(games, points): &(u64, f64)| log((points + 0.5) / (*games as f64 - points + 0.5));
+        let shift = anchors[0].1 - odds(&records[anchors[0].0]);
+        let mut unknowns: Vec<f64> = records.iter().map(|it| odds(it) + shift).collect();
+        let mut is_free = vec![true; players];
         anchors
             .into_iter()
             .for_each(|(at, strength)| (unknowns[at], is_free[at]) = (strength, false));
@@ -166,7 +172,7 @@ impl Pool {
             Covariance::new(&links, &scatters, &is_free, is_centred).ok_or(PoolError::Diverges)?;
         let swept = self.meetings.iter().zip(&draws).filter(|(_, draws)| **draws > 0.0);
         let fit = Fit {
-            ratings: self.table(&unknowns, &covariance, is_centred),
+            ratings: self.table(&records, &unknowns, &covariance, is_centred),
             advantage: is_free[players].then(|| unknowns[players] * ELO_SCALE),
             draw_rate: self.draw_rate(&scores),
             sweeps: swept
@@ -178,7 +184,8 @@ impl Pool {
         Ok(Solution { fit, unknowns, covariance })
     }
 
-    fn table(&self, strengths: &[f64], covariance: &Covariance, is_centred: bool) -> Vec<Rating> {
+    /// The games and the points of each member.
+    fn records(&self) -> Vec<(u64, f64)> {
         let mut totals = vec![(0, 0.0); self.members.len()];
         for Meeting { players: [one, other], results } in &self.meetings {
             let (games, points) = results.games_and_points();
@@ -186,6 +193,16 @@ impl Pool {
                 totals[at] = (totals[at].0 + games, totals[at].1 + points);
             }
         }
+        totals
+    }
+
+    fn table(
+        &self,
+        totals: &[(u64, f64)],
+        strengths: &[f64],
+        covariance: &Covariance,
+        is_centred: bool,
+    ) -> Vec<Rating> {
         let mut order: Vec<usize> = (0..self.members.len()).collect();
         order.sort_by(|one, other| strengths[*other].total_cmp(&strengths[*one]));
         let error = |variance: f64| Z95 * ELO_SCALE * sqrt(variance.max(0.0));

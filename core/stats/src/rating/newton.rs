@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use libm::{exp, fabs, log1p};
 
-use crate::matrix::{add, dot};
+use crate::matrix::{Matrix, add, dot};
 
 /// Steps of Newton's method. Pools from practice need fewer than 20.
 const STEPS_MAX: usize = 500;
@@ -32,15 +32,22 @@ impl Link {
         unknowns[self.ends[0]] - unknowns[self.ends[1]] + advantage.unwrap_or(&0.0)
     }
 
-    /// The unknowns of the difference with their signs, of `size` unknowns.
-    pub(super) fn parts(&self, size: usize) -> impl Iterator<Item = (usize, f64)> + Clone + use<> {
-        let advantage = self.has_advantage.then(|| (size - 1, 1.0));
-        [(self.ends[0], 1.0), (self.ends[1], -1.0)].into_iter().chain(advantage)
+    /// The variance of the difference if the unknowns have this covariance. It reads few rows, which is faster in a large matrix.
+    pub(super) fn square(&self, covariance: &Matrix, diagonal: &[f64]) -> f64 {
+        let ([one, other], last) = (self.ends, diagonal.len() - 1);
+        let players = diagonal[one] + diagonal[other] - 2.0 * covariance[(one, other)];
+        let advantage =
+            diagonal[last] + 2.0 * (covariance[(last, one)] - covariance[(last, other)]);
+        players + if self.has_advantage { advantage } else { 0.0 }
     }
 
-    /// Adds the derivatives of `value` times the difference to `sums`.
-    fn spread(&self, value: f64, sums: &mut [f64]) {
-        self.parts(sums.len()).for_each(|(at, sign)| sums[at] += sign * value);
+    /// Adds a value to the sum of each unknown of the difference. That of the second player gets it with this `sign`.
+    fn spread(&self, value: f64, sign: f64, sums: &mut [f64]) {
+        sums[self.ends[0]] += value;
+        sums[self.ends[1]] += sign * value;
+        if let Some(advantage) = sums.last_mut().filter(|_| self.has_advantage) {
+            *advantage += value;
+        }
     }
 }
 
@@ -74,13 +81,14 @@ pub(super) fn maximize(
 ) -> Option<()> {
     let mut curvatures = vec![0.0; links.len()];
     for _ in 0..STEPS_MAX {
-        let mut gradient = vec![0.0; unknowns.len()];
+        let [mut gradient, mut diagonal] = [(); 2].map(|()| vec![0.0; unknowns.len()]);
         for (index, link) in links.iter().enumerate() {
             let slope = term(index, link.difference(unknowns));
-            link.spread(slope.gradient, &mut gradient);
+            link.spread(slope.gradient, -1.0, &mut gradient);
+            link.spread(slope.curvature, 1.0, &mut diagonal);
             curvatures[index] = slope.curvature;
         }
-        let step = solve(links, &curvatures, gradient, is_free);
+        let step = solve(links, &curvatures, &diagonal, gradient, is_free);
         if !step.iter().all(|value| value.is_finite()) {
             return None;
         }
@@ -97,12 +105,14 @@ pub(super) fn maximize(
 }
 
 /// The step of Newton's method, by conjugate gradients that are scaled with the diagonal.
-fn solve(links: &[Link], curvatures: &[f64], mut residual: Vec<f64>, is_free: &[bool]) -> Vec<f64> {
+fn solve(
+    links: &[Link],
+    curvatures: &[f64],
+    diagonal: &[f64],
+    mut residual: Vec<f64>,
+    is_free: &[bool],
+) -> Vec<f64> {
     let size = residual.len();
-    let mut diagonal = vec![0.0; size];
-    for (link, curvature) in links.iter().zip(curvatures) {
-        link.parts(size).for_each(|(at, _)| diagonal[at] += curvature);
-    }
     let scaled = |residual: &[f64]| -> Vec<f64> {
         (0..size).map(|at| if is_free[at] { residual[at] / diagonal[at] } else { 0.0 }).collect()
     };
@@ -115,7 +125,7 @@ fn solve(links: &[Link], curvatures: &[f64], mut residual: Vec<f64>, is_free: &[
         }
         let mut image = vec![0.0; size];
         for (link, curvature) in links.iter().zip(curvatures) {
-            link.spread(curvature * link.difference(&direction), &mut image);
+            link.spread(curvature * link.difference(&direction), -1.0, &mut image);
         }
         let length = square / dot(&direction, &image);
         add(&mut step, length, &direction);
