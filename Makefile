@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo demo-gauntlet test verify fix e2e e2e-long e2e-platform e2e-training static chaos bench bench-queue bench-tasks bench-games bench-training soak kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
+.PHONY: demo demo-gauntlet test verify fix e2e e2e-long e2e-platform e2e-training static chaos bench bench-queue bench-tasks bench-games bench-training bench-pages browser test-wheel soak kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -68,7 +68,7 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 	@$(RELEASE)/ringrift-chaos $(CHAOS)
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
 
-bench: bench-queue bench-tasks bench-games bench-training kills ## all five of these
+bench: bench-queue bench-tasks bench-games bench-training bench-pages kills ## all six of these
 
 bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part, no page: BENCH="--only ours --part failover"
 	@tests/packages rabbitmq-server
@@ -90,6 +90,18 @@ bench-training: wheel ## the delays of a Training, the errors of its gate, large
 	@tests/packages python3-venv
 	packaging/build-static $(MACHINE) --bins -p hexzero && $(TEST_CARGO) build --release --workspace --bins
 	@tests/programs/run $(TARGET)/wheel training.py docs/benchmarks/training.md $(RELEASE)/demo $(abspath $(STATIC))
+
+bench-pages: test-wheel ## the time and the size of large pages, and the cost of 200 open ones, then their page
+	@tests/programs/run $(TARGET)/test-wheel pages.py docs/benchmarks/pages.md
+
+browser: test-wheel ## each page in Chromium, with axe-core; writes docs/pages/*.png, and all pictures into target/pictures
+	@tests/packages chromium-headless-shell fonts-dejavu-core
+	@tests/programs/run $(TARGET)/test-wheel browser.py $(RELEASE)/hexzero $(TARGET)/pictures docs/pages
+
+test-wheel:
+	@tests/packages python3-venv
+	$(TEST_CARGO) build --release --workspace --bins
+	@rm -f $(TARGET)/test-wheel/*.whl && clients/python/wheel $(RELEASE) $(TARGET)/test-wheel
 
 soak: wheel ## a Training for an hour, and whether memory or disk grow; MINUTES=60
 	@tests/packages python3-venv

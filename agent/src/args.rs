@@ -204,6 +204,42 @@ pub struct Args {
     /// How the voters elect a leader and keep the log
     #[command(flatten, next_help_heading = "Consensus")]
     pub consensus: ConsensusArgs,
+
+    /// The receivers of notifications
+    #[command(flatten, next_help_heading = "Notifications")]
+    pub notify: NotifyArgs,
+}
+
+/// The receivers of notifications. The leader sends them, so all voters and learners need the same.
+#[derive(Debug, Clone, clap::Args)]
+pub struct NotifyArgs {
+    /// Incoming webhook of a Slack channel. Give all voters and learners the same receivers, and use the variables: other users can read flags
+    #[arg(long, env = "RINGRIFT_SLACK_WEBHOOK_URL", value_name = "URL", hide_env_values = true)]
+    pub slack_webhook_url: Option<String>,
+
+    /// Webhook of a Discord channel
+    #[arg(long, env = "RINGRIFT_DISCORD_WEBHOOK_URL", value_name = "URL", hide_env_values = true)]
+    pub discord_webhook_url: Option<String>,
+
+    /// A webhook of your own, which gets JSON
+    #[arg(long, env = "RINGRIFT_WEBHOOK_URL", value_name = "URL", hide_env_values = true)]
+    pub webhook_url: Option<String>,
+
+    /// Signs the messages of --webhook-url: whsec_ and a key in base64. Two with a blank between them give two signatures
+    #[arg(long, env = "RINGRIFT_WEBHOOK_SECRET", value_name = "SECRET", hide_env_values = true)]
+    pub webhook_secret: Option<String>,
+
+    /// The lowest severity that a receiver gets, unless it has its own. Verdicts, promotions and notes always go
+    #[arg(long, env = "RINGRIFT_ALERT_LEVEL", value_name = "SEVERITY", default_value = "warning")]
+    pub alert_level: String,
+
+    /// YAML file with further receivers, each with its own severity and quiet hours
+    #[arg(long, env = "RINGRIFT_RECEIVERS_FILE", value_name = "PATH")]
+    pub receivers_file: Option<PathBuf>,
+
+    /// The address at which people open the pages, such as https://ringrift.example.com. Messages then link to them
+    #[arg(long, env = "RINGRIFT_PAGES_URL", value_name = "URL")]
+    pub pages_url: Option<String>,
 }
 
 /// How the voters elect a leader and keep the log.

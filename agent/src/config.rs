@@ -2,6 +2,7 @@
 //! later code reads the flags again.
 
 mod modes;
+pub mod receivers;
 mod resources;
 mod ssh;
 
@@ -142,6 +143,8 @@ pub struct Config {
     pub modes: ModeSettings,
     /// The git checkout that callers may update.
     pub checkout: Option<PathBuf>,
+    /// The receivers of notifications.
+    pub receivers: Vec<receivers::Receiver>,
 }
 
 impl Config {
@@ -197,12 +200,17 @@ impl Config {
             waits_max: WAITS_MAX,
             secret,
             join_token,
-            allowed_hosts: args.allow_host,
+            allowed_hosts: args
+                .allow_host
+                .into_iter()
+                .chain(receivers::host_of_pages(&args.notify))
+                .collect(),
             zone: zone_name(args.zone)?,
             profile: profile(&args.consensus_profile)?,
             voters: voter_policy(args.voters, args.replace_voters_after)?,
             membership,
             modes,
+            receivers: receivers::all(args.notify)?,
             checkout: args.admin_checkout.map(checkout).transpose()?,
         })
     }

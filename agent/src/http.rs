@@ -27,6 +27,7 @@ mod loop_views;
 mod members;
 mod metrics;
 mod modes;
+mod notify;
 pub(crate) mod observe;
 mod optimizations;
 mod pages;
@@ -35,6 +36,7 @@ mod queue;
 mod raft;
 mod relay;
 mod reply;
+mod reports;
 mod rights;
 mod routes;
 mod runs;
@@ -69,6 +71,7 @@ use crate::config::Config;
 use crate::data::{Data, Ways};
 use crate::facts::SharedFacts;
 use crate::gpus::Cards;
+use crate::notify::Notifier;
 use crate::peers::Peers;
 use crate::relay::Relay;
 use crate::requests::Requests;
@@ -109,6 +112,9 @@ pub(crate) struct HttpPort {
     pub(crate) streams: Arc<Streams>,
     /// Places for requests in progress.
     pub(crate) places: observe::Places,
+    pub(crate) notifier: Notifier,
+    /// The pages of the last seconds.
+    pages: pages::Recent,
     /// Codes that have logged a browser in.
     pub(crate) used_codes: login::UsedCodes,
     /// Places for login forms that are being read.
@@ -151,6 +157,8 @@ impl Doors {
             streams: Arc::new(Streams::new()),
             places: observe::Places::new(),
             logins: Semaphore::new(login::LOGINS_MAX),
+            notifier: Notifier::new(config.receivers.clone()),
+            pages: pages::Recent::default(),
             used_codes: login::UsedCodes::default(),
             openapi: OnceLock::new(),
         };
@@ -173,8 +181,10 @@ pub(crate) fn service(doors: &Doors) -> Router {
     });
     // Set once: a port has one service.
     let _ = doors.port.openapi.set(document);
+    let pages = routes::pages(doors, router.clone().with_state(doors.clone()));
     router
-        .merge(routes::pages(doors))
+        .route_layer(middleware::from_fn(pages::instead))
+        .merge(pages)
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
         .layer(CatchPanicLayer::custom(reply::of_panic))

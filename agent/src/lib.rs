@@ -22,6 +22,7 @@ mod keys;
 pub mod leader;
 mod metrics;
 mod modes;
+mod notify;
 pub mod peers;
 mod relay;
 mod requests;

@@ -58,6 +58,8 @@ pub(crate) struct Requests {
     pub(crate) last_fit: Arc<tokio::sync::Mutex<Option<(RunId, PoolFit)>>>,
     /// The obstacles of pools by their names, as the controller has last told them to this agent.
     pub(crate) obstacles: watch::Sender<Arc<BTreeMap<String, Obstacle>>>,
+    /// On a follower: the claimers as the leader has last told them, for pages.
+    pub(crate) learned_claimers: watch::Sender<Arc<[Claimer]>>,
     /// Places for requests that wait.
     pub(crate) waits: Semaphore,
     /// The shares of namespaces: of those places, of connections, of requests in progress (as many as all waits), of memory for bodies, and of the streams of runners.
@@ -139,17 +141,8 @@ impl Requests {
         self.view_own(look)
     }
 
-    /// As [`Requests::view`]. If no leader confirms the newest state, it looks at this agent's copy, which may be
-    /// older: a person rather sees that than an error.
-    pub(crate) async fn view_or_older<R>(
-        &self,
-        look: impl FnOnce(&Machine) -> R,
-    ) -> Result<R, Failure> {
-        let _may_be_older = self.replica()?.barrier().await;
-        self.view_own(look)
-    }
-
-    fn view_own<R>(&self, look: impl FnOnce(&Machine) -> R) -> Result<R, Failure> {
+    /// Looks at this agent's copy without asking the leader.
+    pub(crate) fn view_own<R>(&self, look: impl FnOnce(&Machine) -> R) -> Result<R, Failure> {
         let (view, position) = self.replica()?.read(|machine| (look(machine), machine.applied()));
         seen::note(position);
         Ok(view)

@@ -255,6 +255,7 @@ impl Agent {
             claims,
             locks: LockWaits::new(chance),
             obstacles: watch::Sender::default(),
+            learned_claimers: watch::Sender::default(),
             waits: Semaphore::new(config.waits_max),
             wait_shares: Shares::new("waiting requests", config.waits_max / 2),
             connection_shares: Shares::new("connections", NAMESPACE_CONNECTIONS_MAX),

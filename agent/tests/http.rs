@@ -29,6 +29,7 @@ mod http {
     mod locks;
     mod membership;
     mod modes;
+    mod notify;
     mod own_worker;
     mod pages;
     mod pending;

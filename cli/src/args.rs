@@ -6,7 +6,9 @@ mod data;
 mod drain;
 mod games;
 mod mode;
+mod notify;
 mod optimization;
+mod report;
 mod rules;
 mod stats;
 mod tournament;
@@ -28,7 +30,9 @@ pub(crate) use data::Data;
 pub(crate) use drain::Drain;
 pub(crate) use games::GamesRun;
 pub(crate) use mode::{Mode, NewModes};
+pub(crate) use notify::Notify;
 pub(crate) use optimization::{NewOptimization, Optimization};
+pub(crate) use report::ReportFlags;
 use ringrift_core::limits;
 use ringrift_core::queue::process;
 use ringrift_wire::pair::Contestant;
@@ -105,6 +109,19 @@ pub(crate) enum Command {
     Top,
     /// Open the pages of the cluster in a browser, and log it in.
     Ui(Ui),
+    /// Write the page of a run as one file, or one of its plots.
+    Report(ReportFlags),
+    /// List and test the receivers of notifications, and send them a note.
+    #[command(subcommand)]
+    Notify(Notify),
+    /// Write the state of the cluster into one file, for the report of a fault.
+    ///
+    /// The file has names, addresses, counts and versions. It has no secret, command, variable, result or output.
+    Debug {
+        /// The file.
+        #[arg(short, long, default_value = "ringrift-debug.json")]
+        output: PathBuf,
+    },
     /// Show a run, a task (`sweep1/13`) or a work item (`w42`).
     Get(Id),
     /// Wait until a run ends, and show its progress.
@@ -309,6 +326,7 @@ impl Command {
         match self {
             Self::Get(Id { id }) | Self::Why(Id { id }) => Some(id),
             Self::Wait(run) | Self::Games(run) => Some(&mut run.run_id),
+            Self::Report(report) => Some(&mut report.run_id),
             Self::Tasks(tasks) => Some(&mut tasks.run_id),
             Self::Results(results) => Some(&mut results.run_id),
             Self::Logs(logs) => Some(&mut logs.id),

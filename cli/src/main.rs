@@ -11,6 +11,7 @@ mod connection;
 mod contestant;
 mod crosstable;
 mod data;
+mod debug;
 mod download;
 mod drain;
 mod elo;
@@ -32,6 +33,7 @@ mod logs;
 mod ls;
 mod mode;
 mod nodes;
+mod notify;
 mod openings;
 mod optimization;
 mod output;
@@ -39,6 +41,7 @@ mod parameters;
 mod patience;
 mod queues;
 mod record;
+mod report;
 mod resources;
 mod retry;
 mod stats;
@@ -104,6 +107,9 @@ async fn carry_out(
         args::Command::Ls(ls) => ls::run(connection, ls.all, json).await,
         args::Command::Top => top::run(connection, json).await,
         args::Command::Ui(ui) => ui::run(connection, &ui, json).await,
+        args::Command::Report(asked) => report::run(connection, &asked).await,
+        args::Command::Notify(command) => notify::run(connection, command, json).await,
+        args::Command::Debug { output } => debug::run(connection, &output).await,
         args::Command::Get(get) => get::run(connection, &get.id, json).await,
         args::Command::Wait(run) => wait::run(connection, &run.run_id, json).await,
         args::Command::Tasks(tasks) => tasks::list(connection, &tasks, json).await,

@@ -136,6 +136,14 @@ pub(crate) fn harmless(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
+/// Writes a file, and prints its name.
+pub(crate) fn file(path: &std::path::Path, bytes: &[u8]) -> Result<ExitCode, Failure> {
+    std::fs::write(path, bytes)
+        .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
+    line(&path.display().to_string());
+    Ok(ExitCode::SUCCESS)
+}
+
 /// Pretty JSON on standard output.
 pub(crate) fn json<T: Serialize>(value: &T) -> Result<(), Failure> {
     let text = serde_json::to_string_pretty(value)

@@ -12,8 +12,8 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 pub use self::format::{
-    FORMAT, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS,
-    FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING, in_first_format,
+    FORMAT, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS, FORMAT_WITH_POOLS,
+    FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING, in_first_format,
 };
 pub use self::reply::{Refusal, Reply};
 use crate::access::AccessChange;
@@ -22,6 +22,7 @@ use crate::event::Incident;
 use crate::health::Absence;
 use crate::id::{CallerName, LockName, NodeId, Owner, QueueName, RunId, SessionId, Token, WorkId};
 use crate::mode::ModeChange;
+use crate::notify::NotifyChange;
 use crate::optimization::OptimizationChange;
 use crate::queue::drain::DrainRequest;
 use crate::queue::item::NewItem;
@@ -402,6 +403,8 @@ pub enum Command {
     },
     /// Says that the cluster is unhealthy for this cause, or with `None` that it is healthy. Returns [`Reply::Done`].
     SetHealth(Option<Absence>),
+    /// Records a note, or the progress of notifications. Returns [`Reply::Done`].
+    Notify(NotifyChange),
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -476,6 +479,7 @@ impl Command {
             | Self::DrainNode { .. }
             | Self::ChangeRun { .. }
             | Self::RecordIncident { .. }
+            | Self::Notify(NotifyChange::Send(_))
             | Self::ChangeTraining { .. }
             | Self::ChangeOptimization { .. }
             | Self::OpenSession => CommandClass::Begins,
@@ -502,6 +506,8 @@ impl Command {
             | Self::ChangeMode(_)
             | Self::ChangeRatings { .. }
             | Self::SetHealth(_)
+            // People must hear of a full disk.
+            | Self::Notify(_)
             | Self::ChangeAccess(_)
             // A task ends only when its output is in the catalog.
             | Self::ChangeData(_)

@@ -5,17 +5,20 @@
 //! events are recorded: the ends of thousands of short items a second would push out the failure of one.
 //! The end of an item is recorded only if its submitter asked for it.
 
+mod note;
 mod table;
 
+use alloc::boxed::Box;
 use alloc::string::String;
 
+pub use note::{NOTE_BYTES_MAX, Note};
 use serde::{Deserialize, Serialize};
 pub use table::{EventKind, FieldType, KindFacts, Severity};
 
 use crate::access::AccessChange;
 use crate::data::BlobId;
 use crate::health::Absence;
-use crate::id::{NodeId, QueueName, RunId, WorkId};
+use crate::id::{NodeId, QueueName, ReceiverName, RunId, WorkId};
 use crate::mode::{ModeChange, ModeState};
 use crate::queue::item::{Cause, Status};
 use crate::queue::tenant::QueueSettings;
@@ -23,7 +26,7 @@ use crate::run::change::RunChange;
 use crate::run::report::RunKind;
 use crate::run::{RunOutcome, Verdict};
 use crate::time::Moment;
-use crate::training::{Finding, TrainingState};
+use crate::training::{Finding, Stage, TrainingState};
 
 /// An event as it is kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -217,6 +220,17 @@ pub enum Event {
         /// The bound that they would exceed.
         problem: String,
     },
+    /// A person or a script has sent a note.
+    Note(Box<Note>),
+    /// A receiver of notifications has not taken a message for a day.
+    ReceiverFailed {
+        /// The receiver.
+        receiver: ReceiverName,
+        /// The numbers of the first and the last event of the message.
+        events: [u64; 2],
+        /// Why the last try failed.
+        error: String,
+    },
 }
 
 /// A change on one node, outside of the replicated state.
@@ -359,6 +373,8 @@ impl Event {
             Self::PairDiffers { .. } => EventKind::PairDiffers,
             Self::RatingsChanged { .. } => EventKind::RatingsChanged,
             Self::RatingsFull { .. } => EventKind::RatingsFull,
+            Self::Note(_) => EventKind::Note,
+            Self::ReceiverFailed { .. } => EventKind::ReceiverFailed,
             Self::OfTraining { news, training: _, generation: _ } => match news {
                 TrainingNews::State(_) => EventKind::TrainingChanged,
                 TrainingNews::Played { .. } => EventKind::SelfplayComplete,
@@ -399,8 +415,15 @@ impl Event {
             | Self::OnNode { incident: Incident::Duty { error: Some(_), .. }, .. } => {
                 Severity::Error
             }
+            Self::Note(note) => note.severity,
             _ => self.kind().facts().severity,
         }
+    }
+
+    /// Whether it is the verdict of a gauntlet that belongs to no Training. A Training reports the verdicts of its gates itself.
+    #[must_use]
+    pub fn is_own_verdict(&self) -> bool {
+        matches!(self, Self::RunEnded { outcome: RunOutcome::Verdict(_), run } if !Stage::Gate.is_of(run.as_str()))
     }
 
     /// The name that the original orchestrator has for it: one of [`KindFacts::originals`].
@@ -410,12 +433,7 @@ impl Event {
             Self::RunEnded {
                 outcome: RunOutcome::Failed { .. } | RunOutcome::Cancelled, ..
             } => Some("TASK_FAILED"),
-            // A Training reports the verdict of its gate, so it is not reported twice.
-            Self::RunEnded { outcome: RunOutcome::Verdict(_), run }
-                if !crate::training::Stage::Gate.is_of(run.as_str()) =>
-            {
-                Some("EVALUATION_COMPLETED")
-            }
+            Self::RunEnded { .. } if self.is_own_verdict() => Some("EVALUATION_COMPLETED"),
             Self::ItemEnded { status: Status::Completed, work_type, .. } => {
                 Some(match work_type.as_str() {
                     "selfplay" => "SELFPLAY_COMPLETE",

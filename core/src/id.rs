@@ -123,6 +123,10 @@ name! {
     CallerName
 }
 name! {
+    /// A receiver of notifications, such as a channel of Slack.
+    ReceiverName
+}
+name! {
     /// A distributed lock.
     LockName
 }

@@ -30,6 +30,7 @@ pub mod id;
 pub mod limits;
 pub mod machine;
 pub mod mode;
+pub mod notify;
 pub mod optimization;
 pub mod plan;
 pub mod preference;

@@ -13,6 +13,7 @@ mod data;
 mod door;
 mod events;
 mod items;
+mod notify;
 mod optimizations;
 mod owners;
 mod places;
@@ -197,9 +198,7 @@ impl Machine {
             Command::ChangeRun { run, version, change } => self.change_run(run, *version, *change),
             Command::DisownRun { run } => Ok(self.disown_run(run)),
             Command::StepJob { run, most } => self.step_job(run, *most),
-            Command::AdvanceRun { run, version, advance } => {
-                self.advance_run(run, *version, advance)
-            }
+            Command::AdvanceRun { run, version, advance } => self.step_run(run, *version, advance),
             Command::CancelRun { run } => self.cancel_run(run),
             Command::CancelTask { run, index } => self.cancel_task(run, *index),
             Command::RetryRun { run, index } => self.retry_run(run, *index),
@@ -217,6 +216,7 @@ impl Machine {
             Command::CopyPair { run, matchup, index } => self.copy_pair(run, *matchup, *index),
             Command::ChangeRatings { pool, change } => self.change_ratings(pool, change),
             Command::SetHealth(absence) => Ok(self.set_health(*absence)),
+            Command::Notify(change) => self.notify(change),
             Command::By { caller, command } => self.carry_out_for(caller, command, expired, grants),
             Command::RaiseFormat { format } => Ok(self.raise_format(*format)),
         }

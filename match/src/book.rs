@@ -8,6 +8,8 @@ use crate::chess::{Game, NoPosition};
 
 mod games;
 
+pub use self::games::replay;
+
 /// A book that cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
@@ -53,6 +55,18 @@ pub fn draw(book: &[String], seed: u64, wanted: u32) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_game_is_replayed_to_its_end() {
+        let (moves, positions) =
+            super::replay("[White \"a\"]\n\n1. f3 e5 2. g4 Qh4# {checkmate} 0-1");
+        assert_eq!((moves.join(" "), positions.len()), ("f3 e5 g4 Qh4#".to_owned(), 5));
+        assert!(
+            positions[0].starts_with("rnbqkbnr/pppppppp/8/8/8/8/")
+                && positions[1].contains("/5P2/")
+                && positions[4].contains("/6Pq/")
+        );
+    }
+
     use super::*;
 
     const START: &str = "rnbqkbnr/pppppppp/8/8/8/8/PPPPPPPP/RNBQKBNR w KQkq -";

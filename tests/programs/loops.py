@@ -30,3 +30,11 @@ def start(agents: Agents, name: str, shards: int, seconds: float, size: int, eve
     }
     agents.client._agents.post("/trainings", {"training_id": name, "spec": spec})
     return folder / "trace"
+
+
+def coin_gauntlet(agents: Agents, name: str, elo: int, **stop: int) -> None:
+    """Submits a gauntlet whose candidate is stronger by so much. Coins decide its games."""
+    new, old = ({"name": side, "argv": [side, str(elo)], "limit": {"nodes": 1}} for side in ("new", "old"))
+    play = {"runner": {"argv": stand_in("coins")}, "cwd": str(agents.folder)}
+    spec = {"gauntlet": {"candidate": new, "baselines": [old], "play": play, "stop": stop}}
+    agents.client._agents.post("/runs", {"run_id": name, "spec": spec})

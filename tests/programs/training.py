@@ -91,13 +91,10 @@ def own_cost(agents: Agents) -> Row:
 def gates(agents: Agents) -> Iterator[Row]:
     for elo, goal in [(0, "≤ 5 %"), (-30, "< 0.1 %"), (30, "≥ 95 % in about 750 games")]:
         runs = [f"gate{elo}.{seed}" for seed in range(GATES)]
-        new, old = ({"name": name, "argv": [name, str(elo)], "limit": {"nodes": 1}} for name in ("new", "old"))
         ends = []
         # One after the other, since a node starts the runner anew when it changes to another run.
         for run in runs:
-            play = {"runner": {"argv": loops.stand_in("coins")}, "cwd": str(agents.folder)}
-            spec = {"gauntlet": {"candidate": new, "baselines": [old], "play": play}}
-            agents.client._agents.post("/runs", {"run_id": run, "spec": spec})
+            loops.coin_gauntlet(agents, run, elo)
             ends.append(agents.client.run(run).wait(timeout=WAIT_SECONDS))
         passed = sum(end["verdict"] == "promote" for end in ends)
         games = statistics.mean(2 * end["matchups"][0]["pairs_used"] for end in ends)

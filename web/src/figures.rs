@@ -1,10 +1,17 @@
 //! Numbers, times and amounts as people read them.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 const MINUTE: u64 = 60;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
+
+/// Splits a text at its backticks. The parts between them are code, and come with `true`. A text with an odd number of
+/// backticks stays whole.
+pub(crate) fn spans(text: &str) -> impl Iterator<Item = (bool, &str)> {
+    let is_paired = text.matches('`').count().is_multiple_of(2);
+    [false, true].into_iter().cycle().zip(text.split(move |it| is_paired && it == '`'))
+}
 
 /// A number with a comma before each group of three digits: `12,480`.
 pub(crate) fn count(number: u64) -> String {
@@ -27,12 +34,66 @@ pub(crate) fn amount(number: u64, noun: &str) -> String {
 
 /// A number with its sign: `+13`, `−9`, and `0` if nothing is left of it after rounding.
 pub(crate) fn signed(number: f64, digits: usize) -> String {
+    if digits == 0 && number.abs() >= 999.5 {
+        return format!(
+            "{}{}",
+            if number < 0.0 { "−" } else { "+" },
+            count(whole(number.abs() + 0.5))
+        );
+    }
     let text = format!("{number:+.digits$}");
     if text.contains(|c: char| ('1'..='9').contains(&c)) {
         text.replace('-', "−")
     } else {
         text.replace(['+', '-'], "")
     }
+}
+
+/// A chance: `84 %`, `99.2 %`, `> 99.9 %`.
+pub(crate) fn chance(share: f64) -> String {
+    match share {
+        0.999.. => "> 99.9 %".to_owned(),
+        0.99.. => format!("{:.1} %", share * 100.0),
+        _ => format!("{:.0} %", share * 100.0),
+    }
+}
+
+/// Thousandths as whole units: `2`, `0.5`.
+pub(crate) fn thousandths(milli: u64) -> String {
+    if milli.is_multiple_of(1_000) {
+        count(milli / 1_000)
+    } else {
+        format!("{:.1}", milli as f64 / 1_000.0)
+    }
+}
+
+/// A range of Elo whose ends may be open: `−9 to +35`, `at least +120`.
+pub(crate) fn range(lower: Option<f64>, upper: Option<f64>) -> String {
+    match (lower, upper) {
+        (Some(lower), Some(upper)) => format!("{} to {}", signed(lower, 0), signed(upper, 0)),
+        (Some(lower), None) => format!("at least {}", signed(lower, 0)),
+        (None, Some(upper)) => format!("at most {}", signed(upper, 0)),
+        (None, None) => String::new(),
+    }
+}
+
+/// The text, or a dash for a value that does not exist.
+pub(crate) fn or_dash(text: Option<String>) -> String {
+    text.unwrap_or_else(|| "–".to_owned())
+}
+
+/// The first characters of a text.
+pub(crate) fn shortened(text: &str, most: usize) -> String {
+    match text.char_indices().nth(most) {
+        Some((at, _)) => format!("{}…", text.get(..at).unwrap_or_default()),
+        None => text.to_owned(),
+    }
+}
+
+/// The day and the time in UTC: `2026-12-20 14:03:22`.
+pub(crate) fn date(at: f64) -> String {
+    let time = UNIX_EPOCH + Duration::from_secs(whole(at).min(u32::MAX.into()));
+    humantime::format_rfc3339_seconds(time).to_string().replace('T', " ").replace('Z', "")
 }
 
 /// A part of something as a length in an SVG: `47.1%`. Never less than nothing, nor more than all.
@@ -95,7 +156,10 @@ mod tests {
             (amount(1, "task"), amount(0, "task")),
             ("1 task".to_owned(), "0 tasks".to_owned())
         );
-        assert_eq!([13.4, -9.2, -0.2].map(|it| signed(it, 0)), ["+13", "−9", "0"]);
+        assert_eq!(
+            [13.4, -9.2, -0.2, -1_724.6].map(|it| signed(it, 0)),
+            ["+13", "−9", "0", "−1,725"]
+        );
         assert_eq!([1.654, -0.001].map(|it| signed(it, 2)), ["+1.65", "0.00"]);
         assert_eq!([0.471, -1.0, 7.0, f64::NAN].map(percent), ["47.1%", "0.0%", "100.0%", "0.0%"]);
     }

@@ -1,86 +1,145 @@
-//! The parts that all pages have.
+//! The frame that all pages have: the bar at the top, the answer, and the parts below it.
 
 use askama::Template;
-use ringrift_wire::run::{Phase, RunStatus};
 
 use crate::figures;
+use crate::parts::table::CellPlot;
+use crate::parts::{Link, Mark, Part};
 
-/// Seconds after which a browser loads a live page again. An agent makes it from its own copy of the data in some
-/// milliseconds, so a hundred open pages cost it little.
-pub(crate) const REFRESH_SECONDS: u32 = 5;
-
-/// When a page is made, and how old its data are.
-#[derive(Debug, Clone, Copy)]
+/// The circumstances in which a page is made.
+#[derive(Debug, Clone, Copy, Default)]
 pub struct Made {
     /// The time in Unix seconds.
     pub at: f64,
     /// Seconds since a majority of the cluster confirmed the data; `None` if that was a moment ago.
     pub age: Option<f64>,
+    /// When the leader changed, if that was a moment ago.
+    pub leader_changed_at: Option<f64>,
+    /// The number of things that have failed, and of those that stand still.
+    pub needs: [usize; 2],
+    /// Whether the reader may cancel, retry and change runs.
+    pub may_steer: bool,
+    /// Whether the reader may drain nodes.
+    pub may_drain: bool,
+    /// Whether the page is a file of its own, without links to an agent.
+    pub is_report: bool,
 }
 
-/// The head of a page and the bar at its top.
-pub(crate) struct Frame {
-    pub(crate) title: String,
-    pub(crate) clock: String,
-    pub(crate) age: Option<String>,
-    pub(crate) is_overview: bool,
-    /// Whether its content changes, so that the browser shall load it again by itself.
+/// An entry of the bar at the top.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Section {
+    Overview,
+    Runs,
+    Training,
+    Ratings,
+    Nodes,
+    Queues,
+    Events,
+}
+
+const SECTIONS: &[(Section, &str, &str)] = &[
+    (Section::Overview, "Overview", "/dashboard"),
+    (Section::Runs, "Runs", "/ui/runs"),
+    (Section::Training, "Training", "/ui/trainings"),
+    (Section::Ratings, "Ratings", "/ui/ratings"),
+    (Section::Nodes, "Nodes", "/ui/nodes"),
+    (Section::Queues, "Queues", "/work_queue"),
+    (Section::Events, "Events", "/ui/events"),
+];
+
+/// A page before it is written.
+#[derive(Debug, Default)]
+pub struct Page {
+    pub(crate) section: Option<Section>,
+    /// The pages above this one, and its own name.
+    pub(crate) path: Vec<Link>,
+    pub(crate) name: String,
+    /// The heading, and one more sentence.
+    pub(crate) answer: String,
+    pub(crate) lead: String,
+    /// Each band has one column, or a narrow one beside it.
+    pub(crate) bands: Vec<Vec<Vec<Part>>>,
+    /// Whether the browser keeps it up to date.
     pub(crate) is_live: bool,
 }
 
-impl Frame {
-    pub(crate) fn new(title: impl Into<String>, made: Made) -> Self {
-        Self {
-            title: title.into(),
-            clock: figures::clock(made.at),
-            age: made.age.map(figures::span),
-            is_overview: false,
-            is_live: false,
-        }
-    }
-
-    /// For the page of a run, whose headline is `answer`.
-    pub(crate) fn of_run(run: &RunStatus, answer: &str, made: Made) -> Self {
-        let is_live = run.phase == Phase::Active;
-        Self { is_live, ..Self::new(format!("{}: {answer}", run.run_id), made) }
-    }
-}
-
-/// A small name with a large figure.
-pub(crate) struct Fact {
-    pub(crate) name: &'static str,
-    pub(crate) value: String,
-    pub(crate) more: String,
-}
-
-impl Fact {
+impl Page {
     pub(crate) fn new(
-        name: &'static str,
-        value: impl Into<String>,
-        more: impl Into<String>,
+        section: Section,
+        answer: impl Into<String>,
+        lead: impl Into<String>,
     ) -> Self {
-        Self { name, value: value.into(), more: more.into() }
+        Self {
+            section: Some(section),
+            answer: answer.into(),
+            lead: lead.into(),
+            is_live: true,
+            ..Self::default()
+        }
     }
 
-    /// When a run ended and how long it took, or when it was submitted.
-    pub(crate) fn of_time(run: &RunStatus, made: Made) -> Self {
-        let took = figures::span(run.ended_at.unwrap_or(made.at) - run.submitted_at);
-        let moment = |at| figures::moment(at, made.at);
-        match run.ended_at {
-            Some(at) => Self::new("Ended", moment(at), format!("after {took}")),
-            None => Self::new("Submitted", moment(run.submitted_at), format!("{took} ago")),
-        }
+    pub(crate) fn at(self, path: impl Into<Vec<Link>>, name: impl Into<String>) -> Self {
+        Self { path: path.into(), name: name.into(), ..self }
+    }
+
+    pub(crate) fn with(mut self, parts: impl IntoIterator<Item = Part>) -> Self {
+        self.bands.push(vec![parts.into_iter().collect()]);
+        self
+    }
+
+    pub(crate) fn split(mut self, main: Vec<Part>, side: Vec<Part>) -> Self {
+        self.bands.push([main, side].into_iter().filter(|column| !column.is_empty()).collect());
+        self
+    }
+
+    /// The page as HTML.
+    ///
+    /// # Errors
+    /// When it cannot be written.
+    pub fn html(&self, made: Made) -> askama::Result<String> {
+        let html = Frame { page: self, made }.render()?;
+        // The quotes of all values are escaped, so this finds only links.
+        Ok(if made.is_report { html.replace("<a href=\"/", "<a data-path=\"/") } else { html })
     }
 }
 
 #[derive(Template)]
-#[template(path = "refusal.html")]
-struct RefusalPage<'a> {
-    frame: Frame,
-    answer: &'a str,
-    reason: &'a str,
+#[template(path = "page.html")]
+struct Frame<'a> {
+    page: &'a Page,
+    made: Made,
 }
 
-pub(crate) fn refusal(answer: &str, reason: &str, made: Made) -> askama::Result<String> {
-    RefusalPage { frame: Frame::new(answer, made), answer, reason }.render()
+impl Frame<'_> {
+    fn title(&self) -> String {
+        let Page { name, answer, .. } = self.page;
+        if name.is_empty() { answer.clone() } else { format!("{name}: {answer}") }
+    }
+
+    fn is_in(&self, section: &Section) -> bool {
+        self.page.section == Some(*section)
+    }
+
+    fn needs(&self) -> Option<Mark> {
+        match self.made.needs {
+            [0, 0] => None,
+            [0, stuck] => Some(Mark::warn(&stuck.to_string())),
+            [failed, stuck] => Some(Mark::bad(&(failed + stuck).to_string())),
+        }
+    }
+
+    /// A word and a sentence about the leader.
+    fn notice(&self) -> Option<(String, String)> {
+        let old = |age| {
+            let text = "This agent has no leader, and shows its own copy. The page goes on when one is elected.";
+            (format!("▲ {} old", figures::span(age)), text.to_owned())
+        };
+        let changed = |at| {
+            (
+                "▲ new leader".to_owned(),
+                format!("The leader changed at {}. Work goes on.", figures::clock(at)),
+            )
+        };
+        self.made.age.map(old).or_else(|| self.made.leader_changed_at.map(changed))
+    }
 }

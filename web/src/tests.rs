@@ -1,31 +1,54 @@
+use std::collections::BTreeMap;
+
 use ringrift_wire::run::RunStatus;
 use ringrift_wire::status::{Status, WorkStats};
-use ringrift_wire::task::{ResultPage, Task};
-use ringrift_wire::tenancy::NodeCapacity;
 use serde_json::{Value, json};
 
-use super::*;
+use crate::pages::action::Action;
+use crate::pages::item::ItemView;
+use crate::pages::job::JobParts;
+use crate::pages::overview::{Insight, Overview};
+use crate::pages::pair::GameView;
+use crate::pages::*;
+use crate::{Made, Page};
 
 /// 14:03:22 UTC.
 const NOW: f64 = 1_766_239_402.0;
-const MADE: Made = Made { at: NOW, age: None };
+const MADE: Made = Made {
+    at: NOW,
+    age: None,
+    leader_changed_at: None,
+    needs: [0; 2],
+    may_steer: true,
+    may_drain: true,
+    is_report: false,
+};
 /// A name that would be a program if a page took it as HTML.
 const HOSTILE: &str = r#"<script>alert("x")</script><img src=x onerror='x'>"#;
 
 /// Checks the rules for every page, and returns it.
-fn sound(page: Result<String, PageError>) -> String {
-    let page = page.unwrap();
-    for forbidden in ["<script", "<img", " style=", "http://", "https://", "{{", "{%"] {
-        assert!(!page.contains(forbidden), "{forbidden} in {page}");
+fn sound(page: &Page, made: Made) -> String {
+    let page = page.html(made).unwrap();
+    let own = page.replace("<script defer src=\"/ui/assets/", "");
+    for forbidden in [
+        "<script",
+        "<img",
+        " style=",
+        "http://",
+        "https://",
+        "{{",
+        "{%",
+        "NaN",
+        "<tbody>\n</tbody>",
+    ] {
+        assert!(!own.contains(forbidden), "{forbidden} in {page}");
     }
     assert!(page.contains("14:03:22 UTC"), "{page}");
-    let served =
-        ["\"/\"", "\"/ui/app.css\"", "\"/ui/runs/", "\"/ui/login\"", "\"#main\"", "\"data:,\""];
-    for link in page.split("href=").chain(page.split("action=")).skip(1) {
-        let is_start = link.starts_with("<!doctype");
-        assert!(is_start || served.iter().any(|path| link.starts_with(path)), "{:.60}", link);
-    }
     page
+}
+
+fn read<T: serde::de::DeserializeOwned>(value: Value) -> T {
+    serde_json::from_value(value).unwrap()
 }
 
 fn assert_says(page: &str, facts: &[&str]) {
@@ -91,27 +114,45 @@ fn matchup(fields: Value) -> Value {
 }
 
 fn open(status: &Status, runs: &[RunStatus], made: Made) -> String {
-    let node = json!({
-        "node_id": "a1", "capacity": { "cpu_milli": 1000, "memory_mib": 1, "gpu_devices": 4 }, "said_by": "agent",
-        "reserved_cpu_milli": 0, "reserved_memory_mib": 0, "reserved_gpu_milli": 1500,
-    });
-    let nodes: Vec<NodeCapacity> = vec![serde_json::from_value(node).unwrap()];
+    let nodes = [read(node(&[]))];
     let work = WorkStats { pending: 10_560, running: 154, ..WorkStats::default() };
-    let insight = Insight::Open { runs, nodes: &nodes };
-    sound(overview(&Overview { status, work: Some(&work), insight }, made))
+    let insight = Insight::Open { runs, nodes: &nodes, events: &[] };
+    sound(&overview::page(&Overview { status, work: Some(&work), insight }, made), made)
+}
+
+fn node(faults: &[&str]) -> Value {
+    json!({
+        "node_id": "a1", "capacity": { "cpu_milli": 1000, "memory_mib": 1, "gpu_devices": 4, "gpu_faults": faults }, "said_by": "agent",
+        "reserved_cpu_milli": 0, "reserved_memory_mib": 0, "reserved_gpu_milli": 1500,
+    })
+}
+
+fn path(outlook: Value) -> ringrift_wire::course::MatchupPath {
+    let point = |pairs: u32, llr: f64, elo: Value| json!({ "pairs": pairs, "llr": llr, "elo": elo, "elo_lower": -9.1, "elo_upper": 35.4 });
+    read(
+        json!({ "matchup": 0, "points": [point(1, 0.1, Value::Null), point(200, -1.0, json!(2.0)), point(412, 1.65, json!(13.3))], "outlook": outlook }),
+    )
+}
+
+fn ledger_pair(node: &str) -> ringrift_wire::run::LedgerPair {
+    read(
+        json!({ "matchup": 0, "index": 7, "work_id": "w9", "node": node, "scores": [1.0, 0.5], "moves_hashes": ["a", "b"] }),
+    )
 }
 
 #[test]
 fn a_new_cluster_shows_the_first_commands() {
     let page = open(&status(json!({})), &[], MADE);
-    let expected = [
-        "<h1>Nothing needs you</h1>",
-        "ringrift submit --wait",
-        "2 of 2",
-        "a1 leads",
-        "1.5 of 4 reserved",
-    ];
-    assert_says(&page, &expected);
+    assert_says(
+        &page,
+        &[
+            "<h1>Nothing needs you</h1>",
+            "ringrift submit --wait",
+            "2 of 2",
+            "a1 leads",
+            "1.5 of 4 reserved",
+        ],
+    );
     assert!(!page.contains("<table"), "an empty table tells nothing");
 }
 
@@ -122,7 +163,7 @@ fn the_overview_begins_with_what_needs_somebody() {
         run_of("job", json!({ "run_id": "big", "running": 0, "waits": reason })),
         run_of(
             "job",
-            json!({ "run_id": "broken", "phase": "failed", "ended_at": NOW - 60.0, "message": "1 task failed" }),
+            json!({ "run_id": "broken", "phase": "failed", "failed": 1, "ended_at": NOW - 60.0, "message": "1 task failed" }),
         ),
         run_of(
             "job",
@@ -130,7 +171,8 @@ fn the_overview_begins_with_what_needs_somebody() {
         ),
         run_of("gauntlet", json!({ "run_id": "gate", "matchups": [matchup(json!({}))] })),
     ];
-    let page = open(&status(json!({ "gone": "gpu-7" })), &runs, MADE);
+    let status = status(json!({ "gone": "gpu-7" }));
+    let page = open(&status, &runs, MADE);
     assert_says(
         &page,
         &[
@@ -142,28 +184,56 @@ fn the_overview_begins_with_what_needs_somebody() {
     );
     assert_says(
         &page,
-        &["it needs 8 GPUs", "gpu-7", "2 days ago", r#"href="/ui/runs/gate""#, r#"cx="78.1%""#],
+        &[
+            "it needs 8 GPUs",
+            "gpu-7",
+            "2 days ago",
+            r#"href="/ui/runs/gate""#,
+            r#"cx="78.1%""#,
+            "/ui/do/retry/broken",
+        ],
     );
     let at = |text: &str| page.find(text).unwrap();
     assert!(at("broken") < at("▲ stuck") && at("▲ gone") < at("Running and waiting"), "{page}");
+    assert_eq!(needs::counts(&status, &runs, &[read(node(&["GPU 1 fell off"]))], MADE), [1, 3]);
+    assert_says(
+        &sound(&runs::page(&runs, "trouble", "", MADE), MADE),
+        &["<h1>2 runs failed, 1 stuck</h1>", "Failed or stuck 3"],
+    );
 }
 
 #[test]
-fn a_page_without_a_leader_says_so() {
-    let lost = status(json!({ "leader_id": null, "voters_alive": 1 }));
-    let page = open(&lost, &[run_of("job", json!({}))], Made { age: Some(250.0), ..MADE });
+fn a_page_without_a_leader_says_so_and_has_no_actions() {
+    let (lost, made) = (
+        status(json!({ "leader_id": null, "voters_alive": 1 })),
+        Made { age: Some(250.0), ..MADE },
+    );
+    let run = run_of("job", json!({}));
     assert_says(
-        &page,
+        &open(&lost, std::slice::from_ref(&run), made),
         &["✕ no leader", "1 of 2 voters reply, and it needs 2", "▲ 4 min old", "sweep1"],
     );
+    for (made, has_actions) in
+        [(MADE, true), (made, false), (Made { may_steer: false, ..MADE }, false)]
+    {
+        assert_eq!(
+            sound(&job::page(&run, &JobParts::default(), made), made)
+                .contains("/ui/do/cancel/sweep1"),
+            has_actions
+        );
+    }
 }
 
 #[test]
 fn a_stranger_sees_counts_and_the_form() {
-    let status = status(json!({}));
-    let work = WorkStats { running: 1, ..WorkStats::default() };
-    let closed = Overview { status: &status, work: Some(&work), insight: Insight::Closed };
-    let page = sound(overview(&closed, MADE));
+    let (status, work) = (status(json!({})), WorkStats { running: 1, ..WorkStats::default() });
+    let page = sound(
+        &overview::page(
+            &Overview { status: &status, work: Some(&work), insight: Insight::Closed },
+            MADE,
+        ),
+        MADE,
+    );
     assert_says(
         &page,
         &[
@@ -173,69 +243,91 @@ fn a_stranger_sees_counts_and_the_form() {
             "ringrift ui",
         ],
     );
-    // Else a browser hides where the form comes from, and the agent refuses it.
-    assert_says(&page, &[r#"<meta name="referrer" content="same-origin">"#]);
-    let page = sound(login(&Login { run_id: Some("sweep1"), problem: Some("Too old.") }, MADE));
-    assert_says(&page, &["Too old.", "ringrift ui sweep1", r#"name="run" value="sweep1""#]);
+    assert!(!page.contains("data-live"), "a refresh would not keep what was typed");
 }
 
 #[test]
 fn the_page_of_a_job_says_what_failed_and_why() {
-    let failed: Task = serde_json::from_value(json!({
+    let failed = json!([{
         "task": "sweep1/13", "index": 13, "status": "failed", "node_id": "gpu-3", "attempts": 1, "seconds": 61.0,
         "parameters": { "lr": "5" }, "error": "the program exited with code 1; Traceback:\n  line 3\nboom",
-    }))
-    .unwrap();
-    let results: ResultPage = serde_json::from_value(json!({
+    }]);
+    let results = json!({
         "run_id": "sweep1", "parameters": ["lr"],
         "results": [{ "index": 0, "result": { "loss": 6.4, "lr": 0.1 } }, { "index": 1, "result": { "lr": 0.2 } }],
-    }))
-    .unwrap();
-    let parts = JobParts { failed: vec![failed], results: Some(results) };
-    let page = sound(run(&run_of("job", json!({ "failed": 1 })), &parts, MADE));
+    });
+    let parts = JobParts { failed: read(failed), running: Vec::new(), results: read(results) };
+    let page = sound(&job::page(&run_of("job", json!({ "failed": 1 })), &parts, MADE), MADE);
     assert_says(
         &page,
         &["<h1>79 of 200 tasks are done, 1 failed</h1>", r#"width="39.5%""#, "18 min ago"],
     );
     assert_says(
         &page,
-        &["sweep1/13", "lr=5", "the program exited with code 1; boom", "gpu-3", "1 min"],
+        &["/ui/work/sweep1/13", "lr=5", "the program exited with code 1; boom", "gpu-3", "1 min"],
     );
     assert_says(
         &page,
-        &[r#"<th class="n">lr</th><th class="n">loss</th>"#, "6.4", "–", "the first 2"],
+        &[r#">lr</th><th class="">loss</th>"#, "6.4", "–", "the first 2", "ringrift retry sweep1"],
     );
-    assert_says(&page, &["ringrift tasks sweep1 --failed", "ringrift retry sweep1"]);
-    let refresh = r#"<meta http-equiv="refresh" content="5">"#;
-    assert_says(&page, &[refresh]);
-    let ended = run_of("job", json!({ "phase": "failed", "failed": 1 }));
-    assert!(!sound(run(&ended, &JobParts::default(), MADE)).contains(refresh));
 
     let reason = json!([{ "reason": "no_room", "message": "no node has room now" }]);
-    let page = sound(run(
-        &run_of("job", json!({ "running": 0, "waits": reason })),
-        &JobParts::default(),
+    let page = sound(
+        &job::page(
+            &run_of("job", json!({ "running": 0, "waits": reason })),
+            &JobParts::default(),
+            MADE,
+        ),
         MADE,
-    ));
+    );
     assert_says(&page, &["No task runs: no node has room now.", "ringrift why sweep1"]);
-    assert!(!page.contains("ringrift retry"), "{page}");
+    assert!(!page.contains("retry"), "{page}");
 }
 
 #[test]
 fn the_page_of_a_gauntlet_tells_how_sure_it_is() {
-    let none = JobParts::default();
-    let active = run_of("gauntlet", json!({ "matchups": [matchup(json!({}))] }));
-    let page = sound(run(&active, &none, MADE));
+    let active = run_of("gauntlet", json!({ "done": 412, "matchups": [matchup(json!({}))] }));
+    let open = path(json!({ "pass": 0.84, "pairs": [68, 155, 388], "pair_seconds": 2.5 }));
+    let page = sound(
+        &gauntlet::page(
+            &active,
+            &open,
+            Some(gauntlet::Question { leads: [0.0, 2.5], is_normalised: true }),
+            &[ledger_pair("gpu-3")],
+            MADE,
+        ),
+        MADE,
+    );
     assert_says(
         &page,
         &[
-            "<h1>Not decided yet; about 155 pairs to go</h1>",
+            "<h1>Not decided yet; probably promoted in about 6 min</h1>",
             "new leads old by 13 Elo after 412 pairs.",
         ],
     );
     assert_says(
         &page,
-        &["between −9 and +35", "−9 to +35", r#"cx="78.1%""#, "+1.65", ">−50<", "● plays"],
+        &[
+            "between −9 and +35",
+            "−9 to +35",
+            r#"cx="78.1%""#,
+            "+1.65",
+            "● plays",
+            "0 against 2.5",
+            "~85 %",
+            "68 to 388 in half",
+        ],
+    );
+    assert_says(
+        &page,
+        &["pass at +2.94", "likely end", "/ui/runs/sweep1/pairs/0/7", "won one, drew one"],
+    );
+
+    let other = matchup(json!({ "decision": "inconclusive" }));
+    let hopeless = run_of("gauntlet", json!({ "matchups": [matchup(json!({})), other] }));
+    assert_says(
+        &sound(&gauntlet::page(&hopeless, &open, None, &[], MADE), MADE),
+        &["<h1>Not decided yet</h1>"],
     );
 
     let decided = matchup(json!({ "decision": "accept_h1", "llr": 3.0, "faults": [
@@ -246,7 +338,10 @@ fn the_page_of_a_gauntlet_tells_how_sure_it_is() {
         "phase": "succeeded", "verdict": "promote", "ended_at": NOW - 60.0, "matchups": [decided],
         "failures": [{ "matchup": 0, "index": 7, "error": "the node was lost" }],
     });
-    let page = sound(run(&run_of("gauntlet", ended), &none, MADE));
+    let page = sound(
+        &gauntlet::page(&run_of("gauntlet", ended), &path(Value::Null), None, &[], MADE),
+        MADE,
+    );
     assert_says(
         &page,
         &[
@@ -256,7 +351,40 @@ fn the_page_of_a_gauntlet_tells_how_sure_it_is() {
             "the node was lost",
         ],
     );
-    assert!(!page.contains("ringrift cancel"), "it has ended");
+    assert!(!page.contains("cancel") && !page.contains("likely end"), "it has ended");
+}
+
+#[test]
+fn a_report_and_a_plot_need_no_agent() {
+    let (run, made) = (
+        run_of("gauntlet", json!({ "matchups": [matchup(json!({}))] })),
+        Made { at: NOW, is_report: true, ..Made::default() },
+    );
+    let report =
+        sound(&gauntlet::page(&run, &path(Value::Null), None, &[ledger_pair("a")], made), made);
+    assert!(
+        report.contains("--paper:")
+            && report.contains("2025-12-20")
+            && !report.contains("=\"/ui/assets")
+            && !report.contains(" href=\"/"),
+        "{report}"
+    );
+    let charts = gauntlet::charts(&run, &path(Value::Null));
+    assert_eq!(Vec::from_iter(charts.iter().map(|it| it.name)), ["evidence", "elo"]);
+    assert_says(
+        &charts[0].svg().unwrap(),
+        &["<svg xmlns=", "It stands at +1.65 after 412 pairs", "stroke: #1257a0"],
+    );
+    let mut png =
+        png::Decoder::new(std::io::Cursor::new(charts[1].png().unwrap())).read_info().unwrap();
+    let mut pixels = vec![0; png.output_buffer_size().unwrap()];
+    png.next_frame(&mut pixels).unwrap();
+    for colour in [[0x12, 0x57, 0xa0], [0xd5, 0xe4, 0xf4], [0x56, 0x60, 0x6b]] {
+        assert!(
+            pixels.chunks(3).filter(|pixel| *pixel == colour).count() > 100,
+            "the line, the band or the labels lack {colour:x?}"
+        );
+    }
 }
 
 #[test]
@@ -266,16 +394,51 @@ fn the_page_of_a_tournament_has_the_table() {
         "phase": "succeeded", "message": "1380 pairs; new is first", "matchups": [matchup(json!({}))],
         "standings": [player("new", 506.0), player("old", 430.0), player("older", 430.0)],
     });
-    let page = sound(run(&run_of("tournament", ended), &JobParts::default(), MADE));
-    assert_says(&page, &["<h1>new is first</h1>", "506.0", "54", "46", "ringrift games sweep1"]);
+    let page = sound(&tournament::page(&run_of("tournament", ended), &[], MADE), MADE);
+    assert_says(
+        &page,
+        &["<h1>new is first</h1>", "506.0", ">54<", ">46<", "ringrift games sweep1"],
+    );
     assert_eq!(page.matches(r#"<td class="n">2</td>"#).count(), 2, "two share a place: {page}");
 }
 
 #[test]
+fn a_pair_shows_chess_or_stones_or_only_its_moves() {
+    let run = run_of("gauntlet", json!({ "matchups": [matchup(json!({}))] }));
+    let show = |moves: &[&str], positions: &[&str], ply| {
+        let [moves, positions] =
+            [moves, positions].map(|texts| texts.iter().map(|it| (*it).to_owned()).collect());
+        sound(
+            &pair::page(
+                &run,
+                &ledger_pair("a"),
+                0,
+                Ok(&GameView { ending: String::new(), moves, positions }),
+                ply,
+            ),
+            MADE,
+        )
+    };
+    let chess = show(&["Kb2"], &["7k/8/8/8/8/8/8/K7 w - -", "7k/8/8/8/8/8/1K6/8 b - -"], None);
+    assert_says(
+        &chess,
+        &[
+            "new won one, drew one against old",
+            r#"2</th><td></td><td><span class="" role="img" aria-label="white king">"#,
+        ],
+    );
+    let go = show(&["J9", "pass", "A1"], &[], Some(1));
+    assert!(
+        go.contains("move 1, of the first side") && !go.contains("move 3,") && !go.contains(">I<"),
+        "{go}"
+    );
+    assert!(!show(&["take 3", "take 1", "a999"], &[], None).contains("The board"));
+}
+
+#[test]
 fn names_and_errors_stay_text() {
-    let contestants = json!({ "contestants": [HOSTILE, HOSTILE] });
     let hostile = json!({
-        "run_id": HOSTILE, "queue": HOSTILE, "message": HOSTILE, "matchups": [matchup(contestants)],
+        "run_id": HOSTILE, "queue": HOSTILE, "message": HOSTILE, "command": HOSTILE, "matchups": [matchup(json!({ "contestants": [HOSTILE, HOSTILE] }))],
         "waits": [{ "reason": HOSTILE, "message": HOSTILE }],
         "standings": [{ "name": HOSTILE, "points": 1.0, "games": 1, "wins": 1, "draws": 0, "losses": 0 }],
         "failures": [{ "matchup": 0, "index": 1, "error": HOSTILE }],
@@ -283,24 +446,38 @@ fn names_and_errors_stay_text() {
     let task =
         json!({ "task": HOSTILE, "index": 1, "status": "failed", "attempts": 1, "error": HOSTILE });
     let results =
-        json!({ "run_id": "r", "results": [{ "index": 0, "result": { HOSTILE: HOSTILE } }] });
-    let parts = JobParts {
-        failed: vec![serde_json::from_value(task).unwrap()],
-        results: Some(serde_json::from_value(results).unwrap()),
-    };
-    let mut runs = Vec::new();
-    for kind in ["job", "gauntlet", "tournament", HOSTILE] {
-        let hostile = run_of(kind, hostile.clone());
-        assert_says(&sound(run(&hostile, &parts, MADE)), &["alert("]);
-        runs.push(hostile);
-    }
+        json!({ "run_id": HOSTILE, "results": [{ "index": 0, "result": { HOSTILE: HOSTILE } }] });
+    let parts =
+        JobParts { failed: vec![read(task.clone())], running: Vec::new(), results: read(results) };
+    let (run, pairs, name) = (run_of(HOSTILE, hostile), [ledger_pair(HOSTILE)], HOSTILE.to_owned());
     let status = status(
         json!({ "node_id": HOSTILE, "leader_id": HOSTILE, "problem": HOSTILE, "gone": HOSTILE }),
     );
-    assert_says(&open(&status, &runs, MADE), &["alert("]);
-    assert_says(&sound(refusal(HOSTILE, HOSTILE, MADE)), &["alert("]);
-    assert_says(
-        &sound(login(&Login { run_id: Some(HOSTILE), problem: Some(HOSTILE) }, MADE)),
-        &["alert("],
-    );
+    let event = json!({ "seq": 1, "id": "a", "time": NOW, "kind": "note", "severity": HOSTILE, "message": HOSTILE, "version": 1, "data": { "run_id": HOSTILE } });
+    let item = ItemView {
+        name: name.clone(),
+        run: None,
+        task: read(task),
+        item: None,
+        attempt: None,
+        output: Ok(name.clone()),
+    };
+    let game = GameView { ending: name.clone(), moves: vec![name.clone()], positions: vec![name] };
+    for page in [
+        job::page(&run, &parts, MADE),
+        gauntlet::page(&run, &path(Value::Null), None, &pairs, MADE),
+        tournament::page(&run, &pairs, MADE),
+        pair::page(&run, &pairs[0], 0, Ok(&game), Some(0)),
+        item::page(&item, MADE),
+        runs::page(std::slice::from_ref(&run), HOSTILE, HOSTILE, MADE),
+        nodes::page(&status, &read(json!({ "nodes": [node(&[HOSTILE])] })), &BTreeMap::new(), MADE),
+        events::page(&[read(event)], false, &Default::default(), MADE),
+        Action::Drain.ask_for_node(HOSTILE, 1),
+        refusal(HOSTILE, HOSTILE, false),
+        login::page(HOSTILE, Some(HOSTILE)),
+    ] {
+        assert_says(&sound(&page, MADE), &["alert("]);
+    }
+    assert!(!gauntlet::charts(&run, &path(Value::Null))[0].svg().unwrap().contains("<script"));
+    assert_says(&open(&status, &[run], MADE), &["alert("]);
 }

@@ -23,6 +23,22 @@ pub struct EventsQuery {
     pub kinds: Option<String>,
 }
 
+/// Query of `GET /events/stream`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct EventStreamQuery {
+    /// Only events after this number; all that are kept if absent. The header `Last-Event-ID` wins over it.
+    #[serde(default)]
+    pub after: u64,
+    /// Only these kinds or names of the original, separated by commas; all kinds if absent.
+    #[serde(default)]
+    pub kinds: Option<String>,
+    /// Whether each event comes as a CloudEvent.
+    #[serde(default)]
+    pub cloudevents: bool,
+}
+
 const fn hundred() -> u32 {
     100
 }

@@ -33,6 +33,9 @@ pub struct LogsQuery {
     /// Bytes to leave out at the beginning, such as those that were read before.
     #[serde(default)]
     pub from: u64,
+    /// Only so many bytes from the end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tail: Option<u64>,
 }
 
 /// Query of `GET /work/{work_id}/usage`.

@@ -313,6 +313,7 @@ fn items_of(command: &Command) -> usize {
         | Command::CopyPair { .. }
         | Command::ChangeRatings { .. }
         | Command::SetHealth(_)
+        | Command::Notify(_)
         | Command::RaiseFormat { .. }
         | Command::Tick => 1,
     }

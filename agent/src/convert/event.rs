@@ -3,13 +3,18 @@
 #[cfg(test)]
 mod tests;
 
-use ringrift_core::event::{Duty, Event, EventKind, FieldType, Incident, KindFacts, Recorded};
+use std::time::{Duration, UNIX_EPOCH};
+
+use ringrift_core::event::{
+    Duty, Event, EventKind, FieldType, Incident, KindFacts, Note, Recorded, Severity,
+};
 use ringrift_core::health::Absence;
 use ringrift_core::id::WorkId;
 use ringrift_core::machine::{EventPage, Machine};
 use ringrift_core::mode::{ModeChange, ModeState};
 use ringrift_core::queue::item::{Cause, Origin};
 use ringrift_core::queue::tenant::QueueSettings;
+use ringrift_core::run::change::RunChange;
 use ringrift_core::run::{RunOutcome, RunSpec, report};
 use ringrift_wire::event;
 use ringrift_wire::run::{Phase, RunKind, Verdict};
@@ -36,7 +41,7 @@ pub(crate) fn page(machine: &Machine, page: &EventPage<'_>) -> event::Events {
     }
 }
 
-fn one(machine: &Machine, recorded: &Recorded) -> event::Event {
+pub(crate) fn one(machine: &Machine, recorded: &Recorded) -> event::Event {
     let Recorded { seq, at, event } = recorded;
     let (cluster_id, data) = (machine.cluster_id(), data(machine, event));
     event::Event {
@@ -51,6 +56,53 @@ fn one(machine: &Machine, recorded: &Recorded) -> event::Event {
         by: machine.author_of_event(*seq).map(ToString::to_string),
         data,
     }
+}
+
+/// Unix seconds as `2026-12-20T14:03:22.000Z`.
+pub(crate) fn rfc3339(seconds: f64) -> String {
+    let since = Duration::try_from_secs_f64(seconds.min(u32::MAX.into())).unwrap_or_default();
+    humantime::format_rfc3339_millis(UNIX_EPOCH + since).to_string()
+}
+
+/// The attributes that each CloudEvent of a cluster has.
+pub(crate) fn envelope(cluster_id: &str, id: &str, kind: &str, time: &str, data: Value) -> Value {
+    let mut event = json!({
+        "specversion": "1.0",
+        "id": id,
+        "source": format!("/clusters/{cluster_id}"),
+        "type": format!("dev.ringrift.{kind}.v{VERSION}"),
+        "time": time,
+        "datacontenttype": "application/json",
+    });
+    event["data"] = data;
+    event
+}
+
+/// An event as CloudEvents 1.0 has it.
+pub(crate) fn cloud_event(cluster_id: &str, event: &event::Event) -> Value {
+    let event::Event { seq, id, time, kind, severity, data, .. } = event;
+    let mut event = envelope(cluster_id, id, kind, &rfc3339(*time), data.clone());
+    let subject = ["run_id", "training_id", "optimization_id", "work_id", "node_id"]
+        .into_iter()
+        .find_map(|name| data[name].as_str());
+    if let Some(subject) = subject {
+        event["subject"] = subject.into();
+    }
+    // The numbers are those of OpenTelemetry.
+    event["severitynumber"] = (9 + 4 * Severity::named(severity).map_or(0, |it| it as u8)).into();
+    (event["sequence"], event["severitytext"]) =
+        (format!("{seq:020}").into(), severity.as_str().into());
+    event
+}
+
+/// A CloudEvent that says that the events up to its `sequence` are no longer kept.
+pub(crate) fn gap(page: &event::Events) -> Value {
+    let (cluster_id, lost) = (&page.cluster_id, page.first_kept.saturating_sub(1));
+    let (id, data) = (format!("{cluster_id}/gap-{lost}"), json!({ "first_kept": page.first_kept }));
+    let time = rfc3339(page.events.first().map_or(0.0, |it| it.time));
+    let mut event = envelope(cluster_id, &id, "gap", &time, data);
+    event["sequence"] = format!("{lost:020}").into();
+    event
 }
 
 /// Puts the fields in the places of their names.
@@ -76,6 +128,7 @@ pub(crate) fn schema() -> Value {
             FieldType::Flag => json!(["boolean"]),
             FieldType::MaybeFlag => json!(["boolean", "null"]),
             FieldType::Numbers => json!(["array"]),
+            FieldType::Texts => json!(["object"]),
         };
         ((*name).to_owned(), json!({ "type": types }))
     };
@@ -129,8 +182,7 @@ fn data(machine: &Machine, event: &Event) -> Value {
             json!({ "array_id": array.to_string(), "items": items })
         }
         Event::MembersChanged { retired, automatic } => {
-            let retired = retired.map(|raft_id| format!("{raft_id:016x}"));
-            json!({ "retired_raft_id": retired, "automatic": automatic })
+            json!({ "retired_raft_id": retired.map(|id| format!("{id:016x}")), "automatic": automatic })
         }
         Event::NodeDrained { node, reason } => {
             json!({ "node_id": node.to_string(), "reason": reason })
@@ -138,12 +190,7 @@ fn data(machine: &Machine, event: &Event) -> Value {
         Event::NodeResumed { node } => json!({ "node_id": node.to_string() }),
         Event::ClusterNamed { cluster_id } => json!({ "cluster_id": cluster_id }),
         Event::TermBegan { term } => json!({ "term": term }),
-        Event::RunChanged { run, change } => json!({
-            "run_id": run.to_string(),
-            "suspended": change.suspended,
-            "parallelism": change.parallelism,
-            "priority": change.priority,
-        }),
+        Event::RunChanged { run, change } => run_changed(run.as_str(), change),
         Event::OnNode { node, incident } => on_node(node.as_str(), incident),
         Event::ModeChanged { state, change } => mode_changed(*state, *change),
         Event::AccessChanged(change) => super::access::event(change),
@@ -164,7 +211,19 @@ fn data(machine: &Machine, event: &Event) -> Value {
             json!({ "pool": pool, "run_id": run, "games": games })
         }
         Event::RatingsFull { run, problem } => json!({ "run_id": run, "message": problem }),
+        Event::Note(note) => of_note(note),
+        Event::ReceiverFailed { receiver, events: [first, last], error } => {
+            json!({ "receiver": receiver, "first": first, "last": last, "error": error })
+        }
     }
+}
+
+fn run_changed(run: &str, RunChange { suspended, parallelism, priority }: &RunChange) -> Value {
+    json!({ "run_id": run, "suspended": suspended, "parallelism": parallelism, "priority": priority })
+}
+
+fn of_note(Note { event_type, title, message, severity: _, details }: &Note) -> Value {
+    json!({ "event_type": event_type, "title": title, "message": message, "details": details })
 }
 
 fn unhealthy(Absence { voters, lost, nodes }: Absence) -> Value {

@@ -367,20 +367,21 @@ pub(crate) fn ledger(run: &Run, offset: u64, limit: usize) -> wire::LedgerPage {
         matchups.flat_map(|(at, pairs)| pairs.iter().map(move |(index, pair)| (at, index, pair)));
     let skip = usize::try_from(offset).unwrap_or(usize::MAX);
     let mut rest = all.skip(skip);
-    let pairs: Vec<_> = rest
-        .by_ref()
-        .take(limit)
-        .map(|(at, index, pair)| wire::LedgerPair {
-            matchup: u16::try_from(at).unwrap_or(u16::MAX),
-            index,
-            work_id: pair.work_id.to_string(),
-            node: pair.node.to_string(),
-            scores: [points(&pair.games[0].score), points(&pair.games[1].score)],
-            moves_hashes: [hash(pair.games[0].moves_hash), hash(pair.games[1].moves_hash)],
-        })
-        .collect();
+    let pairs: Vec<_> =
+        rest.by_ref().take(limit).map(|(at, index, pair)| ledger_pair(at, index, pair)).collect();
     let next_offset = rest.next().map(|_| offset.saturating_add(pairs.len() as u64));
     wire::LedgerPage { run_id: run.id.to_string(), pairs, next_offset }
+}
+
+pub(crate) fn ledger_pair(matchup: usize, index: u32, pair: &core::Pair) -> wire::LedgerPair {
+    wire::LedgerPair {
+        matchup: u16::try_from(matchup).unwrap_or(u16::MAX),
+        index,
+        work_id: pair.work_id.to_string(),
+        node: pair.node.to_string(),
+        scores: pair.games.each_ref().map(|game| points(&game.score)),
+        moves_hashes: pair.games.each_ref().map(|game| hash(game.moves_hash)),
+    }
 }
 
 /// Every game in the ledger has a score; without one it would not be there.

@@ -50,9 +50,9 @@ pub(crate) struct Caller {
     pub(crate) share: Arc<OnceLock<Share>>,
 }
 
-/// The caller of a request, if the check of its host had to find that out.
+/// The caller of a request, if the check of its host or of a browser's login has found that out.
 #[derive(Debug, Clone)]
-struct Authenticated(Option<Principal>);
+pub(super) struct Authenticated(pub(super) Option<Principal>);
 
 /// The certificate of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -196,7 +196,10 @@ pub(super) fn caller_header(caller: &Principal) -> (HeaderName, HeaderValue) {
 
 /// Finds out who calls. `None` for an agent with the secret that calls for itself, and in a cluster without a secret. The name
 /// of a node is the digest of its key here.
-async fn authenticate(doors: &Doors, parts: &Parts) -> Result<Option<Principal>, Failure> {
+pub(super) async fn authenticate(
+    doors: &Doors,
+    parts: &Parts,
+) -> Result<Option<Principal>, Failure> {
     let (guard, connection) = (&doors.port.guard, parts.extensions.get::<Caller>());
     let caller = match connection.map_or(Certificate::None, |it| it.certificate) {
         Certificate::OfSecret => {
@@ -294,7 +297,12 @@ async fn holder_of_token(doors: &Doors, headers: &HeaderMap) -> Result<Principal
             .and_then(Pin::of_token)
             .is_some_and(|pin| trust.pins().contains(&pin))
     };
-    let digest = digest_of(tokens(headers).find(is_ours).ok_or_else(unauthorized)?);
+    holder_of_digest(doors, digest_of(tokens(headers).find(is_ours).ok_or_else(unauthorized)?))
+        .await
+}
+
+/// The caller that the token with this digest stands for at this moment.
+pub(super) async fn holder_of_digest(doors: &Doors, digest: Digest) -> Result<Principal, Failure> {
     if let Some(replica) =
         doors.requests.consensus.as_ref().filter(|it| it.out_of_touch().is_none())
     {
@@ -367,16 +375,9 @@ fn leads_elsewhere(path: &str) -> bool {
     path.contains('\\') || path.split('/').any(|part| part == "." || part == "..")
 }
 
-/// Whether the caller is an agent with the cluster's secret, or a person who sends the secret.
-pub(super) fn holds_secret(doors: &Doors, request: &Request) -> bool {
-    let connection = request.extensions().get::<Caller>();
-    let holds = connection.is_some_and(|it| it.certificate == Certificate::OfSecret)
-        || doors.port.guard.lets_in(None)
-        || tokens(request.headers()).any(|token| doors.port.guard.lets_in(Some(token)));
-    if holds && let Some(connection) = connection {
-        connection.place.keep();
-    }
-    holds
+/// The digest of the token that a request has.
+pub(super) fn digest_of_token(headers: &HeaderMap) -> Option<Digest> {
+    tokens(headers).next().map(digest_of)
 }
 
 /// The contents of the two headers that may carry the secret.

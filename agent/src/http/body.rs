@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use axum::Form;
 use axum::body::{Body, Bytes};
 use axum::extract::{FromRequest, FromRequestParts, Query, Request};
 use axum::http::request::Parts;
@@ -17,6 +18,8 @@ use crate::requests::failure::Failure;
 const BODY_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// A body of many items; with full payloads it holds a hundred of them, with small ones a thousand.
 const BATCH_BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// A form: the longest secret as a browser sends it, three characters for each, and the path of a page.
+const FORM_BYTES_MAX: usize = 4 * 1024;
 /// A caller that needs longer than this for its body holds a place that others need.
 const BODY_PATIENCE: Duration = Duration::from_secs(30);
 
@@ -116,6 +119,21 @@ pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Failure> {
         return Err(Failure::problem(Code::WrongType, text).at("body"));
     }
     Ok(value)
+}
+
+/// The fields of a browser's form.
+pub(crate) struct FormBody<T>(pub(crate) T);
+
+impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for FormBody<T> {
+    type Rejection = Failure;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Failure> {
+        let (parts, body) = request.into_parts();
+        let body = Body::from(collect(&parts.headers, body, FORM_BYTES_MAX).await?);
+        let form = Form::from_request(Request::from_parts(parts, body), state).await;
+        form.map(|Form(fields)| Self(fields))
+            .map_err(|error| Failure::problem(Code::MalformedBody, error.body_text()).at("body"))
+    }
 }
 
 /// A query of a known shape.

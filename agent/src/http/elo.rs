@@ -28,7 +28,7 @@ fn summary(name: &RunId, pool: &RatingPool) -> EloPool {
     }
 }
 
-fn pools(requests: &Requests, machine: &Machine) -> EloStatus {
+pub(super) fn pools(requests: &Requests, machine: &Machine) -> EloStatus {
     let pools = machine.ratings().iter().map(|(name, pool)| summary(name, pool)).collect();
     EloStatus {
         node_id: requests.node_id.to_string(),
@@ -38,13 +38,10 @@ fn pools(requests: &Requests, machine: &Machine) -> EloStatus {
 }
 
 /// The pool of a query, and the number of its lines.
-async fn find(
-    requests: &Requests,
-    query: &EloQuery,
-) -> Result<(RunId, Arc<RatingPool>, usize), Failure> {
+fn find(requests: &Requests, query: &EloQuery) -> Result<(RunId, Arc<RatingPool>, usize), Failure> {
     let most = u32::try_from(ROWS_MAX).unwrap_or(u32::MAX);
     let limit = convert::page("limit", query.limit.unwrap_or(most), most)?;
-    let found = requests.view_or_older(|machine| {
+    let found = requests.view_own(|machine| {
         let all = machine.ratings().iter();
         let named =
             all.filter(|(name, _)| query.pool.as_ref().is_none_or(|it| it == name.as_str()));
@@ -54,7 +51,7 @@ async fn find(
     });
     let text =
         "there is no such pool of ratings; a tournament makes one, and `ringrift elo` lists them";
-    found.await?.ok_or_else(|| Failure::problem(Code::NotFound, text).at("pool"))
+    found?.ok_or_else(|| Failure::problem(Code::NotFound, text).at("pool"))
 }
 
 fn name_of(pool: &RatingPool, player: usize) -> String {
@@ -89,9 +86,15 @@ pub(crate) async fn table(
     State(requests): State<Arc<Requests>>,
     UrlQuery(query): UrlQuery<EloQuery>,
 ) -> Answer<EloTable> {
+    let _may_be_older = requests.replica()?.barrier().await;
+    fit(&requests, query).await.map(Json)
+}
+
+/// The ratings as this agent's copy has them.
+pub(super) async fn fit(requests: &Requests, query: EloQuery) -> Result<EloTable, Failure> {
     // The lock stays with the fit, so a caller that leaves cannot have two run at once.
     let mut last = Arc::clone(&requests.last_fit).lock_owned().await;
-    let (name, pool, limit) = find(&requests, &query).await?;
+    let (name, pool, limit) = find(requests, &query)?;
     let table = aside(move || {
         let earlier = last.take().filter(|(of, _)| *of == name).map(|(_, fit)| fit);
         let fit = PoolFit::of(&pool, earlier)
@@ -100,7 +103,7 @@ pub(crate) async fn table(
             fit.groups().map(|it| EloFit::new(it, (query.offset, limit), |at| name_of(&pool, at)));
         let table = EloTable { pool: summary(&name, &pool), groups: groups.collect() };
         *last = Some((name, fit));
-        Ok(Json(table))
+        Ok(table)
     });
     table.await.map_err(|error| Failure::internal(error.to_string()))?
 }
@@ -115,7 +118,8 @@ pub(crate) async fn rows(
     State(requests): State<Arc<Requests>>,
     UrlQuery(query): UrlQuery<EloQuery>,
 ) -> Answer<EloRows> {
-    let (name, pool, limit) = find(&requests, &query).await?;
+    let _may_be_older = requests.replica()?.barrier().await;
+    let (name, pool, limit) = find(&requests, &query)?;
     let rows = pool.results().skip(query.offset).take(limit);
     let rows =
         rows.map(|(players, counted)| EloRow::new(players.map(|at| name_of(&pool, at)), counted));

@@ -3,25 +3,36 @@
 //! of it later.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
+use axum::http::{HeaderMap, header};
+use axum::response::sse::{self, Sse};
+use axum::response::{IntoResponse as _, Response};
+use futures::{StreamExt as _, stream};
 use ringrift_core::event::{Event, EventKind};
-use ringrift_wire::event::{Events, EventsQuery};
+use ringrift_wire::event::{EventStreamQuery, Events, EventsQuery};
 use ringrift_wire::problem::Problem;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::Doors;
 use super::body::UrlQuery;
-use super::reply::Answer;
 use crate::convert;
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
 
+/// A stream ends after this time, so that its token is checked again. Clients go on by `Last-Event-ID`.
+const STREAM_MAX: Duration = Duration::from_secs(300);
+/// A silent stream has a comment after so many seconds, which keeps proxies from closing it.
+const SILENCE_SECONDS: f64 = 5.0;
 /// Events of one reply.
 const PAGE_MAX: u32 = 1_000;
 
-/// Events after a number. With `wait_seconds` the reply comes as soon as there is one.
+/// Events after a number. With `wait_seconds` the reply comes as soon as there is one. With
+/// `Accept: application/cloudevents-batch+json` it is a list of CloudEvents.
 #[utoipa::path(
     get, path = "/events", operation_id = "events", tag = "events",
     params(EventsQuery),
@@ -29,8 +40,86 @@ const PAGE_MAX: u32 = 1_000;
 )]
 pub(crate) async fn list(
     State(requests): State<Arc<Requests>>,
+    headers: HeaderMap,
     UrlQuery(query): UrlQuery<EventsQuery>,
-) -> Answer<Events> {
+) -> Result<Response, Failure> {
+    let (after, page) = (query.after, page(&requests, query).await?);
+    if !headers
+        .get(header::ACCEPT)
+        .is_some_and(|it| it.as_bytes().starts_with(b"application/cloudevents"))
+    {
+        return Ok(Json(page).into_response());
+    }
+    // A list has no field for a gap, so the gap is its first event.
+    let gap =
+        (page.gap && (after > 0 || page.events.is_empty())).then(|| convert::event::gap(&page));
+    let events = page.events.iter().map(|it| convert::event::cloud_event(&page.cluster_id, it));
+    let events = Vec::from_iter(gap.into_iter().chain(events));
+    Ok(([(header::CONTENT_TYPE, "application/cloudevents-batch+json")], Json(events))
+        .into_response())
+}
+
+/// Events as server-sent events: `id` is the number, and `event` the kind. The event `gap` says that some are no longer kept.
+#[utoipa::path(
+    get, path = "/events/stream", operation_id = "events_stream", tag = "events",
+    params(EventStreamQuery),
+    responses((status = 200, body = String, content_type = "text/event-stream"), (status = "default", body = Problem))
+)]
+pub(crate) async fn follow(
+    State(doors): State<Doors>,
+    headers: HeaderMap,
+    UrlQuery(EventStreamQuery { after, kinds, cloudevents }): UrlQuery<EventStreamQuery>,
+) -> Result<Response, Failure> {
+    Filter::read(kinds.as_deref())?;
+    let last = headers
+        .get("last-event-id")
+        .map(|id| convert::id("Last-Event-ID", id.to_str().unwrap_or_default()));
+    let (after, stopping) = (last.transpose()?.unwrap_or(after), doors.requests.stopping.clone());
+    let pages = stream::unfold((doors, after, kinds), move |(doors, after, kinds)| async move {
+        let page: Events = if doors.requests.consensus.is_some() {
+            let query = EventsQuery {
+                after,
+                max: PAGE_MAX,
+                wait_seconds: SILENCE_SECONDS,
+                kinds: kinds.clone(),
+            };
+            page(&doors.requests, query).await.ok()?
+        } else {
+            let (only, _place) = (
+                kinds.iter().map(|it| format!("&kinds={it}")).collect::<String>(),
+                doors.requests.place_to_wait().ok()?,
+            );
+            doors
+                .port
+                .own_client
+                .get(&format!("/events?after={after}&wait_seconds={SILENCE_SECONDS}{only}"))
+                .await
+                .ok()?
+        };
+        Some((stream::iter(sent(&page, after, cloudevents)), (doors, page.next, kinds)))
+    });
+    let end = async move { tokio::time::timeout(STREAM_MAX, stopping.cancelled()).await };
+    Ok(Sse::new(pages.flatten().map(Ok::<_, Infallible>).take_until(end)).into_response())
+}
+
+fn sent(page: &Events, after: u64, cloudevents: bool) -> Vec<sse::Event> {
+    let gap = sse::Event::default()
+        .event("gap")
+        .data(json!({ "first_kept": page.first_kept }).to_string());
+    let events = page.events.iter().map(|event| {
+        let data = if cloudevents {
+            convert::event::cloud_event(&page.cluster_id, event)
+        } else {
+            json!(event)
+        };
+        sse::Event::default().id(event.seq.to_string()).event(&event.kind).data(data.to_string())
+    });
+    // The number also passes events of other kinds.
+    let cursor = sse::Event::default().comment("").id(page.next.to_string());
+    (page.gap && after > 0).then_some(gap).into_iter().chain(events).chain([cursor]).collect()
+}
+
+async fn page(requests: &Requests, query: EventsQuery) -> Result<Events, Failure> {
     let EventsQuery { mut after, max, wait_seconds, kinds } = query;
     let max = convert::page("max", max, PAGE_MAX)?;
     let wait = convert::wait("wait_seconds", wait_seconds)?;
@@ -52,7 +141,7 @@ pub(crate) async fn list(
             )
         });
         if !page.events.is_empty() || page.gap || wait.is_zero() {
-            return Ok(Json(page));
+            return Ok(page);
         }
         if place.is_none() {
             place = Some(requests.place_to_wait()?);
@@ -65,7 +154,7 @@ pub(crate) async fn list(
             () = requests.stopping.cancelled() => false,
         };
         if !more {
-            return Ok(Json(page));
+            return Ok(page);
         }
     }
 }

@@ -34,6 +34,8 @@ use crate::requests::failure::Failure;
 
 /// Header of a forwarded reply: the agent that passed it on.
 pub(crate) const PROXIED_BY_HEADER: &str = "x-ringrift-proxied-by";
+/// Header of a request by which an open page refreshes itself.
+pub(super) const REFRESH_HEADER: &str = "hx-request";
 /// A request passes through at most so many agents: a stale view may send it to a former leader,
 /// which knows the new one; a third hop would be a circle.
 const HOPS_MAX: u16 = 2;
@@ -252,7 +254,8 @@ fn hops(headers: &HeaderMap) -> u16 {
 
 /// Headers of a request that mean something to the agent that answers it. The secret is not among them:
 /// this agent has checked it, and shows by its certificate that it may ask.
-const REQUEST_HEADERS: [HeaderName; 6] = [
+const REQUEST_HEADERS: [HeaderName; 7] = [
+    HeaderName::from_static(REFRESH_HEADER),
     header::CONTENT_TYPE,
     header::ACCEPT,
     // Without them the leader would carry a retry out again.
@@ -302,21 +305,6 @@ async fn pass_on(
     }
     *response.body_mut() = Body::from(collect_reply(reply).await?);
     Ok(response)
-}
-
-/// The reply of the leader to a request that reads. `None` if this agent leads, or if no other one replies soon.
-/// Agents may disagree about the leader, so the number of agents on the way is limited.
-pub(crate) async fn ask_leader(doors: &Doors, parts: &Parts) -> Option<Response> {
-    let mut leadership = doors.requests.consensus.as_ref().map(Consensus::leadership);
-    let whereabouts = whereabouts(doors, leadership.as_mut(), 0);
-    match whereabouts {
-        Whereabouts::There(address) if hops(&parts.headers) < HOPS_MAX => {
-            let body = Bytes::new();
-            let reply = pass_on(doors, &doors.port.peers, address, parts, &body);
-            tokio::time::timeout(ASK_PATIENCE, reply).await.ok()?.ok()
-        }
-        Whereabouts::There(_) | Whereabouts::Here | Whereabouts::Unknown => None,
-    }
 }
 
 /// Asks a replica on behalf of a client's own view; nothing when none answers soon.

@@ -1,7 +1,7 @@
 //! The routes for probes, and the first page for people.
 
 use axum::Json;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use ringrift_cluster::membership::State as MemberState;
@@ -11,7 +11,6 @@ use ringrift_wire::status::{Health, Role};
 
 use super::Doors;
 use super::VERSION;
-use super::pages;
 use crate::convert;
 
 /// Where to go from here, for people. A browser gets the overview.
@@ -19,10 +18,7 @@ use crate::convert;
     get, path = "/", operation_id = "index", tag = "status",
     responses((status = 200, body = String, content_type = "text/plain"))
 )]
-pub(crate) async fn index(State(doors): State<Doors>, request: Request) -> Response {
-    if pages::are_wanted(request.headers()) {
-        return pages::overview(doors, request).await;
-    }
+pub(crate) async fn index(State(doors): State<Doors>) -> Response {
     let text = format!(
         "RingRift agent {} {VERSION}\n\n\
          GET /health          is it well\n\

@@ -1,37 +1,41 @@
 //! Logins of browsers: a code that lets a browser in once, and the cookie that it then has.
 //!
-//! `ringrift ui` asks an agent for a code and opens `/ui/login?code=…`. The agent takes each code once, and gives the
-//! browser a cookie for twelve hours. Code and cookie are texts with their end and a signature, such as
-//! `login.1766282602.3f2a…`. The key comes from the cluster's secret, so every agent accepts them, no agent keeps a list
-//! of logins, and a new secret ends all of them.
+//! `ringrift ui` asks an agent for a code and opens `/ui/login#code=…`. The page posts the code. The agent takes each code once,
+//! and gives the browser a cookie for twelve hours. Code and cookie are texts with their end, their caller and a signature,
+//! such as `login.1766282602.7b22….3f2a…`. The key comes from the cluster's secret, so every agent accepts them, no agent keeps
+//! a list of logins, and a new secret ends all of them.
 //!
-//! The cookie opens pages and nothing else. All other routes ask for the secret itself, so a page of another site can
-//! do nothing with somebody's login.
+//! The cookie opens the pages with their actions, and nothing else. All other routes ask for the secret or a token.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use axum::body::Body;
-use axum::extract::{FromRequest as _, Query, Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
-use axum::response::{IntoResponse as _, Response};
-use axum::{Extension, Form};
-use ringrift_core::id::RunId;
-use ringrift_web::Login;
+use axum::Extension;
+use axum::extract::{FromRequest as _, Request, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{Html, IntoResponse as _, Response};
+use ringrift_core::access::{Digest, Principal};
+use ringrift_web::Page;
+use ringrift_web::pages::login;
+use ringrift_wire::TOKEN_HEADER;
 use ringrift_wire::problem::Code;
 
 use super::auth::{self, Caller};
-use super::{Doors, body, pages};
+use super::body::FormBody;
+use super::{Doors, pages, reports, rights};
+use crate::requests::caller;
 use crate::requests::failure::Failure;
 
+/// The first page.
+const DASHBOARD: &str = "/dashboard";
 /// Seconds that a code may be used: enough to start a browser.
 const CODE_SECONDS: u64 = 60;
 /// Seconds that a login lasts: a day's work.
 const LOGIN_SECONDS: u64 = 12 * 60 * 60;
-/// Used codes that are remembered, each for its minute. Only people with the secret get codes, and they need few.
+/// Used codes that are remembered, each for its minute. People need few.
 const USED_CODES_MAX: usize = 1_024;
-/// The longest secret as a browser sends it, three characters for each, and the id of a run.
-const FORM_BYTES_MAX: usize = 4 * 1024;
 /// Forms that are read at the same time. Strangers can send them slowly, and must leave room for other requests.
 pub(crate) const LOGINS_MAX: usize = 16;
 /// Digits of the cluster in the name of its cookie.
@@ -50,108 +54,170 @@ impl UsedCodes {
     }
 }
 
-/// The query of a link that logs in.
-#[derive(Debug, serde::Deserialize)]
-pub(crate) struct Link {
-    #[serde(default)]
-    code: Option<String>,
-    /// The run whose page is opened next.
-    #[serde(default)]
-    run: Option<String>,
+/// The person behind a browser, and the digest of the token that has let it in.
+#[derive(serde::Serialize, serde::Deserialize)]
+struct Reader(Principal, Option<Digest>);
+
+impl Reader {
+    fn new(caller: Option<Principal>, headers: &HeaderMap) -> Option<Self> {
+        let caller = caller
+            .or_else(Principal::secret_holder)
+            .filter(|it| rights::allows(it, "GET /ui/code"))?;
+        let digest = auth::digest_of_token(headers).filter(|_| !caller.holds_secret());
+        Some(Self(caller, digest))
+    }
+
+    /// A login ends with its token. For a page, the agent's own copy decides, since pages must outlive the leader. An agent
+    /// without a copy passes the request on with the name alone, and the next one looks for that.
+    async fn is_valid(&self, doors: &Doors, method: &Method) -> bool {
+        let Self(caller, digest) = self;
+        match (digest, &doors.requests.consensus) {
+            _ if caller.holds_secret() => true,
+            (Some(digest), _) if method == Method::POST => {
+                auth::holder_of_digest(doors, *digest).await.is_ok_and(|it| it == *caller)
+            }
+            (_, None) => true,
+            (_, Some(replica)) => {
+                let (now, is_own) = (replica.next_moment(), |token: &Digest| {
+                    digest.is_none_or(|own| own == *token)
+                });
+                replica.read(|machine| {
+                    machine
+                        .access()
+                        .tokens(now)
+                        .any(|token| token.principal == *caller && is_own(&token.digest))
+                })
+            }
+        }
+    }
 }
 
-/// The fields of the form for the secret.
+/// The fields of the form.
 #[derive(serde::Deserialize)]
 struct Filled {
+    /// The secret, a token or a code.
     secret: String,
+    /// The page that is opened next.
     #[serde(default)]
-    run: Option<String>,
+    next: String,
 }
 
-/// The path that logs a browser in once.
-pub(crate) async fn code(State(doors): State<Doors>) -> Result<String, Failure> {
+/// The path that logs a browser in once, with the rights of the caller.
+pub(crate) async fn code(
+    State(doors): State<Doors>,
+    headers: HeaderMap,
+) -> Result<String, Failure> {
     let mut chance = [0; 16];
     getrandom::fill(&mut chance)
         .map_err(|error| Failure::internal(format!("cannot draw a code: {error}")))?;
-    let end = now(&doors).saturating_add(CODE_SECONDS);
-    let code = signed(&doors, &format!("code.{end}.{:032x}", u128::from_be_bytes(chance)));
-    Ok(format!("/ui/login?code={code}"))
+    let caller = Reader::new(caller::current(), &headers)
+        .ok_or_else(|| Failure::internal("the caller has no name"))?;
+    let text = text_of("code", now(&doors).saturating_add(CODE_SECONDS), &caller);
+    Ok(format!("/ui/login#code={}", signed(&doors, &format!("{text}.{}", hex::encode(chance)))))
 }
 
-/// Logs a browser in that brings a code, and shows the form to any other.
-pub(crate) async fn by_code(
-    State(doors): State<Doors>,
-    Extension(caller): Extension<Caller>,
-    Query(Link { code, run }): Query<Link>,
-) -> Response {
-    let run_id = run.as_deref();
-    let Some(code) = code else {
-        return form(&doors, Login { run_id, problem: None });
-    };
-    let now = now(&doors);
-    let is_good = end_of(&doors, "code", &code)
-        .is_some_and(|end| doors.port.used_codes.take(&code, end, now));
-    if is_good {
-        return welcome(&doors, &caller, run_id);
-    }
-    let problem =
-        "This link was used already, or is older than a minute. `ringrift ui` makes a new one.";
-    form(&doors, Login { run_id, problem: Some(problem) })
+/// The page with the form.
+pub(crate) async fn show(State(doors): State<Doors>) -> Response {
+    html(&doors, &login::page(DASHBOARD, None))
 }
 
-/// Logs a browser in whose user typed the secret.
-pub(crate) async fn by_secret(
+/// Logs a browser in that posts the secret, a token or a code.
+pub(crate) async fn enter(
     State(doors): State<Doors>,
-    Extension(caller): Extension<Caller>,
+    Extension(connection): Extension<Caller>,
     request: Request,
 ) -> Result<Response, Failure> {
     let _place = doors.port.logins.try_acquire().map_err(|_crowded| {
         Failure::problem(Code::Unavailable, "too many people log in at this moment; try again")
             .retry_after(1)
     })?;
-    let (parts, body) = request.into_parts();
-    let body = body::collect(&parts.headers, body, FORM_BYTES_MAX).await?;
-    let request = Request::from_parts(parts, Body::from(body));
-    let filled = Form::<Filled>::from_request(request, &()).await;
-    let Form(Filled { secret, run }) = filled
-        .map_err(|error| Failure::problem(Code::MalformedBody, error.body_text()).at("body"))?;
-    let run_id = run.as_deref();
-    if doors.port.guard.lets_in(Some(secret.trim().as_bytes())) {
-        return Ok(welcome(&doors, &caller, run_id));
-    }
-    let problem = "That is not the secret of this cluster.";
-    Ok(form(&doors, Login { run_id, problem: Some(problem) }))
+    let FormBody(Filled { secret, next }) = FormBody::from_request(request, &()).await?;
+    let (secret, mut shown) = (secret.trim(), Request::new(()).into_parts().0);
+    shown.headers.extend(
+        HeaderValue::from_str(secret)
+            .map(|value| (header::HeaderName::from_static(TOKEN_HEADER), value)),
+    );
+    let reader = match opened(&doors, "code", secret) {
+        Some((end, reader)) => {
+            doors.port.used_codes.take(secret, end, now(&doors)).then_some(reader)
+        }
+        None => by_token(&doors, &shown).await,
+    };
+    let problem = if secret.starts_with("code.") {
+        "This link was used already, or is older than a minute. “ringrift ui” makes a new one."
+    } else {
+        "That is neither the secret of this cluster, nor a token that may see all queues."
+    };
+    Ok(match reader {
+        Some(reader) => welcome(&doors, &connection, &reader, &next),
+        None => form(&doors, &next, Some(problem)),
+    })
 }
 
-/// Whether the caller has logged in or sends the secret. Only then do pages show runs, tasks and errors.
-pub(super) fn may_see(doors: &Doors, request: &Request) -> bool {
-    auth::holds_secret(doors, request)
-        || cookies(request.headers(), &cookie_names(doors))
-            .any(|cookie| end_of(doors, "login", cookie).is_some())
+async fn by_token(doors: &Doors, parts: &Parts) -> Option<Reader> {
+    Reader::new(auth::authenticate(doors, parts).await.ok()?, &parts.headers)
+}
+
+/// Lets a request for a page pass if it has a login or a token, and names its reader.
+pub(super) async fn demand(State(doors): State<Doors>, request: Request, next: Next) -> Response {
+    let (mut parts, body) = request.into_parts();
+    let by_cookie = cookies(&parts.headers, &cookie_names(&doors))
+        .find_map(|cookie| opened(&doors, "login", cookie));
+    let reader = match by_cookie {
+        Some((_, reader)) => Some(reader),
+        None => by_token(&doors, &parts).await,
+    };
+    let is_valid = match &reader {
+        Some(reader) => reader.is_valid(&doors, &parts.method).await,
+        None => false,
+    };
+    let Some(Reader(reader, _)) = reader.filter(|_| is_valid) else {
+        return match parts.uri.path() {
+            DASHBOARD => {
+                html(&doors, &pages::of_cluster::for_stranger(&doors, pages::made(&doors)).await)
+            }
+            _ => form(&doors, parts.uri.path_and_query().map_or("", |it| it.as_str()), None),
+        };
+    };
+    if let Some(connection) = parts.extensions.get::<Caller>() {
+        connection.place.keep();
+    }
+    parts.extensions.insert(reader);
+    next.run(Request::from_parts(parts, body)).await
+}
+
+fn html(doors: &Doors, page: &Page) -> Response {
+    page.html(pages::made(doors)).map(Html).map_err(reports::unwritten).into_response()
 }
 
 /// The page with the form, for a caller that may not see what it asked for.
-pub(super) fn form(doors: &Doors, login: Login<'_>) -> Response {
-    let page = ringrift_web::login(&login, pages::made(doors));
+fn form(doors: &Doors, next: &str, problem: Option<&str>) -> Response {
     let asks = [(header::WWW_AUTHENTICATE, "Bearer")];
-    (StatusCode::UNAUTHORIZED, asks, pages::html(page)).into_response()
+    (StatusCode::UNAUTHORIZED, asks, html(doors, &login::page(next, problem))).into_response()
 }
 
 /// Gives a browser its cookie, and leads it to the page that it asked for.
-fn welcome(doors: &Doors, caller: &Caller, run_id: Option<&str>) -> Response {
-    let end = now(doors).saturating_add(LOGIN_SECONDS);
-    let value = signed(doors, &format!("login.{end}"));
+fn welcome(doors: &Doors, connection: &Caller, reader: &Reader, next: &str) -> Response {
+    let value = signed(doors, &text_of("login", now(doors).saturating_add(LOGIN_SECONDS), reader));
     let [plain, encrypted] = cookie_names(doors);
-    let (name, secure) = if caller.is_encrypted { (encrypted, "; Secure") } else { (plain, "") };
-    // People open pages by links too, from a terminal in the browser or from a chat. With `Strict` the browser would
-    // send no cookie there, nor with the redirect below, and would show the form again. `Lax` gives other sites no
-    // more power: they cannot read the pages, and the pages change nothing.
+    let (name, secure) =
+        if connection.is_encrypted { (encrypted, "; Secure") } else { (plain, "") };
+    // People open pages by links from a chat. With `Strict` the browser would send no cookie there. `Lax` gives other sites no
+    // more power: they cannot read the pages, and an action needs a form of our own.
     let cookie =
         format!("{name}={value}; HttpOnly; SameSite=Lax; Path=/; Max-Age={LOGIN_SECONDS}{secure}");
-    let run_id: Option<RunId> = run_id.and_then(|id| id.parse().ok());
-    let next = run_id.map_or_else(|| "/".to_owned(), |id| format!("/ui/runs/{id}"));
-    let headers = [(header::SET_COOKIE, cookie), (header::LOCATION, next)];
+    let is_page = (next.starts_with("/ui/") || next == "/work_queue")
+        && !next.contains("..")
+        && next.bytes().all(|it| it.is_ascii_graphic());
+    let headers = [
+        (header::SET_COOKIE, cookie.as_str()),
+        (header::LOCATION, if is_page { next } else { DASHBOARD }),
+    ];
     (StatusCode::SEE_OTHER, headers).into_response()
+}
+
+fn text_of(kind: &str, end: u64, reader: &Reader) -> String {
+    format!("{kind}.{end}.{}", hex::encode(serde_json::to_vec(reader).unwrap_or_default()))
 }
 
 fn now(doors: &Doors) -> u64 {
@@ -163,11 +229,14 @@ fn signed(doors: &Doors, text: &str) -> String {
     format!("{text}.{}", doors.port.guard.trust().sign(text))
 }
 
-/// The end of a signed text of this kind, in Unix seconds. `None` if it is over, or not signed by this cluster.
-fn end_of(doors: &Doors, kind: &str, signed: &str) -> Option<u64> {
-    let (text, signature) = signed.rsplit_once('.')?;
-    let end = text.strip_prefix(kind)?.strip_prefix('.')?.split('.').next()?.parse().ok()?;
-    (end > now(doors) && doors.port.guard.trust().has_signed(text, signature)).then_some(end)
+/// The end of a signed text of this kind in Unix seconds, and its caller. `None` if it is over, or not signed by this cluster.
+fn opened(doors: &Doors, kind: &str, signed: &str) -> Option<(u64, Reader)> {
+    let (text, _) = signed
+        .rsplit_once('.')
+        .filter(|(text, signature)| doors.port.guard.trust().has_signed(text, signature))?;
+    let mut parts = text.strip_prefix(kind)?.strip_prefix('.')?.split('.');
+    let end = parts.next()?.parse().ok().filter(|end| *end > now(doors))?;
+    Some((end, serde_json::from_slice(&hex::decode(parts.next()?).ok()?).ok()?))
 }
 
 /// The name of the cookie over plain HTTP, and over TLS. A browser lets no plain page replace the second one, so each

@@ -63,14 +63,14 @@ pub(crate) async fn usage(
     Path(work_id): Path<String>,
     UrlQuery(UsageQuery { attempt }): UrlQuery<UsageQuery>,
 ) -> Result<Response, Failure> {
-    let query = LogsQuery { attempt, from: 0 };
+    let query = LogsQuery { attempt, from: 0, tail: None };
     find(&doors, &work_id, query, Record::Usage).await
 }
 
 async fn find(
     doors: &Doors,
     name: &str,
-    LogsQuery { attempt, from }: LogsQuery,
+    query: LogsQuery,
     record: Record,
 ) -> Result<Response, Failure> {
     let Named { id, node, attempts } = named(&doors.requests, name).await?;
@@ -84,9 +84,20 @@ async fn find(
             item.await?.ok_or_else(|| Failure::from(Refusal::UnknownWork(id)))?
         }
     };
+    fetch(doors, Named { id, node, attempts }, query, record).await
+}
+
+/// Asks the node of an item's last attempt, and for an earlier attempt the other nodes too.
+pub(super) async fn fetch(
+    doors: &Doors,
+    item: Named,
+    query: LogsQuery,
+    record: Record,
+) -> Result<Response, Failure> {
+    let Named { id, node, attempts } = item;
     // An attempt that is not counted, since its node was lost, has output too.
-    let attempt = attempt.or(attempts).filter(|attempt| *attempt > 0);
-    let query = LogsQuery { attempt, from };
+    let attempt = query.attempt.or(attempts).filter(|attempt| *attempt > 0);
+    let query = LogsQuery { attempt, ..query };
     let node = node.ok_or_else(|| missing(id, record, "nobody has claimed it yet"))?;
     let at_last_node = ask(doors, &node, id, query, record).await;
     let is_there =
@@ -116,10 +127,11 @@ async fn ask(
     if *node == doors.requests.node_id {
         return kept(Spool::from_ref(doors), id, query, record).await;
     }
-    let LogsQuery { attempt, from } = query;
+    let LogsQuery { attempt, from, tail } = query;
     let attempt = attempt.map(|attempt| format!("attempt={attempt}")).unwrap_or_default();
+    let tail = tail.map(|bytes| format!("&tail={bytes}")).unwrap_or_default();
     let path = match record {
-        Record::Output => format!("/spool/{id}?from={from}&{attempt}"),
+        Record::Output => format!("/spool/{id}?from={from}&{attempt}{tail}"),
         Record::Usage => format!("/spool/{id}/usage?{attempt}"),
     };
     if pool::of_runner(node.as_str()).is_some() && !doors.port.relay.has_stream(node) {
@@ -165,7 +177,7 @@ pub(crate) async fn usage_here(
     Path(work_id): Path<String>,
     UrlQuery(UsageQuery { attempt }): UrlQuery<UsageQuery>,
 ) -> Result<Response, Failure> {
-    let query = LogsQuery { attempt, from: 0 };
+    let query = LogsQuery { attempt, from: 0, tail: None };
     kept(spool, convert::id("work_id", &work_id)?, query, Record::Usage).await
 }
 
@@ -201,14 +213,14 @@ async fn kept(
     query: LogsQuery,
     record: Record,
 ) -> Result<Response, Failure> {
-    let LogsQuery { attempt, from } = query;
+    let LogsQuery { attempt, from, tail } = query;
     let absent = match record {
         Record::Output => "it printed none",
         Record::Usage => "it still runs, it took less than a second",
     };
     let opened = tokio::task::spawn_blocking(move || logs::open(&spool, id, attempt, record)).await;
     let opened = match opened.map_err(io::Error::other) {
-        Ok(Ok(file)) => read_from(File::from_std(file), from).await,
+        Ok(Ok(file)) => read_from(File::from_std(file), from, tail).await,
         Ok(Err(error)) | Err(error) => Err(error),
     };
     match opened {
@@ -230,9 +242,9 @@ fn missing(id: WorkId, record: Record, why: &str) -> Failure {
 }
 
 /// The part of the file that is there now: a running attempt may write on.
-async fn read_from(mut file: File, from: u64) -> io::Result<Body> {
+async fn read_from(mut file: File, from: u64, tail: Option<u64>) -> io::Result<Body> {
     let length = file.metadata().await?.len();
-    let from = from.min(length);
+    let from = from.min(length).max(length.saturating_sub(tail.unwrap_or(length)));
     file.seek(SeekFrom::Start(from)).await?;
     Ok(Body::from_stream(ReaderStream::new(file.take(length - from))))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::extract::{MatchedPath, Query, Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
+use axum::http::{HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use ringrift_consensus::Consensus;
@@ -75,7 +75,7 @@ pub(crate) async fn request(State(doors): State<Doors>, request: Request, next: 
     let route = route.as_ref().map_or("unmatched", MatchedPath::as_str);
     let response = match doors.port.places.take(request.method(), route) {
         Some(_place) if matches!(*request.method(), Method::GET | Method::HEAD) => {
-            match catch_up(&doors, request.headers()).await {
+            match catch_up(&doors, request.headers().get(MIN_POSITION_HEADER)).await {
                 Ok(()) => read(&doors, request, next).await,
                 Err(failure) => failure.into_response(),
             }
@@ -102,8 +102,8 @@ async fn read(doors: &Doors, request: Request, next: Next) -> Response {
 }
 
 /// Waits until the replica has what a request wants to see.
-async fn catch_up(doors: &Doors, headers: &HeaderMap) -> Result<(), Failure> {
-    let Some(wanted) = headers.get(MIN_POSITION_HEADER) else {
+pub(super) async fn catch_up(doors: &Doors, wanted: Option<&HeaderValue>) -> Result<(), Failure> {
+    let Some(wanted) = wanted else {
         return Ok(());
     };
     let wanted = wanted.to_str().ok().and_then(of_text).ok_or_else(|| {

@@ -1,44 +1,125 @@
-//! Pages for browsers: the overview, and a page for each run.
+//! Pages for browsers: the part that all of them share.
 //!
-//! A page shows the replies that programs get from other routes. The leader makes it, since only the leader knows why
-//! work waits. If no leader replies, the agent that was asked shows its own copy, and the page says how old that is.
+//! Each replica makes pages from its own copy, so open pages cost the leader next to nothing, and outlive it. Only the leader
+//! knows which nodes ask for work, so a follower with open pages asks it for that every two seconds. An agent without a copy
+//! passes the request on to a replica.
 
-use axum::extract::{Path, Request, State};
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
-use axum::response::{Html, IntoResponse as _, Response};
+pub(super) mod actions;
+pub(super) mod of_cluster;
+pub(super) mod of_runs;
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use axum::body::Bytes;
+use axum::extract::{MatchedPath, Path, Request, State};
+use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{Html, IntoResponse, Redirect, Response};
+use axum::{Extension, Json};
 use ringrift_consensus::Consensus;
-use ringrift_core::id::RunId;
-use ringrift_core::machine::{Machine, TaskState};
-use ringrift_web::{Insight, JobParts, Login, Made, Overview, PageError};
+use ringrift_core::access::Principal;
+use ringrift_core::event::EventKind;
+use ringrift_core::machine::{Claimer, Machine};
+use ringrift_core::queue::pool::Obstacle;
+use ringrift_core::run::{Run, RunOutcome};
+use ringrift_core::time::Span;
+use ringrift_web::pages::{needs, refusal};
+use ringrift_web::{Made, Page};
+use ringrift_wire::TOKEN_HEADER;
 use ringrift_wire::run::RunStatus;
-use ringrift_wire::status::{RaftStats, WorkStats};
 
-use super::{Doors, forward, login, raft, runs, status, tasks, tenancy};
+use super::forward::REFRESH_HEADER;
+use super::{Doors, reports, rights, runs, status, tenancy};
 use crate::convert;
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
 
-/// Active runs from which the overview takes those that it shows: each may need somebody.
+/// Open pages share what was made within this time. They refresh themselves no sooner, so none goes back in time.
+const FRESH: Duration = Duration::from_secs(2);
+/// Different pages that are shared. Each has about 20 KB.
+const SHARED_MAX: usize = 256;
+/// Active runs that a list looks at: each may need somebody.
 const ACTIVE_READ: usize = 1_000;
-/// Ended runs from which the overview takes those that it shows. An older failure does not hide a new one.
+/// Ended runs that it looks at, and older failures beside them.
 const ENDED_READ: usize = 100;
-/// Failed tasks on the page of a Job. `ringrift tasks` lists all.
-const FAILED_SHOWN: usize = 20;
-/// Results on the page of a Job. `ringrift results` prints all.
-const RESULTS_SHOWN: usize = 10;
+/// A page tells of a new leader for this time, if it is among so many of the newest events.
+const NEW_LEADER: Span = Span::seconds(60);
+const NEWEST_EVENTS: u64 = 200;
 
-/// Sent with every page. A browser then runs no script, loads nothing from other sites, shows the page in no frame of
-/// another one, and stores nothing.
+/// Sent with every page. A browser then runs only our two scripts, loads nothing from other sites, shows the page in no frame
+/// of another one, and stores nothing.
 const HEADERS: [(HeaderName, &str); 4] = [
     (
         header::CONTENT_SECURITY_POLICY,
-        "default-src 'none'; style-src 'self'; img-src 'self' data:; form-action 'self'; base-uri 'none'; \
-         frame-ancestors 'none'",
+        "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src data:; form-action 'self'; \
+         base-uri 'none'; frame-ancestors 'none'",
     ),
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    (header::REFERRER_POLICY, "no-referrer"),
+    // With `no-referrer`, a browser would hide the origin of our own forms.
+    (header::REFERRER_POLICY, "same-origin"),
     (header::CACHE_CONTROL, "no-store"),
 ];
+
+/// The routes that have a page. If the page's path ends with a slash, the route's id is appended.
+const PAGES_OF_ROUTES: [(&str, &str); 11] = [
+    ("/", "/dashboard"),
+    ("/runs", "/ui/runs"),
+    ("/runs/{run_id}", "/ui/runs/"),
+    ("/trainings", "/ui/trainings"),
+    ("/trainings/{training_id}", "/ui/runs/"),
+    ("/work/{work_id}", "/ui/work/"),
+    ("/work/status", "/work_queue"),
+    ("/queues", "/work_queue"),
+    ("/nodes", "/ui/nodes"),
+    ("/events", "/ui/events"),
+    ("/elo/table", "/ui/ratings"),
+];
+
+/// The path of a page, and the two rights of its reader.
+type PageKey = (String, bool, bool);
+
+/// The things that were made a moment ago, each with its time.
+#[derive(Default)]
+pub(super) struct Recent {
+    pages: Mutex<BTreeMap<PageKey, (Duration, Bytes)>>,
+    needs: tokio::sync::Mutex<Option<(Duration, [usize; 2])>>,
+}
+
+/// The result of a page's handler. [`show`] writes it.
+pub(super) type Shown = Result<Extension<Arc<Page>>, Unshown>;
+
+#[expect(clippy::unnecessary_wraps, reason = "handlers end with it")]
+fn shown(page: Page) -> Shown {
+    Ok(Extension(Arc::new(page)))
+}
+
+/// A page in the place of the wanted one.
+pub(super) struct Unshown(StatusCode, Arc<Page>);
+
+impl From<Failure> for Unshown {
+    fn from(failure: Failure) -> Self {
+        let (status, reason) = match failure {
+            Failure::Problem(problem) => (problem.status, format!("{}.", problem.error)),
+            Failure::NotLeader => {
+                (503, "This agent has no copy of the cluster's state.".to_owned())
+            }
+        };
+        // A follower may not have a new run yet.
+        Self(
+            StatusCode::from_u16(status).unwrap_or_default(),
+            Arc::new(refusal("This cannot be shown", &reason, status == 404)),
+        )
+    }
+}
+
+impl IntoResponse for Unshown {
+    fn into_response(self) -> Response {
+        (self.0, Extension(self.1)).into_response()
+    }
+}
 
 /// Adds the headers that protect a page.
 pub(super) async fn protected(mut page: Response) -> Response {
@@ -48,136 +129,154 @@ pub(super) async fn protected(mut page: Response) -> Response {
     page
 }
 
-/// Whether the caller is a browser. Programs ask for text or JSON, or for anything.
-pub(super) fn are_wanted(headers: &HeaderMap) -> bool {
-    let accepted = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
-    accepted.is_some_and(|types| types.contains("text/html"))
+/// Leads a browser from a route to its page. Some programs ask for HTML too, but they send a token.
+pub(super) async fn instead(route: MatchedPath, request: Request, next: Next) -> Response {
+    let headers = request.headers();
+    let wants_page = request.method() == Method::GET
+        && headers
+            .get(header::ACCEPT)
+            .is_some_and(|it| it.as_bytes().starts_with(b"text/html,application/xhtml"))
+        && !headers.contains_key(header::AUTHORIZATION)
+        && !headers.contains_key(TOKEN_HEADER);
+    match PAGES_OF_ROUTES.iter().find(|(own, _)| wants_page && *own == route.as_str()) {
+        Some((_, page)) if page.ends_with('/') => Redirect::to(&format!(
+            "{page}{}",
+            request.uri().path().rsplit('/').next().unwrap_or_default()
+        ))
+        .into_response(),
+        Some((_, page)) => Redirect::to(page).into_response(),
+        None => next.run(request).await,
+    }
 }
 
-/// The overview. Without a login it shows what is open to everybody.
-pub(super) async fn overview(doors: Doors, request: Request) -> Response {
-    let may_see = login::may_see(&doors, &request);
-    if may_see && let Some(page) = of_leader(&doors, request).await {
-        return protected(page).await;
-    }
-    let status = status::status(State(doors.clone())).await.0;
-    let work = work(&doors).await;
-    let requests = &doors.requests;
-    let seen = requests
-        .view_or_older(|machine| (recent_runs(requests, machine), tenancy::capacities(machine)));
-    let seen = if may_see { Some(seen.await) } else { None };
-    let insight = match &seen {
-        None => Insight::Closed,
-        Some(Err(_)) => Insight::Missing,
-        Some(Ok((runs, nodes))) => Insight::Open { runs, nodes },
+/// The style sheet or a script.
+pub(super) async fn asset(Path(name): Path<String>) -> Response {
+    let Some((_, kind, content)) =
+        ringrift_web::ASSETS.into_iter().find(|(own, _, _)| *own == name)
+    else {
+        return StatusCode::NOT_FOUND.into_response();
     };
-    let overview = Overview { status: &status, work: work.as_ref(), insight };
-    protected(html(ringrift_web::overview(&overview, made(&doors)))).await
-}
-
-/// The page of one run.
-pub(crate) async fn run(
-    State(doors): State<Doors>,
-    Path(run_id): Path<String>,
-    request: Request,
-) -> Response {
-    if !login::may_see(&doors, &request) {
-        return login::form(&doors, Login { run_id: Some(&run_id), problem: None });
-    }
-    if let Some(page) = of_leader(&doors, request).await {
-        return page;
-    }
-    let (made, requests) = (made(&doors), &doors.requests);
-    let look = async {
-        let id = convert::id("run_id", &run_id)?;
-        requests.view_or_older(|machine| run_and_parts(requests, machine, &id)).await?
-    };
-    match look.await {
-        Ok((run, parts)) => html(ringrift_web::run(&run, &parts, made)),
-        Err(Failure::Problem(problem)) => {
-            let status = StatusCode::from_u16(problem.status).unwrap_or_default();
-            let page = ringrift_web::refusal("This run cannot be shown", &problem.error, made);
-            (status, html(page)).into_response()
-        }
-        Err(Failure::NotLeader) => {
-            let reason = "This agent has no copy of the runs, and no agent that has one replies.";
-            let page = ringrift_web::refusal("This run cannot be shown now", reason, made);
-            (StatusCode::SERVICE_UNAVAILABLE, html(page)).into_response()
-        }
-    }
-}
-
-/// The style sheet.
-pub(crate) async fn style() -> Response {
     // It changes with the agent's version only.
-    let headers =
-        [(header::CONTENT_TYPE, "text/css; charset=utf-8"), (header::CACHE_CONTROL, "max-age=300")];
-    (headers, ringrift_web::STYLE).into_response()
+    ([(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, "max-age=300")], content)
+        .into_response()
 }
 
-/// The time, and the age of this agent's data if it is out of touch with its cluster.
+/// Around each page, on a replica: gives the handler the circumstances, and writes its page.
+pub(super) async fn show(
+    State(doors): State<Doors>,
+    Extension(reader): Extension<Principal>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let (may_steer, may_drain) = (
+        rights::allows(&reader, "PATCH /runs/{run_id}"),
+        rights::allows(&reader, "PUT /nodes/{node_id}/drain"),
+    );
+    let is_refresh =
+        request.method() == Method::GET && request.headers().contains_key(REFRESH_HEADER);
+    let (key, now) =
+        ((request.uri().to_string(), may_steer, may_drain), doors.requests.clock.monotonic());
+    let pages = || doors.port.pages.pages.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some((_, page)) = pages().get(&key).filter(|(at, _)| is_refresh && now < *at + FRESH) {
+        return Html(page.clone()).into_response();
+    }
+    let made = Made { may_steer, may_drain, needs: count_needs(&doors).await, ..made(&doors) };
+    request.extensions_mut().insert(made);
+    let response = next.run(request).await;
+    let Some(page) = response.extensions().get::<Arc<Page>>() else { return response };
+    let html = match page.html(made) {
+        Ok(html) => Bytes::from(html),
+        Err(error) => return reports::unwritten(error).into_response(),
+    };
+    let mut pages = pages();
+    pages.retain(|_, (at, _)| now < *at + FRESH);
+    if is_refresh && response.status().is_success() && pages.len() < SHARED_MAX {
+        pages.insert(key, (now, html.clone()));
+    }
+    (response.status(), Html(html)).into_response()
+}
+
+/// The time, and what this agent knows of the leader.
 pub(super) fn made(doors: &Doors) -> Made {
-    let age = doors.requests.consensus.as_ref().and_then(Consensus::out_of_touch);
+    let replica = doors.requests.consensus.as_ref();
+    let changed = replica.and_then(|replica| {
+        let (last, now) = (*replica.last_event().borrow(), replica.next_moment());
+        // The first event is the term of the first leader.
+        let after = last.saturating_sub(NEWEST_EVENTS).max(1);
+        let at = replica.read(|machine| {
+            machine
+                .events(after, usize::MAX, &[EventKind::TermBegan].into())
+                .events
+                .last()
+                .map(|it| it.at)
+        });
+        at.filter(|at| now.since(*at) < NEW_LEADER)
+    });
     Made {
         at: convert::unix_seconds(doors.requests.clock.wall()),
-        age: age.map(|age| age.as_secs_f64()),
+        age: replica.and_then(Consensus::out_of_touch).map(|age| age.as_secs_f64()),
+        leader_changed_at: changed.map(convert::unix_seconds),
+        ..Made::default()
     }
 }
 
-/// A page as a response.
-pub(super) fn html(page: Result<String, PageError>) -> Response {
-    match page {
-        Ok(page) => Html(page).into_response(),
-        Err(error) => {
-            Failure::internal(format!("a page cannot be written: {error}")).into_response()
-        }
+/// The reply of `GET /ui/claimers`.
+type Claimers = (Arc<[Claimer]>, Arc<BTreeMap<String, Obstacle>>);
+
+/// The part of why work waits that is not in the log.
+pub(super) async fn claimers(
+    State(requests): State<Arc<Requests>>,
+) -> Result<Json<Claimers>, Failure> {
+    let claimers = requests.view_own(|machine| requests.claimers(machine))?;
+    Ok(Json((claimers, requests.obstacles.borrow().clone())))
+}
+
+/// A follower asks the leader for its [`claimers`].
+async fn learn_claimers(Doors { requests, port }: &Doors) {
+    let leader = requests.consensus.as_ref().and_then(|it| it.leadership().borrow().leader.clone());
+    if let Some(leader) = leader.filter(|it| it.node_id != requests.node_id)
+        && let Some((claimers, obstacles)) =
+            port.peers.ask::<Claimers>(&leader.http_address, "/ui/claimers").await
+    {
+        requests.learned_claimers.send_replace(claimers);
+        requests.obstacles.send_replace(obstacles);
     }
 }
 
-/// The same page as the leader makes it. `None` if this agent leads, or if no leader sends a page.
-async fn of_leader(doors: &Doors, request: Request) -> Option<Response> {
-    let (parts, _body) = request.into_parts();
-    let page = forward::ask_leader(doors, &parts).await?;
-    let content_type = page.headers().get(header::CONTENT_TYPE)?;
-    // An agent of an earlier version has no pages.
-    content_type.as_bytes().starts_with(b"text/html").then_some(page)
+/// Counts the things that need somebody, at most once in [`FRESH`].
+async fn count_needs(doors: &Doors) -> [usize; 2] {
+    let (mut known, requests) = (doors.port.pages.needs.lock().await, &doors.requests);
+    if let Some((_, needs)) = known.filter(|(at, _)| requests.clock.monotonic() < *at + FRESH) {
+        return needs;
+    }
+    learn_claimers(doors).await;
+    let status = status::status(State(doors.clone())).await.0;
+    let seen = requests.view_own(|machine| {
+        let may_need = |run: &Run| has_failed(run) || machine.first_held_up(&run.id).is_some();
+        (recent_runs(requests, machine, may_need), tenancy::capacities(machine))
+    });
+    let (runs, nodes) = seen.unwrap_or_default();
+    known.insert((requests.clock.monotonic(), needs::counts(&status, &runs, &nodes, made(doors)))).1
 }
 
-/// The counts of work items, as everybody may see them.
-async fn work(doors: &Doors) -> Option<WorkStats> {
-    let counts: RaftStats<WorkStats> = if doors.requests.consensus.is_some() {
-        raft::work(State(doors.requests.clone())).await.ok()?.0
-    } else {
-        forward::ask_replica(doors, "/raft/work").await?
-    };
-    Some(counts.stats)
-}
-
-/// The active runs and the newest ended ones, newest first.
-fn recent_runs(requests: &Requests, machine: &Machine) -> Vec<RunStatus> {
-    let active = machine.active_runs().take(ACTIVE_READ);
-    let ended = machine.runs().filter(|run| run.ended.is_some()).take(ENDED_READ);
-    runs::statuses(requests, machine, active.chain(ended))
-}
-
-/// A run. For a Job also some of its tasks and results.
-fn run_and_parts(
+/// The `wanted` runs: the active ones, newest first, and then the ended ones, by their end.
+fn recent_runs(
     requests: &Requests,
     machine: &Machine,
-    id: &RunId,
-) -> Result<(RunStatus, JobParts), Failure> {
-    let run = runs::status(requests, machine, id)?;
-    let mut parts = JobParts::default();
-    if run.kind.has_games() {
-        return Ok((run, parts));
-    }
-    if run.failed > 0 {
-        let failed = Some(TaskState::Failed);
-        let page = tasks::tasks(requests, machine, id, tasks::first(FAILED_SHOWN), failed)?;
-        parts.failed = page.tasks;
-    }
-    if run.done > 0 {
-        parts.results = Some(tasks::results_of(machine, id, tasks::first(RESULTS_SHOWN))?);
-    }
-    Ok((run, parts))
+    wanted: impl Fn(&Run) -> bool,
+) -> Vec<RunStatus> {
+    let (active, mut ended): (Vec<&Run>, Vec<&Run>) =
+        machine.runs().filter(|run| wanted(run)).partition(|run| run.ended.is_none());
+    // Only the first ones get the reason for their wait, and a stuck run is usually old.
+    let mut all = runs::statuses(requests, machine, active.into_iter().rev().take(ACTIVE_READ));
+    all.reverse();
+    ended.sort_by_key(|run| Reverse(run.ended));
+    let (newest, older) = ended.split_at(ended.len().min(ENDED_READ));
+    let failed = older.iter().filter(|run| has_failed(run)).take(ENDED_READ);
+    all.extend(runs::statuses(requests, machine, newest.iter().chain(failed).copied()));
+    all
+}
+
+const fn has_failed(run: &Run) -> bool {
+    matches!(run.outcome, Some(RunOutcome::Failed { .. }))
 }

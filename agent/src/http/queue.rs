@@ -30,7 +30,7 @@ const RUNNING_SHOWN: usize = 100;
 /// Ended items of one page of history.
 const HISTORY_PAGE_MAX: u32 = 1_000;
 
-fn shown(machine: &Machine, item: &Item) -> WorkItem {
+pub(super) fn shown(machine: &Machine, item: &Item) -> WorkItem {
     convert::work_item(machine, item, Viewer::Other)
 }
 
@@ -40,32 +40,32 @@ fn shown(machine: &Machine, item: &Item) -> WorkItem {
     responses((status = 200, body = QueueStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn status(State(requests): State<Arc<Requests>>) -> Answer<QueueStatus> {
-    let leader_id = Some(requests.node_id.to_string());
-    let status = requests.view(|machine| {
-        let counts = machine.counts();
-        let claimers = requests.claimers(machine);
-        let explainer = requests.explainer(machine, &claimers);
-        let waiting = |item: Item| WorkItem {
-            why: convert::reasons(&explainer.why(item.id)),
-            ..shown(machine, &item)
-        };
-        QueueStatus {
-            total_items: counts.unfinished() + counts.finished(),
-            by_status: by_status(counts),
-            by_type: machine
-                .counts_by_type()
-                .into_iter()
-                .map(|(work_type, count)| (work_type.to_owned(), count))
-                .collect(),
-            pending: machine.ready(PENDING_SHOWN).map(waiting).collect(),
-            running: machine.held(RUNNING_SHOWN).map(|item| shown(machine, item)).collect(),
-            is_leader: true,
-            leader_id,
-            backpressure: backpressure(machine),
-            wanted: wanted(machine),
-        }
-    });
-    Ok(Json(status.await?))
+    Ok(Json(requests.view(|machine| status_of(&requests, machine)).await?))
+}
+
+pub(super) fn status_of(requests: &Requests, machine: &Machine) -> QueueStatus {
+    let counts = machine.counts();
+    let claimers = requests.claimers(machine);
+    let explainer = requests.explainer(machine, &claimers);
+    let waiting = |item: Item| WorkItem {
+        why: convert::reasons(&explainer.why(item.id)),
+        ..shown(machine, &item)
+    };
+    QueueStatus {
+        total_items: counts.unfinished() + counts.finished(),
+        by_status: by_status(counts),
+        by_type: machine
+            .counts_by_type()
+            .into_iter()
+            .map(|(work_type, count)| (work_type.to_owned(), count))
+            .collect(),
+        pending: machine.ready(PENDING_SHOWN).map(waiting).collect(),
+        running: machine.held(RUNNING_SHOWN).map(|item| shown(machine, item)).collect(),
+        is_leader: true,
+        leader_id: Some(requests.node_id.to_string()),
+        backpressure: backpressure(machine),
+        wanted: wanted(machine),
+    }
 }
 
 /// The counts under the words that items carry.

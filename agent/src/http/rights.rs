@@ -7,6 +7,9 @@ const VIEWS_IN_QUEUE: &[&str] = &[
     "GET /runs",
     "GET /runs/{run_id}",
     "GET /runs/{run_id}/ledger",
+    "GET /runs/{run_id}/path",
+    "GET /runs/{run_id}/plot",
+    "GET /runs/{run_id}/report",
     "GET /runs/{run_id}/tasks",
     "GET /runs/{run_id}/results",
     "GET /work/{work_id}",
@@ -20,6 +23,8 @@ const VIEWS_IN_QUEUE: &[&str] = &[
 const VIEWS: &[&str] = &[
     "GET /events",
     "GET /events/schema",
+    "GET /events/stream",
+    "GET /notify",
     "GET /elo/table",
     "GET /elo/sync/status",
     "GET /elo/sync/db",
@@ -78,6 +83,7 @@ const SUBMITS_IN_QUEUE: &[&str] = &[
 ];
 const SUBMITS: &[&str] = &[
     "POST /runs/{run_id}/disown",
+    "POST /notify",
     "POST /data",
     "PUT /data/{digest}/name",
     "POST /data/{digest}/sync",

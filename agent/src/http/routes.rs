@@ -5,9 +5,9 @@
 //! `leader` by the leader. Which requests may be sent again, and which may wait, stands in
 //! [`ringrift_wire::routes`], which the clients read too.
 
-use axum::Router;
-use axum::middleware::{from_fn_with_state, map_response};
+use axum::middleware::{from_fn, from_fn_with_state, map_response};
 use axum::routing::get;
+use axum::{Extension, Router};
 use utoipa::OpenApi as _;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter, UtoipaMethodRouterExt as _};
 use utoipa_axum::routes;
@@ -15,8 +15,8 @@ use utoipa_axum::routes;
 use super::{
     Doors, abtests, access, admin, auth, backup, claims, cluster, data, election, elo, events,
     forward, gauntlet, gossip, health, jobs, locks, login, logs, loop_views, members, metrics,
-    modes, optimizations, pages, pools, queue, raft, relay, runs, sessions, status, stream, swim,
-    tasks, tenancy, tournament, trainings, work,
+    modes, notify, optimizations, pages, pools, queue, raft, relay, reports, runs, sessions,
+    status, stream, swim, tasks, tenancy, tournament, trainings, work,
 };
 
 type Methods = UtoipaMethodRouter<Doors>;
@@ -117,6 +117,7 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.guarded(routes!(backup::take)))
         .merge(data_and_loops(&t))
         .merge(ratings_and_views_of_loops(&t))
+        .merge(for_people(&t))
         .merge(files_of_attempts(&t))
         .merge(views_of_runs(&t))
         .merge(between_agents(&t))
@@ -193,6 +194,18 @@ fn ratings_and_views_of_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(abtests::cancel))))
 }
 
+/// Reports, plots and notifications.
+fn for_people(t: &RouteTable) -> OpenApiRouter<Doors> {
+    OpenApiRouter::new()
+        .routes(t.guarded(t.leader(routes!(reports::path))))
+        .routes(t.guarded(t.leader(routes!(reports::report))))
+        .routes(t.guarded(t.leader(routes!(reports::plot))))
+        .routes(t.guarded(routes!(events::follow)))
+        .routes(t.guarded(t.leader(routes!(notify::receivers, notify::send))))
+        .routes(t.guarded(t.leader(routes!(notify::quiet))))
+        .routes(t.guarded(t.leader(routes!(notify::test))))
+}
+
 fn modes_and_elections(t: &RouteTable) -> OpenApiRouter<Doors> {
     OpenApiRouter::new()
         .routes(t.guarded(routes!(modes::own)))
@@ -260,14 +273,39 @@ fn views_of_runs(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(gauntlet::quick_eval))))
 }
 
-/// The pages for browsers. Programs have no use for them, so they are not in the OpenAPI document. The overview is
-/// at `/`, with the index.
-pub(crate) fn pages(doors: &Doors) -> Router<Doors> {
+/// The pages for browsers. Programs have no use for them, so they are not in the OpenAPI document. `routes` are those of
+/// programs, which carry the actions out.
+pub(crate) fn pages(doors: &Doors, routes: Router) -> Router<Doors> {
+    use pages::{actions, of_cluster, of_runs};
+    let for_readers = |pages: Router<Doors>| {
+        pages
+            .route_layer(from_fn_with_state(doors.clone(), pages::show))
+            .route_layer(from_fn_with_state(doors.clone(), forward::to_replica))
+            .route_layer(from_fn_with_state(doors.clone(), login::demand))
+    };
+    let views = Router::new()
+        .route("/dashboard", get(of_cluster::dashboard))
+        .route("/work_queue", get(of_cluster::queues))
+        .route("/ui/events", get(of_cluster::events))
+        .route("/ui/nodes", get(of_cluster::nodes))
+        .route("/ui/ratings", get(of_cluster::ratings))
+        .route("/ui/trainings", get(of_cluster::trainings))
+        .route("/ui/runs", get(of_runs::list))
+        .route("/ui/runs/{run_id}", get(of_runs::run))
+        .route("/ui/runs/{run_id}/pairs/{matchup}/{index}", get(of_runs::pair))
+        .route("/ui/work/{*name}", get(of_runs::item));
+    let report = Router::new().route("/ui/runs/{run_id}/report", get(of_runs::report));
+    let act = get(actions::ask).post(actions::carry_out).route_layer(Extension(routes));
     let demand = from_fn_with_state(doors.clone(), auth::demand);
-    Router::new()
-        .route("/ui/runs/{run_id}", get(pages::run))
-        .route("/ui/login", get(login::by_code).post(login::by_secret))
-        .route("/ui/code", get(login::code).route_layer(demand))
-        .route("/ui/app.css", get(pages::style))
+    for_readers(views)
+        .merge(for_readers(report).route_layer(map_response(of_runs::as_file)))
+        .merge(
+            for_readers(Router::new().route("/ui/do/{action}/{name}", act))
+                .route_layer(from_fn(actions::from_own_page)),
+        )
+        .route("/ui/login", get(login::show).post(login::enter))
+        .route("/ui/code", get(login::code).route_layer(demand.clone()))
+        .route("/ui/claimers", get(pages::claimers).route_layer(demand))
+        .route("/ui/assets/{name}", get(pages::asset))
         .layer(map_response(pages::protected))
 }

@@ -103,9 +103,9 @@ fn bounds(offset: u32, limit: u32) -> Result<PageBounds, Failure> {
     Ok(PageBounds { from: offset, tasks, bytes: PAGE_BYTES })
 }
 
-/// The first tasks of a Job.
-pub(super) const fn first(tasks: usize) -> PageBounds {
-    PageBounds { from: 0, tasks, bytes: PAGE_BYTES }
+/// The first tasks of a Job from an index on.
+pub(super) const fn first(tasks: usize, from: u32) -> PageBounds {
+    PageBounds { from, tasks, bytes: PAGE_BYTES }
 }
 
 /// Runs failed tasks of a Job again: one, or all. Good ones keep their results. A Job that has ended goes on,

@@ -29,23 +29,23 @@ use crate::requests::failure::Failure;
     responses((status = 200, body = Queues), (status = "default", body = Problem))
 )]
 pub(crate) async fn queues(State(requests): State<Arc<Requests>>) -> Answer<Queues> {
-    let queues = requests.view(|machine| {
-        let queues = machine.queues().into_iter();
-        queues
-            .map(|(name, (settings, load))| {
-                let tenant::QueueSettings { weight, max_running, max_queued, max_gpu_milli } =
-                    settings;
-                Queue {
-                    name: name.to_string(),
-                    settings: QueueSettings { weight, max_running, max_queued, max_gpu_milli },
-                    queued: load.queued,
-                    held: load.held,
-                    gpu_milli: load.gpu_milli,
-                }
-            })
-            .collect()
-    });
-    Ok(Json(Queues { queues: queues.await? }))
+    Ok(Json(Queues { queues: requests.view(all_queues).await? }))
+}
+
+pub(super) fn all_queues(machine: &Machine) -> Vec<Queue> {
+    let queues = machine.queues().into_iter();
+    queues
+        .map(|(name, (settings, load))| {
+            let tenant::QueueSettings { weight, max_running, max_queued, max_gpu_milli } = settings;
+            Queue {
+                name: name.to_string(),
+                settings: QueueSettings { weight, max_running, max_queued, max_gpu_milli },
+                queued: load.queued,
+                held: load.held,
+                gpu_milli: load.gpu_milli,
+            }
+        })
+        .collect()
 }
 
 /// Makes a queue or changes its settings.
@@ -105,7 +105,7 @@ pub(crate) async fn nodes(
     Ok(Json(nodes.await?))
 }
 
-fn drained(machine: &Machine) -> Vec<DrainedNode> {
+pub(super) fn drained(machine: &Machine) -> Vec<DrainedNode> {
     let drains = machine.drains().map(|(node, drain)| DrainedNode {
         node_id: node.to_string(),
         reason: drain.request.reason.clone(),

@@ -86,11 +86,22 @@ pub(crate) async fn show(
     Path(id): Path<String>,
     UrlQuery(TrainingQuery { last }): UrlQuery<TrainingQuery>,
 ) -> Answer<TrainingStatus> {
-    let (id, now) = (convert::id("training_id", &id)?, requests.replica()?.next_moment());
-    let seen = requests.view(|machine| {
-        let training = find(machine, &id)?;
+    let id = convert::id("training_id", &id)?;
+    requests.replica()?.barrier().await?;
+    status(&requests, &id, last).await.map(Json)
+}
+
+/// A Training with its `last` generations, as this agent's copy has it.
+pub(super) async fn status(
+    requests: &Requests,
+    id: &RunId,
+    last: Option<usize>,
+) -> Result<TrainingStatus, Failure> {
+    let now = requests.replica()?.next_moment();
+    let (why, runs, training) = requests.view_own(|machine| {
+        let training = find(machine, id)?;
         let runs = runs::statuses(
-            &requests,
+            requests,
             machine,
             machine.runs_of(&training).filter(|run| run.ended.is_none()),
         );
@@ -99,13 +110,11 @@ pub(crate) async fn show(
             runs,
             training,
         ))
-    });
-    let (why, runs, training) = seen.await??;
-    // The fit of a thousand champions takes a second.
+    })??;
+    // The fit of a thousand champions takes half a second.
     let status =
-        aside(move || TrainingStatus { why, runs, ..convert::training::status(&training, last) })
-            .await;
-    status.map(Json).map_err(|error| Failure::internal(error.to_string()))
+        aside(move || TrainingStatus { why, runs, ..convert::training::status(&training, last) });
+    status.await.map_err(|error| Failure::internal(error.to_string()))
 }
 
 /// Pauses or resumes a Training, names its champion, or plays a generation again.

@@ -295,6 +295,9 @@ impl Requests {
 
     /// The nodes that claim now. None when there are more than this agent remembers.
     pub(crate) fn claimers(&self, machine: &Machine) -> Arc<[Claimer]> {
+        if self.consensus.as_ref().is_some_and(|it| !it.leadership().borrow().is_leader) {
+            return self.learned_claimers.borrow().clone();
+        }
         let lost = || self.gossip.failed();
         self.claims.known.all(machine, self.clock.monotonic(), lost)
     }

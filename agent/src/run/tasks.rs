@@ -164,7 +164,7 @@ impl Tasks {
 
 /// Tells gossip the cluster's name once it is known, keeps gossip's generation and the addresses of other agents on
 /// disk, follows changes of the secret, the keys and the modes, shares the facts of this node, reports recoveries of SWIM,
-/// and looks after data, Trainings and Optimizations.
+/// sends notifications, and looks after data, Trainings and Optimizations.
 pub(super) async fn keep(
     doors: Doors,
     data_dir: Arc<DataDir>,
@@ -228,6 +228,7 @@ pub(super) async fn keep(
             facts,
             recoveries,
             modes,
+            doors.port.notifier.run(&doors.requests),
             doors.port.data.keep_disk_and_catalog_equal(),
             leader::keep_data_and_loops(doors.requests.consensus.as_ref(), &doors.port.data)
         )

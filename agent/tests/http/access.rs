@@ -34,7 +34,7 @@ fn job(run: &str, queue: &str) -> Value {
 }
 
 /// A leader, and a client that has no log and so must ask for each token.
-async fn leader_and_client() -> [Running; 2] {
+pub(super) async fn leader_and_client() -> [Running; 2] {
     let a = start(&format!("--node-id a --slots 0 {SECRET}")).await;
     let b = start(&format!("--node-id b --slots 0 --client --join {} {SECRET}", a.address)).await;
     [a, b]
@@ -72,6 +72,7 @@ async fn each_role_is_refused_all_changes_but_its_own() {
                 "/tournament",
                 "/api/jobs",
                 "/data",
+                "/notify",
                 "/trainings",
                 "/optimizations",
                 "/cmaes",
@@ -88,7 +89,8 @@ async fn each_role_is_refused_all_changes_but_its_own() {
             let line = format!("{method} {}", path.replace(['{', '}'], ""));
             let is_refused = with(&token, &a, &line, Value::Null).await.status == 403;
             let is_own = own.iter().any(|own| path.starts_with(own))
-                && !path.ends_with("identities/{node_id}");
+                && !path.ends_with("identities/{node_id}")
+                && path != "/notify/quiet";
             assert_eq!(is_refused, !is_own, "{role}: {line}");
         }
         for path in

@@ -72,8 +72,12 @@ impl Process {
 
 /// The agents n1, n2 and n3. The first one leads.
 pub(crate) async fn three_voters() -> [Process; 3] {
-    let first = spawn("--node-id n1", TempDir::new().unwrap()).await;
-    let join = |name: &str| format!("--node-id {name} --join {}", first.address);
+    three_voters_with("").await
+}
+
+pub(crate) async fn three_voters_with(flags: &str) -> [Process; 3] {
+    let first = spawn(&format!("--node-id n1 {flags}"), TempDir::new().unwrap()).await;
+    let join = |name: &str| format!("--node-id {name} --join {} {flags}", first.address);
     let second = spawn(&join("n2"), TempDir::new().unwrap()).await;
     let third = spawn(&join("n3"), TempDir::new().unwrap()).await;
     until("three vote", || async {

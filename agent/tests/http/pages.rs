@@ -2,10 +2,11 @@
 
 use reqwest::Method;
 use reqwest::redirect::Policy;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
+use super::access::{leader_and_client, token, with};
 use super::harness::{Reply, Running, send, start, until};
 
 /// The types that browsers ask for.
@@ -15,7 +16,10 @@ const PAGE: &str = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=
 async fn browse(agent: &Running, method: Method, path: &str, cookie: &str, form: &str) -> Reply {
     let http = ringrift_client::http(None).unwrap().redirect(Policy::none()).build().unwrap();
     let request = http.request(method, format!("http://{}{path}", agent.address));
-    let request = request.header("accept", PAGE).header("cookie", cookie);
+    let request = request
+        .header("accept", PAGE)
+        .header("cookie", cookie)
+        .header("origin", format!("http://{}", agent.address));
     let form_type = "application/x-www-form-urlencoded";
     send(request.header("content-type", form_type).body(form.to_owned())).await
 }
@@ -39,58 +43,118 @@ async fn submit(agent: &Running, run_id: &str) {
     agent.post("/runs", &json!({ "run_id": run_id, "spec": job })).await.ok();
 }
 
+async fn log_in(agent: &Running, secret: &str) -> Reply {
+    browse(agent, Method::POST, "/ui/login", "", &format!("secret={secret}")).await
+}
+
+async fn code(agent: &Running) -> String {
+    agent.get("/ui/code").await.text.strip_prefix("/ui/login#code=").unwrap().to_owned()
+}
+
+#[tokio::test]
+async fn a_stranger_sees_no_name_and_a_page_has_a_strict_policy() {
+    let agent = start("--slots 0 --token s3cret").await;
+    submit(&agent, "secret-plan").await;
+    let overview = open(&agent, "/dashboard", "").await;
+    assert!(
+        overview.status == 200
+            && overview.text.contains("<h1>")
+            && !overview.text.contains("secret-plan"),
+        "{overview:?}"
+    );
+    let policy = overview.header("content-security-policy").unwrap();
+    assert!(
+        policy.starts_with("default-src 'none'; style-src 'self'; script-src 'self';")
+            && !policy.contains("unsafe"),
+        "{policy}"
+    );
+    assert_eq!(
+        ["x-content-type-options", "referrer-policy", "cache-control"]
+            .map(|name| overview.header(name)),
+        ["nosniff", "same-origin", "no-store"].map(Some)
+    );
+    assert_eq!(
+        open(&agent, "/ui/assets/app.css", "").await.header("content-type"),
+        Some("text/css; charset=utf-8")
+    );
+    agent.stop().await;
+}
+
 #[tokio::test]
 async fn a_browser_sees_runs_after_a_login_alone() {
     let agent = start("--slots 0 --token s3cret").await;
     submit(&agent, "secret-plan").await;
-    let index = send(agent.bare_request(Method::GET, "/")).await;
-    assert!(index.text.contains("GET /openapi.json"), "programs get the index: {index:?}");
-
-    let overview = open(&agent, "/", "").await;
-    assert_eq!(overview.status, 200);
-    assert!(
-        overview.text.contains("<h1>") && !overview.text.contains("secret-plan"),
-        "{overview:?}"
-    );
-    let run = open(&agent, "/ui/runs/secret-plan", "").await;
-    assert_eq!(run.status, 401);
-    assert!(run.text.contains("type=\"password\"") && !run.text.contains("0 of 1 task"), "{run:?}");
-    for page in [overview, run, open(&agent, "/ui/runs/none", "").await] {
-        assert!(
-            page.header("content-security-policy")
-                .unwrap()
-                .starts_with("default-src 'none'; style-src 'self'")
-        );
-        let expected = [Some("nosniff"), Some("no-referrer"), Some("no-store")];
-        assert_eq!(
-            ["x-content-type-options", "referrer-policy", "cache-control"]
-                .map(|name| page.header(name)),
-            expected
-        );
-    }
-    let style = open(&agent, "/ui/app.css", "").await;
-    assert_eq!(
-        (style.status, style.header("content-type")),
-        (200, Some("text/css; charset=utf-8"))
-    );
-
-    let wrong = browse(&agent, Method::POST, "/ui/login", "", "secret=guess").await;
+    let wrong = log_in(&agent, "guess").await;
     assert_eq!((wrong.status, wrong.header("set-cookie")), (401, None));
-    let right =
-        browse(&agent, Method::POST, "/ui/login", "", "secret=s3cret&run=secret-plan").await;
-    assert_eq!(right.header("location"), Some("/ui/runs/secret-plan"));
-    let cookie = cookie(&right);
-    for path in ["/", "/ui/runs/secret-plan"] {
-        let page = open(&agent, path, &cookie).await;
-        assert!(page.status == 200 && page.text.contains("secret-plan"), "{page:?}");
+    for (next, page) in [
+        ("/ui/runs/secret-plan", "/ui/runs/secret-plan"),
+        ("//elsewhere", "/dashboard"),
+        ("/ui/../..//elsewhere", "/dashboard"),
+    ] {
+        let right =
+            browse(&agent, Method::POST, "/ui/login", "", &format!("secret=s3cret&next={next}"))
+                .await;
+        assert_eq!(right.header("location"), Some(page));
     }
-    assert_eq!(open(&agent, "/ui/runs/none", &cookie).await.status, 404);
-
+    let cookie = cookie(&log_in(&agent, "s3cret").await);
+    for path in [
+        "/work_queue",
+        "/ui/runs",
+        "/ui/runs/secret-plan",
+        "/ui/runs/secret-plan/report",
+        "/ui/work/secret-plan/0",
+        "/ui/events",
+        "/ui/do/cancel/secret-plan",
+    ] {
+        let closed = open(&agent, path, "").await;
+        assert!(
+            closed.status == 401 && closed.text.contains("type=\"password\""),
+            "{path}: {closed:?}"
+        );
+        until(path, || async {
+            open(&agent, path, &cookie).await.text.contains("secret-plan").then_some(())
+        })
+        .await;
+    }
+    for (path, status) in [
+        ("/ui/nodes", 200),
+        ("/ui/ratings", 200),
+        ("/ui/trainings", 200),
+        ("/ui/runs/none", 404),
+        ("/ui/work/w99", 404),
+    ] {
+        assert_eq!(open(&agent, path, &cookie).await.status, status, "{path}");
+    }
     // The login opens pages and nothing else.
-    for (method, path) in
-        [(Method::POST, "/runs"), (Method::GET, "/runs"), (Method::GET, "/ui/code")]
-    {
+    for (method, path) in [
+        (Method::POST, "/runs"),
+        (Method::GET, "/runs/secret-plan/tasks"),
+        (Method::GET, "/ui/code"),
+        (Method::GET, "/ui/claimers"),
+    ] {
         assert_eq!(browse(&agent, method, path, &cookie, "").await.status, 401, "{path}");
+    }
+    agent.stop().await;
+}
+
+#[tokio::test]
+async fn a_browser_gets_the_page_of_a_route_and_a_program_its_json() {
+    let agent = start("--slots 0 --token s3cret").await;
+    submit(&agent, "r").await;
+    for (route, page) in [
+        ("/", "/dashboard"),
+        ("/runs/r", "/ui/runs/r"),
+        ("/nodes", "/ui/nodes"),
+        ("/work/status", "/work_queue"),
+    ] {
+        assert_eq!(open(&agent, route, "").await.header("location"), Some(page));
+        assert!(
+            !send(agent.request(Method::GET, route).header("accept", PAGE))
+                .await
+                .text
+                .contains("<html"),
+            "{route}"
+        );
     }
     agent.stop().await;
 }
@@ -100,32 +164,100 @@ async fn a_code_logs_one_browser_in() {
     let agent = start("--slots 0 --token s3cret").await;
     let other = start("--slots 0 --token another").await;
     assert_eq!(send(agent.bare_request(Method::GET, "/ui/code")).await.status, 401);
-    let foreign = other.get("/ui/code").await.text;
-    let link = agent.get("/ui/code").await.text;
-    let changed = link.replace("code=code.", "code=code.9");
-    let as_login = link.replace("code=code.", "code=login.");
-    for refused in
-        [foreign.as_str(), &changed, &as_login, "/ui/login?code=", "/ui/login?code=code.9.9.9"]
-    {
-        let reply = open(&agent, refused, "").await;
+    let own = code(&agent).await;
+    for refused in [
+        code(&other).await,
+        own.replace("code.", "code.9"),
+        own.replace("code.", "login."),
+        String::new(),
+    ] {
+        let reply = log_in(&agent, &refused).await;
         assert_eq!((reply.status, reply.header("set-cookie")), (401, None), "{refused}");
     }
-
-    let first = open(&agent, &format!("{link}&run=..%2F..%2Fstatus"), "").await;
-    assert_eq!(first.header("location"), Some("/"), "that is no run");
-    let cookie = cookie(&first);
-    let second = open(&agent, &link, "").await;
-    assert_eq!((second.status, second.header("set-cookie")), (401, None), "{second:?}");
-    assert!(!open(&agent, "/", &cookie).await.text.contains("type=\"password\""));
+    let cookie = cookie(&log_in(&agent, &own).await);
+    assert_eq!(log_in(&agent, &own).await.status, 401);
+    assert_eq!(open(&agent, "/ui/runs", &cookie).await.status, 200);
 
     // The code is no login, and neither is the cookie of another cluster.
-    let code = link.split('=').next_back().unwrap();
-    let foreign = browse(&other, Method::POST, "/ui/login", "", "secret=another").await;
-    for wrong in [format!("ringrift={code}"), self::cookie(&foreign)] {
-        assert!(open(&agent, "/", &wrong).await.text.contains("type=\"password\""), "{wrong}");
+    let name = cookie.split('=').next().unwrap();
+    let foreign = self::cookie(&log_in(&other, "another").await);
+    for wrong in [own.as_str(), foreign.split('=').next_back().unwrap()] {
+        assert_eq!(
+            open(&agent, "/ui/runs", &format!("{name}={wrong}")).await.status,
+            401,
+            "{wrong}"
+        );
     }
     agent.stop().await;
     other.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_action_needs_the_right_and_a_form_of_our_own_and_ends_with_its_token() {
+    let [leader, client] = leader_and_client().await;
+    submit(&leader, "r").await;
+    let reader = token(&leader, json!({ "name": "reader", "role": "read" })).await;
+    let link = with(&reader, &client, "GET /ui/code", Value::Null).await.text;
+    let reader = cookie(&log_in(&client, link.split('=').next_back().unwrap()).await);
+    let anna = cookie(
+        &log_in(&client, &token(&leader, json!({ "name": "anna", "role": "submit" })).await).await,
+    );
+    let confined =
+        token(&leader, json!({ "name": "ben", "role": "submit", "queue": "default" })).await;
+    assert_eq!(log_in(&client, &confined).await.status, 401, "pages show all queues");
+
+    assert!(!open(&client, "/ui/runs/r", &reader).await.text.contains("/ui/do/"));
+    assert!(open(&client, "/ui/runs/r", &anna).await.text.contains("/ui/do/cancel/r"));
+    for (cookie, path) in [(&reader, "/ui/do/cancel/r"), (&anna, "/ui/do/drain/b")] {
+        assert_eq!(
+            browse(&client, Method::POST, path, cookie, "reason=x").await.status,
+            403,
+            "{path}"
+        );
+    }
+    let own = format!("http://{}", client.address);
+    for headers in [
+        vec![],
+        vec![("origin", "http://127.0.0.1:1")],
+        vec![("origin", "null")],
+        vec![("origin", own.as_str()), ("sec-fetch-site", "same-site")],
+    ] {
+        let request = client
+            .bare_request(Method::POST, "/ui/do/cancel/r")
+            .header("cookie", &anna)
+            .header("content-type", "application/x-www-form-urlencoded");
+        assert_eq!(
+            send(headers.iter().fold(request, |it, (name, value)| it.header(*name, *value)))
+                .await
+                .status,
+            403,
+            "{headers:?}"
+        );
+    }
+    assert_eq!(leader.get("/runs/r").await.ok()["phase"], "active");
+
+    let changed = browse(&client, Method::POST, "/ui/do/priority/r", &anna, "priority=77").await;
+    assert_eq!(
+        (changed.status, changed.header("location")),
+        (303, Some("/ui/runs/r")),
+        "{changed:?}"
+    );
+    let events = leader.get("/events?kinds=run_changed").await.ok();
+    assert_eq!(
+        (&events["events"][0]["by"], &events["events"][0]["data"]["priority"]),
+        (&json!("anna"), &json!(77))
+    );
+    leader.delete("/tokens/anna", &json!({})).await.ok();
+    assert_eq!(open(&client, "/ui/runs/r", &anna).await.status, 401);
+    token(&leader, json!({ "name": "anna", "role": "submit" })).await;
+    assert_eq!(
+        open(&leader, "/ui/runs/r", &anna).await.status,
+        401,
+        "it is another token of the same name"
+    );
+    assert_eq!(browse(&client, Method::POST, "/ui/do/cancel/r", &anna, "").await.status, 401);
+    client.stop().await;
+    leader.stop().await;
 }
 
 #[tokio::test]
@@ -139,15 +271,19 @@ async fn a_follower_shows_pages_with_and_without_a_leader() {
     })
     .await;
     submit(&leader, "nightly").await;
-    let cookie = cookie(&browse(&follower, Method::POST, "/ui/login", "", "secret=s3cret").await);
-    let page = open(&follower, "/ui/runs/nightly", &cookie).await;
-    assert_eq!((page.status, page.header("x-node-id")), (200, Some("n1")), "the leader knows best");
-    assert!(page.header("content-security-policy").is_some());
+    leader.post("/work/claim", &json!({ "node_id": "x", "work_types": ["other"] })).await.ok();
+    let cookie = cookie(&log_in(&follower, "s3cret").await);
+    let page = until("the follower knows what only the leader was told", || async {
+        Some(open(&follower, "/ui/runs", &cookie).await)
+            .filter(|page| page.text.contains("▲ stuck"))
+    })
+    .await;
+    assert_eq!(page.header("x-node-id"), Some("n2"));
 
     leader.stop().await;
     let page = until("the follower misses its leader", || async {
-        let page = open(&follower, "/", &cookie).await;
-        page.text.contains("✕ no leader").then_some(page)
+        Some(open(&follower, "/dashboard", &cookie).await)
+            .filter(|page| page.text.contains("✕ no leader"))
     })
     .await;
     assert!(page.text.contains("nightly"), "its own copy is shown: {page:?}");
@@ -175,4 +311,24 @@ async fn slow_logins_leave_room_for_other_requests() {
     })
     .await;
     assert_eq!(open(&agent, "/health", "").await.status, 200);
+}
+
+#[tokio::test]
+async fn the_late_failure_of_an_old_run_needs_somebody() {
+    let agent = start("--slots 0").await;
+    let job = |id: String| json!({ "run_id": id, "spec": { "job": { "argv": ["true"], "max_attempts": 1 } } });
+    agent.post("/runs", &job("long".to_owned())).await.ok();
+    let claim = json!({ "node_id": "x", "wait_seconds": 30 });
+    let item = &agent.post("/work/claim", &claim).await.ok()["work"];
+    for number in 0..101 {
+        agent.post("/runs", &job(format!("short-{number}"))).await.ok();
+        agent.post(&format!("/runs/short-{number}/cancel"), &json!({})).await.ok();
+    }
+    let end = json!({ "work_id": item["work_id"], "token": item["token"], "error": "too late", "retry": false });
+    agent.post("/work/fail", &end).await.ok();
+    until("the overview tells of it", || async {
+        open(&agent, "/dashboard", "").await.text.contains("too late").then_some(())
+    })
+    .await;
+    agent.stop().await;
 }

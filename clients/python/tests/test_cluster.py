@@ -141,6 +141,12 @@ class Cluster(unittest.TestCase):
         players = [ringrift.engine(name, "own", nodes=1) for name in ("a", "b")]
         status = self.client.tournament(players, pairs=1).wait(timeout=SECONDS_MAX)
         self.assertEqual({line["name"] for line in status["standings"]}, {"a", "b"}, status["message"])
+        self.assertIn("Each against each", status._repr_html_())
+
+    def test_a_note_becomes_an_event(self) -> None:
+        names = ringrift.send_webhook_notification("training_complete", "Trained", "It took 2 h", details={"elo": 15.3})
+        [event] = self.client._agents.get("/events?kinds=note")["events"]
+        self.assertEqual((names, event["message"], event["data"]["details"]), ([], "Trained", {"elo": "15.3"}))
 
     def test_agents_are_known_by_their_certificates(self) -> None:
         address = os.environ["RINGRIFT_AGENTS"].split(",")[0].split("//")[-1]

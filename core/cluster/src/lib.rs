@@ -5,6 +5,7 @@
 //! - [`bully`]: which voter stands first in an election by priority.
 //! - [`breaker`]: which agents are not worth a call now.
 //! - [`devices`]: which GPUs fail tasks that others do.
+//! - [`notifying`]: which events a receiver of notifications gets, and when.
 //! - [`room`]: whether the disks of the voters have room for new work.
 //!
 //! Like the core, this crate reads no clock, file, socket, environment or entropy. The time and the
@@ -19,6 +20,7 @@ pub mod copying;
 pub mod devices;
 pub mod idle;
 pub mod membership;
+pub mod notifying;
 pub mod room;
 pub mod voters;
 

@@ -18,7 +18,7 @@ use crate::training::{Reactions, TrainingChange};
 /// A version that adds a command, or a field to what is in an entry, raises this number. Its agents write the new
 /// format only when [`crate::machine::Machine::format`] has reached it: until then, agents of the version before can
 /// be members too.
-pub const FORMAT: u16 = 7;
+pub const FORMAT: u16 = 8;
 
 /// The first format in which Jobs keep how each task ended, failed tasks can be retried, tasks run in folders, a
 /// lost node costs a task no attempt, a claim can name its item, nodes name their GPUs, nodes can be drained or go away
@@ -41,11 +41,15 @@ pub const FORMAT_WITH_TRAINING: u16 = 6;
 /// played twice, items prefer nodes, and the log has ratings and the health of the cluster.
 pub const FORMAT_WITH_REACTIONS: u16 = 7;
 
+/// The first format with notes, and with the progress of notifications.
+pub const FORMAT_WITH_NOTIFICATIONS: u16 = 8;
+
 impl Command {
     /// The first format that has the command. An older agent cannot read it.
     #[must_use]
     pub fn format(&self) -> u16 {
         match self {
+            Self::Notify(_) => FORMAT_WITH_NOTIFICATIONS,
             Self::ChangeAccess(AccessChange::TrustPods(_)) => FORMAT_WITH_POOLS,
             Self::By { command, .. } => command.format().max(FORMAT_WITH_MODES),
             Self::InSession { command, .. } => command.format(),

@@ -2,8 +2,10 @@
 
 use core::fmt;
 
+use serde::{Deserialize, Serialize};
+
 /// How much an event needs a person.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Severity {
     /// A state has changed.
     Info,
@@ -16,6 +18,14 @@ pub enum Severity {
 }
 
 impl Severity {
+    /// The severity that has this word.
+    #[must_use]
+    pub fn named(word: &str) -> Option<Self> {
+        [Self::Info, Self::Warning, Self::Error, Self::Critical]
+            .into_iter()
+            .find(|it| it.as_str() == word)
+    }
+
     /// Its word.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -45,6 +55,8 @@ pub enum FieldType {
     MaybeFlag,
     /// A list of whole numbers.
     Numbers,
+    /// An object whose values are strings.
+    Texts,
 }
 
 /// One line of the table.
@@ -237,6 +249,12 @@ kinds! {
     OptimizationEnded = "optimization_ended", Info, [], "its values have a verdict",
         "{optimization_id} has ended: {verdict}",
         { optimization_id: Text, verdict: Text }
+    Note = "note", Info, [], "somebody used `ringrift notify send`; the sender chooses the severity",
+        "{title}",
+        { event_type: Text, title: Text, message: Text, details: Texts }
+    ReceiverFailed = "receiver_failed", Error, [], "a receiver of notifications did not take a message for a day",
+        "{receiver} did not get the message for the events {first} to {last}: {error}",
+        { receiver: Text, first: Number, last: Number, error: Text }
 }
 
 impl EventKind {

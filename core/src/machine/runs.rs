@@ -96,7 +96,7 @@ impl Machine {
     }
 
     /// Carries out a planner's step, if the run is still as the planner saw it.
-    pub(super) fn advance_run(
+    pub(super) fn step_run(
         &mut self,
         id: &RunId,
         version: u64,

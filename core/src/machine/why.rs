@@ -32,7 +32,7 @@ pub const UNEXAMINED: &str = "unexamined";
 
 /// A claimer as described by its last request. The machine does not store claimers, because a claim that
 /// gets no item is not in the log.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Claimer {
     /// Its node.
     pub node: NodeId,

@@ -74,7 +74,7 @@ pub fn namespace_of(node: &str) -> Option<&str> {
 }
 
 /// The cause for which a pool has fewer runners than its work needs. Only the controller sees it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Obstacle {
     /// One word, such as `ImagePullFailed`.
     pub word: String,

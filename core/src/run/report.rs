@@ -5,6 +5,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+pub mod course;
 mod figures;
 mod sentence;
 #[cfg(test)]

@@ -15,6 +15,7 @@ pub mod betting;
 pub mod chance;
 pub mod counts;
 pub mod estimate;
+mod forecast;
 pub mod likelihood;
 mod matrix;
 mod normal;
@@ -28,6 +29,7 @@ pub mod tuning;
 
 pub use counts::{Counts, Pentanomial, Score};
 pub use estimate::{Estimate, nelo};
+pub use forecast::Forecast;
 pub use likelihood::SprtModel;
 pub use sprt::{Bounds, Sprt, Status, Test};
 

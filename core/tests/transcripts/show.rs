@@ -80,6 +80,8 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         | Event::PairDiffers { .. }
         | Event::RatingsChanged { .. }
         | Event::RatingsFull { .. }
+        | Event::Note(_)
+        | Event::ReceiverFailed { .. }
         | Event::AccessChanged(_) => {
             return None;
         }

@@ -41,6 +41,29 @@ pub(super) fn positions(text: &str, plies: Option<usize>) -> Result<Vec<String>,
     Ok(positions)
 }
 
+/// Replays the first game of a PGN text, up to its first move that is not legal. Returns its moves, and the position before
+/// each of them and after the last.
+#[must_use]
+pub fn replay(text: &str) -> (Vec<String>, Vec<String>) {
+    let (mut game, mut positions) = (Game::default(), Vec::new());
+    for token in (Tokens { text, line: 1 }) {
+        match token.kind {
+            TokenKind::Tag { name: "FEN", value } if game.plies() == 0 => {
+                game = Game::from_position(value).unwrap_or_default()
+            }
+            TokenKind::Tag { .. } => {}
+            TokenKind::Word(word) => {
+                positions.resize(game.plies() + 1, game.position());
+                if play(&mut game, word).is_err() {
+                    break;
+                }
+            }
+        }
+    }
+    positions.resize(game.plies() + 1, game.position());
+    (game.played().iter().map(|it| it.san.clone()).collect(), positions)
+}
+
 fn last(game: &Game) -> Result<String, String> {
     match game.ending() {
         None => Ok(game.position()),

@@ -289,6 +289,7 @@ impl Model {
             | Command::CopyPair { .. }
             | Command::ChangeRatings { .. }
             | Command::SetHealth(_)
+            | Command::Notify(_)
             | Command::CancelTask { .. } => Answer::Refused("Invalid"),
             Command::DisownRun { run } => self.disown(run),
             Command::AdvanceRun { run, version, advance } => self.advance(run, *version, advance),

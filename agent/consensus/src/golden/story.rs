@@ -1,5 +1,6 @@
 //! A short life of a queue in which every command comes, and which leaves every kind of record behind.
 
+mod notify;
 mod optimization;
 mod reactions;
 mod training;
@@ -53,6 +54,7 @@ pub(super) fn tell() -> Story {
     story.training();
     story.optimization();
     story.reactions();
+    story.notifications();
     story.act(Command::ExpireNode { node: name("node-b") });
     story.act(Command::Tick);
     let work_id = story.add(NewItem { key: Some("named".to_owned()), ..item("named") });

@@ -41,7 +41,8 @@ fn each_kind_has_an_event_with_the_fields_of_the_table() {
                 Value::Bool(_) => "boolean",
                 Value::Number(_) => "integer",
                 Value::String(_) => "string",
-                Value::Array(_) | Value::Object(_) => "array",
+                Value::Array(_) => "array",
+                Value::Object(_) => "object",
             };
             assert!(
                 fields[name]["type"].as_array().unwrap().contains(&json!(found)),

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from .client import Client, JobOptions
     from .coroutines import AsyncClient, AsyncResults, AsyncRun, P2PClient
     from .functions import Calls, task
+    from .notify import send_webhook_notification
     from .problem import RingRiftError
     from .run import Outcome, Results, Run
     from .spec import engine
@@ -29,7 +30,7 @@ else:
     # Names are imported at their first use. Each runner imports this file, and needs neither TLS nor asyncio.
     def __getattr__(name):
         if name in __all__:
-            for part in ("problem", "spec", "run", "functions", "client", "coroutines", "training"):
+            for part in ("problem", "spec", "run", "functions", "client", "coroutines", "training", "notify"):
                 names = vars(importlib.import_module(f"{__name__}.{part}"))
                 if name in names:
                     return globals().setdefault(name, names[name])
@@ -53,6 +54,7 @@ __all__ = [
     "Run",
     "calculate_training_priority",
     "engine",
+    "send_webhook_notification",
     "should_trigger_training",
     "task",
 ]

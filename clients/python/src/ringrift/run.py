@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import html
 import importlib
 import itertools
 import time
@@ -184,6 +185,19 @@ class Run:
                 return ""
             raise
 
+    def report(self) -> str:
+        """The page of the run as HTML that needs no agent. `ringrift report` writes the same."""
+        return self._agents.get_text(f"{self._path}/report")
+
+    def plot(self, name: Optional[str] = None) -> str:
+        """A plot as SVG: `evidence` or `elo` of a match-up, or `strength` of a Training. Without a name, the first."""
+        return self._agents.get_text(f"{self._path}/plot" + (f"?plot={quote(name)}" if name else ""))
+
+    def _repr_html_(self) -> str:
+        """A notebook shows the report. The frame keeps its styles away from those of the notebook."""
+        title, page = html.escape(self.run_id), html.escape(self.report())
+        return f'<iframe sandbox title="{title}" srcdoc="{page}" width="100%" height="800" frameborder="0"></iframe>'
+
     def check(self, status: Union[RunStatus, Outcome]) -> None:
         """Raises an error unless all tasks ended well by this status. It names failed tasks and their errors."""
         run_id, phase = self.run_id, status["phase"]
@@ -218,6 +232,9 @@ class Outcome(RunStatusView):
     def pairs(self) -> Results:
         """The pairs of games, as `Run.pairs` describes them."""
         return self._run.pairs()
+
+    def _repr_html_(self) -> str:
+        return self._run._repr_html_()
 
 
 class Results:

@@ -27,6 +27,25 @@ class PriorityReply(TypedDict):
     priority: float
 
 
+class _ReceiverStatus(TypedDict):
+    is_quiet: bool
+    kind: str
+    name: str
+    severity: str
+    waiting: int
+
+
+class ReceiverStatus(_ReceiverStatus, total=False):
+    delivered_at: Optional[float]
+    error: Optional[str]
+    retry_seconds: Optional[float]
+
+
+class Receivers(TypedDict):
+    quiet_seconds: float
+    receivers: List[ReceiverStatus]
+
+
 class TaskResult(TypedDict):
     index: int
     result: Any

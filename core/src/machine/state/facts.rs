@@ -19,6 +19,7 @@ use crate::machine::callers::Authors;
 use crate::machine::events::Events;
 use crate::machine::places::members::Members;
 use crate::mode::ModeState;
+use crate::notify::Deliveries;
 use crate::optimization::Optimization;
 use crate::queue::drain::Drain;
 use crate::queue::item::{Item, NewItem};
@@ -115,6 +116,9 @@ pub(in crate::machine) struct Facts {
     /// The kept runs of which pairs were played twice.
     #[serde(skip)]
     pub(in crate::machine) copies: BTreeMap<RunId, PairCopies>,
+    /// The progress of notifications. Format 8 added it.
+    #[serde(skip)]
+    pub(in crate::machine) deliveries: Deliveries,
     /// Runs that are no longer kept, or that were disowned before they were submitted, in the order in
     /// which this happened.
     pub(in crate::machine) past_runs: CowMap<u64, RunId>,

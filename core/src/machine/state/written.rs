@@ -5,7 +5,7 @@
 //! the runs that were changed or wait for others. Format 3 adds the modes, the tokens with the identities, and the
 //! authors of events and runs. Format 4 adds the keys that sign the tokens of pods, and format 5 adds no part.
 //! Format 6 adds the catalog of blobs, the Trainings and the Optimizations. Format 7 adds the health, the ratings, and the
-//! pairs that were played twice.
+//! pairs that were played twice. Format 8 adds the progress of notifications.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -17,8 +17,8 @@ use serde::ser::SerializeTuple as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::command::{
-    FORMAT, FORMAT_WITH_MODES, FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS,
-    FORMAT_WITH_TRAINING,
+    FORMAT, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS, FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS,
+    FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING,
 };
 use crate::id::RunId;
 use crate::machine::state::facts::Facts;
@@ -27,8 +27,8 @@ use crate::run::tasks::Tasks;
 use crate::training::Training;
 
 /// Parts of a snapshot in each format, from format 1.
-const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, 10, PARTS_MAX];
-const PARTS_MAX: usize = 11;
+const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, 10, 11, PARTS_MAX];
+const PARTS_MAX: usize = 12;
 
 /// A record that is written by the names of its fields, so that it can get more.
 #[derive(Serialize, Deserialize)]
@@ -69,6 +69,9 @@ pub(in crate::machine) fn write<S: Serializer>(
     }
     if facts.format >= FORMAT_WITH_REACTIONS {
         parts.serialize_element(&(&facts.health, &facts.ratings, &facts.copies))?;
+    }
+    if facts.format >= FORMAT_WITH_NOTIFICATIONS {
+        parts.serialize_element(&facts.deliveries)?;
     }
     parts.end()
 }
@@ -124,6 +127,9 @@ impl<'de> Visitor<'de> for Parts {
         if facts.format >= FORMAT_WITH_REACTIONS {
             (facts.health, facts.ratings, facts.copies) =
                 parts.next_element()?.ok_or_else(|| missing(10))?;
+        }
+        if facts.format >= FORMAT_WITH_NOTIFICATIONS {
+            facts.deliveries = parts.next_element()?.ok_or_else(|| missing(11))?;
         }
         Ok(facts)
     }

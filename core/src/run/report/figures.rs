@@ -13,7 +13,7 @@ pub(super) fn matchups(run: &Run) -> Vec<MatchupReport> {
     (0..count).filter_map(|number| matchup(run, number)).collect()
 }
 
-fn matchup(run: &Run, number: u16) -> Option<MatchupReport> {
+pub(super) fn matchup(run: &Run, number: u16) -> Option<MatchupReport> {
     let contestants = run.spec.contestants(number)?.map(|contestant| contestant.name.clone());
     let slot = usize::from(number);
     let gauntlet = match &run.spec {

@@ -74,6 +74,8 @@ impl Told {
             | Event::PairDiffers { .. }
             | Event::RatingsChanged { .. }
             | Event::RatingsFull { .. }
+            | Event::Note(_)
+            | Event::ReceiverFailed { .. }
             | Event::OptimizationStarted { .. }
             | Event::OptimizationEnded { .. }
             | Event::NodeDrained { .. }

@@ -1,0 +1,100 @@
+"""The time and the size of large pages, and the cost of 200 open ones. `make bench-pages` runs this, and it writes a page."""
+
+from __future__ import annotations
+
+import http.client
+import os
+import statistics
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import List, Tuple
+
+import loops
+from nodes import NODES, SLOTS, Agents, wait_for
+
+PAIRS = 10_000
+TASKS = 1_000_000
+OPEN = 200
+# The pause of `web/assets/live.js`, and the rounds of one measurement.
+PAUSE_SECONDS = 2
+ROUNDS = 15
+PATHS = ["/dashboard", "/ui/runs", "/ui/runs/pairs", "/ui/runs/tasks", "/ui/nodes", "/work_queue", "/ui/events", "/ui/work/tasks/0"]
+
+
+class Reader:
+    """A browser with one connection."""
+
+    def __init__(self, agents: Agents, node: int, path: str) -> None:
+        self.connection, self.path = http.client.HTTPConnection(agents.addresses[node]), path
+        secret = (agents.folder / "0/ringrift/token").read_text().split()[0]
+        self.connection.request("POST", "/ui/login", f"secret={secret}", {"content-type": "application/x-www-form-urlencoded"})
+        reply = self.connection.getresponse()
+        reply.read()
+        self.cookie = reply.headers["set-cookie"].split(";")[0]
+
+    def load(self, **headers: str) -> Tuple[float, int]:
+        begin = time.perf_counter()
+        self.connection.request("GET", self.path, headers={"cookie": self.cookie, **headers})
+        reply = self.connection.getresponse()
+        size = len(reply.read())
+        assert reply.status == 200, (self.path, reply.status)
+        return time.perf_counter() - begin, size
+
+
+def processor_seconds(process: int) -> float:
+    fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def load_of_leader(agents: Agents, nodes: List[int]) -> float:
+    """In percent of a core, while pages are open at these nodes."""
+    readers = [Reader(agents, nodes[at // len(PATHS) % len(nodes)], PATHS[at % len(PATHS)]) for at in range(OPEN if nodes else 0)]
+    begin, before = time.monotonic(), processor_seconds(agents.running[0].pid)
+    for turn in range(ROUNDS * OPEN):
+        time.sleep(max(0.0, begin + turn * PAUSE_SECONDS / OPEN - time.monotonic()))
+        if readers:
+            readers[turn % OPEN].load(**{"hx-request": "true"})
+    assert agents.client.status()["leader_id"] == "n0"
+    return 100 * (processor_seconds(agents.running[0].pid) - before) / (time.monotonic() - begin)
+
+
+def main() -> None:
+    if len(sys.argv) != 2:
+        raise SystemExit("usage: pages.py PAGE")
+    rows = []
+    with tempfile.TemporaryDirectory(prefix="bench") as folder, Agents(Path(folder)) as agents:
+        loops.coin_gauntlet(agents, "pairs", 0, elo1_milli=1_000, pairs_max=5 * PAIRS)
+        agents.client._agents.post("/runs", {"run_id": "tasks", "spec": {"job": {"argv": ["true"], "completions": TASKS, "parallelism": 64}}})
+        for name, most in [("tasks", TASKS // 50), ("pairs", PAIRS)]:
+            wait_for(f"{name} has come far", 600, lambda: agents.client.run(name).status()["done"] >= most)
+            agents.client.run(name).update(suspended=True)
+        for name, title in [("pairs", "a gauntlet with {done:,} pairs"), ("tasks", "a Job of {total:,} tasks, {done:,} of them done")]:
+            reader = Reader(agents, 1, f"/ui/runs/{name}")
+            seconds, sizes = zip(*(reader.load() for _ in range(50)))
+            figure = f"median {1_000 * statistics.median(seconds):.1f} ms, at most {1_000 * max(seconds):.1f} ms; {max(sizes) / 1_000:.1f} KB"
+            rows.append((f"the page of {title.format(**agents.client.run(name).status())}", "< 100 ms; < 50 KB", figure))
+        idle = load_of_leader(agents, [])
+        rows.append(("the leader without open pages", "", f"{idle:.1f} % of a core"))
+        for where, goal, nodes in [("followers", 2, [1, 2]), ("the leader", 10, [0])]:
+            rows.append((f"{OPEN} pages open at {where}", f"< {goal} % more", f"{load_of_leader(agents, nodes) - idle:+.1f} %"))
+    table = "\n".join(f"| {' | '.join(row)} |" for row in rows)
+    print(table)
+    Path(sys.argv[1]).write_text(
+        f"""# The pages
+
+`make bench-pages` writes this page. Do not edit it.
+
+{NODES} agents on one machine with {SLOTS} processors, as the tests build them: less optimised than a release. Both runs are suspended \
+during the measurement. The open pages are {len(PATHS)} different ones, and each refreshes itself every {PAUSE_SECONDS} s.
+
+|  | goal | measured |
+|---|---|---|
+{table}
+"""
+    )
+
+
+if __name__ == "__main__":
+    main()

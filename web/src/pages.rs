@@ -1,0 +1,29 @@
+//! One module for each page.
+
+pub mod action;
+mod commands;
+pub mod events;
+mod games;
+pub mod gauntlet;
+pub mod item;
+pub mod job;
+pub mod login;
+pub mod needs;
+pub mod nodes;
+pub mod overview;
+pub mod pair;
+pub mod queues;
+pub mod ratings;
+mod results;
+mod run;
+pub mod runs;
+pub mod tournament;
+pub mod training;
+
+use crate::frame::Page;
+
+/// A page that says why there is no other. If it `is_live`, the wanted page takes its place as soon as there is one.
+#[must_use]
+pub fn refusal(answer: &str, reason: &str, is_live: bool) -> Page {
+    Page { answer: answer.to_owned(), lead: reason.to_owned(), is_live, ..Page::default() }
+}

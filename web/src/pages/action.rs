@@ -1,0 +1,149 @@
+//! The things that a person can do from a page. Each asks once, and names what it will hit.
+
+use ringrift_wire::run::{Phase, RunKind, RunStatus};
+
+use crate::figures::amount;
+use crate::frame::{Made, Page};
+use crate::parts::{Field, Form, Link, Part};
+
+/// Its page is `/ui/do/WORD/NAME`, with the name of a run or a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    /// Ends a run.
+    Cancel,
+    /// Runs the failed tasks of a Job again.
+    Retry,
+    /// Gives a run another priority.
+    Priority,
+    /// Begins no further tasks of a run.
+    Pause,
+    /// Ends that.
+    Resume,
+    /// Gives a node no new tasks.
+    Drain,
+    /// Ends that.
+    Undrain,
+}
+
+const WORDS: [(Action, &str, &str); 7] = [
+    (Action::Cancel, "cancel", "Cancel"),
+    (Action::Retry, "retry", "Run again"),
+    (Action::Priority, "priority", "Set the priority"),
+    (Action::Pause, "pause", "Pause"),
+    (Action::Resume, "resume", "Resume"),
+    (Action::Drain, "drain", "Drain"),
+    (Action::Undrain, "undrain", "Use again"),
+];
+
+impl Action {
+    /// The action with this word in its path.
+    #[must_use]
+    pub fn named(word: &str) -> Option<Self> {
+        WORDS.into_iter().find(|(_, own, _)| *own == word).map(|(action, _, _)| action)
+    }
+
+    /// Whether its subject is a node, and no run.
+    #[must_use]
+    pub const fn is_for_node(self) -> bool {
+        matches!(self, Self::Drain | Self::Undrain)
+    }
+
+    /// The page of its subject.
+    #[must_use]
+    pub fn back(self, name: &str) -> String {
+        if self.is_for_node() { "/ui/nodes".to_owned() } else { Link::run(name).to }
+    }
+
+    /// `None` if the reader may not do it, or no leader could.
+    pub(super) fn button(self, name: &str, made: Made) -> Option<Link> {
+        let ((_, word, text), may) = (
+            WORDS[self as usize],
+            if self.is_for_node() { made.may_drain } else { made.may_steer },
+        );
+        (may && made.age.is_none())
+            .then(|| Link::new(format!("{text}…"), format!("/ui/do/{word}/{name}")))
+    }
+
+    fn question(self, name: &str, answer: String, lead: String, field: Option<Field>) -> Page {
+        let (_, word, button) = WORDS[self as usize];
+        let form = Form {
+            method: "post",
+            to: format!("/ui/do/{word}/{name}"),
+            fields: field.into_iter().collect(),
+            button,
+        };
+        Page { answer, lead, ..Page::default() }
+            .with([Part::Form(form), Part::Buttons(vec![Link::new("Go back", self.back(name))])])
+    }
+
+    /// The page that asks before it is done to a run.
+    #[must_use]
+    pub fn ask_for_run(self, run: &RunStatus) -> Page {
+        let (id, noun) = (&run.run_id, if run.kind.has_games() { "pair" } else { "task" });
+        let running = amount(run.running, noun);
+        let (answer, lead) = match self {
+            Self::Cancel => (
+                format!("Cancel {id}?"),
+                format!("This stops {running} now, and no further one begins. Results are kept."),
+            ),
+            Self::Retry => (
+                format!("Run {} of {id} again?", amount(run.failed, "failed task")),
+                "Tasks that are done keep their results.".to_owned(),
+            ),
+            Self::Priority => (
+                format!("Give {id} another priority?"),
+                "It counts within its queue, for tasks that have not begun.".to_owned(),
+            ),
+            Self::Pause => (
+                format!("Pause {id}?"),
+                "Tasks that run go on, and no further one begins.".to_owned(),
+            ),
+            Self::Resume | Self::Drain | Self::Undrain => {
+                (format!("Resume {id}?"), "Its tasks begin again.".to_owned())
+            }
+        };
+        let field = Field {
+            label: "Priority, 0 to 100",
+            kind: "number",
+            name: "priority",
+            value: run.priority.to_string(),
+        };
+        self.question(id, answer, lead, (self == Self::Priority).then_some(field))
+    }
+
+    /// The page that asks before it is done to a node that holds so many tasks.
+    #[must_use]
+    pub fn ask_for_node(self, node: &str, held: u64) -> Page {
+        if self != Self::Drain {
+            return self.question(
+                node,
+                format!("Use {node} again?"),
+                "It gets tasks at once.".to_owned(),
+                None,
+            );
+        }
+        let lead = format!(
+            "It gets no new tasks. It holds {} now, which may go on.",
+            amount(held, "task")
+        );
+        let reason = Field { label: "Reason", kind: "text", name: "reason", value: String::new() };
+        self.question(node, format!("Drain {node}?"), lead, Some(reason))
+    }
+}
+
+/// The buttons that fit a run.
+pub(super) fn of_run(run: &RunStatus, made: Made) -> Vec<Link> {
+    let (is_active, is_job) = (run.phase == Phase::Active, run.kind == RunKind::Job);
+    let has_items = is_active && (is_job || run.kind.has_games());
+    let actions = [
+        (is_job && run.failed > 0, Action::Retry),
+        (has_items, Action::Priority),
+        (is_active, if run.suspended { Action::Resume } else { Action::Pause }),
+        (has_items, Action::Cancel),
+    ];
+    actions
+        .into_iter()
+        .filter(|(fits, _)| *fits)
+        .filter_map(|(_, action)| action.button(&run.run_id, made))
+        .collect()
+}

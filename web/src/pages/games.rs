@@ -1,0 +1,83 @@
+//! The parts that the pages of gauntlets and tournaments share.
+
+use ringrift_wire::run::{FailureStatus, LedgerPair, MatchupStatus, Phase, RunStatus};
+
+use super::{commands, run};
+use crate::figures::{amount, count};
+use crate::frame::Made;
+use crate::parts::table::{Cell, Table};
+use crate::parts::{Fact, Link, Part};
+
+/// Match-ups whose faults are named. A tournament may have two thousand.
+const FAULTS_MAX: usize = 20;
+
+/// When a run of games began and ended, and how many pairs it has played.
+pub(super) fn facts(run: &RunStatus, made: Made) -> Vec<Fact> {
+    let again = if run.failed > 0 {
+        format!("{} without a score played again", count(run.failed))
+    } else {
+        String::new()
+    };
+    let mut facts =
+        vec![run::time(run, made), Fact::new("Played", amount(run.done, "pair"), again)];
+    if run.phase == Phase::Active {
+        let reason = run.standstill().map(|reason| reason.message.as_str()).unwrap_or_default();
+        facts.push(Fact::new("Running", amount(run.running, "pair"), reason));
+    }
+    facts.extend(run.compared.map(|it| {
+        Fact::new("Played twice", amount((it.same + it.other).into(), "pair"), it.to_string())
+    }));
+    facts.extend(run.openings.map(|it| {
+        Fact::new("Openings", count(it.used.into()), format!("none twice; seed {}", it.seed))
+    }));
+    facts
+}
+
+pub(super) fn names(run: &RunStatus, matchup: u16) -> String {
+    run.matchups.get(usize::from(matchup)).map(|it| it.contestants.join(" v ")).unwrap_or_default()
+}
+
+/// The result of a pair for its first contestant.
+pub(super) fn result(pair: &LedgerPair) -> &'static str {
+    match pair.scores[0] + pair.scores[1] {
+        ..0.25 => "lost both",
+        ..0.75 => "lost one, drew one",
+        ..1.25 => "level",
+        ..1.75 => "won one, drew one",
+        _ => "won both",
+    }
+}
+
+/// The end of the page: the last pairs, everything that went wrong, and commands.
+pub(super) fn foot(run: &RunStatus, last: &[LedgerPair]) -> Vec<Part> {
+    let row = |pair: &LedgerPair| {
+        let link = Link::new(
+            count(pair.index.into()),
+            format!("/ui/runs/{}/pairs/{}/{}", run.run_id, pair.matchup, pair.index),
+        );
+        [
+            Cell::link(link),
+            Cell::of(names(run, pair.matchup)),
+            Cell::of(result(pair)),
+            Cell::of(&pair.node),
+        ]
+    };
+    let columns = [("Pair", "n"), ("Match-up", ""), ("Result for the first", ""), ("Node", "m")];
+    let mut parts = Table::new(columns, last.iter().map(row))
+        .slim()
+        .under("Last pairs", "each opens its two games");
+    let faults = run.matchups.iter().filter_map(MatchupStatus::faults_in_words).take(FAULTS_MAX);
+    parts.extend(
+        Table::new([("Fault", "")], faults.map(|it| [Cell::of(it)]))
+            .slim()
+            .under("Games lost by a fault", ""),
+    );
+    let failed = |FailureStatus { matchup, index, error }: &FailureStatus| {
+        [index.to_string(), names(run, *matchup), error.clone()].map(Cell::of)
+    };
+    let failures =
+        Table::new([("Pair", "n"), ("Match-up", ""), ("Why", "")], run.failures.iter().map(failed));
+    parts.extend(failures.under("Pairs without a score", "they were played again"));
+    parts.extend(commands::of_run(run));
+    parts
+}

@@ -1,0 +1,271 @@
+//! The page of a gauntlet: whether the candidate is better, how sure that is, and when we will know.
+
+use ringrift_wire::course::{MatchupPath, PathPoint, TestOutlook};
+use ringrift_wire::run::{Decision, LedgerPair, MatchupStatus, Phase, RunStatus, Verdict};
+
+use super::{games, run};
+use crate::figures::{amount, count, or_dash, percent, range, signed, span};
+use crate::frame::{Made, Page};
+use crate::parts::chart::{Chart, Pen};
+use crate::parts::table::{Cell, CellPlot, Table};
+use crate::parts::{Fact, Link, Part};
+
+/// From this chance on, an end is called probable.
+const PROBABLE: f64 = 0.8;
+/// The axis of the lead is at least so long on each side of the estimate, in Elo.
+const ELO_REACH_MIN: f64 = 20.0;
+
+/// The match-up that tells most: the one that rejected the candidate, else the weakest one.
+#[must_use]
+pub fn deciding(run: &RunStatus) -> u16 {
+    let weight = |it: &MatchupStatus| run::evidence(it).unwrap_or(0.5);
+    (0..)
+        .zip(&run.matchups)
+        .min_by(|one, other| weight(one.1).total_cmp(&weight(other.1)))
+        .map_or(0, |(at, _)| at)
+}
+
+/// The two hypotheses of a match-up.
+#[derive(Debug, Clone, Copy)]
+pub struct Question {
+    /// The lead that should be rejected, and the lead that should pass.
+    pub leads: [f64; 2],
+    /// Whether their unit is normalised Elo.
+    pub is_normalised: bool,
+}
+
+/// The page, with the `path` and the `question` of one match-up, and its `last` pairs.
+#[must_use]
+pub fn page(
+    run: &RunStatus,
+    path: &MatchupPath,
+    question: Option<Question>,
+    last: &[LedgerPair],
+    made: Made,
+) -> Page {
+    let shown = run.matchups.get(usize::from(path.matchup));
+    let lead = shown
+        .filter(|it| it.elo.is_some() && run.phase != Phase::Failed)
+        .map_or_else(|| format!("{}.", run.message), lead);
+    let mut facts = path.outlook.map(|it| outlook(run, it)).unwrap_or_default();
+    facts.extend(question.map(|Question { leads: [low, high], is_normalised }| {
+        let unit = if is_normalised {
+            "the two hypotheses, in normalised Elo"
+        } else {
+            "the two hypotheses, in Elo"
+        };
+        Fact::new("Test", format!("{low} against {high}"), unit)
+    }));
+    facts.extend(games::facts(run, made));
+    let columns = [
+        ("Opponent", ""),
+        ("State", "t"),
+        ("Pairs", "n m"),
+        ("Lead in Elo", "n"),
+        ("Evidence", "n w"),
+        ("Test", "plot m"),
+        ("Lost both", "n w"),
+        ("Lost one", "n w"),
+        ("Level", "n w"),
+        ("Won one", "n w"),
+        ("Won both", "n w"),
+    ];
+    let opponents =
+        Table::new(columns, run.matchups.iter().enumerate().map(|(at, it)| opponent(run, at, it)));
+    let note = "A pair is two games from one opening with sides swapped. The range of the lead holds with 95 % certainty. The test ends when its evidence reaches one of its two bounds.";
+    run::head(run, answer(run, path.outlook), lead, made)
+        .split(
+            charts(run, path).into_iter().map(Part::Chart).collect(),
+            vec![Part::heading("Outlook", ""), Part::Facts(facts)],
+        )
+        .with(opponents.under("Opponents", "the candidate must pass against each"))
+        .with([Part::Note(note.to_owned())])
+        .with(games::foot(run, last))
+}
+
+/// The time for so many pairs, at the pace of the last ones. `None` while no pair runs.
+fn time_for(pairs: u32, run: &RunStatus, pair_seconds: Option<f64>) -> Option<String> {
+    pair_seconds.filter(|_| run.running > 0).map(|each| span(each * f64::from(pairs)))
+}
+
+fn answer(run: &RunStatus, outlook: Option<TestOutlook>) -> String {
+    let candidate =
+        run.matchups.first().map_or("The candidate", |matchup| matchup.contestants[0].as_str());
+    let is_last =
+        run.matchups.iter().filter(|it| it.decision != Some(Decision::AcceptH1)).count() == 1;
+    match (&run.phase, &run.verdict, outlook.filter(|_| is_last)) {
+        (Phase::Failed, _, _) => "The gauntlet failed".to_owned(),
+        (Phase::Cancelled, _, _) => format!("Cancelled after {}", amount(run.done, "pair")),
+        (_, Some(Verdict::Promote), _) => format!("{candidate} passed: promote it"),
+        (_, Some(Verdict::Reject), _) => format!("{candidate} did not pass: reject it"),
+        (_, Some(Verdict::Inconclusive), _) => "Not decided: the pairs ran out".to_owned(),
+        _ if run.suspended => "Not decided yet, and suspended".to_owned(),
+        (_, _, Some(TestOutlook { pass, pairs: [_, half, _], pair_seconds })) => {
+            let end = match pass {
+                PROBABLE.. => "probably promoted",
+                _ if pass <= 1.0 - PROBABLE => "probably not promoted",
+                _ => "it may end",
+            };
+            format!(
+                "Not decided yet; {end} in about {}",
+                time_for(half, run, pair_seconds).unwrap_or_else(|| amount(half.into(), "pair"))
+            )
+        }
+        (_, _, None) => "Not decided yet".to_owned(),
+    }
+}
+
+fn outlook(run: &RunStatus, TestOutlook { pass, pairs, pair_seconds }: TestOutlook) -> Vec<Fact> {
+    let [early, half, late] = pairs.map(|it| count(it.into()));
+    let times = time_for(pairs[0], run, pair_seconds).zip(time_for(pairs[2], run, pair_seconds));
+    let times =
+        times.map(|(early, late)| format!(", that is {early} to {late}")).unwrap_or_default();
+    let chance = match pass {
+        0.975.. => "> 95 %".to_owned(),
+        ..0.025 => "< 5 %".to_owned(),
+        _ => format!("~{:.0} %", (pass * 20.0).round() * 5.0),
+    };
+    vec![
+        Fact::new("Chance to pass this test", chance, "a forecast, from a thousand simulated ends"),
+        Fact::new(
+            "Still to play",
+            format!("~{half} pairs"),
+            format!("{early} to {late} in half of all cases{times}"),
+        ),
+    ]
+}
+
+/// The figures of a match-up in words.
+fn lead(matchup: &MatchupStatus) -> String {
+    let [candidate, baseline] = &matchup.contestants;
+    let pairs = amount(matchup.pairs_used.into(), "pair");
+    let elo = matchup.elo.unwrap_or_default().round();
+    let stand = if elo == 0.0 {
+        format!("{candidate} and {baseline} are level after {pairs}.")
+    } else if elo > 0.0 {
+        format!("{candidate} leads {baseline} by {elo:.0} Elo after {pairs}.")
+    } else {
+        format!("{candidate} is {:.0} Elo behind {baseline} after {pairs}.", -elo)
+    };
+    match (matchup.elo_lower, matchup.elo_upper) {
+        (Some(lower), Some(upper)) => format!(
+            "{stand} With 95 % certainty the true lead lies between {} and {}.",
+            signed(lower, 0),
+            signed(upper, 0)
+        ),
+        (_, _) => stand,
+    }
+}
+
+fn opponent(run: &RunStatus, at: usize, matchup: &MatchupStatus) -> [Cell; 11] {
+    let state = match matchup.decision {
+        Some(Decision::AcceptH1) => "✓ passed",
+        Some(Decision::AcceptH0) => "not passed",
+        None if run.phase == Phase::Active && !run.suspended => "● plays",
+        Some(Decision::Inconclusive | Decision::Unknown(_)) | None => "not decided",
+    };
+    let [lost_both, lost, level, won, won_both] =
+        matchup.pentanomial.map(|it| Cell::of(count(it.into())));
+    [
+        Cell::link(Link::new(
+            &matchup.contestants[1],
+            format!("/ui/runs/{}?matchup={at}", run.run_id),
+        )),
+        Cell::of(state),
+        Cell::of(count(matchup.pairs_used.into())),
+        Cell::of(or_dash(matchup.elo.map(|elo| signed(elo, 0))))
+            .more(range(matchup.elo_lower, matchup.elo_upper)),
+        Cell::of(or_dash(matchup.llr.map(|llr| signed(llr, 2)))),
+        Cell::plot(run::evidence(matchup).map(percent).map(CellPlot::Gauge)),
+        lost_both,
+        lost,
+        level,
+        won,
+        won_both,
+    ]
+}
+
+/// The charts of one match-up of a gauntlet or a tournament. They share their axis of pairs.
+#[must_use]
+pub fn charts(run: &RunStatus, path: &MatchupPath) -> Vec<Chart> {
+    let Some((matchup, last)) = run.matchups.get(usize::from(path.matchup)).zip(path.points.last())
+    else {
+        return Vec::new();
+    };
+    let pairs = f64::from(last.pairs) + path.outlook.map_or(0.0, |it| f64::from(it.pairs[2]));
+    let across = [0.0, 1.05 * pairs];
+    [evidence_chart(matchup, path, across), elo_chart(matchup, &path.points, across)]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+fn evidence_chart(matchup: &MatchupStatus, path: &MatchupPath, across: [f64; 2]) -> Option<Chart> {
+    let [lower, upper] = matchup.llr_bounds?;
+    let points = path.points.iter().filter_map(|it| Some([f64::from(it.pairs), it.llr?]));
+    let now = points.clone().next_back()?;
+    let [low, high] =
+        points.clone().fold([lower, upper], |[low, high], [_, llr]| [low.min(llr), high.max(llr)]);
+    let (remark, room) =
+        (format!("log-likelihood ratio against {}", matchup.contestants[1]), 0.12 * (high - low));
+    let [llr, passes, fails] = [now[1], upper, lower].map(|it| signed(it, 2));
+    let finding = format!(
+        "It stands at {llr} after {} pairs. The candidate passes at {passes}, and is rejected at {fails}.",
+        now[0]
+    );
+    let words = ["evidence", "Evidence after each pair", "pairs of games"];
+    let mut chart = Chart::new(words, remark, finding, [across, [low - room, high + room]]);
+    for (bound, shift, text) in
+        [(upper, -6, format!("pass at {passes}")), (lower, 16, format!("reject at {fails}"))]
+    {
+        chart.draw(Pen::Bound, across.map(|pairs| [pairs, bound]));
+        chart.write([0.0, bound], [4, shift], "say", text);
+    }
+    if let Some(TestOutlook { pass, pairs, pair_seconds: _ }) =
+        path.outlook.filter(|it| (it.pass - 0.5).abs() >= PROBABLE - 0.5)
+    {
+        let (bound, shift) = if pass > 0.5 { (upper, -8) } else { (lower, 16) };
+        let [early, half, late] = pairs.map(|more| [now[0] + f64::from(more), bound]);
+        // A test whose pairs run out ends at neither bound.
+        if late[0] < f64::from(matchup.pairs_max) {
+            chart.draw(Pen::Area, [now, early, late]);
+            chart.write(half, [0, shift], "mid", "likely end".to_owned());
+        }
+    }
+    chart.draw(Pen::Data, [[0.0; 2]].into_iter().chain(points));
+    chart.point_out(now, llr);
+    Some(chart)
+}
+
+fn elo_chart(matchup: &MatchupStatus, points: &[PathPoint], across: [f64; 2]) -> Option<Chart> {
+    let known = points.iter().filter_map(|it| Some((f64::from(it.pairs), it.elo?, it)));
+    let (pairs, elo, last) = known.clone().next_back()?;
+    let distances =
+        [last.elo_lower, last.elo_upper].into_iter().flatten().map(|end| (end - elo).abs());
+    let reach = 2.5 * distances.fold(ELO_REACH_MIN, f64::max);
+    let ends = [(elo - reach).min(-reach / 4.0), (elo + reach).max(reach / 4.0)];
+    let remark = format!(
+        "{}, with the 95 % range that holds at every moment",
+        matchup.contestants.join(" over ")
+    );
+    // A test stops when its candidate has been lucky or unlucky, so the figures of its end are corrected for that.
+    let (lead, is_stopped) = (signed(matchup.elo.unwrap_or(elo), 0), matchup.decision.is_some());
+    let words = if is_stopped {
+        format!("{lead} Elo, corrected for the stop")
+    } else {
+        format!("{lead} Elo")
+    };
+    let finding = format!(
+        "The lead is {words}, and its range {}.",
+        range(matchup.elo_lower, matchup.elo_upper)
+    );
+    let mut chart =
+        Chart::new(["elo", "Lead in Elo", "pairs of games"], remark, finding, [across, ends]);
+    let upper = known.clone().map(|(pairs, _, it)| [pairs, it.elo_upper.unwrap_or(f64::INFINITY)]);
+    let lower =
+        known.clone().map(|(pairs, _, it)| [pairs, it.elo_lower.unwrap_or(f64::NEG_INFINITY)]);
+    chart.draw(Pen::Area, upper.chain(lower.rev()));
+    chart.draw(Pen::Data, known.map(|(pairs, elo, _)| [pairs, elo]));
+    chart.point_out([pairs, matchup.elo.unwrap_or(elo)], words);
+    Some(chart)
+}

@@ -1,0 +1,244 @@
+//! The pages of Trainings: whether the model gets stronger, and what the loop does now.
+
+use ringrift_wire::run::RunStatus;
+use ringrift_wire::training::{
+    GenerationState, GenerationStatus, ReignStatus, TrainingStatus, TrainingSummary,
+};
+
+use super::run;
+use crate::figures::{amount, count, moment, or_dash, range, signed};
+use crate::frame::{Made, Page, Section};
+use crate::parts::chart::{Chart, Pen};
+use crate::parts::table::{Cell, Table};
+use crate::parts::{Link, Part, Step};
+
+/// Generations in the chart.
+pub const GENERATIONS_DRAWN: usize = 200;
+/// Generations in the table, and champions in the history.
+const ROWS_MAX: usize = 10;
+
+/// The list of all Trainings.
+#[must_use]
+pub fn list(trainings: &[TrainingSummary], made: Made) -> Page {
+    let row = |it: &TrainingSummary| {
+        [
+            Cell::link(Link::run(&it.training_id)),
+            Cell::of(it.phase.to_string()),
+            Cell::of(or_dash(it.champion.map(|model| format!("g{model}")))),
+            Cell::of(format!(
+                "{} of {}",
+                count(it.settled.into()),
+                count(it.generations_max.into())
+            )),
+            Cell::of(count(it.games)),
+            Cell::of(moment(it.started_at, made.at)),
+        ]
+    };
+    if trainings.is_empty() {
+        let command = Part::command(
+            "This starts one from a file:",
+            "ringrift training start -f hexzero/training.yaml",
+        );
+        return Page::new(
+            Section::Training,
+            "No model is trained yet",
+            "A Training plays, trains and judges in a loop.",
+        )
+        .with(command);
+    }
+    let columns = [
+        ("Training", ""),
+        ("State", ""),
+        ("Champion", "n"),
+        ("Generations", "n m"),
+        ("Games", "n m"),
+        ("Since", "n m"),
+    ];
+    Page::new(Section::Training, amount(trainings.len() as u64, "Training"), "")
+        .with(Table::new(columns, trainings.iter().map(row)).slim().under("Trainings", ""))
+}
+
+/// The page of one Training. `run` is the same Training as a run.
+#[must_use]
+pub fn page(status: &TrainingStatus, run: &RunStatus, made: Made) -> Page {
+    let TrainingSummary { phase, settled, generations_max, games, champion, .. } = &status.summary;
+    let rating = status
+        .generations
+        .iter()
+        .find(|it| Some(it.generation) == *champion)
+        .and_then(|it| it.rating);
+    let answer = match (champion, rating) {
+        (None, _) => "There is no model yet".to_owned(),
+        (Some(0), _) => "The first model is still the champion".to_owned(),
+        (Some(model), Some([elo, error])) => format!(
+            "g{model} is champion, {}\u{a0}±\u{a0}{error:.0} Elo over the first model",
+            signed(elo, 0)
+        ),
+        (Some(model), None) => format!("g{model} is champion, and not rated yet"),
+    };
+    let lead = format!(
+        "The Training is {phase}: {} of {} generations, {}.",
+        count((*settled).into()),
+        count((*generations_max).into()),
+        amount(*games, "game")
+    );
+    let doubts = [
+        (
+            status.has_sweep,
+            "Some champions won all their games against older ones, so the true gain may be far larger.",
+        ),
+        (
+            status.has_cycle,
+            "The games contradict one rating for each model, so take the ratings as rough.",
+        ),
+    ];
+    let judged = status.generations.iter().rev().filter(|it| it.gate.is_some()).take(ROWS_MAX);
+    let columns = [
+        ("Model", "t"),
+        ("Verdict", ""),
+        ("Elo against the champion", "n"),
+        ("Pairs", "n m"),
+        ("Strength, Elo", "n m"),
+        ("Positions", "n w"),
+        ("Loss", "n m"),
+        ("Loss on unseen", "n w"),
+    ];
+    let reign = |ReignStatus { model, since, cause, reason, by, after: _ }: &ReignStatus| {
+        let [by, reason] = [by, reason].map(|text| or_dash(text.clone()));
+        [format!("g{model}"), moment(*since, made.at), cause.to_string(), by, reason].map(Cell::of)
+    };
+    let history = Table::new(
+        [("Model", "t"), ("Since", "t"), ("Cause", ""), ("By", "m"), ("Reason", "m")],
+        status.history.iter().rev().take(ROWS_MAX).map(reign),
+    );
+    Page {
+        section: Some(Section::Training),
+        path: vec![Link::new("Training", "/ui/trainings")],
+        ..run::head(run, answer, lead, made)
+    }
+    .with([Part::Steps(steps(status))])
+    .with(status.why.iter().cloned().map(Part::Note))
+    .with(chart(status).map(Part::Chart))
+    .with(
+        doubts.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| Part::Note(text.to_owned())),
+    )
+    .with(
+        Table::new(columns, judged.map(generation))
+            .under("Last generations", "all ranges hold with 95 % certainty"),
+    )
+    .with(history.slim().under("Last champions", ""))
+}
+
+fn was_promoted(generation: &GenerationStatus) -> bool {
+    matches!(
+        generation.state,
+        GenerationState::Champion | GenerationState::Retired | GenerationState::RolledBack
+    )
+}
+
+fn steps(status: &TrainingStatus) -> Vec<Step> {
+    let step = |(name, stage): (&'static str, &str)| {
+        let own = |run: &&RunStatus| {
+            run.run_id
+                .strip_prefix(&status.summary.training_id)
+                .is_some_and(|rest| rest.contains(stage))
+        };
+        let run = status.runs.iter().find(own);
+        let cell = run.map(|run| {
+            Cell::link(Link::run(&run.run_id))
+                .more(run.standstill().map_or(&run.message, |it| &it.message))
+        });
+        Step { name, is_now: run.is_some(), cell: cell.unwrap_or_default() }
+    };
+    let judged: Vec<_> =
+        status.generations.iter().rev().filter(|it| it.gate.is_some()).take(ROWS_MAX).collect();
+    let promoted = format!(
+        "{} of the last {} were",
+        judged.iter().filter(|it| was_promoted(it)).count(),
+        judged.len()
+    );
+    let last = Step {
+        name: "Promote",
+        is_now: false,
+        cell: Cell::default().more(if judged.is_empty() { "" } else { &promoted }),
+    };
+    [("Play", ".play"), ("Train", ".train"), ("Test", ".gate")]
+        .map(step)
+        .into_iter()
+        .chain([last])
+        .collect()
+}
+
+fn generation(it: &GenerationStatus) -> [Cell; 8] {
+    let verdict = match it.state {
+        GenerationState::Champion | GenerationState::Retired => "✓ promoted".to_owned(),
+        _ => it.state.to_string().replace('_', " "),
+    };
+    let [elo, lower, upper] = it
+        .gate
+        .as_ref()
+        .map_or([None; 3], |it| [it.elo, it.elo_lower, it.elo_upper].map(|elo| elo.map(f64::from)));
+    let loss = |loss: Option<f64>| Cell::of(or_dash(loss.map(|loss| format!("{loss:.3}"))));
+    [
+        Cell::of(format!("g{}", it.generation)),
+        Cell::of(verdict).more(it.findings.join("; ")),
+        Cell::of(or_dash(elo.map(|elo| signed(elo, 0)))).more(range(lower, upper)),
+        Cell::of(or_dash(it.gate.as_ref().map(|gate| count(gate.pairs.into())))),
+        Cell::of(or_dash(it.rating.map(|[elo, error]| format!("{} ± {error:.0}", signed(elo, 0))))),
+        Cell::of(or_dash(it.window.map(count))),
+        loss(it.loss),
+        loss(it.holdout_loss),
+    ]
+}
+
+/// The strength of the champions by generation; `None` before the first rating.
+#[must_use]
+pub fn chart(status: &TrainingStatus) -> Option<Chart> {
+    let rating = |model: u32| status.generations.iter().find(|it| it.generation == model)?.rating;
+    let champions = || {
+        status
+            .generations
+            .iter()
+            .filter(|it| was_promoted(it))
+            .filter_map(|it| Some((it, it.rating?)))
+    };
+    let reigned = || champions().filter(|(it, _)| it.state != GenerationState::RolledBack);
+    let (newest, [elo, error]) = reigned().next_back().filter(|_| champions().count() > 1)?;
+    // A model that was not promoted has met only the champion of its time.
+    let other = |it: &GenerationStatus| {
+        let gate = it.gate.as_ref().filter(|_| !was_promoted(it))?;
+        Some([f64::from(it.generation), rating(gate.against)?[0] + f64::from(gate.elo?)])
+    };
+    let others = || status.generations.iter().filter_map(other);
+    let values = champions()
+        .flat_map(|(_, [elo, error])| [elo - error, elo + error])
+        .chain(others().map(|[_, elo]| elo));
+    let [low, high] = values.fold([elo; 2], |[low, high], value| [low.min(value), high.max(value)]);
+    let (first, at) =
+        (f64::from(status.generations.first()?.generation), f64::from(newest.generation));
+    let (last, room) = (f64::from(status.summary.settled).max(at), 0.1 * (high - low).max(10.0));
+    let words = format!("g{}, {} ± {error:.0}", newest.generation, signed(elo, 0));
+    let remark =
+        "Elo over the first model, with 95 % range; small dots were not promoted".to_owned();
+    let ends = [[first, last + 0.03 * (last - first).max(1.0)], [low - room, high + room]];
+    let mut chart = Chart::new(
+        ["strength", "Strength", "generation"],
+        remark,
+        format!("The last rated champion is {words} Elo."),
+        ends,
+    );
+    for (it, [elo, error]) in champions() {
+        let at = f64::from(it.generation);
+        chart.draw(Pen::Whisker, [[at, elo - error], [at, elo + error]]);
+        chart.draw(Pen::Dots, [[at, elo]]);
+    }
+    let mut line: Vec<[f64; 2]> = Vec::new();
+    for (it, [elo, _]) in reigned() {
+        line.extend(line.last().map(|before| [f64::from(it.generation), before[1]]));
+        line.push([f64::from(it.generation), elo]);
+    }
+    chart.draw(Pen::Data, line);
+    others().for_each(|dot| chart.draw(Pen::SmallDots, [dot]));
+    chart.point_out([at, elo], words);
+    Some(chart)
+}

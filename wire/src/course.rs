@@ -1,0 +1,87 @@
+//! The figures of a match-up after each of its pairs.
+
+use ringrift_core::run::report::course::{Course, CoursePoint, Forecast};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// Query of `GET /runs/{run_id}/path`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct PathQuery {
+    /// The match-up, from 0. If absent, the one that decides the gauntlet.
+    #[serde(default)]
+    pub matchup: Option<u16>,
+}
+
+/// Query of `GET /runs/{run_id}/plot`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct PlotQuery {
+    /// `evidence` or `elo`; the first one that the run has if absent.
+    #[serde(default)]
+    pub plot: Option<String>,
+    /// `svg` or `png`; `svg` if absent.
+    #[serde(default)]
+    pub format: Option<String>,
+    /// The match-up, from 0. If absent, the one that decides the gauntlet.
+    #[serde(default)]
+    pub matchup: Option<u16>,
+}
+
+/// The way of a match-up so far, and its probable end.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct MatchupPath {
+    /// The match-up.
+    pub matchup: u16,
+    /// At most 200, evenly spaced. The last one has all pairs that count.
+    pub points: Vec<PathPoint>,
+    /// Absent unless a test in normalised Elo still runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outlook: Option<TestOutlook>,
+}
+
+/// A match-up after some pairs.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct PathPoint {
+    /// Their number.
+    pub pairs: u32,
+    /// The log-likelihood ratio; null without a test.
+    pub llr: Option<f64>,
+    /// The lead of the first contestant; null while one has all points.
+    pub elo: Option<f64>,
+    /// The lower end of the 95 % range that holds at every moment; null while there is none.
+    pub elo_lower: Option<f64>,
+    /// Its upper end.
+    pub elo_upper: Option<f64>,
+}
+
+/// The probable end of a test.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct TestOutlook {
+    /// The chance that the candidate passes it.
+    pub pass: f64,
+    /// The further pairs after which a quarter, half and three quarters of such tests have ended.
+    #[schema(value_type = Vec<u32>)]
+    pub pairs: [u32; 3],
+    /// The time between two of its last pairs; null before the second one.
+    pub pair_seconds: Option<f64>,
+}
+
+impl MatchupPath {
+    /// The course of this match-up.
+    #[must_use]
+    pub fn new(matchup: u16, Course { points, forecast, pair_seconds }: Course) -> Self {
+        let point = |CoursePoint { pairs, llr, elo: [elo, elo_lower, elo_upper] }| PathPoint {
+            pairs,
+            llr,
+            elo,
+            elo_lower,
+            elo_upper,
+        };
+        let outlook =
+            forecast.map(|Forecast { pass, pairs }| TestOutlook { pass, pairs, pair_seconds });
+        Self { matchup, points: points.into_iter().map(point).collect(), outlook }
+    }
+}
