@@ -237,7 +237,7 @@ pub struct NotifyArgs {
     #[arg(long, env = "RINGRIFT_RECEIVERS_FILE", value_name = "PATH")]
     pub receivers_file: Option<PathBuf>,
 
-    /// The address at which people open the pages, such as https://ringrift.example.com. Messages then link to them
+    /// The address at which people open the pages, such as `https://ringrift.example.com`. Messages then link to them
     #[arg(long, env = "RINGRIFT_PAGES_URL", value_name = "URL")]
     pub pages_url: Option<String>,
 }

@@ -1,7 +1,7 @@
 //! The pages that agents show to browsers: HTML and SVG, made from the types of the wire.
 //!
 //! These are pure functions. The time and the age of the data are arguments, and each page says them. A page is its answer
-//! and a list of [`parts`], and one template writes them all. Pages have no inline style or script and nothing from other
+//! and a list of parts, and one template writes them all. Pages have no inline style or script and nothing from other
 //! sites, so a browser can be told to refuse all of these.
 //!
 //! All names and errors come from strangers. The templates escape every value that they print.

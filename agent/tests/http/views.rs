@@ -117,6 +117,8 @@ async fn every_documented_path_answers_and_every_wrong_one_says_so() {
     assert!(document["components"]["schemas"]["Problem"].is_object());
     for (path, methods) in paths {
         let path = path.replace("{work_id}", "w1").replace(['{', '}'], "");
+        // A stream lasts five minutes, unless its route refuses the query.
+        let path = path.replace("/events/stream", "/events/stream?kinds=none");
         for method in methods.as_object().unwrap().keys() {
             let method: Method = method.to_ascii_uppercase().parse().unwrap();
             let reply = agent.call(method.clone(), &path, Some(&json!({}))).await;
