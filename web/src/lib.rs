@@ -12,7 +12,6 @@ pub mod pages;
 mod parts;
 mod picture;
 
-pub use askama::Error as PageError;
 pub use frame::{Made, Page};
 pub use parts::chart::Chart;
 

@@ -58,6 +58,11 @@ impl Link {
         Self::new(id, format!("/ui/runs/{id}"))
     }
 
+    /// To a task such as `sweep1/13`, or a work item such as `w42`.
+    pub(crate) fn work(name: &str) -> Self {
+        Self::new(name, format!("/ui/work/{name}"))
+    }
+
     pub(crate) fn current_if(self, is_current: bool) -> Self {
         Self { is_current, ..self }
     }

@@ -111,7 +111,7 @@ pub(super) async fn status(
             training,
         ))
     })??;
-    // The fit of a thousand champions takes half a second.
+    // The fit of a thousand champions takes a second.
     let status =
         aside(move || TrainingStatus { why, runs, ..convert::training::status(&training, last) });
     status.await.map_err(|error| Failure::internal(error.to_string()))

@@ -87,7 +87,7 @@ pub fn subject(event: &Event) -> Option<String> {
         .into_iter()
         .find_map(field)
         .map(|id| Link::run(id).to);
-    let item = field("task").or(field("work_id")).map(|name| format!("/ui/work/{name}"));
+    let item = field("task").or(field("work_id")).map(|name| Link::work(name).to);
     run.or(item).or(field("node_id").map(|_| "/ui/nodes".to_owned()))
 }
 

@@ -101,8 +101,7 @@ fn cells(task: &Task) -> [Cell; 4] {
     let parameters: Vec<String> =
         task.parameters.iter().map(|(name, value)| format!("{name}={value}")).collect();
     [
-        Cell::link(Link::new(&task.task, format!("/ui/work/{}", task.task)))
-            .more(shortened(&parameters.join(" "), TEXT_CHARS_MAX)),
+        Cell::link(Link::work(&task.task)).more(shortened(&parameters.join(" "), TEXT_CHARS_MAX)),
         Cell::of(or_dash(task.node_id.clone())),
         Cell::of(task.attempts.to_string()),
         Cell::of(or_dash(task.seconds.map(took))),

@@ -42,8 +42,7 @@ pub fn page(status: &Status, nodes: &Nodes, held: &BTreeMap<String, u64>, made: 
         [(name, _)] => format!("{name} needs you"),
         many => format!("{} need you", amount(many.len() as u64, "node")),
     };
-    let devices: u64 = nodes.nodes.iter().map(|it| u64::from(it.capacity.gpu_devices)).sum();
-    let reserved = thousandths(nodes.nodes.iter().map(|it| it.reserved_gpu_milli).sum());
+    let (reserved, devices) = reserved_gpus(&nodes.nodes);
     let gpus = if devices > 0 {
         format!("{reserved} of {} are reserved.", amount(devices, "GPU"))
     } else {
@@ -67,6 +66,12 @@ pub fn page(status: &Status, nodes: &Nodes, held: &BTreeMap<String, u64>, made: 
     ];
     Page::new(Section::Nodes, answer, lead)
         .with(Table::new(columns, rows.into_iter().take(SHOWN_MAX)).under("Nodes", remark))
+}
+
+/// The reserved GPUs as text, such as `2.5`, and the number of all GPUs.
+pub(super) fn reserved_gpus(nodes: &[NodeCapacity]) -> (String, u64) {
+    let devices = nodes.iter().map(|it| u64::from(it.capacity.gpu_devices)).sum();
+    (thousandths(nodes.iter().map(|it| it.reserved_gpu_milli).sum()), devices)
 }
 
 fn row(

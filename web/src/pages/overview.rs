@@ -5,8 +5,9 @@ use ringrift_wire::run::{Phase, RunStatus};
 use ringrift_wire::status::{Status, WorkStats};
 use ringrift_wire::tenancy::NodeCapacity;
 
+use super::nodes::reserved_gpus;
 use super::{events, login, needs, run, runs};
-use crate::figures::{amount, count, thousandths};
+use crate::figures::{amount, count};
 use crate::frame::{Made, Page, Section};
 use crate::parts::{Fact, Link, Part};
 
@@ -110,14 +111,9 @@ fn facts(overview: &Overview<'_>) -> Vec<Fact> {
         facts.push(Fact::new("Waiting", amount(work.pending, "task"), ""));
     }
     if let Insight::Open { nodes, .. } = insight {
-        let devices: u64 = nodes.iter().map(|node| u64::from(node.capacity.gpu_devices)).sum();
-        let reserved: u64 = nodes.iter().map(|node| node.reserved_gpu_milli).sum();
+        let (reserved, devices) = reserved_gpus(nodes);
         if devices > 0 {
-            facts.push(Fact::new(
-                "GPUs",
-                format!("{} of {devices} reserved", thousandths(reserved)),
-                "",
-            ));
+            facts.push(Fact::new("GPUs", format!("{reserved} of {devices} reserved"), ""));
         }
     }
     facts

@@ -44,8 +44,8 @@ pub fn page(queues: &[Queue], work: &QueueStatus, made: Made) -> Page {
         ]
     };
     let item = |it: &WorkItem, text: Option<String>| {
-        let name = Cell::link(Link::new(&it.work_id, format!("/ui/work/{}", it.work_id)))
-            .more(it.run_id.as_ref().unwrap_or(&it.work_type));
+        let name =
+            Cell::link(Link::work(&it.work_id)).more(it.run_id.as_ref().unwrap_or(&it.work_type));
         [
             name,
             Cell::of(or_dash(text)),

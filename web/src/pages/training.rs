@@ -92,7 +92,8 @@ pub fn page(status: &TrainingStatus, run: &RunStatus, made: Made) -> Page {
             "The games contradict one rating for each model, so take the ratings as rough.",
         ),
     ];
-    let judged = status.generations.iter().rev().filter(|it| it.gate.is_some()).take(ROWS_MAX);
+    let judged: Vec<_> =
+        status.generations.iter().rev().filter(|it| it.gate.is_some()).take(ROWS_MAX).collect();
     let columns = [
         ("Model", "t"),
         ("Verdict", ""),
@@ -116,14 +117,14 @@ pub fn page(status: &TrainingStatus, run: &RunStatus, made: Made) -> Page {
         path: vec![Link::new("Training", "/ui/trainings")],
         ..run::head(run, answer, lead, made)
     }
-    .with([Part::Steps(steps(status))])
+    .with([Part::Steps(steps(status, &judged))])
     .with(status.why.iter().cloned().map(Part::Note))
     .with(chart(status).map(Part::Chart))
     .with(
         doubts.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| Part::Note(text.to_owned())),
     )
     .with(
-        Table::new(columns, judged.map(generation))
+        Table::new(columns, judged.into_iter().map(generation))
             .under("Last generations", "all ranges hold with 95 % certainty"),
     )
     .with(history.slim().under("Last champions", ""))
@@ -136,7 +137,7 @@ fn was_promoted(generation: &GenerationStatus) -> bool {
     )
 }
 
-fn steps(status: &TrainingStatus) -> Vec<Step> {
+fn steps(status: &TrainingStatus, judged: &[&GenerationStatus]) -> Vec<Step> {
     let step = |(name, stage): (&'static str, &str)| {
         let own = |run: &&RunStatus| {
             run.run_id
@@ -150,8 +151,6 @@ fn steps(status: &TrainingStatus) -> Vec<Step> {
         });
         Step { name, is_now: run.is_some(), cell: cell.unwrap_or_default() }
     };
-    let judged: Vec<_> =
-        status.generations.iter().rev().filter(|it| it.gate.is_some()).take(ROWS_MAX).collect();
     let promoted = format!(
         "{} of the last {} were",
         judged.iter().filter(|it| was_promoted(it)).count(),
