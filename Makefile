@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo demo-gauntlet test verify fix e2e e2e-long e2e-platform e2e-training static chaos bench bench-queue bench-tasks bench-games bench-training bench-pages browser test-wheel soak kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
+.PHONY: demo demo-gauntlet test verify fix e2e e2e-long e2e-platform e2e-training static chaos bench bench-queue bench-tasks bench-games bench-training bench-pages browser receivers test-wheel soak kills gossip systemd bench-docs wheel release empty-root site crds image tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -97,6 +97,10 @@ bench-pages: test-wheel ## the time and the size of large pages, and the cost of
 browser: test-wheel ## each page in Chromium, with axe-core; writes docs/pages/*.png, and all pictures into target/pictures
 	@tests/packages chromium-headless-shell fonts-dejavu-core
 	@tests/programs/run $(TARGET)/test-wheel browser.py $(RELEASE)/hexzero $(TARGET)/pictures docs/pages
+
+receivers: test-wheel ## notifications over TLS, their signatures, and the alarm of a cluster without a majority
+	@tests/packages openssl
+	@tests/programs/run $(TARGET)/test-wheel receivers.py
 
 test-wheel:
 	@tests/packages python3-venv

@@ -147,15 +147,10 @@ async fn new_champion(
     model: Option<u32>,
     reason: String,
 ) -> Result<NewChampion, Failure> {
-    let TrainingStatus { summary, history, .. } = status(client, id, 0).await?;
+    let status = status(client, id, 0).await?;
     let champion =
-        summary.champion.ok_or_else(|| Failure::failed(format!("{id} has no model yet")))?;
-    let mut earlier = Vec::new();
-    for reign in history {
-        earlier.retain(|model| *model < reign.model);
-        earlier.push(reign.model);
-    }
-    let model = model.or(earlier.into_iter().rev().nth(1));
+        status.summary.champion.ok_or_else(|| Failure::failed(format!("{id} has no model yet")))?;
+    let model = model.or_else(|| status.champion_before());
     let model =
         model.ok_or_else(|| Failure::failed(format!("{id} had no champion before g{champion}")))?;
     Ok(NewChampion { champion, model, reason })

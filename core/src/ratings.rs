@@ -10,7 +10,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-pub use ringrift_stats::rating::{Fit, PoolError, Rating, Transitivity};
+pub use ringrift_stats::rating::{Fit, Lead, PoolError, Rating, Transitivity};
 use ringrift_stats::rating::{LiveFit, Meeting, PLAYERS_MAX, Pool, Results};
 use serde::{Deserialize, Serialize};
 
@@ -254,6 +254,12 @@ impl PoolFit {
             self.groups.iter_mut().any(|group| group.add(meeting)).then_some(())?;
         }
         Some(Self { seen: (pool.made, pool.added), ..self })
+    }
+
+    /// The lead of one player over another; `None` unless they differ and games link them.
+    #[must_use]
+    pub fn lead(&self, players: [usize; 2]) -> Option<Lead> {
+        self.groups.iter().find_map(|group| group.lead(players))
     }
 
     /// One fit for each group of players that games link.

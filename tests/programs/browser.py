@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sys
 import tempfile
 from pathlib import Path
@@ -59,7 +60,7 @@ def fill(agents: Agents, hexzero: str) -> Dict[str, str]:
     run("hex-match").wait(timeout=WAIT_SECONDS)
     runs = {"gauntlet": "nightly-212", "tournament": "cup-7", "training": "hex", "job": "sweep", "pair": "cup-7/pairs/2/0", "stones": "hex-match/pairs/0/0"}
     pages = {name: f"/ui/{name}" for name in ("runs", "trainings", "ratings", "nodes", "events")}
-    others = {"overview": "/dashboard", "queues": "/work_queue", "task": "/ui/work/sweep/3", "waiting": "/ui/work/big-eval/0", "question": "/ui/do/drain/n2"}
+    others = {"overview": "/dashboard", "queues": "/work_queue", "task": "/ui/work/sweep/3", "waiting": "/ui/work/big-eval/0", "question": "/ui/do/rollback/hex"}
     return {**pages, **others, **{name: f"/ui/runs/{path}" for name, path in runs.items()}}
 
 
@@ -103,6 +104,16 @@ def use(page: Page, agents: Agents, base: str) -> None:
     expect(page.locator("tbody")).to_contain_text("new driver")
     act("Use again")
     expect(page.locator("tbody")).not_to_contain_text("new driver")
+    page.get_by_role("link", name="Ratings").click()
+    page.get_by_role("link", name="chess").click()
+    page.get_by_label("Player", exact=True).fill("n50")
+    page.get_by_label("Other player").fill("n800")
+    page.keyboard.press("Enter")
+    expect(page.locator("dd").first).to_contain_text(re.compile(r"^−\d+ ± \d+ Elo n50 is stronger than n800"))
+    page.goto(f"{base}/ui/runs/hex")
+    act("Roll back", Generation="0", Reason="bad data")
+    expect(page.locator("h1")).to_contain_text("The first model")
+    expect(page.locator("tbody").last).to_contain_text("bad data")
     page.goto(f"{base}/ui/runs/cup-7/pairs/2/0")
     page.get_by_role("link", name="Start").click()
     expect(page.get_by_role("img")).to_have_count(32)
@@ -168,7 +179,7 @@ def main() -> None:
         found += reports(browser, agents, pictures) + complaints
         print(f"{len(paths) + 4} pages in two themes and on a phone: {len(found)} findings", *found, sep="\n", flush=True)
         use(browser.new_context(java_script_enabled=False, storage_state=page.context.storage_state()).new_page(), agents, base)
-        print("search, retry, priority, cancel, drain and the board work without scripts", flush=True)
+        print("search, retry, priority, cancel, drain, comparison, rollback and the board work without scripts", flush=True)
         stay_live(page, agents)
         print("open pages told of the killed leader, and went on by themselves")
     sys.exit(1 if found else 0)

@@ -66,9 +66,9 @@ def main() -> None:
     rows = []
     with tempfile.TemporaryDirectory(prefix="bench") as folder, Agents(Path(folder)) as agents:
         loops.coin_gauntlet(agents, "pairs", 0, elo1_milli=1_000, pairs_max=5 * PAIRS)
-        agents.client._agents.post("/runs", {"run_id": "tasks", "spec": {"job": {"argv": ["true"], "completions": TASKS, "parallelism": 64}}})
-        for name, most in [("tasks", TASKS // 50), ("pairs", PAIRS)]:
-            wait_for(f"{name} has come far", 600, lambda: agents.client.run(name).status()["done"] >= most)
+        agents.client.submit(loops.stand_in("losses"), run_id="tasks", count=TASKS, persistent=True)
+        for name, most in [("pairs", PAIRS), ("tasks", TASKS * 95 // 100)]:
+            wait_for(f"{name} has come far", 1_200, lambda: agents.client.run(name).status()["done"] >= most)
             agents.client.run(name).update(suspended=True)
         for name, title in [("pairs", "a gauntlet with {done:,} pairs"), ("tasks", "a Job of {total:,} tasks, {done:,} of them done")]:
             reader = Reader(agents, 1, f"/ui/runs/{name}")

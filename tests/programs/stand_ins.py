@@ -48,4 +48,10 @@ def coins() -> None:
         print(json.dumps({"id": task["id"], "result": {"games": games}}), flush=True)
 
 
-{"write": write, "pairs": pairs, "coins": coins}[sys.argv[1]](*sys.argv[2:])
+def losses() -> None:
+    """Each task has a small result."""
+    for line in sys.stdin:
+        print(json.dumps({"id": json.loads(line)["id"], "result": {"loss": 0.25}}), flush=True)
+
+
+{"write": write, "pairs": pairs, "coins": coins, "losses": losses}[sys.argv[1]](*sys.argv[2:])

@@ -142,3 +142,9 @@ pub(crate) struct Field {
     pub(crate) name: &'static str,
     pub(crate) value: String,
 }
+
+impl Field {
+    pub(crate) const fn hidden(name: &'static str, value: String) -> Self {
+        Self { label: "", kind: "hidden", name, value }
+    }
+}

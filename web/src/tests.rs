@@ -463,7 +463,20 @@ fn names_and_errors_stay_text() {
         output: Ok(name.clone()),
     };
     let game = GameView { ending: name.clone(), moves: vec![name.clone()], positions: vec![name] };
+    let line = json!({ "name": HOSTILE, "elo": 1.0, "error": 2.0, "coin_error": 3.0, "games": 4, "points": 2.0, "above_next": 0.6 });
+    let table = read(json!({
+        "pool": "p", "conditions": HOSTILE, "players": 2, "games": 4, "updated_at": NOW, "groups": [{ "ratings": [line, line], "sweeps": [] }],
+    }));
+    let compared = read(json!({ "pool": HOSTILE, "player": HOSTILE, "over": HOSTILE }));
     for page in [
+        ratings::page(
+            &table,
+            &[],
+            0,
+            &compared,
+            Ok(read(json!({ "elo": 1.0, "error": 2.0, "above": 0.6 }))),
+        ),
+        ratings::page(&table, &[], 0, &compared, Err(HOSTILE.to_owned())),
         job::page(&run, &parts, MADE),
         gauntlet::page(&run, &path(Value::Null), None, &pairs, MADE),
         tournament::page(&run, &pairs, MADE),

@@ -90,6 +90,31 @@ pub struct EloLine {
     pub above_next: Option<f64>,
 }
 
+/// Query of `GET /elo/lead`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct EloLeadQuery {
+    /// The pool. By default it is the one with the newest results.
+    #[serde(default)]
+    pub pool: Option<String>,
+    /// The name of one player.
+    pub player: String,
+    /// The name of the other.
+    pub over: String,
+}
+
+/// Reply of `GET /elo/lead`: the distance between two players, from all games of their pool.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct EloLead {
+    /// The rating of the first less that of the second.
+    pub elo: f64,
+    /// Half the width of the 95 % interval.
+    pub error: f64,
+    /// The likelihood that the first is stronger.
+    pub above: f64,
+}
+
 /// The test of the ratings.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct EloCheck {

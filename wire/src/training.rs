@@ -262,3 +262,16 @@ pub struct TrainingMatch {
     /// The number of pairs.
     pub pairs: u32,
 }
+
+impl TrainingStatus {
+    /// The model to which a rollback returns by default. After the champions 1, 4, 7 and a rollback to 4, that is 1.
+    #[must_use]
+    pub fn champion_before(&self) -> Option<u32> {
+        let mut earlier = Vec::new();
+        for reign in &self.history {
+            earlier.retain(|model| *model < reign.model);
+            earlier.push(reign.model);
+        }
+        earlier.into_iter().rev().nth(1)
+    }
+}

@@ -8,8 +8,10 @@ use ringrift_consensus::aside;
 use ringrift_core::command::Command;
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
-use ringrift_core::ratings::{PoolFit, ROWS_MAX, RatingPool, RatingsChange};
-use ringrift_wire::elo::{EloFit, EloPool, EloQuery, EloRow, EloRows, EloStatus, EloTable};
+use ringrift_core::ratings::{Lead, PoolFit, ROWS_MAX, RatingPool, RatingsChange};
+use ringrift_wire::elo::{
+    EloFit, EloLead, EloLeadQuery, EloPool, EloQuery, EloRow, EloRows, EloStatus, EloTable,
+};
 use ringrift_wire::problem::{Code, Problem};
 
 use super::body::{JsonBody, UrlQuery};
@@ -37,17 +39,20 @@ pub(super) fn pools(requests: &Requests, machine: &Machine) -> EloStatus {
     }
 }
 
-/// The pool of a query, and the number of its lines.
-fn find(requests: &Requests, query: &EloQuery) -> Result<(RunId, Arc<RatingPool>, usize), Failure> {
+/// The number of lines that a query asks for.
+fn lines(limit: Option<u32>) -> Result<usize, Failure> {
     let most = u32::try_from(ROWS_MAX).unwrap_or(u32::MAX);
-    let limit = convert::page("limit", query.limit.unwrap_or(most), most)?;
+    convert::page("limit", limit.unwrap_or(most), most)
+}
+
+/// The pool of this name, or else the one with the newest results.
+fn find(requests: &Requests, wanted: Option<&str>) -> Result<(RunId, Arc<RatingPool>), Failure> {
     let found = requests.view_own(|machine| {
         let all = machine.ratings().iter();
-        let named =
-            all.filter(|(name, _)| query.pool.as_ref().is_none_or(|it| it == name.as_str()));
+        let named = all.filter(|(name, _)| wanted.is_none_or(|it| it == name.as_str()));
         named
             .max_by_key(|(_, pool)| pool.updated)
-            .map(|(name, pool)| (name.clone(), Arc::clone(pool), limit))
+            .map(|(name, pool)| (name.clone(), Arc::clone(pool)))
     });
     let text =
         "there is no such pool of ratings; a tournament makes one, and `ringrift elo` lists them";
@@ -87,25 +92,77 @@ pub(crate) async fn table(
     UrlQuery(query): UrlQuery<EloQuery>,
 ) -> Answer<EloTable> {
     let _may_be_older = requests.replica()?.barrier().await;
-    fit(&requests, query).await.map(Json)
+    own_table(&requests, query).await.map(Json)
 }
 
-/// The ratings as this agent's copy has them.
-pub(super) async fn fit(requests: &Requests, query: EloQuery) -> Result<EloTable, Failure> {
+/// Reads the fit of a pool, as this agent's copy has it.
+async fn read_fit<T: Send + 'static>(
+    requests: &Requests,
+    pool: Option<&str>,
+    read: impl FnOnce(&RunId, &RatingPool, &PoolFit) -> T + Send + 'static,
+) -> Result<T, Failure> {
     // The lock stays with the fit, so a caller that leaves cannot have two run at once.
     let mut last = Arc::clone(&requests.last_fit).lock_owned().await;
-    let (name, pool, limit) = find(requests, &query)?;
-    let table = aside(move || {
+    let (name, pool) = find(requests, pool)?;
+    let found = aside(move || {
         let earlier = last.take().filter(|(of, _)| *of == name).map(|(_, fit)| fit);
         let fit = PoolFit::of(&pool, earlier)
             .map_err(|error| Failure::invalid("pool", format!("has no ratings: {error}")))?;
-        let groups =
-            fit.groups().map(|it| EloFit::new(it, (query.offset, limit), |at| name_of(&pool, at)));
-        let table = EloTable { pool: summary(&name, &pool), groups: groups.collect() };
+        let found = read(&name, &pool, &fit);
         *last = Some((name, fit));
-        Ok(table)
+        Ok(found)
     });
-    table.await.map_err(|error| Failure::internal(error.to_string()))?
+    found.await.map_err(|error| Failure::internal(error.to_string()))?
+}
+
+pub(super) async fn own_table(
+    requests: &Requests,
+    EloQuery { pool, offset, limit }: EloQuery,
+) -> Result<EloTable, Failure> {
+    let limit = lines(limit)?;
+    read_fit(requests, pool.as_deref(), move |name, pool, fit| {
+        let groups =
+            fit.groups().map(|it| EloFit::new(it, (offset, limit), |at| name_of(pool, at)));
+        EloTable { pool: summary(name, pool), groups: groups.collect() }
+    })
+    .await
+}
+
+/// The lead of one player over another, with its own error. The errors of the table do not add up to it.
+#[utoipa::path(
+    get, path = "/elo/lead", operation_id = "elo_lead", tag = "ratings",
+    params(EloLeadQuery),
+    responses((status = 200, body = EloLead), (status = "default", body = Problem))
+)]
+pub(crate) async fn lead(
+    State(requests): State<Arc<Requests>>,
+    UrlQuery(query): UrlQuery<EloLeadQuery>,
+) -> Answer<EloLead> {
+    let _may_be_older = requests.replica()?.barrier().await;
+    own_lead(&requests, query).await.map(Json)
+}
+
+pub(super) async fn own_lead(
+    requests: &Requests,
+    EloLeadQuery { pool, player, over }: EloLeadQuery,
+) -> Result<EloLead, Failure> {
+    read_fit(requests, pool.as_deref(), move |name, pool, fit| {
+        let number = |field, wanted: &str| {
+            let text = || format!("the pool {name} has no player {wanted:?}");
+            let found = pool.players.iter().position(|it| it.name == wanted);
+            found.ok_or_else(|| Failure::problem(Code::NotFound, text()).at(field))
+        };
+        let unlinked = || {
+            Failure::invalid(
+                "over",
+                format!("must be another player that games link to {player:?}"),
+            )
+        };
+        let Lead { elo, error, above } =
+            fit.lead([number("player", &player)?, number("over", &over)?]).ok_or_else(unlinked)?;
+        Ok(EloLead { elo, error, above })
+    })
+    .await?
 }
 
 /// The counted results of a pool, in the form that the upload takes.
@@ -119,7 +176,7 @@ pub(crate) async fn rows(
     UrlQuery(query): UrlQuery<EloQuery>,
 ) -> Answer<EloRows> {
     let _may_be_older = requests.replica()?.barrier().await;
-    let (name, pool, limit) = find(&requests, &query)?;
+    let (limit, (name, pool)) = (lines(query.limit)?, find(&requests, query.pool.as_deref())?);
     let rows = pool.results().skip(query.offset).take(limit);
     let rows =
         rows.map(|(players, counted)| EloRow::new(players.map(|at| name_of(&pool, at)), counted));

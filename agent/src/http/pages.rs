@@ -99,14 +99,17 @@ fn shown(page: Page) -> Shown {
 /// A page in the place of the wanted one.
 pub(super) struct Unshown(StatusCode, Arc<Page>);
 
+/// The status of a failure, and its sentence.
+fn reason(failure: Failure) -> (u16, String) {
+    match failure {
+        Failure::Problem(problem) => (problem.status, format!("{}.", problem.error)),
+        Failure::NotLeader => (503, "This agent has no copy of the cluster's state.".to_owned()),
+    }
+}
+
 impl From<Failure> for Unshown {
     fn from(failure: Failure) -> Self {
-        let (status, reason) = match failure {
-            Failure::Problem(problem) => (problem.status, format!("{}.", problem.error)),
-            Failure::NotLeader => {
-                (503, "This agent has no copy of the cluster's state.".to_owned())
-            }
-        };
+        let (status, reason) = reason(failure);
         // A follower may not have a new run yet.
         Self(
             StatusCode::from_u16(status).unwrap_or_default(),

@@ -11,7 +11,7 @@ use ringrift_core::id::RunId;
 use ringrift_core::limits;
 use ringrift_core::machine::{Machine, TaskState};
 use ringrift_core::run::report::course::Course;
-use ringrift_core::run::{GauntletSpec, Run, RunSpec, SprtModel};
+use ringrift_core::run::{Run, RunSpec, SprtModel};
 use ringrift_web::pages::gauntlet::Question;
 use ringrift_web::pages::job::JobParts;
 use ringrift_web::pages::{gauntlet, job, tournament, training};
@@ -42,13 +42,10 @@ pub(super) enum RunView {
 }
 
 fn question(spec: &RunSpec, matchup: u16) -> Option<Question> {
-    let RunSpec::Gauntlet(GauntletSpec { baselines, stop, .. }) = spec else { return None };
-    let own = stop.baselines.get(&baselines.get(usize::from(matchup))?.name);
-    let leads = own
-        .map_or([stop.sprt.elo0_milli, stop.sprt.elo1_milli], |it| [it.elo0_milli, it.elo1_milli]);
-    Some(Question {
-        leads: leads.map(|milli| f64::from(milli) / 1_000.0),
-        is_normalised: stop.sprt.model == SprtModel::Normalized,
+    let RunSpec::Gauntlet(spec) = spec else { return None };
+    spec.sprt(matchup.into()).map(|sprt| Question {
+        leads: [sprt.elo0_milli, sprt.elo1_milli].map(|milli| f64::from(milli) / 1_000.0),
+        is_normalised: sprt.model == SprtModel::Normalized,
     })
 }
 

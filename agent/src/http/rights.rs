@@ -26,6 +26,7 @@ const VIEWS: &[&str] = &[
     "GET /events/stream",
     "GET /notify",
     "GET /elo/table",
+    "GET /elo/lead",
     "GET /elo/sync/status",
     "GET /elo/sync/db",
     "POST /elo/sync/trigger",

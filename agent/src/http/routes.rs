@@ -174,6 +174,7 @@ fn ratings_and_views_of_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.replica(routes!(elo::status))))
         .routes(t.guarded(t.replica(routes!(elo::catch_up))))
         .routes(t.guarded(t.replica(routes!(elo::table))))
+        .routes(t.guarded(t.replica(routes!(elo::lead))))
         .routes(t.guarded(t.replica(routes!(elo::rows))))
         .routes(t.guarded(t.leader(routes!(elo::upload))))
         .routes(t.guarded(t.leader(routes!(elo::forget))))

@@ -27,7 +27,7 @@ use ringrift_stats::{Pentanomial, Status, Test};
 
 use super::pairs::{Step, repeated_games};
 use crate::run::{
-    Advance, Decision, DecisionKind, Faults, GauntletSpec, Hypotheses, Run, RunOutcome, Stop,
+    Advance, Decision, DecisionKind, Faults, GauntletSpec, Hypotheses, Run, RunOutcome, Sprt, Stop,
     Verdict,
 };
 
@@ -40,13 +40,19 @@ impl GauntletSpec {
     /// The test of a match-up; `None` when it could not decide anything, which validation refuses.
     #[must_use]
     pub fn test(&self, matchup: usize) -> Option<Test> {
+        Test::new(&self.sprt(matchup)?, self.baselines.len()).ok()
+    }
+
+    /// The settings of that test, with the baseline's own hypotheses if it has some.
+    #[must_use]
+    pub fn sprt(&self, matchup: usize) -> Option<Sprt> {
         let baseline = self.baselines.get(matchup)?;
         let mut sprt = self.stop.sprt;
         if let Some(Hypotheses { elo0_milli, elo1_milli }) = self.stop.baselines.get(&baseline.name)
         {
             (sprt.elo0_milli, sprt.elo1_milli) = (*elo0_milli, *elo1_milli);
         }
-        Test::new(&sprt, self.baselines.len()).ok()
+        Some(sprt)
     }
 
     /// Pairs that an undecided match-up still needs on average, if the contestants are as different as

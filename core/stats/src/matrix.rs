@@ -59,14 +59,14 @@ fn blocks(size: usize) -> impl Iterator<Item = Range<usize>> {
     (0..size).step_by(BLOCK).map(move |start| start..size.min(start + BLOCK))
 }
 
-/// The sum of the outer products of each factor with its part of a strip.
+/// The sum of the outer products of each factor with its part of a strip. Each factor comes twice, as a vector needs it.
 #[inline(never)]
-fn tile(factors: &[[f64; TILE]], strip: &[[f64; TILE]]) -> [[f64; TILE]; TILE] {
+fn tile(factors: &[[[f64; 2]; TILE]], strip: &[[f64; TILE]]) -> [[f64; TILE]; TILE] {
     let mut sums = [[0.0; TILE]; TILE];
     for (factors, part) in factors.iter().zip(strip) {
         for row in 0..TILE {
             for lane in 0..TILE {
-                sums[row][lane] += factors[row] * part[lane];
+                sums[row][lane] += factors[row][lane % 2] * part[lane];
             }
         }
     }
@@ -165,8 +165,9 @@ impl Matrix {
             .collect();
         for first in (0..size).step_by(TILE) {
             let last = (first + TILE).min(size) - 1;
-            let factors: Vec<[f64; TILE]> =
-                (0..depth).map(|at| from_fn(|row| factor(last.min(first + row), at))).collect();
+            let factors: Vec<[[f64; 2]; TILE]> = (0..depth)
+                .map(|at| from_fn(|row| [factor(last.min(first + row), at); 2]))
+                .collect();
             for (column, strip) in (0..width(last)).step_by(TILE).zip(strips.chunks(depth)) {
                 for (row, sums) in (first..=last).zip(tile(&factors, strip)) {
                     add(&mut self.row_mut(row)[column..], 1.0, &sums);

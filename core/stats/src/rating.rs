@@ -15,7 +15,7 @@ pub mod running;
 mod tests;
 
 pub use fit::{Fit, Rating, Transitivity};
-pub use live::LiveFit;
+pub use live::{Lead, LiveFit};
 pub use pool::{Meeting, PLAYERS_MAX, Pool, PoolError, Results};
 
 /// The Elo that multiply the odds of winning by e.

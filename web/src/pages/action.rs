@@ -1,6 +1,7 @@
 //! The things that a person can do from a page. Each asks once, and names what it will hit.
 
 use ringrift_wire::run::{Phase, RunKind, RunStatus};
+use ringrift_wire::training::TrainingStatus;
 
 use crate::figures::amount;
 use crate::frame::{Made, Page};
@@ -23,9 +24,11 @@ pub enum Action {
     Drain,
     /// Ends that.
     Undrain,
+    /// Makes an older model of a Training its champion.
+    Rollback,
 }
 
-const WORDS: [(Action, &str, &str); 7] = [
+const WORDS: [(Action, &str, &str); 8] = [
     (Action::Cancel, "cancel", "Cancel"),
     (Action::Retry, "retry", "Run again"),
     (Action::Priority, "priority", "Set the priority"),
@@ -33,6 +36,7 @@ const WORDS: [(Action, &str, &str); 7] = [
     (Action::Resume, "resume", "Resume"),
     (Action::Drain, "drain", "Drain"),
     (Action::Undrain, "undrain", "Use again"),
+    (Action::Rollback, "rollback", "Roll back"),
 ];
 
 impl Action {
@@ -64,12 +68,18 @@ impl Action {
             .then(|| Link::new(format!("{text}…"), format!("/ui/do/{word}/{name}")))
     }
 
-    fn question(self, name: &str, answer: String, lead: String, field: Option<Field>) -> Page {
+    fn question(
+        self,
+        name: &str,
+        answer: String,
+        lead: String,
+        fields: impl IntoIterator<Item = Field>,
+    ) -> Page {
         let (_, word, button) = WORDS[self as usize];
         let form = Form {
             method: "post",
             to: format!("/ui/do/{word}/{name}"),
-            fields: field.into_iter().collect(),
+            fields: fields.into_iter().collect(),
             button,
         };
         Page { answer, lead, ..Page::default() }
@@ -98,7 +108,7 @@ impl Action {
                 format!("Pause {id}?"),
                 "Tasks that run go on, and no further one begins.".to_owned(),
             ),
-            Self::Resume | Self::Drain | Self::Undrain => {
+            Self::Resume | Self::Drain | Self::Undrain | Self::Rollback => {
                 (format!("Resume {id}?"), "Its tasks begin again.".to_owned())
             }
         };
@@ -126,9 +136,28 @@ impl Action {
             "It gets no new tasks. It holds {} now, which may go on.",
             amount(held, "task")
         );
-        let reason = Field { label: "Reason", kind: "text", name: "reason", value: String::new() };
-        self.question(node, format!("Drain {node}?"), lead, Some(reason))
+        self.question(node, format!("Drain {node}?"), lead, [reason()])
     }
+}
+
+fn reason() -> Field {
+    Field { label: "Reason", kind: "text", name: "reason", value: String::new() }
+}
+
+/// The page that asks before a rollback. Its form names the champion, so the order is refused if that changes meanwhile.
+#[must_use]
+pub fn ask_for_rollback(training: &TrainingStatus) -> Page {
+    let (id, champion) = (&training.summary.training_id, training.summary.champion.unwrap_or(0));
+    let model = training.champion_before().unwrap_or(0).to_string();
+    let fields = [
+        Field::hidden("champion", champion.to_string()),
+        Field { label: "Generation", kind: "number", name: "model", value: model },
+        reason(),
+    ];
+    let lead = format!(
+        "The model of this generation replaces g{champion} as champion. The games of newer champions leave the window."
+    );
+    Action::Rollback.question(id, format!("Roll {id} back?"), lead, fields)
 }
 
 /// The buttons that fit a run.

@@ -22,7 +22,7 @@ pub fn page(next: &str, problem: Option<&str>) -> Page {
 pub(super) fn form(next: &str) -> Vec<Part> {
     let fields = vec![
         Field { label: "Secret or token", kind: "password", name: "secret", value: String::new() },
-        Field { label: "", kind: "hidden", name: "next", value: next.to_owned() },
+        Field::hidden("next", next.to_owned()),
     ];
     let mut parts = vec![Part::heading("Log in", "")];
     parts.extend(Part::command("Type this on a machine that has the cluster's secret or a token. It logs you in for twelve hours:", "ringrift ui"));

@@ -1,11 +1,11 @@
 //! The page of a pool of ratings: who is strongest, and by how much.
 
-use ringrift_wire::elo::{EloFit, EloLine, EloPool, EloTable};
+use ringrift_wire::elo::{EloFit, EloLead, EloLeadQuery, EloLine, EloPool, EloTable};
 
 use crate::figures::{amount, chance, count, or_dash, percent, signed};
 use crate::frame::{Page, Section};
 use crate::parts::table::{Cell, CellPlot, Table};
-use crate::parts::{Fact, Link, Part};
+use crate::parts::{Fact, Field, Form, Link, Part};
 
 /// Players of one page.
 pub const PLAYERS_SHOWN: usize = 50;
@@ -31,11 +31,29 @@ pub fn empty() -> Page {
     .with(Part::command("This plays a first one:", command))
 }
 
-/// `table` has the players of one of the `pools`, from the place `offset` on.
-#[must_use]
-pub fn page(table: &EloTable, pools: &[EloPool], offset: usize) -> Page {
-    let (pool, mut groups) = (&table.pool, Vec::from_iter(&table.groups));
+fn largest_first(table: &EloTable) -> Vec<&EloFit> {
+    let mut groups = Vec::from_iter(&table.groups);
     groups.sort_by_key(|it| std::cmp::Reverse(it.ratings.len()));
+    groups
+}
+
+/// The players that a page compares until its reader names others. A name is empty if the page has no such line.
+#[must_use]
+pub fn first_two(table: &EloTable) -> [String; 2] {
+    let lines = largest_first(table).first().map_or(&[][..], |it| &it.ratings);
+    [0, 1].map(|at| lines.get(at).map(|it| it.name.clone()).unwrap_or_default())
+}
+
+/// `table` has the players of one of the `pools`, from the place `offset` on. `distance` is the reply to `compared`.
+#[must_use]
+pub fn page(
+    table: &EloTable,
+    pools: &[EloPool],
+    offset: usize,
+    compared: &EloLeadQuery,
+    distance: Result<EloLead, String>,
+) -> Page {
+    let (pool, groups) = (&table.pool, largest_first(table));
     let (answer, lead) = match groups.first().map(|it| it.ratings.as_slice()) {
         Some([EloLine { name, above_next: Some(above), .. }, next, ..]) if offset == 0 => (
             if *above >= CLEAR {
@@ -86,7 +104,33 @@ pub fn page(table: &EloTable, pools: &[EloPool], offset: usize) -> Page {
     facts.extend(groups.first().into_iter().flat_map(|it| doubts(it)));
     Page::new(Section::Ratings, answer, lead)
         .with((pools.len() > 1).then(|| Part::Tabs("Which pool", tabs.collect())))
-        .split(main, vec![Part::heading("Pool", &pool.pool), Part::Facts(facts)])
+        .split(
+            main,
+            comparison(compared, distance, offset)
+                .chain([Part::heading("Pool", &pool.pool), Part::Facts(facts)])
+                .collect(),
+        )
+}
+
+fn comparison(
+    EloLeadQuery { pool, player, over }: &EloLeadQuery,
+    distance: Result<EloLead, String>,
+    offset: usize,
+) -> impl Iterator<Item = Part> {
+    let fields = vec![
+        Field::hidden("pool", pool.clone().unwrap_or_default()),
+        Field::hidden("offset", offset.to_string()),
+        Field { label: "Player", kind: "text", name: "player", value: player.clone() },
+        Field { label: "Other player", kind: "text", name: "over", value: over.clone() },
+    ];
+    let form = Form { method: "get", to: "/ui/ratings".to_owned(), fields, button: "Compare" };
+    let fact = |EloLead { elo, error, above }| {
+        let more = format!("{player} is stronger than {over} with a chance of {}", chance(above));
+        Part::Facts(vec![Fact::new("Lead", format!("{} ± {error:.0} Elo", signed(elo, 0)), more)])
+    };
+    let reply =
+        (!player.is_empty() && !over.is_empty()).then(|| distance.map_or_else(Part::Text, fact));
+    [Part::heading("Compare two", ""), Part::Form(form)].into_iter().chain(reply)
 }
 
 fn players(fit: &EloFit, offset: usize) -> Table {

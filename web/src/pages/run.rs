@@ -14,8 +14,19 @@ const SENTENCE_CHARS_MAX: usize = 200;
 
 /// The top of a run's page.
 pub(super) fn head(run: &RunStatus, answer: String, lead: String, made: Made) -> Page {
+    head_with(run, answer, lead, made, None)
+}
+
+/// The same with one more button.
+pub(super) fn head_with(
+    run: &RunStatus,
+    answer: String,
+    lead: String,
+    made: Made,
+    more: Option<Link>,
+) -> Page {
     let report = Link::new("Report", format!("/ui/runs/{}/report", run.run_id));
-    let buttons = [report].into_iter().chain(action::of_run(run, made)).collect();
+    let buttons = [report].into_iter().chain(action::of_run(run, made)).chain(more).collect();
     Page::new(Section::Runs, answer, lead)
         .at([Link::new("Runs", "/ui/runs")], &run.run_id)
         .with([Part::Buttons(buttons)])

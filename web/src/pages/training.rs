@@ -1,10 +1,12 @@
 //! The pages of Trainings: whether the model gets stronger, and what the loop does now.
 
+use ringrift_core::training::Stage;
 use ringrift_wire::run::RunStatus;
 use ringrift_wire::training::{
     GenerationState, GenerationStatus, ReignStatus, TrainingStatus, TrainingSummary,
 };
 
+use super::action::Action;
 use super::run;
 use crate::figures::{amount, count, moment, or_dash, range, signed};
 use crate::frame::{Made, Page, Section};
@@ -112,10 +114,12 @@ pub fn page(status: &TrainingStatus, run: &RunStatus, made: Made) -> Page {
         [("Model", "t"), ("Since", "t"), ("Cause", ""), ("By", "m"), ("Reason", "m")],
         status.history.iter().rev().take(ROWS_MAX).map(reign),
     );
+    let rollback =
+        status.champion_before().and_then(|_| Action::Rollback.button(&run.run_id, made));
     Page {
         section: Some(Section::Training),
         path: vec![Link::new("Training", "/ui/trainings")],
-        ..run::head(run, answer, lead, made)
+        ..run::head_with(run, answer, lead, made, rollback)
     }
     .with([Part::Steps(steps(status, &judged))])
     .with(status.why.iter().cloned().map(Part::Note))
@@ -138,13 +142,8 @@ fn was_promoted(generation: &GenerationStatus) -> bool {
 }
 
 fn steps(status: &TrainingStatus, judged: &[&GenerationStatus]) -> Vec<Step> {
-    let step = |(name, stage): (&'static str, &str)| {
-        let own = |run: &&RunStatus| {
-            run.run_id
-                .strip_prefix(&status.summary.training_id)
-                .is_some_and(|rest| rest.contains(stage))
-        };
-        let run = status.runs.iter().find(own);
+    let step = |(name, stage): (&'static str, Stage)| {
+        let run = status.runs.iter().find(|run| stage.is_of(&run.run_id));
         let cell = run.map(|run| {
             Cell::link(Link::run(&run.run_id))
                 .more(run.standstill().map_or(&run.message, |it| &it.message))
@@ -161,7 +160,7 @@ fn steps(status: &TrainingStatus, judged: &[&GenerationStatus]) -> Vec<Step> {
         is_now: false,
         cell: Cell::default().more(if judged.is_empty() { "" } else { &promoted }),
     };
-    [("Play", ".play"), ("Train", ".train"), ("Test", ".gate")]
+    [("Play", Stage::Play), ("Train", Stage::Train), ("Test", Stage::Gate)]
         .map(step)
         .into_iter()
         .chain([last])

@@ -11,7 +11,7 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::{Extension, Router};
 use ringrift_core::access::Principal;
 use ringrift_core::id::RunId;
-use ringrift_web::pages::action::Action;
+use ringrift_web::pages::action::{Action, ask_for_rollback};
 use ringrift_web::pages::refusal;
 use ringrift_wire::POSITION_HEADER;
 use ringrift_wire::problem::{Code, Problem};
@@ -22,7 +22,7 @@ use super::{Shown, Unshown, shown};
 use crate::convert;
 use crate::http::auth::{Authenticated, Caller, Certificate};
 use crate::http::body::FormBody;
-use crate::http::{Doors, observe, runs, status};
+use crate::http::{Doors, observe, runs, status, trainings};
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
 
@@ -69,6 +69,9 @@ pub(in crate::http) async fn ask(
     Path(path): Path<(String, String)>,
 ) -> Shown {
     let (action, name) = read(&path)?;
+    if action == Action::Rollback {
+        return shown(ask_for_rollback(&trainings::status(&requests, &name, Some(0)).await?));
+    }
     if action.is_for_node() {
         let node = convert::id("node_id", name.as_str())?;
         return shown(action.ask_for_node(
@@ -87,6 +90,8 @@ pub(in crate::http) struct ActionFields {
     reason: String,
     #[serde(default)]
     priority: i64,
+    champion: Option<u32>,
+    model: Option<u32>,
 }
 
 pub(in crate::http) async fn carry_out(
@@ -94,7 +99,7 @@ pub(in crate::http) async fn carry_out(
     Extension(routes): Extension<Router>,
     Extension(reader): Extension<Principal>,
     Path(path): Path<(String, String)>,
-    FormBody(ActionFields { reason, priority }): FormBody<ActionFields>,
+    FormBody(ActionFields { reason, priority, champion, model }): FormBody<ActionFields>,
 ) -> Result<StatusCode, Unshown> {
     let (action, name) = read(&path)?;
     let (method, path, body) = match action {
@@ -110,6 +115,11 @@ pub(in crate::http) async fn carry_out(
         ),
         Action::Drain => (Method::PUT, format!("/nodes/{name}/drain"), json!({ "reason": reason })),
         Action::Undrain => (Method::DELETE, format!("/nodes/{name}/drain"), json!({})),
+        Action::Rollback => (
+            Method::POST,
+            format!("/trainings/{name}/orders"),
+            json!({ "action": "rollback", "champion": champion, "model": model, "reason": reason }),
+        ),
     };
     let request = Request::builder()
         .method(method)

@@ -9,7 +9,7 @@ use ringrift_core::machine::Machine;
 use ringrift_web::pages::overview::{Insight, Overview};
 use ringrift_web::pages::{events, nodes, overview, queues, ratings, training};
 use ringrift_web::{Made, Page};
-use ringrift_wire::elo::EloQuery;
+use ringrift_wire::elo::{EloLeadQuery, EloQuery};
 use ringrift_wire::event::Event as WireEvent;
 use ringrift_wire::status::{RaftStats, WorkStats};
 use ringrift_wire::tenancy::Nodes;
@@ -137,14 +137,28 @@ pub(in crate::http) async fn trainings(
     ))
 }
 
+#[derive(serde::Deserialize)]
+pub(in crate::http) struct RatingsChoice {
+    pool: Option<String>,
+    #[serde(default)]
+    offset: usize,
+    player: Option<String>,
+    over: Option<String>,
+}
+
 pub(in crate::http) async fn ratings(
     State(requests): State<Arc<Requests>>,
-    Query(query): Query<EloQuery>,
+    Query(RatingsChoice { pool, offset, player, over }): Query<RatingsChoice>,
 ) -> Shown {
     let pools = requests.view_own(|machine| elo::pools(&requests, machine).pools)?;
     if pools.is_empty() {
         return shown(ratings::empty());
     }
-    let (offset, limit) = (query.offset, u32::try_from(ratings::PLAYERS_SHOWN).ok());
-    shown(ratings::page(&elo::fit(&requests, EloQuery { limit, ..query }).await?, &pools, offset))
+    let limit = u32::try_from(ratings::PLAYERS_SHOWN).ok();
+    let table = elo::own_table(&requests, EloQuery { pool, offset, limit }).await?;
+    let [player, over] = player.zip(over).map_or_else(|| ratings::first_two(&table), Into::into);
+    let query = EloLeadQuery { pool: Some(table.pool.pool.clone()), player, over };
+    let lead =
+        elo::own_lead(&requests, query.clone()).await.map_err(|failure| super::reason(failure).1);
+    shown(ratings::page(&table, &pools, offset, &query, lead))
 }

@@ -205,7 +205,6 @@ impl Pool {
     ) -> Vec<Rating> {
         let mut order: Vec<usize> = (0..self.members.len()).collect();
         order.sort_by(|one, other| strengths[*other].total_cmp(&strengths[*one]));
-        let error = |variance: f64| Z95 * ELO_SCALE * sqrt(variance.max(0.0));
         let is_above = |one: usize, other: usize| {
             above(strengths[one] - strengths[other], covariance.of_difference([one, other]))
         };
@@ -260,18 +259,22 @@ impl Pool {
             Results::Games(counts) => Some((*counts, 4.0 * score * (1.0 - score))),
             Results::Pairs(_) => None,
         };
-        let games: Vec<(Counts<3>, f64)> =
-            self.meetings.iter().zip(scores).filter_map(single).collect();
-        let seen: f64 = games.iter().map(|(counts, _)| counts.weights(0.0)[1]).sum();
+        let games = self.meetings.iter().zip(scores).filter_map(single);
+        let seen: f64 = games.clone().map(|(counts, _)| counts.weights(0.0)[1]).sum();
         let excess = |rate: f64| {
             let bend = (1.0 - 2.0 * rate) / (rate * rate);
-            let draws = |(counts, evenness): &(Counts<3>, f64)| {
+            let draws = |(counts, evenness): (Counts<3>, f64)| {
                 counts.total() as f64 * evenness / (1.0 + sqrt((1.0 + bend * evenness).max(0.0)))
             };
-            games.iter().map(draws).sum::<f64>() - seen
+            games.clone().map(draws).sum::<f64>() - seen
         };
         (seen > 0.0).then(|| crossing(excess, 1e-9, 1.0, 0.25, 1e-5))?
     }
+}
+
+/// Half the width of a 95 % interval in Elo.
+pub(super) fn error(variance: f64) -> f64 {
+    Z95 * ELO_SCALE * sqrt(variance.max(0.0))
 }
 
 /// The likelihood that a difference is positive; `None` between two anchors.

@@ -7,13 +7,24 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::ELO_SCALE;
-use super::fit::{Fit, Solution, above};
+use super::fit::{Fit, Solution, above, error};
 use super::newton::logistic;
 use super::pool::{Meeting, Pool, PoolError};
 use crate::matrix::add;
 
 /// The further results together may add this part to the knowledge about any difference. The errors are then at most 1 % too wide.
 const KNOWLEDGE_MAX: f64 = 0.02;
+
+/// The distance between two players.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Lead {
+    /// The rating of the first less that of the second.
+    pub elo: f64,
+    /// Half the width of its 95 % interval. It is small for two players that have met often, even if both ratings are unsure.
+    pub error: f64,
+    /// The likelihood that the first is stronger.
+    pub above: f64,
+}
 
 /// The ratings of a pool around a mean of 0. Errors and the test of transitivity stay those of the last whole fit.
 pub struct LiveFit {
@@ -42,13 +53,25 @@ impl LiveFit {
         &self.solution.fit
     }
 
+    /// The lead of one player over another; `None` unless they are two different members.
+    #[must_use]
+    pub fn lead(&self, players: [usize; 2]) -> Option<Lead> {
+        let (both, Solution { unknowns, covariance, .. }) = (self.places(players)?, &self.solution);
+        let (lead, variance) =
+            (unknowns[both[0]] - unknowns[both[1]], covariance.of_difference(both));
+        Some(Lead { elo: lead * ELO_SCALE, error: error(variance), above: above(lead, variance)? })
+    }
+
+    fn places(&self, players: [usize; 2]) -> Option<[usize; 2]> {
+        let [first, second] = players.map(|it| self.members.binary_search(&it).ok());
+        Some([first?, second?])
+    }
+
     /// Adds results. Returns false and changes nothing if they need a whole fit: they name a stranger, or tell too much.
     pub fn add(&mut self, Meeting { players, results }: Meeting) -> bool {
-        let [Ok(first), Ok(second)] = players.map(|it| self.members.binary_search(&it)) else {
-            return false;
-        };
+        let Some(both) = self.places(players) else { return false };
         let Solution { fit, unknowns, covariance } = &mut self.solution;
-        let link = Meeting { players: [first, second], results }.link();
+        let link = Meeting { players: both, results }.link();
         let (games, points) = results.games_and_points();
         let slope = logistic(points, games as f64, link.difference(unknowns));
         let moves: Vec<f64> =
@@ -98,6 +121,27 @@ mod tests {
 
     fn pairs(players: [usize; 2], counts: [u32; 5]) -> Meeting {
         Meeting { players, results: Results::Pairs(counts.into()) }
+    }
+
+    #[test]
+    fn two_players_that_met_often_have_a_sure_lead_although_their_ratings_are_unsure() {
+        let (often, seldom) =
+            (pairs([2, 5], [100, 800, 3_000, 1_000, 100]), pairs([5, 6], [2, 3, 5, 3, 2]));
+        let fit = |meetings: &[Meeting]| {
+            LiveFit::new(&Pool::split(Vec::from(meetings)).unwrap()[0]).unwrap()
+        };
+        let (live, alone) = (fit(&[often, seldom]), fit(&[often]).fit().ratings[0]);
+        let lead = live.lead([2, 5]).unwrap();
+        assert!(
+            (lead.elo - 2.0 * alone.elo).abs() < 1e-3
+                && (lead.error - 2.0 * alone.error).abs() < 1e-3,
+            "{lead:?}"
+        );
+        assert!(
+            lead.above > 0.999 && live.fit().ratings.iter().all(|it| it.error > 3.0 * lead.error)
+        );
+        assert_eq!(live.lead([5, 2]).map(|it| (it.elo, it.error)), Some((-lead.elo, lead.error)));
+        assert_eq!([[2, 2], [2, 3]].map(|players| live.lead(players)), [None; 2]);
     }
 
     #[test]

@@ -14,6 +14,8 @@ use crate::matrix::{Matrix, add, dot};
 const STEPS_MAX: usize = 500;
 /// A step that changes no difference by more is the last. The next would be a thousand times smaller.
 const CHANGE_MIN: f64 = 1e-6;
+/// A step that changes no difference by more is taken whole. It gains while `exp(change) < 1 + change + change²`, up to 1.79.
+const WHOLE_STEP_MAX: f64 = 1.5;
 /// Conjugate gradients end when the square of the residual has fallen to this part.
 const RESIDUAL_MIN: f64 = 1e-6;
 /// Passes of conjugate gradients for each unknown. Exact arithmetic would need one.
@@ -40,15 +42,33 @@ impl Link {
             diagonal[last] + 2.0 * (covariance[(last, one)] - covariance[(last, other)]);
         players + if self.has_advantage { advantage } else { 0.0 }
     }
+}
 
-    /// Adds a value to the sum of each unknown of the difference. That of the second player gets it with this `sign`.
-    fn spread(&self, value: f64, sign: f64, sums: &mut [f64]) {
-        sums[self.ends[0]] += value;
-        sums[self.ends[1]] += sign * value;
-        if let Some(advantage) = sums.last_mut().filter(|_| self.has_advantage) {
-            *advantage += value;
+/// For each unknown, the sum of the values of its links. The second player of a link gets each value times its sign.
+#[inline]
+fn sums<const K: usize>(
+    links: &[Link],
+    size: usize,
+    signs: [f64; K],
+    mut values: impl FnMut(usize, &Link) -> [f64; K],
+) -> [Vec<f64>; K] {
+    let mut sums = [(); K].map(|()| vec![0.0; size]);
+    // Neighbours mostly share their first player. Its sum stays in a register, which is twice as fast.
+    let (mut of_first, mut of_advantage) = ([0.0; K], [0.0; K]);
+    for (index, link) in links.iter().enumerate() {
+        let values = values(index, link);
+        let is_last = links.get(index + 1).is_none_or(|next| next.ends[0] != link.ends[0]);
+        for at in 0..K {
+            sums[at][link.ends[1]] += signs[at] * values[at];
+            of_first[at] += values[at];
+            of_advantage[at] += if link.has_advantage { values[at] } else { 0.0 };
+            if is_last {
+                sums[at][link.ends[0]] += core::mem::take(&mut of_first[at]);
+            }
         }
     }
+    (0..K).for_each(|at| sums[at][size - 1] += of_advantage[at]);
+    sums
 }
 
 /// The first derivative of a term, and its second one with the sign changed.
@@ -81,13 +101,11 @@ pub(super) fn maximize(
 ) -> Option<()> {
     let mut curvatures = vec![0.0; links.len()];
     for _ in 0..STEPS_MAX {
-        let [mut gradient, mut diagonal] = [(); 2].map(|()| vec![0.0; unknowns.len()]);
-        for (index, link) in links.iter().enumerate() {
-            let slope = term(index, link.difference(unknowns));
-            link.spread(slope.gradient, -1.0, &mut gradient);
-            link.spread(slope.curvature, 1.0, &mut diagonal);
-            curvatures[index] = slope.curvature;
-        }
+        let [gradient, diagonal] = sums(links, unknowns.len(), [-1.0, 1.0], |index, link| {
+            let Slope { gradient, curvature } = term(index, link.difference(unknowns));
+            curvatures[index] = curvature;
+            [gradient, curvature]
+        });
         let step = solve(links, &curvatures, &diagonal, gradient, is_free);
         if !step.iter().all(|value| value.is_finite()) {
             return None;
@@ -97,9 +115,9 @@ pub(super) fn maximize(
             add(unknowns, 1.0, &step);
             return Some(());
         }
-        // A curvature changes at most e-fold in one unit of its difference, so a step of this length always gains (F. Bach,
+        // A curvature changes at most e-fold in one unit of its difference, so a step of either length always gains (F. Bach,
         // "Self-concordant analysis for logistic regression").
-        add(unknowns, log1p(change) / change, &step);
+        add(unknowns, if change <= WHOLE_STEP_MAX { 1.0 } else { log1p(change) / change }, &step);
     }
     None
 }
@@ -123,10 +141,9 @@ fn solve(
         if square <= enough {
             break;
         }
-        let mut image = vec![0.0; size];
-        for (link, curvature) in links.iter().zip(curvatures) {
-            link.spread(curvature * link.difference(&direction), -1.0, &mut image);
-        }
+        let [image] = sums(links, size, [-1.0], |index, link| {
+            [curvatures[index] * link.difference(&direction)]
+        });
         let length = square / dot(&direction, &image);
         add(&mut step, length, &direction);
         if !length.is_finite() {

@@ -101,11 +101,17 @@ impl Pool {
             places.push(pools[*group].members.len());
             pools[*group].members.push(player);
         }
-        for Meeting { players, results } in meetings {
-            pools[groups[players[0]]]
-                .meetings
-                .push(Meeting { players: players.map(|it| places[it]), results });
-        }
+        // Mostly there is one pool, so the meetings of the first one are not copied.
+        let first = meetings.first().map_or(0, |it| groups[it.players[0]]);
+        meetings.retain_mut(|meeting| {
+            let group = groups[meeting.players[0]];
+            meeting.players = meeting.players.map(|it| places[it]);
+            if group != first {
+                pools[group].meetings.push(*meeting);
+            }
+            group == first
+        });
+        pools[first].meetings = meetings;
         pools.retain(|pool| !pool.meetings.is_empty());
         Ok(pools)
     }
