@@ -134,7 +134,7 @@ release: image ## an archive, wheels, the image, the charts, licences and checks
 	@packaging/release $(STATIC) $(TARGET)/dist
 
 empty-root: release ## install that release as the README says, into a root folder without any library
-	@tests/packages util-linux mount iproute2
+	@tests/packages util-linux mount iproute2 python3-venv
 	@tests/empty-root $(TARGET)/dist
 
 site: ## the documents as a site, in target/site

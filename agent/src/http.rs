@@ -61,6 +61,7 @@ use axum::http::Method;
 use axum::middleware;
 use ringrift_client::Client;
 use ringrift_guard::Guard;
+use ringrift_guard::places::Places;
 use ringrift_system::data_dir::DataDir;
 use ringrift_wire::problem::Code;
 use tokio::sync::{Mutex, Semaphore};
@@ -118,7 +119,7 @@ pub(crate) struct HttpPort {
     /// Codes that have logged a browser in.
     pub(crate) used_codes: login::UsedCodes,
     /// Places for login forms that are being read.
-    pub(crate) logins: Semaphore,
+    pub(crate) logins: Places,
     /// The OpenAPI document, made from the list of routes.
     pub(crate) openapi: OnceLock<String>,
 }
@@ -156,7 +157,7 @@ impl Doors {
             match_program: config.match_program.clone(),
             streams: Arc::new(Streams::new()),
             places: observe::Places::new(),
-            logins: Semaphore::new(login::LOGINS_MAX),
+            logins: Places::new(Semaphore::MAX_PERMITS, login::LOGINS_MAX),
             notifier: Notifier::new(config.receivers.clone()),
             pages: pages::Recent::default(),
             used_codes: login::UsedCodes::default(),

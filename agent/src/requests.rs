@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ringrift_cluster::membership::{Member, State as MemberState};
-use ringrift_consensus::Consensus;
+use ringrift_consensus::{Consensus, aside};
 use ringrift_core::access::Principal;
 use ringrift_core::command::{Command, CommandClass, FORMAT_WITH_MODES, Refusal, Reply};
 use ringrift_core::id::{NodeId, Position, RunId};
@@ -56,6 +56,8 @@ pub(crate) struct Requests {
     pub(crate) locks: LockWaits,
     /// The last fit of a pool of ratings, with the name of the pool.
     pub(crate) last_fit: Arc<tokio::sync::Mutex<Option<(RunId, PoolFit)>>>,
+    /// The one turn of [`Self::compute`].
+    pub(crate) computing: Arc<tokio::sync::Mutex<()>>,
     /// The obstacles of pools by their names, as the controller has last told them to this agent.
     pub(crate) obstacles: watch::Sender<Arc<BTreeMap<String, Obstacle>>>,
     /// On a follower: the claimers as the leader has last told them, for pages.
@@ -75,6 +77,18 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
+    /// Does work of up to a second beside the threads that serve requests. One at a time, so readers take at most one processor.
+    /// The turn stays with the work, also if its caller leaves.
+    pub(crate) async fn compute<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Failure> {
+        let turn = Arc::clone(&self.computing).lock_owned().await;
+        aside(move || (work(), drop(turn)).0)
+            .await
+            .map_err(|error| Failure::internal(error.to_string()))
+    }
+
     /// The replica here. A client has none; its requests were forwarded before they came this far.
     pub(crate) fn replica(&self) -> Result<&Consensus, Failure> {
         self.consensus.as_ref().ok_or(Failure::NotLeader)

@@ -252,6 +252,7 @@ impl Agent {
             learned_mode: watch::Sender::default(),
             metrics: Metrics::new()?,
             last_fit: Arc::default(),
+            computing: Arc::default(),
             claims,
             locks: LockWaits::new(chance),
             obstacles: watch::Sender::default(),

@@ -68,6 +68,14 @@ fn a_probe_finds_the_cards_that_work_and_names_the_others() {
     let [lost, sick] = &faults[..] else { panic!("{faults:?}") };
     assert!(lost.starts_with("GPU 2: ") && lost.contains("fell off"), "{lost}");
     assert_eq!(sick, "GPU-g (NVIDIA H100): it needs a reset: nvidia-smi --gpu-reset");
+    std::fs::write(&cards, "0:1 GPU-a 1 worn A\n0:2 GPU-b 1 flipped B\n0:3 GPU-c 1 healed C\n")
+        .unwrap();
+    let Found { gpus, faults, .. } = driver(&cards);
+    assert_eq!(gpus, [gpu("GPU-c", "C", 1)]);
+    assert!(
+        faults[0].contains("to be replaced") && faults[1].contains("errors of its memory"),
+        "{faults:?}"
+    );
     std::fs::write(&cards, "00000000:3B:00.0 GPU-b 143771 crashes NVIDIA H200\n").unwrap();
     assert_eq!(driver(&cards).faults, ["the library of NVIDIA's driver crashed with signal 6"]);
     // The library is there, and the driver is not.

@@ -69,7 +69,8 @@ fn the_check_of_settings_names_their_sources_and_hides_the_token() {
     let mut agent = std::process::Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
     agent
         .args(["--check-config", "--token", "s3cret", "--voters", "5"])
-        .env("RINGRIFT_SWIM_PING_INTERVAL", "1");
+        .env("RINGRIFT_SWIM_PING_INTERVAL", "1")
+        .env_remove("RINGRIFT_P2P_DISK_CRITICAL_THRESHOLD");
     let of_the_seeds = [
         ("RINGRIFT_RAFT_PORT", "4400"),
         ("RINGRIFT_SWIM_PORT", "7900"),
@@ -86,6 +87,7 @@ fn the_check_of_settings_names_their_sources_and_hides_the_token() {
         "--voters 5 flag",
         "-interval 1 RINGRIFT_SWIM_PING_INTERVAL",
         "8770 default",
+        "--disk-limit 70 default",
         "failure timeout 8s",
     ] {
         assert!(said.contains(part), "{part}: {said}");

@@ -56,13 +56,17 @@ const HARMLESS: [&str; 27] = [
 const EVENTS_MAX: u64 = 1_000;
 
 pub(crate) async fn run(client: &Client, file: &Path) -> Result<ExitCode, Failure> {
-    // Without this view there is nothing to report.
-    client.status().await?;
     // A view that fails tells of the fault too.
     let view = async |path: &str| {
         client.get::<Value>(path).await.map_err(|error| json!({ "failed": error.to_string() }))
     };
     let mut all = Map::from_iter([("version".to_owned(), env!("CARGO_PKG_VERSION").into())]);
+    let write = |all| output::file(file, format!("{:#}\n", Value::Object(all)).as_bytes());
+    if let Err(error) = client.status().await {
+        all.insert("/status".to_owned(), json!({ "failed": error.to_string() }));
+        write(all)?;
+        return Err(error.into());
+    }
     for path in WHOLE {
         all.insert(path.to_owned(), view(path).await.unwrap_or_else(|error| error));
     }
@@ -85,7 +89,7 @@ pub(crate) async fn run(client: &Client, file: &Path) -> Result<ExitCode, Failur
         "/metrics".to_owned(),
         metrics.lines().filter(|line| !line.starts_with('#')).collect(),
     );
-    output::file(file, format!("{:#}\n", Value::Object(all)).as_bytes())
+    write(all)
 }
 
 fn harmless(value: Value) -> Value {

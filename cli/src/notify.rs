@@ -64,7 +64,7 @@ fn list(Receivers { receivers, quiet_seconds }: &Receivers) {
                 format!("{error}; next try in {}", output::took(*seconds))
             }
             (Some(reason), None) => reason.clone(),
-            _ if *quiet_seconds > 0.0 => format!("quiet for {}", output::took(*quiet_seconds)),
+            _ if *quiet_seconds > 0.0 => "quiet".to_owned(),
             _ if *is_quiet => "in its quiet hours".to_owned(),
             _ if *waiting > 0 => "gathers events for up to five minutes".to_owned(),
             _ => "ready".to_owned(),
@@ -79,4 +79,10 @@ fn list(Receivers { receivers, quiet_seconds }: &Receivers) {
         ]);
     }
     output::print_table(&table);
+    if *quiet_seconds > 0.0 {
+        output::line(&format!(
+            "quiet for {}: only critical events are sent",
+            output::took(*quiet_seconds)
+        ));
+    }
 }

@@ -45,6 +45,17 @@ def children(process: int) -> List[int]:
     return found
 
 
+def processor_seconds(agents: List[int]) -> float:
+    """What the agents and their leashes have used, without the programs that they ran."""
+    used = 0
+    for agent in agents:
+        for process in [agent, *children(agent)]:
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                fields = Path(f"/proc/{process}/stat").read_text().rsplit(")", 1)[1].split()
+                used += int(fields[11]) + int(fields[12])
+    return used / os.sysconf("SC_CLK_TCK")
+
+
 def stolen_seconds() -> float:
     """The time for which the host of this virtual machine gave its processors to others."""
     return int(Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK")

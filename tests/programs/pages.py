@@ -3,23 +3,23 @@
 from __future__ import annotations
 
 import http.client
-import os
 import statistics
 import sys
 import tempfile
 import time
 from pathlib import Path
-from typing import List, Tuple
+from typing import List, Sequence, Tuple
 
 import loops
-from nodes import NODES, SLOTS, Agents, wait_for
+from nodes import NODES, SLOTS, Agents, processor_seconds, wait_for
 
 PAIRS = 10_000
 TASKS = 1_000_000
 OPEN = 200
-# The pause of `web/assets/live.js`, and the rounds of one measurement.
+# The pause of `web/assets/live.js`, the rounds of one measurement, and the turns of all of them.
 PAUSE_SECONDS = 2
-ROUNDS = 15
+ROUNDS = 6
+TURNS = 5
 PATHS = ["/dashboard", "/ui/runs", "/ui/runs/pairs", "/ui/runs/tasks", "/ui/nodes", "/work_queue", "/ui/events", "/ui/work/tasks/0"]
 
 
@@ -43,21 +43,21 @@ class Reader:
         return time.perf_counter() - begin, size
 
 
-def processor_seconds(process: int) -> float:
-    fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
 def load_of_leader(agents: Agents, nodes: List[int]) -> float:
     """In percent of a core, while pages are open at these nodes."""
     readers = [Reader(agents, nodes[at // len(PATHS) % len(nodes)], PATHS[at % len(PATHS)]) for at in range(OPEN if nodes else 0)]
-    begin, before = time.monotonic(), processor_seconds(agents.running[0].pid)
+    begin, before = time.monotonic(), processor_seconds([agents.running[0].pid])
     for turn in range(ROUNDS * OPEN):
         time.sleep(max(0.0, begin + turn * PAUSE_SECONDS / OPEN - time.monotonic()))
         if readers:
             readers[turn % OPEN].load(**{"hx-request": "true"})
     assert agents.client.status()["leader_id"] == "n0"
-    return 100 * (processor_seconds(agents.running[0].pid) - before) / (time.monotonic() - begin)
+    assert time.monotonic() - begin < 1.05 * ROUNDS * PAUSE_SECONDS, "the pages came too slowly for so many readers"
+    return 100 * (processor_seconds([agents.running[0].pid]) - before) / (time.monotonic() - begin)
+
+
+def spread(loads: Sequence[float]) -> str:
+    return f"median {statistics.median(loads):.1f} % of a core; {min(loads):.1f} to {max(loads):.1f} in {TURNS} turns"
 
 
 def main() -> None:
@@ -75,10 +75,11 @@ def main() -> None:
             seconds, sizes = zip(*(reader.load() for _ in range(50)))
             figure = f"median {1_000 * statistics.median(seconds):.1f} ms, at most {1_000 * max(seconds):.1f} ms; {max(sizes) / 1_000:.1f} KB"
             rows.append((f"the page of {title.format(**agents.client.run(name).status())}", "< 100 ms; < 50 KB", figure))
-        idle = load_of_leader(agents, [])
-        rows.append(("the leader without open pages", "", f"{idle:.1f} % of a core"))
-        for where, goal, nodes in [("followers", 2, [1, 2]), ("the leader", 10, [0])]:
-            rows.append((f"{OPEN} pages open at {where}", f"< {goal} % more", f"{load_of_leader(agents, nodes) - idle:+.1f} %"))
+        idle, followers, leader = zip(*([load_of_leader(agents, nodes) for nodes in ([], [1, 2], [0])] for _ in range(TURNS)))
+        rows.append(("the leader without open pages", "", spread(idle)))
+        for where, goal, loads in [("followers", 2, followers), ("the leader", 10, leader)]:
+            more = spread([load - base for load, base in zip(loads, idle)])
+            rows.append((f"the leader's further load with {OPEN} pages open at {where}", f"< {goal} %", more))
     table = "\n".join(f"| {' | '.join(row)} |" for row in rows)
     print(table)
     Path(sys.argv[1]).write_text(

@@ -6,7 +6,6 @@ with three nodes of as many slots as there are processors.
 
 from __future__ import annotations
 
-import contextlib
 import multiprocessing
 import os
 import re
@@ -20,7 +19,7 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from nodes import NODES, SLOTS, Agents, children, stolen_seconds, wait_for
+from nodes import NODES, SLOTS, Agents, processor_seconds, stolen_seconds, wait_for
 
 TURNS = 5
 PROGRAMS = 4_000
@@ -58,17 +57,6 @@ def square(number: int) -> int:
 
 # Nodes cannot import this file, so the function must travel whole.
 square.__module__ = "__main__"
-
-
-def processor_seconds(agents: List[int]) -> float:
-    """What the agents and their leashes have used, without the programs that they ran."""
-    used = 0
-    for agent in agents:
-        for process in [agent, *children(agent)]:
-            with contextlib.suppress(FileNotFoundError):
-                fields = Path(f"/proc/{process}/stat").read_text().rsplit(")", 1)[1].split()
-                used += int(fields[11]) + int(fields[12])
-    return used / os.sysconf("SC_CLK_TCK")
 
 
 def of_ringrift(figures: Figures, folder: Path) -> None:

@@ -5,7 +5,8 @@ import os
 import sys
 import time
 
-BEGIN = time.time()
+# The start of Python belongs to the program. It has taken at least its processor time.
+BEGIN = time.time() - time.process_time()
 
 
 def note(kind: str, begin: float) -> None:

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Callable, Dict, Iterator, List, Tuple
 
 import loops
-from nodes import NODES, SLOTS, Agents, stolen_seconds
+from nodes import NODES, SLOTS, Agents, children, processor_seconds, stolen_seconds
 
 GENERATIONS = 100
 SHARD_SECONDS = 10
@@ -126,14 +126,23 @@ def ratings(agents: Agents) -> Iterator[Row]:
 
 def demonstration(demo: str, programs: str) -> Iterator[Row]:
     """The program fails if a game is lost or counted twice, or if the kills change the champion."""
-    elos, seconds = [], []
+    elos, seconds, shares = [], [], []
     for seed in SEEDS:
         begin, command = time.perf_counter(), [demo, f"--seed={seed}", f"--bin-dir={programs}"]
-        text = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True).stdout
+        # The last reading of each agent, since some are killed.
+        used: Dict[int, float] = {}
+        with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as process:
+            while process.poll() is None:
+                used.update({child: max(used.get(child, 0.0), processor_seconds([child])) for child in children(process.pid)})
+                time.sleep(0.25)
+            text = process.communicate()[0]
+        assert process.returncode == 0, text
+        shares.append(100 * sum(used.values()) / SLOTS / (time.perf_counter() - begin))
         seconds.append(round(time.perf_counter() - begin))
         elos += map(int, re.findall(r"the same champion, rated ([+-]\d+)", text))
     yield "the demonstration: no game lost or doubled, and the same champion with kills", "always", f"{len(elos)} of {len(SEEDS)} seeds"
     yield "its champion's rating", "median ≥ +1,500", f"median {statistics.median(elos):+,} of {elos}"
+    yield "the share of all processors that its agents, views and solver take", "< 3 %", f"median {statistics.median(shares):.1f} %"
     yield "its time, with two clusters at once", "< 120 s", f"median {statistics.median(seconds)} s of {seconds}"
 
 
@@ -161,7 +170,7 @@ def main() -> None:
 `make bench-training` writes this page. Do not edit it.
 
 {NODES} agents with one slot each, on one machine with {SLOTS} processors. Its host took {share:.0%} of the processor time away. \
-Outside of the demonstration, the programs are small ones in Python that do no work, and their start counts as a delay. \
+Outside of the demonstration, the programs are small ones in Python that do no work, and the processor time of their start counts as theirs. \
 No file crosses a real network.
 
 |  | goal | measured |

@@ -7,6 +7,8 @@ mod any_game;
 mod data;
 #[path = "cli/engines.rs"]
 mod engines;
+#[path = "cli/faults.rs"]
+mod faults;
 #[path = "cli/programs.rs"]
 mod programs;
 #[path = "cli/terminal.rs"]

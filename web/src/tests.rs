@@ -467,16 +467,17 @@ fn names_and_errors_stay_text() {
     let table = read(json!({
         "pool": "p", "conditions": HOSTILE, "players": 2, "games": 4, "updated_at": NOW, "groups": [{ "ratings": [line, line], "sweeps": [] }],
     }));
-    let compared = read(json!({ "pool": HOSTILE, "player": HOSTILE, "over": HOSTILE }));
-    for page in [
+    let compare = |lead| {
         ratings::page(
             &table,
             &[],
             0,
-            &compared,
-            Ok(read(json!({ "elo": 1.0, "error": 2.0, "above": 0.6 }))),
-        ),
-        ratings::page(&table, &[], 0, &compared, Err(HOSTILE.to_owned())),
+            ratings::Comparison { players: [HOSTILE; 2].map(String::from), lead },
+        )
+    };
+    for page in [
+        compare(Ok(read(json!({ "elo": 1.0, "error": 2.0, "above": 0.6, "is_open": false })))),
+        compare(Err(HOSTILE.to_owned())),
         job::page(&run, &parts, MADE),
         gauntlet::page(&run, &path(Value::Null), None, &pairs, MADE),
         tournament::page(&run, &pairs, MADE),

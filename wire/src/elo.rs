@@ -104,15 +104,17 @@ pub struct EloLeadQuery {
     pub over: String,
 }
 
-/// Reply of `GET /elo/lead`: the distance between two players, from all games of their pool.
+/// Reply of `GET /elo/lead`: the lead of one player over another, from all games of their pool.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct EloLead {
     /// The rating of the first less that of the second.
     pub elo: f64,
     /// Half the width of the 95 % interval.
     pub error: f64,
-    /// The likelihood that the first is stronger.
+    /// The likelihood that the first is stronger. It is too sure if the two were picked by their ratings.
     pub above: f64,
+    /// Whether one-sided results leave the lead open. The three figures mean little then.
+    pub is_open: bool,
 }
 
 /// The test of the ratings.

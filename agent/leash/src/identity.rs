@@ -74,7 +74,12 @@ fn change_user(uid: &OsStr, gid: &OsStr, groups: &OsStr) -> io::Result<()> {
 
 /// Returns only with an error.
 fn execute(cwd: &OsStr, name: &OsStr, arguments: &[OsString]) -> io::Result<()> {
-    std::env::set_current_dir(cwd)?;
+    std::env::set_current_dir(cwd).map_err(|error| {
+        io::Error::other(format!(
+            "{error} for the folder {}; name another one by --cwd, or use --scratch",
+            cwd.display()
+        ))
+    })?;
     let variables: Vec<(OsString, OsString)> = std::env::vars_os()
         .filter_map(|(name, value)| {
             let own = name.as_bytes().strip_prefix(PREFIX.as_bytes())?;

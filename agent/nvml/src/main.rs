@@ -19,6 +19,10 @@ use serde::Serialize;
 const DIVIDED: u32 = 1;
 /// The value by which the driver says what a device needs to work again; 0 if it works.
 const RECOVERY: FieldId = FieldId(230);
+/// Whether the device has run out of spare rows of memory.
+const REMAP_FAILED: FieldId = FieldId(145);
+/// Errors of its memory that could not be corrected, since its last reset.
+const DOUBLE_BIT_ERRORS: FieldId = FieldId(4);
 
 /// Devices that work, and the faults of the others.
 #[derive(Default, Serialize)]
@@ -126,19 +130,26 @@ fn group(placed: &[Placed<'_>], at: usize) -> u16 {
     first.map_or(0, |(other, _)| u16::try_from(other.min(at) + 1).unwrap_or(0))
 }
 
-/// The step that makes a device work again, as its driver says. `None` if it works, or if an older driver does not say
-/// it.
+/// `None` if the driver or the device does not have this field.
+fn field(device: &Device<'_>, id: FieldId) -> Option<u64> {
+    match device.field_values_for(&[id]).ok()?.pop()?.ok()?.value.ok()? {
+        SampleValue::U32(value) => Some(value.into()),
+        SampleValue::U64(value) => Some(value),
+        SampleValue::F64(_) | SampleValue::I64(_) => None,
+    }
+}
+
+/// The step that makes a device work again; `None` if it works. An older driver names no step, and then the errors of the
+/// memory decide.
 fn need(device: &Device<'_>) -> Option<&'static str> {
-    let value = device.field_values_for(&[RECOVERY]).ok()?.pop()?.ok()?.value.ok()?;
-    let action = match value {
-        SampleValue::U32(action) => action.into(),
-        SampleValue::U64(action) => action,
-        SampleValue::F64(_) | SampleValue::I64(_) => return None,
-    };
-    match action {
-        0 => None,
-        1 => Some("a reset: nvidia-smi --gpu-reset"),
-        2 => Some("a reboot of the machine"),
-        _ => Some("a reset, after all programs on linked GPUs have ended"),
+    let has = |id| field(device, id).is_some_and(|count| count > 0);
+    match field(device, RECOVERY) {
+        _ if has(REMAP_FAILED) => Some("to be replaced: its memory has no spare rows left"),
+        None => has(DOUBLE_BIT_ERRORS)
+            .then_some("a reset after errors of its memory: nvidia-smi --gpu-reset"),
+        Some(0) => None,
+        Some(1) => Some("a reset: nvidia-smi --gpu-reset"),
+        Some(2) => Some("a reboot of the machine"),
+        Some(_) => Some("a reset, after all programs on linked GPUs have ended"),
     }
 }

@@ -375,13 +375,8 @@ fn leads_elsewhere(path: &str) -> bool {
     path.contains('\\') || path.split('/').any(|part| part == "." || part == "..")
 }
 
-/// The digest of the token that a request has.
-pub(super) fn digest_of_token(headers: &HeaderMap) -> Option<Digest> {
-    tokens(headers).next().map(digest_of)
-}
-
 /// The contents of the two headers that may carry the secret.
-fn tokens(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
+pub(super) fn tokens(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
     let bearer = headers.get(header::AUTHORIZATION).map(|value| value.as_bytes());
     let bearer = bearer.and_then(|value| {
         let (scheme, rest) = value.split_at_checked("Bearer ".len())?;

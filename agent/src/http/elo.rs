@@ -92,11 +92,13 @@ pub(crate) async fn table(
     UrlQuery(query): UrlQuery<EloQuery>,
 ) -> Answer<EloTable> {
     let _may_be_older = requests.replica()?.barrier().await;
-    own_table(&requests, query).await.map(Json)
+    let lines = (query.offset, lines(query.limit)?);
+    let read = move |name: &_, pool: &_, fit: &_| table_of(name, pool, fit, lines);
+    read_fit(&requests, query.pool.as_deref(), read).await.map(Json)
 }
 
 /// Reads the fit of a pool, as this agent's copy has it.
-async fn read_fit<T: Send + 'static>(
+pub(super) async fn read_fit<T: Send + 'static>(
     requests: &Requests,
     pool: Option<&str>,
     read: impl FnOnce(&RunId, &RatingPool, &PoolFit) -> T + Send + 'static,
@@ -115,20 +117,17 @@ async fn read_fit<T: Send + 'static>(
     found.await.map_err(|error| Failure::internal(error.to_string()))?
 }
 
-pub(super) async fn own_table(
-    requests: &Requests,
-    EloQuery { pool, offset, limit }: EloQuery,
-) -> Result<EloTable, Failure> {
-    let limit = lines(limit)?;
-    read_fit(requests, pool.as_deref(), move |name, pool, fit| {
-        let groups =
-            fit.groups().map(|it| EloFit::new(it, (offset, limit), |at| name_of(pool, at)));
-        EloTable { pool: summary(name, pool), groups: groups.collect() }
-    })
-    .await
+pub(super) fn table_of(
+    name: &RunId,
+    pool: &RatingPool,
+    fit: &PoolFit,
+    lines: (usize, usize),
+) -> EloTable {
+    let groups = fit.groups().map(|it| EloFit::new(it, lines, |at| name_of(pool, at)));
+    EloTable { pool: summary(name, pool), groups: groups.collect() }
 }
 
-/// The lead of one player over another, with its own error. The errors of the table do not add up to it.
+/// The lead of one player over another, with its own error. That error cannot be computed from those of the table.
 #[utoipa::path(
     get, path = "/elo/lead", operation_id = "elo_lead", tag = "ratings",
     params(EloLeadQuery),
@@ -136,33 +135,33 @@ pub(super) async fn own_table(
 )]
 pub(crate) async fn lead(
     State(requests): State<Arc<Requests>>,
-    UrlQuery(query): UrlQuery<EloLeadQuery>,
+    UrlQuery(EloLeadQuery { pool, player, over }): UrlQuery<EloLeadQuery>,
 ) -> Answer<EloLead> {
     let _may_be_older = requests.replica()?.barrier().await;
-    own_lead(&requests, query).await.map(Json)
+    let read = move |_: &_, pool: &_, fit: &_| lead_in(pool, fit, [&player, &over]);
+    read_fit(&requests, pool.as_deref(), read).await?.map(Json)
 }
 
-pub(super) async fn own_lead(
-    requests: &Requests,
-    EloLeadQuery { pool, player, over }: EloLeadQuery,
+pub(super) fn lead_in(
+    pool: &RatingPool,
+    fit: &PoolFit,
+    [player, over]: [&str; 2],
 ) -> Result<EloLead, Failure> {
-    read_fit(requests, pool.as_deref(), move |name, pool, fit| {
-        let number = |field, wanted: &str| {
-            let text = || format!("the pool {name} has no player {wanted:?}");
-            let found = pool.players.iter().position(|it| it.name == wanted);
-            found.ok_or_else(|| Failure::problem(Code::NotFound, text()).at(field))
-        };
-        let unlinked = || {
-            Failure::invalid(
-                "over",
-                format!("must be another player that games link to {player:?}"),
-            )
-        };
-        let Lead { elo, error, above } =
-            fit.lead([number("player", &player)?, number("over", &over)?]).ok_or_else(unlinked)?;
-        Ok(EloLead { elo, error, above })
-    })
-    .await?
+    let unknown = |field, text| Failure::problem(Code::NotFound, text).at(field);
+    let number = |field, wanted: &str| {
+        let found = pool.players.iter().position(|it| it.name == wanted);
+        found.ok_or_else(|| unknown(field, format!("this pool has no player {wanted:?}")))
+    };
+    let found = fit.lead([number("player", player)?, number("over", over)?]);
+    let unlinked = || {
+        unknown(
+            "over",
+            format!("no games lead from {player:?} to {over:?}; name two players of one table"),
+        )
+    };
+    found
+        .map(|Lead { elo, error, above, is_open }| EloLead { elo, error, above, is_open })
+        .ok_or_else(unlinked)
 }
 
 /// The counted results of a pool, in the form that the upload takes.

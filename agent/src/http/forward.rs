@@ -36,6 +36,8 @@ use crate::requests::failure::Failure;
 pub(crate) const PROXIED_BY_HEADER: &str = "x-ringrift-proxied-by";
 /// Header of a request by which an open page refreshes itself.
 pub(super) const REFRESH_HEADER: &str = "hx-request";
+/// The digest of the token behind a browser's login, for the next agent.
+pub(super) const LOGIN_HEADER: &str = "x-ringrift-login";
 /// A request passes through at most so many agents: a stale view may send it to a former leader,
 /// which knows the new one; a third hop would be a circle.
 const HOPS_MAX: u16 = 2;
@@ -254,7 +256,8 @@ fn hops(headers: &HeaderMap) -> u16 {
 
 /// Headers of a request that mean something to the agent that answers it. The secret is not among them:
 /// this agent has checked it, and shows by its certificate that it may ask.
-const REQUEST_HEADERS: [HeaderName; 7] = [
+const REQUEST_HEADERS: [HeaderName; 8] = [
+    HeaderName::from_static(LOGIN_HEADER),
     HeaderName::from_static(REFRESH_HEADER),
     header::CONTENT_TYPE,
     header::ACCEPT,

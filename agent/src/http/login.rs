@@ -3,7 +3,7 @@
 //! `ringrift ui` asks an agent for a code and opens `/ui/login#code=…`. The page posts the code. The agent takes each code once,
 //! and gives the browser a cookie for twelve hours. Code and cookie are texts with their end, their caller and a signature,
 //! such as `login.1766282602.7b22….3f2a…`. The key comes from the cluster's secret, so every agent accepts them, no agent keeps
-//! a list of logins, and a new secret ends all of them.
+//! a list of logins, and a login ends with the secret that has let it in.
 //!
 //! The cookie opens the pages with their actions, and nothing else. All other routes ask for the secret or a token.
 
@@ -17,6 +17,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{Html, IntoResponse as _, Response};
 use ringrift_core::access::{Digest, Principal};
+use ringrift_trust::pin::{Pin, digest_of, fixed_from_hex};
 use ringrift_web::Page;
 use ringrift_web::pages::login;
 use ringrift_wire::TOKEN_HEADER;
@@ -24,6 +25,7 @@ use ringrift_wire::problem::Code;
 
 use super::auth::{self, Caller};
 use super::body::FormBody;
+use super::forward::LOGIN_HEADER;
 use super::{Doors, pages, reports, rights};
 use crate::requests::caller;
 use crate::requests::failure::Failure;
@@ -36,7 +38,7 @@ const CODE_SECONDS: u64 = 60;
 const LOGIN_SECONDS: u64 = 12 * 60 * 60;
 /// Used codes that are remembered, each for its minute. People need few.
 const USED_CODES_MAX: usize = 1_024;
-/// Forms that are read at the same time. Strangers can send them slowly, and must leave room for other requests.
+/// Forms that are read at the same time. Strangers can send them slowly, so a further one replaces the oldest.
 pub(crate) const LOGINS_MAX: usize = 16;
 /// Digits of the cluster in the name of its cookie.
 const CLUSTER_DIGITS: usize = 8;
@@ -54,23 +56,35 @@ impl UsedCodes {
     }
 }
 
-/// The person behind a browser, and the digest of the token that has let it in.
+/// The person behind a browser, and the digest of the token that has let it in. Last is the pin of that token or secret: while
+/// the secret is changed, the new one signs the cookies of those who show the old one too.
 #[derive(serde::Serialize, serde::Deserialize)]
-struct Reader(Principal, Option<Digest>);
+struct Reader(Principal, Option<Digest>, Option<String>);
 
 impl Reader {
-    fn new(caller: Option<Principal>, headers: &HeaderMap) -> Option<Self> {
+    fn new(doors: &Doors, caller: Option<Principal>, headers: &HeaderMap) -> Option<Self> {
         let caller = caller
             .or_else(Principal::secret_holder)
             .filter(|it| rights::allows(it, "GET /ui/code"))?;
-        let digest = auth::digest_of_token(headers).filter(|_| !caller.holds_secret());
-        Some(Self(caller, digest))
+        let (digest, pin) = if caller.holds_secret() {
+            (None, auth::tokens(headers).find_map(|it| doors.port.guard.trust().pin_of_secret(it)))
+        } else if let Some(token) = auth::tokens(headers).next() {
+            (Some(digest_of(token)), str::from_utf8(token).ok().and_then(Pin::of_token))
+        } else {
+            (headers.get(LOGIN_HEADER).and_then(|it| fixed_from_hex(it.to_str().ok()?)), None)
+        };
+        Some(Self(caller, digest, pin.map(|it| it.to_string())))
+    }
+
+    fn is_in_force(&self, doors: &Doors) -> bool {
+        let (guard, pin) = (&doors.port.guard, self.2.as_deref().and_then(Pin::parse));
+        guard.lets_in(None) || pin.is_some_and(|pin| guard.trust().pins().contains(&pin))
     }
 
     /// A login ends with its token. For a page, the agent's own copy decides, since pages must outlive the leader. An agent
-    /// without a copy passes the request on with the name alone, and the next one looks for that.
+    /// without a copy passes the digest on, and the next one looks for that.
     async fn is_valid(&self, doors: &Doors, method: &Method) -> bool {
-        let Self(caller, digest) = self;
+        let Self(caller, digest, _) = self;
         match (digest, &doors.requests.consensus) {
             _ if caller.holds_secret() => true,
             (Some(digest), _) if method == Method::POST => {
@@ -110,7 +124,7 @@ pub(crate) async fn code(
     let mut chance = [0; 16];
     getrandom::fill(&mut chance)
         .map_err(|error| Failure::internal(format!("cannot draw a code: {error}")))?;
-    let caller = Reader::new(caller::current(), &headers)
+    let caller = Reader::new(&doors, caller::current(), &headers)
         .ok_or_else(|| Failure::internal("the caller has no name"))?;
     let text = text_of("code", now(&doors).saturating_add(CODE_SECONDS), &caller);
     Ok(format!("/ui/login#code={}", signed(&doors, &format!("{text}.{}", hex::encode(chance)))))
@@ -127,10 +141,15 @@ pub(crate) async fn enter(
     Extension(connection): Extension<Caller>,
     request: Request,
 ) -> Result<Response, Failure> {
-    let _place = doors.port.logins.try_acquire().map_err(|_crowded| {
+    let place = doors.port.logins.enter().await;
+    let entered = place.hold(async { Ok(let_in(doors, &connection, request).await) }).await;
+    entered.map_err(|_replaced| {
         Failure::problem(Code::Unavailable, "too many people log in at this moment; try again")
             .retry_after(1)
-    })?;
+    })?
+}
+
+async fn let_in(doors: Doors, connection: &Caller, request: Request) -> Result<Response, Failure> {
     let FormBody(Filled { secret, next }) = FormBody::from_request(request, &()).await?;
     let (secret, mut shown) = (secret.trim(), Request::new(()).into_parts().0);
     shown.headers.extend(
@@ -149,13 +168,13 @@ pub(crate) async fn enter(
         "That is neither the secret of this cluster, nor a token that may see all queues."
     };
     Ok(match reader {
-        Some(reader) => welcome(&doors, &connection, &reader, &next),
+        Some(reader) => welcome(&doors, connection, &reader, &next),
         None => form(&doors, &next, Some(problem)),
     })
 }
 
 async fn by_token(doors: &Doors, parts: &Parts) -> Option<Reader> {
-    Reader::new(auth::authenticate(doors, parts).await.ok()?, &parts.headers)
+    Reader::new(doors, auth::authenticate(doors, parts).await.ok()?, &parts.headers)
 }
 
 /// Lets a request for a page pass if it has a login or a token, and names its reader.
@@ -171,7 +190,7 @@ pub(super) async fn demand(State(doors): State<Doors>, request: Request, next: N
         Some(reader) => reader.is_valid(&doors, &parts.method).await,
         None => false,
     };
-    let Some(Reader(reader, _)) = reader.filter(|_| is_valid) else {
+    let Some(Reader(reader, digest, _)) = reader.filter(|_| is_valid) else {
         return match parts.uri.path() {
             DASHBOARD => {
                 html(&doors, &pages::of_cluster::for_stranger(&doors, pages::made(&doors)).await)
@@ -183,6 +202,9 @@ pub(super) async fn demand(State(doors): State<Doors>, request: Request, next: N
         connection.place.keep();
     }
     parts.extensions.insert(reader);
+    if let Some(digest) = digest.and_then(|it| HeaderValue::try_from(hex::encode(it)).ok()) {
+        parts.headers.insert(LOGIN_HEADER, digest);
+    }
     next.run(Request::from_parts(parts, body)).await
 }
 
@@ -229,14 +251,16 @@ fn signed(doors: &Doors, text: &str) -> String {
     format!("{text}.{}", doors.port.guard.trust().sign(text))
 }
 
-/// The end of a signed text of this kind in Unix seconds, and its caller. `None` if it is over, or not signed by this cluster.
+/// The end of a signed text of this kind in Unix seconds, and its caller. `None` if it is over, if its secret is withdrawn, or if this
+/// cluster has not signed it.
 fn opened(doors: &Doors, kind: &str, signed: &str) -> Option<(u64, Reader)> {
     let (text, _) = signed
         .rsplit_once('.')
         .filter(|(text, signature)| doors.port.guard.trust().has_signed(text, signature))?;
     let mut parts = text.strip_prefix(kind)?.strip_prefix('.')?.split('.');
     let end = parts.next()?.parse().ok().filter(|end| *end > now(doors))?;
-    Some((end, serde_json::from_slice(&hex::decode(parts.next()?).ok()?).ok()?))
+    let reader: Reader = serde_json::from_slice(&hex::decode(parts.next()?).ok()?).ok()?;
+    reader.is_in_force(doors).then_some((end, reader))
 }
 
 /// The name of the cookie over plain HTTP, and over TLS. A browser lets no plain page replace the second one, so each

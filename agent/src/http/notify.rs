@@ -61,7 +61,7 @@ pub(crate) async fn send(
         .view_own(|machine| has_too_many_notes(machine, now) && !session.is_answered(machine))?
     {
         let text = format!(
-            "the cluster has had {NOTES_MAX} notes within {NOTES_WITHIN}, and more would hold up its alerts; send fewer"
+            "the cluster has had {NOTES_MAX} notes within {NOTES_WITHIN}, or fewer large ones, and more would hold up its alerts; send fewer"
         );
         return Err(Failure::problem(Code::Backpressure, text));
     }

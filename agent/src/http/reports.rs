@@ -6,7 +6,6 @@ use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
-use ringrift_consensus::aside;
 use ringrift_core::id::RunId;
 use ringrift_core::limits;
 use ringrift_core::machine::{Machine, TaskState};
@@ -20,7 +19,6 @@ use ringrift_wire::course::{MatchupPath, PathQuery, PlotQuery};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::run::{LedgerPair, RunKind, RunStatus};
 use ringrift_wire::training::TrainingStatus;
-use tokio::sync::Semaphore;
 
 use super::body::UrlQuery;
 use super::reply::Answer;
@@ -76,7 +74,7 @@ impl RunView {
         let unknown =
             || Failure::invalid("matchup", format!("must be below {}", status.matchups.len()));
         let question = question(&run.spec, matchup);
-        let drawn = draw(move || {
+        let drawn = requests.compute(move || {
             Course::of(&run, matchup)
                 .map(|it| MatchupPath::new(matchup, it))
                 .map(|path| (last_pairs(&run, &path), path))
@@ -117,13 +115,6 @@ impl RunView {
 
 pub(super) fn unwritten(error: impl std::fmt::Display) -> Failure {
     Failure::internal(format!("a page or a plot cannot be written: {error}"))
-}
-
-/// Does work of some milliseconds beside the threads that serve requests. One at a time, so readers take at most one processor.
-async fn draw<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
-    static TURN: Semaphore = Semaphore::const_new(1);
-    let turn = TURN.acquire().await.map_err(unwritten)?;
-    aside(move || (work(), drop(turn)).0).await.map_err(unwritten)
 }
 
 fn last_pairs(run: &Run, path: &MatchupPath) -> Vec<LedgerPair> {
@@ -230,7 +221,7 @@ pub(crate) async fn plot(
                 .into_response())
         }
         Some("png") => {
-            let png = draw(move || chart.png()).await?.map_err(unwritten)?;
+            let png = requests.compute(move || chart.png()).await?.map_err(unwritten)?;
             Ok(([(header::CONTENT_TYPE, "image/png")], png).into_response())
         }
         Some(other) => Err(Failure::invalid("format", format!("is {other:?}, not svg or png"))),

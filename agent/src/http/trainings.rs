@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use ringrift_consensus::aside;
 use ringrift_core::command::{Command, Reply};
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
@@ -112,9 +111,9 @@ pub(super) async fn status(
         ))
     })??;
     // The fit of a thousand champions takes a second.
-    let status =
-        aside(move || TrainingStatus { why, runs, ..convert::training::status(&training, last) });
-    status.await.map_err(|error| Failure::internal(error.to_string()))
+    requests
+        .compute(move || TrainingStatus { why, runs, ..convert::training::status(&training, last) })
+        .await
 }
 
 /// Pauses or resumes a Training, names its champion, or plays a generation again.

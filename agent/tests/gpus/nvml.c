@@ -1,6 +1,7 @@
 // A stand-in for the library of NVIDIA's driver, as `agent/tests/gpus.rs` needs it. The file FAKE_CARDS has a line for
 // each card: its place, its id, its mebibytes, its state, and its model. States: ok, lost, denied, hangs, crashes, sick,
 // which needs a reset, linked with all others of this state, or divided, which shows two parts of the card.
+// Memory: worn has no spare rows, flipped has an error and an old driver, and healed has an error that needs no reset.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,9 +51,11 @@ int nvmlDeviceGetP2PStatus(card *c, card *other, int what, int *status) {
 }
 int nvmlDeviceGetFieldValues(card *c, int number, field *fields) {
   for (int i = 0; i < number; i++) {
-    fields[i].answer = fields[i].id == 230 ? OK : NOT_SUPPORTED;
+    unsigned id = fields[i].id;
+    int flipped = !strcmp(c->state, "flipped");
+    fields[i].answer = (id == 230 && !flipped) || id == 145 || id == 4 ? OK : NOT_SUPPORTED;
     fields[i].type = 1;
-    fields[i].value = !strcmp(c->state, "sick");
+    fields[i].value = id == 4 ? flipped || !strcmp(c->state, "healed") : !strcmp(c->state, id == 230 ? "sick" : "worn");
   }
   return OK;
 }

@@ -236,3 +236,23 @@ async fn parallel_notes_do_not_pass_their_limit() {
     assert_eq!(replies.iter().filter(|reply| reply.status == 200).count(), 100);
     agent.stop().await;
 }
+
+#[tokio::test]
+async fn a_note_has_one_of_four_severities() {
+    let (agent, words) = (start("--slots 0").await, ["info", "warning", "error", "critical"]);
+    for severity in words {
+        agent.post("/notify", &json!({ "title": "t", "severity": severity })).await.ok();
+    }
+    assert_eq!(
+        agent.post("/notify", &json!({ "title": "t", "severity": "fatal" })).await.status,
+        400
+    );
+    let events = agent.get("/events?kinds=note").await.ok();
+    assert_eq!(
+        Vec::from_iter(
+            events["events"].as_array().unwrap().iter().map(|it| it["severity"].as_str().unwrap())
+        ),
+        words
+    );
+    agent.stop().await;
+}

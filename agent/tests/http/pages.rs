@@ -3,7 +3,7 @@
 use reqwest::Method;
 use reqwest::redirect::Policy;
 use serde_json::{Value, json};
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 
 use super::access::{leader_and_client, token, with};
@@ -208,7 +208,9 @@ async fn an_action_needs_the_right_and_a_form_of_our_own_and_ends_with_its_token
 
     assert!(!open(&client, "/ui/runs/r", &reader).await.text.contains("/ui/do/"));
     assert!(open(&client, "/ui/runs/r", &anna).await.text.contains("/ui/do/cancel/r"));
-    for (cookie, path) in [(&reader, "/ui/do/cancel/r"), (&anna, "/ui/do/drain/b")] {
+    for (cookie, path) in
+        [(&reader, "/ui/do/cancel/r"), (&reader, "/ui/do/rollback/r"), (&anna, "/ui/do/drain/b")]
+    {
         assert_eq!(
             browse(&client, Method::POST, path, cookie, "reason=x").await.status,
             403,
@@ -250,14 +252,46 @@ async fn an_action_needs_the_right_and_a_form_of_our_own_and_ends_with_its_token
     leader.delete("/tokens/anna", &json!({})).await.ok();
     assert_eq!(open(&client, "/ui/runs/r", &anna).await.status, 401);
     token(&leader, json!({ "name": "anna", "role": "submit" })).await;
-    assert_eq!(
-        open(&leader, "/ui/runs/r", &anna).await.status,
-        401,
-        "it is another token of the same name"
-    );
+    for agent in [&leader, &client] {
+        assert_eq!(
+            open(agent, "/ui/runs/r", &anna).await.status,
+            401,
+            "it is another token of the same name"
+        );
+    }
     assert_eq!(browse(&client, Method::POST, "/ui/do/cancel/r", &anna, "").await.status, 401);
     client.stop().await;
     leader.stop().await;
+}
+
+#[tokio::test]
+async fn a_login_with_the_old_secret_or_its_token_ends_with_that_secret() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "old").unwrap();
+    let agent = start(&format!("--slots 0 --token-file {}", file.path().display())).await;
+    let change = async |secrets: &str, shown: &str, status: u16| {
+        std::fs::write(&file, secrets).unwrap();
+        let request = || agent.bare_request(Method::GET, "/ui/code").bearer_auth(shown).send();
+        until(secrets, || async { (request().await.ok()?.status() == status).then_some(()) }).await;
+    };
+    let made =
+        with("old", &agent, "POST /tokens", json!({ "name": "anna", "role": "read" })).await.ok();
+    change("new\nold", "new", 200).await;
+    let link = with("old", &agent, "GET /ui/code", Value::Null).await.text;
+    let mut cookies = Vec::new();
+    for shown in
+        ["old", made["token"].as_str().unwrap(), link.split('=').next_back().unwrap(), "new"]
+    {
+        cookies.push(cookie(&log_in(&agent, shown).await));
+    }
+    for (secrets, status, wanted) in
+        [("new\nold", 200, [200; 4]), ("new", 401, [401, 401, 401, 200])]
+    {
+        change(secrets, "old", status).await;
+        for (cookie, wanted) in cookies.iter().zip(wanted) {
+            assert_eq!(open(&agent, "/ui/runs", cookie).await.status, wanted, "{secrets:?}");
+        }
+    }
 }
 
 #[tokio::test]
@@ -292,7 +326,7 @@ async fn a_follower_shows_pages_with_and_without_a_leader() {
 }
 
 #[tokio::test]
-async fn slow_logins_leave_room_for_other_requests() {
+async fn slow_logins_give_way_to_others() {
     let agent = start("--slots 0 --token s3cret").await;
     let half = format!(
         "POST /ui/login HTTP/1.1\r\nHost: {}\r\nContent-Type: application/x-www-form-urlencoded\r\n\
@@ -305,11 +339,11 @@ async fn slow_logins_leave_room_for_other_requests() {
         stranger.write_all(half.as_bytes()).await.unwrap();
         held.push(stranger);
     }
-    until("no further login is read", || async {
-        let login = browse(&agent, Method::POST, "/ui/login", "", "secret=s3cret").await;
-        (login.status == 503).then_some(())
-    })
-    .await;
+    let replies =
+        held.iter_mut().map(|it| Box::pin(async { BufReader::new(it).lines().next_line().await }));
+    let first = futures::future::select_all(replies).await.0.unwrap().unwrap();
+    assert!(first.contains(" 503 "), "{first}");
+    assert_eq!(log_in(&agent, "s3cret").await.status, 303);
     assert_eq!(open(&agent, "/health", "").await.status, 200);
 }
 

@@ -26,7 +26,8 @@ const REFILL: Span = Span::seconds(30);
 /// third of them.
 const SINGLES_MAX: usize = 5;
 const NOTES_BYTES_MAX: usize = 2 * NOTE_BYTES_MAX;
-/// Notes within a time: as many as one receiver gets then.
+/// Notes within a time: as many as one receiver gets then. A full message has five notes or more than [`NOTE_BYTES_MAX`], so a
+/// note of that size counts as five.
 pub const NOTES_MAX: usize = 100;
 /// That time.
 pub const NOTES_WITHIN: Span = Span::seconds(600);
@@ -101,7 +102,12 @@ pub fn is_never_summed(event: &Event) -> bool {
 #[must_use]
 pub fn has_too_many_notes(machine: &Machine, now: Moment) -> bool {
     let notes = machine.events(0, usize::MAX, &[EventKind::Note].into()).events;
-    notes.iter().rev().nth(NOTES_MAX - 1).is_some_and(|it| now.since(it.at) < NOTES_WITHIN)
+    let places = |it: &&Recorded| match &it.event {
+        Event::Note(note) => (note.bytes() * SINGLES_MAX).div_ceil(NOTE_BYTES_MAX).max(1),
+        _ => 0,
+    };
+    notes.iter().rev().take_while(|it| now.since(it.at) < NOTES_WITHIN).map(places).sum::<usize>()
+        >= NOTES_MAX
 }
 
 fn is_wanted(event: &Event, least: Severity) -> bool {

@@ -332,14 +332,14 @@ impl Reason {
         }
     }
 
-    /// The needs that known claimers do not meet, such as `1 lack labels, 2 are too small`.
+    /// The needs that known claimers do not meet, such as `1 lack labels, 2 lack capabilities`.
     fn lacking(&self) -> String {
         let causes = self.numbers().into_iter().filter_map(|(name, count)| {
             let cause = match name {
                 "other_types" => "accept other work types",
                 "lacking_capabilities" => "lack capabilities",
                 "lacking_labels" => "lack labels",
-                "too_small" => "are too small",
+                "too_small" => "are too small or go away too soon",
                 _ => return None,
             };
             (count > 0).then(|| format!("{count} {cause}"))

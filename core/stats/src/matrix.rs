@@ -59,7 +59,7 @@ fn blocks(size: usize) -> impl Iterator<Item = Range<usize>> {
     (0..size).step_by(BLOCK).map(move |start| start..size.min(start + BLOCK))
 }
 
-/// The sum of the outer products of each factor with its part of a strip. Each factor comes twice, as a vector needs it.
+/// The sum of the outer products of each factor with its part of a strip. Each factor is there twice, to fill both lanes of a register.
 #[inline(never)]
 fn tile(factors: &[[[f64; 2]; TILE]], strip: &[[f64; TILE]]) -> [[f64; TILE]; TILE] {
     let mut sums = [[0.0; TILE]; TILE];

@@ -1,6 +1,10 @@
 //! Programs on nodes, as the command line shows them: secrets, attempts and usage.
 
+use std::process::Stdio;
+
 use ringrift_tests::agents::{Binaries, Cluster, SECRET, wait_for};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::Command;
 
 use super::{AGREE_LIMIT, one_agent, ringrift, text};
 
@@ -74,6 +78,27 @@ async fn attempts_follow_their_rules_and_each_is_found_on_its_own_node() {
     }
     assert_eq!(text(&ringrift(&agent, &["logs", "r/0", "--attempt", "1"]).await), "first\n");
     assert_eq!(text(&ringrift(&agent, &["logs", "r/0", "--follow"]).await), "second\n");
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn the_output_of_a_running_task_is_followed_at_another_agent() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(Binaries::locate(None).unwrap(), dir.path(), 2, 1).unwrap();
+    cluster.wait_until_agreed(2, AGREE_LIMIT).await.unwrap();
+    let (agent, folder) = (cluster.agents[0].http.clone(), dir.path().to_str().unwrap());
+    assert!(ringrift(&agent, &["drain", "agent-1", "--reason", "test"]).await.status.success());
+    let script = "echo first; until [ -e go ]; do sleep 0.05; done; echo second";
+    ringrift(&agent, &["submit", "--run-id", "r", "--cwd", folder, "--", "sh", "-c", script]).await;
+    let mut follow = Command::new(cluster.binaries.cli());
+    follow.args(["--agent", &agent, "--token", SECRET, "logs", "r/0", "--follow"]);
+    let mut follow = follow.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+    let mut lines = BufReader::new(follow.stdout.take().unwrap()).lines();
+    for wanted in [Some("first"), Some("second"), None] {
+        let line = tokio::time::timeout(AGREE_LIMIT, lines.next_line()).await.unwrap().unwrap();
+        assert_eq!(line.as_deref(), wanted);
+        std::fs::write(dir.path().join("go"), "").unwrap();
+    }
     cluster.stop().await;
 }
 

@@ -28,9 +28,20 @@ pub enum Action {
     Rollback,
 }
 
+/// The kinds of things that actions are done to. Each kind has its own function that asks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Target {
+    /// [`Action::ask_for_run`]
+    Run,
+    /// [`Action::ask_for_node`]
+    Node,
+    /// [`ask_for_rollback`]
+    Training,
+}
+
 const WORDS: [(Action, &str, &str); 8] = [
     (Action::Cancel, "cancel", "Cancel"),
-    (Action::Retry, "retry", "Run again"),
+    (Action::Retry, "retry", "Retry what failed"),
     (Action::Priority, "priority", "Set the priority"),
     (Action::Pause, "pause", "Pause"),
     (Action::Resume, "resume", "Resume"),
@@ -46,23 +57,27 @@ impl Action {
         WORDS.into_iter().find(|(_, own, _)| *own == word).map(|(action, _, _)| action)
     }
 
-    /// Whether its subject is a node, and no run.
+    /// The kind of thing that it is done to.
     #[must_use]
-    pub const fn is_for_node(self) -> bool {
-        matches!(self, Self::Drain | Self::Undrain)
+    pub const fn target(self) -> Target {
+        match self {
+            Self::Cancel | Self::Retry | Self::Priority | Self::Pause | Self::Resume => Target::Run,
+            Self::Drain | Self::Undrain => Target::Node,
+            Self::Rollback => Target::Training,
+        }
     }
 
     /// The page of its subject.
     #[must_use]
     pub fn back(self, name: &str) -> String {
-        if self.is_for_node() { "/ui/nodes".to_owned() } else { Link::run(name).to }
+        if self.target() == Target::Node { "/ui/nodes".to_owned() } else { Link::run(name).to }
     }
 
     /// `None` if the reader may not do it, or no leader could.
     pub(super) fn button(self, name: &str, made: Made) -> Option<Link> {
         let ((_, word, text), may) = (
             WORDS[self as usize],
-            if self.is_for_node() { made.may_drain } else { made.may_steer },
+            if self.target() == Target::Node { made.may_drain } else { made.may_steer },
         );
         (may && made.age.is_none())
             .then(|| Link::new(format!("{text}…"), format!("/ui/do/{word}/{name}")))
@@ -147,15 +162,21 @@ fn reason() -> Field {
 /// The page that asks before a rollback. Its form names the champion, so the order is refused if that changes meanwhile.
 #[must_use]
 pub fn ask_for_rollback(training: &TrainingStatus) -> Page {
-    let (id, champion) = (&training.summary.training_id, training.summary.champion.unwrap_or(0));
-    let model = training.champion_before().unwrap_or(0).to_string();
+    let id = &training.summary.training_id;
+    let Some((champion, model)) = training.summary.champion.zip(training.champion_before()) else {
+        return super::refusal(
+            "There is no way back",
+            &format!("{id} has had no earlier champion."),
+            false,
+        );
+    };
     let fields = [
         Field::hidden("champion", champion.to_string()),
-        Field { label: "Generation", kind: "number", name: "model", value: model },
+        Field { label: "Model", kind: "number", name: "model", value: model.to_string() },
         reason(),
     ];
     let lead = format!(
-        "The model of this generation replaces g{champion} as champion. The games of newer champions leave the window."
+        "The model with the number below replaces g{champion} as champion. The generation under way is stopped, and the games of newer champions leave the window."
     );
     Action::Rollback.question(id, format!("Roll {id} back?"), lead, fields)
 }

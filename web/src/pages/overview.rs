@@ -1,7 +1,7 @@
 //! The first page.
 
 use ringrift_wire::event::Event;
-use ringrift_wire::run::{Phase, RunStatus};
+use ringrift_wire::run::{Phase, RunKind, RunStatus};
 use ringrift_wire::status::{Status, WorkStats};
 use ringrift_wire::tenancy::NodeCapacity;
 
@@ -92,7 +92,15 @@ fn lead(insight: &Insight<'_>, work: Option<&WorkStats>) -> String {
     };
     match insight {
         Insight::Closed => format!("{tasks} Log in to see runs, tasks and errors."),
-        Insight::Open { .. } => tasks,
+        Insight::Open { runs, .. } => {
+            // A large Job puts only its next tasks into the queue.
+            let jobs =
+                runs.iter().filter(|it| it.phase == Phase::Active && it.kind == RunKind::Job);
+            match jobs.map(|it| it.total.saturating_sub(it.done + it.failed)).sum() {
+                0 => tasks,
+                left => format!("{tasks} Jobs have {} left.", amount(left, "task")),
+            }
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The page of a pool of ratings: who is strongest, and by how much.
 
-use ringrift_wire::elo::{EloFit, EloLead, EloLeadQuery, EloLine, EloPool, EloTable};
+use ringrift_wire::elo::{EloFit, EloLead, EloLine, EloPool, EloTable};
 
 use crate::figures::{amount, chance, count, or_dash, percent, signed};
 use crate::frame::{Page, Section};
@@ -44,15 +44,18 @@ pub fn first_two(table: &EloTable) -> [String; 2] {
     [0, 1].map(|at| lines.get(at).map(|it| it.name.clone()).unwrap_or_default())
 }
 
-/// `table` has the players of one of the `pools`, from the place `offset` on. `distance` is the reply to `compared`.
+/// Two players that a page compares.
+#[derive(Debug)]
+pub struct Comparison {
+    /// Their names.
+    pub players: [String; 2],
+    /// The lead of the first, or the reason why there is none.
+    pub lead: Result<EloLead, String>,
+}
+
+/// `table` has the players of one of the `pools`, from the place `offset` on.
 #[must_use]
-pub fn page(
-    table: &EloTable,
-    pools: &[EloPool],
-    offset: usize,
-    compared: &EloLeadQuery,
-    distance: Result<EloLead, String>,
-) -> Page {
+pub fn page(table: &EloTable, pools: &[EloPool], offset: usize, compared: Comparison) -> Page {
     let (pool, groups) = (&table.pool, largest_first(table));
     let (answer, lead) = match groups.first().map(|it| it.ratings.as_slice()) {
         Some([EloLine { name, above_next: Some(above), .. }, next, ..]) if offset == 0 => (
@@ -106,31 +109,41 @@ pub fn page(
         .with((pools.len() > 1).then(|| Part::Tabs("Which pool", tabs.collect())))
         .split(
             main,
-            comparison(compared, distance, offset)
+            comparison(compared, &pool.pool, offset)
                 .chain([Part::heading("Pool", &pool.pool), Part::Facts(facts)])
                 .collect(),
         )
 }
 
 fn comparison(
-    EloLeadQuery { pool, player, over }: &EloLeadQuery,
-    distance: Result<EloLead, String>,
+    Comparison { players: [player, over], lead }: Comparison,
+    pool: &str,
     offset: usize,
 ) -> impl Iterator<Item = Part> {
-    let fields = vec![
-        Field::hidden("pool", pool.clone().unwrap_or_default()),
-        Field::hidden("offset", offset.to_string()),
-        Field { label: "Player", kind: "text", name: "player", value: player.clone() },
-        Field { label: "Other player", kind: "text", name: "over", value: over.clone() },
-    ];
-    let form = Form { method: "get", to: "/ui/ratings".to_owned(), fields, button: "Compare" };
-    let fact = |EloLead { elo, error, above }| {
+    let fact = |EloLead { elo, error, above, is_open }| {
         let more = format!("{player} is stronger than {over} with a chance of {}", chance(above));
-        Part::Facts(vec![Fact::new("Lead", format!("{} ± {error:.0} Elo", signed(elo, 0)), more)])
+        let known = Fact::new("Lead", format!("{} ± {error:.0} Elo", signed(elo, 0)), more);
+        let open = Fact::new(
+            "Lead",
+            "Not known",
+            "one-sided results link the two, and they fit any large lead",
+        );
+        Part::Facts(vec![if is_open { open } else { known }])
     };
     let reply =
-        (!player.is_empty() && !over.is_empty()).then(|| distance.map_or_else(Part::Text, fact));
-    [Part::heading("Compare two", ""), Part::Form(form)].into_iter().chain(reply)
+        (!player.is_empty() && !over.is_empty()).then(|| lead.map_or_else(Part::Text, fact));
+    let fields = vec![
+        Field::hidden("pool", pool.to_owned()),
+        Field::hidden("offset", offset.to_string()),
+        Field { label: "Player", kind: "text", name: "player", value: player },
+        Field { label: "Other player", kind: "text", name: "over", value: over },
+    ];
+    let form = Form { method: "get", to: "/ui/ratings".to_owned(), fields, button: "Compare" };
+    let note = "The chance holds for two players that you had in mind before. Of ten equals, the first often seems surely better than the last.";
+    [Part::heading("Compare two", ""), Part::Form(form)]
+        .into_iter()
+        .chain(reply)
+        .chain([Part::Note(note.to_owned())])
 }
 
 fn players(fit: &EloFit, offset: usize) -> Table {

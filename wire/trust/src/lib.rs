@@ -196,6 +196,13 @@ impl Trust {
         self.now().basis.secrets.accept(token)
     }
 
+    /// The authority of a secret; `None` unless the secret is in force.
+    #[must_use]
+    pub fn pin_of_secret(&self, secret: &[u8]) -> Option<Pin> {
+        let now = self.now();
+        now.pins.get(now.basis.secrets.position(secret)?).copied()
+    }
+
     /// Keys for sealing gossip: the first seals, all open. They change when the secrets change.
     #[must_use]
     pub fn gossip_keys(&self) -> Vec<[u8; 32]> {

@@ -100,7 +100,11 @@ impl Secrets {
     /// Whether `given` is one of the secrets. It takes the same time wherever the first difference is.
     #[must_use]
     pub fn accept(&self, given: &[u8]) -> bool {
-        self.all().any(|secret| bool::from(given.ct_eq(secret.as_bytes())))
+        self.position(given).is_some()
+    }
+
+    pub(crate) fn position(&self, given: &[u8]) -> Option<usize> {
+        self.all().position(|secret| bool::from(given.ct_eq(secret.as_bytes())))
     }
 
     /// Whether all secrets of `earlier` are accepted still.

@@ -11,7 +11,7 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::{Extension, Router};
 use ringrift_core::access::Principal;
 use ringrift_core::id::RunId;
-use ringrift_web::pages::action::{Action, ask_for_rollback};
+use ringrift_web::pages::action::{Action, Target, ask_for_rollback};
 use ringrift_web::pages::refusal;
 use ringrift_wire::POSITION_HEADER;
 use ringrift_wire::problem::{Code, Problem};
@@ -69,19 +69,18 @@ pub(in crate::http) async fn ask(
     Path(path): Path<(String, String)>,
 ) -> Shown {
     let (action, name) = read(&path)?;
-    if action == Action::Rollback {
-        return shown(ask_for_rollback(&trainings::status(&requests, &name, Some(0)).await?));
-    }
-    if action.is_for_node() {
-        let node = convert::id("node_id", name.as_str())?;
-        return shown(action.ask_for_node(
-            name.as_str(),
-            requests.view_own(|machine| status::held_by(machine, &node))?,
-        ));
-    }
-    shown(
-        action.ask_for_run(&requests.view_own(|machine| runs::status(&requests, machine, &name))??),
-    )
+    shown(match action.target() {
+        Target::Run => action
+            .ask_for_run(&requests.view_own(|machine| runs::status(&requests, machine, &name))??),
+        Target::Node => {
+            let node = convert::id("node_id", name.as_str())?;
+            action.ask_for_node(
+                name.as_str(),
+                requests.view_own(|machine| status::held_by(machine, &node))?,
+            )
+        }
+        Target::Training => ask_for_rollback(&trainings::status(&requests, &name, Some(0)).await?),
+    })
 }
 
 #[derive(serde::Deserialize)]

@@ -9,7 +9,6 @@ use ringrift_core::machine::Machine;
 use ringrift_web::pages::overview::{Insight, Overview};
 use ringrift_web::pages::{events, nodes, overview, queues, ratings, training};
 use ringrift_web::{Made, Page};
-use ringrift_wire::elo::{EloLeadQuery, EloQuery};
 use ringrift_wire::event::Event as WireEvent;
 use ringrift_wire::status::{RaftStats, WorkStats};
 use ringrift_wire::tenancy::Nodes;
@@ -154,11 +153,12 @@ pub(in crate::http) async fn ratings(
     if pools.is_empty() {
         return shown(ratings::empty());
     }
-    let limit = u32::try_from(ratings::PLAYERS_SHOWN).ok();
-    let table = elo::own_table(&requests, EloQuery { pool, offset, limit }).await?;
-    let [player, over] = player.zip(over).map_or_else(|| ratings::first_two(&table), Into::into);
-    let query = EloLeadQuery { pool: Some(table.pool.pool.clone()), player, over };
-    let lead =
-        elo::own_lead(&requests, query.clone()).await.map_err(|failure| super::reason(failure).1);
-    shown(ratings::page(&table, &pools, offset, &query, lead))
+    let page = elo::read_fit(&requests, pool.as_deref(), move |name, pool, fit| {
+        let table = elo::table_of(name, pool, fit, (offset, ratings::PLAYERS_SHOWN));
+        let players = player.zip(over).map_or_else(|| ratings::first_two(&table), Into::into);
+        let lead =
+            elo::lead_in(pool, fit, [&players[0], &players[1]]).map_err(|it| super::reason(it).1);
+        ratings::page(&table, &pools, offset, ratings::Comparison { players, lead })
+    });
+    shown(page.await?)
 }

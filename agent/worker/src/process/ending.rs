@@ -126,8 +126,8 @@ impl fmt::Display for Ending {
             Self::Signalled { signal } => write!(f, "signal {signal} ended the program"),
             Self::OutOfMemory { used_mib } => write!(
                 f,
-                "the program was ended, because it used {used_mib} MiB of memory, more than its task reserves; reserve \
-                 more with --memory-mib"
+                "the program was ended, because it used {used_mib} MiB of memory, more than its task reserves; submit \
+                 it anew with a larger --memory-mib"
             ),
             Self::TooManyProcesses { count } => {
                 write!(f, "the program was ended, because it had {count} processes")

@@ -233,3 +233,24 @@ fn notes_have_a_rate() {
         [true, false]
     );
 }
+
+#[test]
+fn large_notes_at_their_rate_hold_up_no_alert() {
+    let mut world = World::new();
+    for _ in 0..3_600 {
+        let [event_type, title, message] = ["t".into(), "title".into(), "x".repeat(1_400)];
+        let note =
+            Note { event_type, title, message, severity: Severity::Info, details: BTreeMap::new() };
+        if !has_too_many_notes(&world.machine, world.now()) {
+            world.apply(Command::Notify(NotifyChange::Send(note))).unwrap();
+        }
+        world.pass(6);
+    }
+    world.warn();
+    world.pass(60);
+    assert!(
+        Waiting::of(&world.machine, [world.delivery().done, u64::MAX], Severity::Warning)
+            .events
+            .is_empty()
+    );
+}

@@ -15,7 +15,7 @@ use crate::matrix::add;
 /// The further results together may add this part to the knowledge about any difference. The errors are then at most 1 % too wide.
 const KNOWLEDGE_MAX: f64 = 0.02;
 
-/// The distance between two players.
+/// The lead of one player over another. It is negative if the other is rated higher.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Lead {
     /// The rating of the first less that of the second.
@@ -24,11 +24,15 @@ pub struct Lead {
     pub error: f64,
     /// The likelihood that the first is stronger.
     pub above: f64,
+    /// Whether one-sided results leave it open. A virtual draw then makes the three figures, and they mean little.
+    pub is_open: bool,
 }
 
 /// The ratings of a pool around a mean of 0. Errors and the test of transitivity stay those of the last whole fit.
 pub struct LiveFit {
     members: Vec<usize>,
+    /// Those of [`Pool::tiers`]; empty if there is only one.
+    tiers: Vec<usize>,
     solution: Solution,
     knowledge: f64,
     /// The variances of the differences between members that were neighbours in the table.
@@ -42,7 +46,9 @@ impl LiveFit {
     /// As [`Pool::fit`].
     pub fn new(pool: &Pool) -> Result<Self, PoolError> {
         let (members, solution) = (pool.members.clone(), pool.solve(&[], true)?);
-        let mut live = Self { members, solution, knowledge: 0.0, variances: BTreeMap::new() };
+        let tiers = if solution.fit.sweeps.is_empty() { Vec::new() } else { pool.tiers() };
+        let mut live =
+            Self { members, tiers, solution, knowledge: 0.0, variances: BTreeMap::new() };
         live.sort();
         Ok(live)
     }
@@ -59,7 +65,13 @@ impl LiveFit {
         let (both, Solution { unknowns, covariance, .. }) = (self.places(players)?, &self.solution);
         let (lead, variance) =
             (unknowns[both[0]] - unknowns[both[1]], covariance.of_difference(both));
-        Some(Lead { elo: lead * ELO_SCALE, error: error(variance), above: above(lead, variance)? })
+        let is_open = self.tiers.get(both[0]) != self.tiers.get(both[1]);
+        Some(Lead {
+            elo: lead * ELO_SCALE,
+            error: error(variance),
+            above: above(lead, variance)?,
+            is_open,
+        })
     }
 
     fn places(&self, players: [usize; 2]) -> Option<[usize; 2]> {
@@ -142,6 +154,11 @@ mod tests {
         );
         assert_eq!(live.lead([5, 2]).map(|it| (it.elo, it.error)), Some((-lead.elo, lead.error)));
         assert_eq!([[2, 2], [2, 3]].map(|players| live.lead(players)), [None; 2]);
+        let swept = fit(&[often, pairs([5, 6], [0, 0, 0, 0, 20])]);
+        assert_eq!(
+            [[2, 5], [2, 6], [6, 5]].map(|it| swept.lead(it).unwrap().is_open),
+            [false, true, true]
+        );
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::matrix::{Matrix, add, dot};
 const STEPS_MAX: usize = 500;
 /// A step that changes no difference by more is the last. The next would be a thousand times smaller.
 const CHANGE_MIN: f64 = 1e-6;
-/// A step that changes no difference by more is taken whole. It gains while `exp(change) < 1 + change + change²`, up to 1.79.
+/// The full step is taken if no difference changes by more than this. It gains while `exp(change) < 1 + change + change²`, up to 1.79.
 const WHOLE_STEP_MAX: f64 = 1.5;
 /// Conjugate gradients end when the square of the residual has fallen to this part.
 const RESIDUAL_MIN: f64 = 1e-6;
@@ -53,7 +53,7 @@ fn sums<const K: usize>(
     mut values: impl FnMut(usize, &Link) -> [f64; K],
 ) -> [Vec<f64>; K] {
     let mut sums = [(); K].map(|()| vec![0.0; size]);
-    // Neighbours mostly share their first player. Its sum stays in a register, which is twice as fast.
+    // Consecutive links mostly share their first player, so its sum can stay in a register.
     let (mut of_first, mut of_advantage) = ([0.0; K], [0.0; K]);
     for (index, link) in links.iter().enumerate() {
         let values = values(index, link);

@@ -122,11 +122,8 @@ impl Pool {
         &self.members
     }
 
-    /// The drawn games to add to each meeting, so that all ratings are finite.
-    ///
-    /// A player that won all of its 40 games has no most likely rating: each higher one is likelier. It gets one draw, spread over
-    /// its opponents, and so stands 760 Elo above them. The same holds for a group that never lost a point to the others.
-    pub(super) fn virtual_draws(&self) -> Vec<f64> {
+    /// A number for each member. Two members have the same one if the games bound their distance both ways.
+    pub(super) fn tiers(&self) -> Vec<usize> {
         let took_points =
             self.meetings.iter().flat_map(|Meeting { players: [one, other], results }| {
                 let (games, points) = results.games_and_points();
@@ -135,7 +132,15 @@ impl Pool {
                     (points < games as f64).then_some([*other, *one]),
                 ]
             });
-        let groups = groups(self.members.len(), took_points.flatten());
+        groups(self.members.len(), took_points.flatten())
+    }
+
+    /// The drawn games to add to each meeting, so that all ratings are finite.
+    ///
+    /// A player that won all of its 40 games has no most likely rating: each higher one is likelier. It gets one draw, spread over
+    /// its opponents, and so stands 760 Elo above them. The same holds for a group that never lost a point to the others.
+    pub(super) fn virtual_draws(&self) -> Vec<f64> {
+        let groups = self.tiers();
         let across = |meeting: &Meeting| {
             let ends = meeting.players.map(|player| groups[player]);
             (ends[0] != ends[1]).then(|| (ends, meeting.results.games_and_points().0 as f64))

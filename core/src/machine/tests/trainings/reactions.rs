@@ -299,3 +299,39 @@ fn only_its_owner_ends_a_training_that_has_one() {
     }
     assert_eq!(Vec::from_iter(world.bench.machine.trainings().keys()), [&id()]);
 }
+
+#[test]
+fn each_step_of_a_generation_has_its_event() {
+    use EventKind::{
+        EloUpdated, EvaluationCompleted, PromotionFailed, SelfplayComplete, TrainingCompleted,
+        TrainingStarted,
+    };
+    let mut world = Loop::new(reacting(Reactions::default(), 0, 3), 1);
+    world.weak = [2].into();
+    world.rest();
+    let steps = [
+        SelfplayComplete,
+        TrainingStarted,
+        TrainingCompleted,
+        EvaluationCompleted,
+        PromotionFailed,
+        EloUpdated,
+    ];
+    assert_eq!(
+        steps.map(|kind| world.events(kind)),
+        [3, 3, 4, 3, 1, 2],
+        "the first model is completed too"
+    );
+}
+
+#[test]
+fn a_failed_run_is_tried_again_when_blobs_have_their_copies_back() {
+    let mut world = Loop::new(reacting(Reactions::default(), 0, 1), 1);
+    world.broken = "g1.train";
+    world.rest();
+    world.broken = "none";
+    assert_eq!(world.rest().settled, 0);
+    let incident = Incident::SyncCompleted { blobs: 1 };
+    world.bench.apply(Command::RecordIncident { node: "a".parse().unwrap(), incident }).unwrap();
+    assert_eq!(world.rest().state, TrainingState::Complete);
+}
