@@ -24,7 +24,10 @@ impl Alarm {
 
     /// Sets it to a time since boot. An alarm that has rung can be set again.
     pub(crate) fn set(&mut self, at: Duration) -> io::Result<()> {
-        self.at = at;
+        // The tasks of a batch share their deadline.
+        if std::mem::replace(&mut self.at, at) == at && !self.has_rung() {
+            return Ok(());
+        }
         // An alarm at 0 would be none.
         let at = at.max(Duration::from_millis(1));
         let tv_sec = i64::try_from(at.as_secs()).unwrap_or(i64::MAX);

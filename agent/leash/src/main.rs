@@ -392,7 +392,7 @@ impl Leash {
     fn pass_on_reply(&mut self, agent: &mut Agent) -> io::Result<()> {
         let Some(running) = &mut self.running else { return Ok(()) };
         if let Some(reply) = running.streams.take_reply() {
-            running.streams.pass_rest(&mut self.output);
+            running.streams.pass_before_reply(&mut self.output);
             self.output.finish();
             running.reply = Some(reply);
         }

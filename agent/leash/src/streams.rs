@@ -25,6 +25,10 @@ pub(crate) struct Streams {
     /// Looks for the reply to the present task.
     replies: Option<Replies>,
     reply: Option<Vec<u8>>,
+    /// The room for one read. It is kept, since clearing a new one takes longer than reading a short reply.
+    chunk: Vec<u8>,
+    /// Whether the last reads have emptied both pipes.
+    is_drained: bool,
 }
 
 impl Streams {
@@ -41,8 +45,17 @@ impl Streams {
         stdout.as_ref().map_or(Ok(()), |pipe| ioctl_fionbio(pipe, true))?;
         stderr.as_ref().map_or(Ok(()), |pipe| ioctl_fionbio(pipe, true))?;
         let (is_persistent, replies) = (reply.is_some(), reply.map(Replies::new));
-        let mut streams =
-            Self { stdin, input, stdout, stderr, is_persistent, replies, reply: None };
+        let mut streams = Self {
+            stdin,
+            input,
+            stdout,
+            stderr,
+            is_persistent,
+            replies,
+            reply: None,
+            chunk: vec![0; CHUNK_BYTES],
+            is_drained: false,
+        };
         streams.feed();
         Ok(streams)
     }
@@ -93,22 +106,29 @@ impl Streams {
         }
     }
 
-    /// Takes what the processes have written before they replied or died.
+    /// Takes what the processes have written before they died.
     pub(crate) fn pass_rest(&mut self, output: &mut Output) {
+        self.is_drained = false;
+        self.pass_before_reply(output);
+    }
+
+    /// Takes what the program has written before its reply. Mostly the reads that brought the reply have taken all of it.
+    pub(crate) fn pass_before_reply(&mut self, output: &mut Output) {
         for _ in 0..CHUNKS_LEFT_MAX {
-            if !self.pass_chunks(output) {
+            if self.is_drained {
                 break;
             }
+            self.pass_chunks(output);
         }
         if let Some(replies) = self.replies.take() {
             output.add_stdout(&replies.rest());
         }
     }
 
-    /// Takes one chunk of each stream. Returns false if there was none.
-    fn pass_chunks(&mut self, output: &mut Output) -> bool {
-        let mut chunk = [0; CHUNK_BYTES];
-        let from_stdout = read(&mut self.stdout, &mut chunk);
+    /// Takes one chunk of each stream. Standard error comes last, so it has all that was written there before a reply.
+    fn pass_chunks(&mut self, output: &mut Output) {
+        let chunk = &mut self.chunk;
+        let from_stdout = read(&mut self.stdout, chunk);
         match &mut self.replies {
             None => output.add_stdout(&chunk[..from_stdout]),
             Some(replies) => {
@@ -118,9 +138,9 @@ impl Streams {
                 self.reply = self.reply.take().or(reply);
             }
         }
-        let from_stderr = read(&mut self.stderr, &mut chunk);
+        let from_stderr = read(&mut self.stderr, chunk);
         output.add_stderr(&chunk[..from_stderr]);
-        from_stdout + from_stderr > 0
+        self.is_drained = from_stdout.max(from_stderr) < CHUNK_BYTES;
     }
 
     fn feed(&mut self) {

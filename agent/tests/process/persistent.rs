@@ -53,6 +53,15 @@ async fn one_program_does_many_tasks_and_each_has_its_output() {
 }
 
 #[tokio::test]
+async fn errors_of_several_chunks_before_a_reply_belong_to_its_task() {
+    let (bench, script) = (Bench::new(), SERVES.replace("echo \"at $id\"", "printf %60000s >&2"));
+    for number in 0..50 {
+        done(&bench.task(&format!("w{number}"), &script)).await;
+        assert_eq!(std::fs::read(bench.at(&format!("w{number}.log"))).unwrap().len(), 60_000);
+    }
+}
+
+#[tokio::test]
 async fn a_program_that_dies_or_hangs_takes_one_task_with_it() {
     let bench = Bench::new();
     let hangs = "read -r task; sleep 600";
