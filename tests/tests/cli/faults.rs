@@ -55,7 +55,7 @@ async fn the_file_for_a_report_has_no_secret_and_no_text_of_a_user() {
         ringrift(&agent, &["debug", "-o", file.to_str().unwrap()]).await.status.code(),
         Some(3)
     );
-    assert!(std::fs::read_to_string(file).unwrap().contains("no agent replies"));
+    assert!(std::fs::read_to_string(file).unwrap().contains("no agent replied at"));
 }
 
 #[tokio::test]
