@@ -60,7 +60,8 @@ def fill(agents: Agents, hexzero: str) -> Dict[str, str]:
     run("hex-match").wait(timeout=WAIT_SECONDS)
     runs = {"gauntlet": "nightly-212", "tournament": "cup-7", "training": "hex", "job": "sweep", "pair": "cup-7/pairs/2/0", "stones": "hex-match/pairs/0/0"}
     pages = {name: f"/ui/{name}" for name in ("runs", "trainings", "ratings", "nodes", "events")}
-    others = {"overview": "/dashboard", "queues": "/work_queue", "task": "/ui/work/sweep/3", "waiting": "/ui/work/big-eval/0", "question": "/ui/do/rollback/hex"}
+    others = {"overview": "/dashboard", "queues": "/work_queue", "task": "/ui/work/sweep/3", "waiting": "/ui/work/big-eval/0", "question": "/ui/do/drain/n2"}
+    others["rollback"] = "/ui/do/rollback/hex"
     return {**pages, **others, **{name: f"/ui/runs/{path}" for name, path in runs.items()}}
 
 

@@ -47,7 +47,12 @@ fn json(output: &Output) -> Value {
 }
 
 async fn one_agent(dir: &Path) -> (Cluster, String) {
-    let cluster = Cluster::start(Binaries::locate(None).unwrap(), dir, 1, 2).unwrap();
+    one_agent_with(dir, 2, &[]).await
+}
+
+async fn one_agent_with(dir: &Path, slots: usize, flags: &[String]) -> (Cluster, String) {
+    let cluster =
+        Cluster::start_with(Binaries::locate(None).unwrap(), dir, 1, slots, flags).unwrap();
     cluster.wait_until_agreed(1, AGREE_LIMIT).await.unwrap();
     let address = cluster.agents[0].http.clone();
     (cluster, address)

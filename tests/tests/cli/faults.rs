@@ -1,18 +1,9 @@
 //! The ways in which a cluster tells of its own faults.
 
-use ringrift_tests::agents::{Binaries, Cluster, SECRET, wait_for};
+use ringrift_tests::agents::{Cluster, SECRET, wait_for};
 use serde_json::{Value, json};
 
-use super::{AGREE_LIMIT, one_agent, ringrift, text};
-
-async fn agent_with(dir: &std::path::Path, flag: &str) -> (Cluster, String) {
-    let cluster =
-        Cluster::start_with(Binaries::locate(None).unwrap(), dir, 1, 1, &[flag.to_owned()])
-            .unwrap();
-    cluster.wait_until_agreed(1, AGREE_LIMIT).await.unwrap();
-    let address = cluster.agents[0].http.clone();
-    (cluster, address)
-}
+use super::{AGREE_LIMIT, one_agent, one_agent_with, ringrift, text};
 
 async fn events(cluster: &Cluster, kinds: &str, count: usize) -> Vec<Value> {
     let (client, path) = (cluster.client().unwrap(), format!("/events?kinds={kinds}"));
@@ -27,7 +18,8 @@ async fn events(cluster: &Cluster, kinds: &str, count: usize) -> Vec<Value> {
 async fn the_file_for_a_report_has_no_secret_and_no_text_of_a_user() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, agent) =
-        agent_with(dir.path(), "--webhook-url=http://127.0.0.1:1/sesame").await;
+        one_agent_with(dir.path(), 1, &["--webhook-url=http://127.0.0.1:1/sesame".to_owned()])
+            .await;
     for line in [
         "submit --wait --run-id sweep --env KEY=sesame -- cat /sesame",
         "submit --run-id later --gpus 8 -- sesame",
@@ -97,7 +89,7 @@ async fn a_leader_that_cannot_store_a_manifest_says_so_and_goes_on_when_it_can()
 #[tokio::test]
 async fn a_submission_names_the_full_disk_at_once() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut cluster, agent) = agent_with(dir.path(), "--disk-limit=1").await;
+    let (mut cluster, agent) = one_agent_with(dir.path(), 1, &["--disk-limit=1".to_owned()]).await;
     events(&cluster, "node_drained", 1).await;
     let output = ringrift(&agent, &["submit", "--", "true"]).await;
     assert!(String::from_utf8_lossy(&output.stderr).contains("and its limit is 1 %"), "{output:?}");

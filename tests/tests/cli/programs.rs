@@ -6,7 +6,7 @@ use ringrift_tests::agents::{Binaries, Cluster, SECRET, wait_for};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
-use super::{AGREE_LIMIT, one_agent, ringrift, text};
+use super::{AGREE_LIMIT, one_agent, one_agent_with, ringrift, text};
 
 /// Runs a script as the only task of a run, and returns what `get` says about the task.
 async fn task(agent: &str, run: &str, flags: &[&str], script: &str) -> String {
@@ -136,11 +136,8 @@ async fn a_task_is_cancelled_long_before_its_turn() {
 #[tokio::test]
 async fn among_thousands_of_short_tasks_only_the_bad_ones_fail_and_each_runs_once() {
     let dir = tempfile::tempdir().unwrap();
-    let (binaries, log) =
-        (Binaries::locate(None).unwrap(), ["--log=ringrift_worker::batch=debug".to_owned()]);
-    let mut cluster = Cluster::start_with(binaries, dir.path(), 1, 2, &log).unwrap();
-    cluster.wait_until_agreed(1, AGREE_LIMIT).await.unwrap();
-    let agent = cluster.agents[0].http.clone();
+    let log = ["--log=ringrift_worker::batch=debug".to_owned()];
+    let (mut cluster, agent) = one_agent_with(dir.path(), 2, &log).await;
     let script = r#"while read -r task; do
         index=${task##*:} index=${index%%\}*}; echo "$index" >> begun
         case $index in 700) exit 3 ;; 1400) sleep 600 ;; 2100) sleep 1 ;; esac
