@@ -93,11 +93,12 @@ impl Covariance {
 /// The lower triangle of the second derivatives of the sum of each weight times half the square of its difference.
 fn lower_sum<'a>(weights: impl Iterator<Item = (&'a Link, f64)>, is_free: &[bool]) -> Matrix {
     let (mut sum, advantage) = (Matrix::zero(is_free.len()), is_free.len() - 1);
-    for (&Link { ends: [one, other], has_advantage }, weight) in weights {
+    for (link, weight) in weights {
+        let [one, other] = link.ends();
         sum[(one, one)] += weight;
         sum[(other, other)] += weight;
         sum[(one.max(other), one.min(other))] -= weight;
-        if has_advantage {
+        if link.has_advantage {
             sum[(advantage, one)] += weight;
             sum[(advantage, other)] -= weight;
             sum[(advantage, advantage)] += weight;

@@ -13,7 +13,7 @@ use libm::{fabs, log, sqrt};
 use super::ELO_SCALE;
 use super::covariance::{Covariance, SQUARES_MIN, Scatter};
 use super::newton::{Link, expected, logistic, maximize};
-use super::pool::{Meeting, Pool, PoolError, Results};
+use super::pool::{Meeting, Pool, PoolError, Results, is_open};
 use crate::counts::Counts;
 use crate::normal::{self, Z95};
 use crate::root::crossing;
@@ -91,6 +91,8 @@ pub(super) struct Solution {
     /// The strength of each member, and last the advantage of the first move.
     pub(super) unknowns: Vec<f64>,
     pub(super) covariance: Covariance,
+    /// Those of [`Pool::tiers`].
+    pub(super) tiers: Vec<usize>,
 }
 
 impl Pool {
@@ -145,14 +147,10 @@ impl Pool {
         unknowns.push(0.0);
         is_free.push(fits_advantage);
 
-        let (links, draws): (Vec<Link>, _) =
-            (self.meetings.iter().map(Meeting::link).collect(), self.virtual_draws());
-        let total = |(meeting, draws): (&Meeting, &f64)| {
-            let (games, points) = meeting.results.games_and_points();
-            [points + draws / 2.0, games as f64 + draws]
-        };
-        let totals: Vec<[f64; 2]> = self.meetings.iter().zip(&draws).map(total).collect();
-        maximize(&links, &mut unknowns, &is_free, |at, difference| {
+        let (links, tiers): (Vec<Link>, _) =
+            (self.meetings.iter().map(Meeting::link).collect(), self.tiers());
+        let totals = self.totals(&tiers);
+        maximize(&links, &mut unknowns, &is_free, move |at, difference| {
             logistic(totals[at][0], totals[at][1], difference)
         })
         .filter(|()| fabs(unknowns[players]) * ELO_SCALE < ADVANTAGE_MAX)
@@ -170,18 +168,29 @@ impl Pool {
             .collect();
         let covariance =
             Covariance::new(&links, &scatters, &is_free, is_centred).ok_or(PoolError::Diverges)?;
-        let swept = self.meetings.iter().zip(&draws).filter(|(_, draws)| **draws > 0.0);
+        let swept = self.meetings.iter().filter(|it| is_open(&tiers, it.players));
         let fit = Fit {
             ratings: self.table(&records, &unknowns, &covariance, is_centred),
             advantage: is_free[players].then(|| unknowns[players] * ELO_SCALE),
             draw_rate: self.draw_rate(&scores),
             sweeps: swept
-                .map(|(it, _)| self.better_first(it, it.results.games_and_points().1))
+                .map(|it| self.better_first(it, it.results.games_and_points().1))
                 .collect(),
             transitivity: self
                 .transitivity(&scores, is_free.iter().filter(|is_free| **is_free).count()),
         };
-        Ok(Solution { fit, unknowns, covariance })
+        Ok(Solution { fit, unknowns, covariance, tiers })
+    }
+
+    /// The points and the games of each meeting, with its virtual draws.
+    fn totals(&self, tiers: &[usize]) -> Vec<[f64; 2]> {
+        let virtual_draws = self.virtual_draws(tiers);
+        let total = |meeting: &Meeting| {
+            let ((games, points), draws) =
+                (meeting.results.games_and_points(), virtual_draws(meeting));
+            [points + draws / 2.0, games as f64 + draws]
+        };
+        self.meetings.iter().map(total).collect()
     }
 
     /// The games and the points of each member.
@@ -241,9 +250,13 @@ impl Pool {
             };
             (meeting, units * (seen - score) / sqrt(f64::max(units * variance, SQUARES_MIN)))
         });
-        let chi_squared = distances.clone().map(|(_, distance)| distance * distance).sum();
-        let (furthest, distance) =
-            distances.max_by(|one, other| fabs(one.1).total_cmp(&fabs(other.1)))?;
+        let (mut chi_squared, mut furthest, mut distance) = (0.0, self.meetings.first()?, 0.0);
+        for (meeting, own) in distances {
+            chi_squared += own * own;
+            if fabs(own) >= fabs(distance) {
+                (furthest, distance) = (meeting, own);
+            }
+        }
         let p = normal::chi_squared_above(chi_squared, freedom);
         Some(Transitivity {
             chi_squared,

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use super::ELO_SCALE;
 use super::fit::{Fit, Solution, above, error};
 use super::newton::logistic;
-use super::pool::{Meeting, Pool, PoolError};
+use super::pool::{Meeting, Pool, PoolError, is_open};
 use crate::matrix::add;
 
 /// The further results together may add this part to the knowledge about any difference. The errors are then at most 1 % too wide.
@@ -31,8 +31,6 @@ pub struct Lead {
 /// The ratings of a pool around a mean of 0. Errors and the test of transitivity stay those of the last whole fit.
 pub struct LiveFit {
     members: Vec<usize>,
-    /// Those of [`Pool::tiers`]; empty if there is only one.
-    tiers: Vec<usize>,
     solution: Solution,
     knowledge: f64,
     /// The variances of the differences between members that were neighbours in the table.
@@ -46,9 +44,7 @@ impl LiveFit {
     /// As [`Pool::fit`].
     pub fn new(pool: &Pool) -> Result<Self, PoolError> {
         let (members, solution) = (pool.members.clone(), pool.solve(&[], true)?);
-        let tiers = if solution.fit.sweeps.is_empty() { Vec::new() } else { pool.tiers() };
-        let mut live =
-            Self { members, tiers, solution, knowledge: 0.0, variances: BTreeMap::new() };
+        let mut live = Self { members, solution, knowledge: 0.0, variances: BTreeMap::new() };
         live.sort();
         Ok(live)
     }
@@ -62,15 +58,15 @@ impl LiveFit {
     /// The lead of one player over another; `None` unless they are two different members.
     #[must_use]
     pub fn lead(&self, players: [usize; 2]) -> Option<Lead> {
-        let (both, Solution { unknowns, covariance, .. }) = (self.places(players)?, &self.solution);
+        let (both, Solution { unknowns, covariance, tiers, fit: _ }) =
+            (self.places(players)?, &self.solution);
         let (lead, variance) =
             (unknowns[both[0]] - unknowns[both[1]], covariance.of_difference(both));
-        let is_open = self.tiers.get(both[0]) != self.tiers.get(both[1]);
         Some(Lead {
             elo: lead * ELO_SCALE,
             error: error(variance),
             above: above(lead, variance)?,
-            is_open,
+            is_open: is_open(tiers, both),
         })
     }
 
@@ -82,7 +78,7 @@ impl LiveFit {
     /// Adds results. Returns false and changes nothing if they need a whole fit: they name a stranger, or tell too much.
     pub fn add(&mut self, Meeting { players, results }: Meeting) -> bool {
         let Some(both) = self.places(players) else { return false };
-        let Solution { fit, unknowns, covariance } = &mut self.solution;
+        let Solution { fit, unknowns, covariance, tiers: _ } = &mut self.solution;
         let link = Meeting { players: both, results }.link();
         let (games, points) = results.games_and_points();
         let slope = logistic(points, games as f64, link.difference(unknowns));
@@ -107,8 +103,12 @@ impl LiveFit {
     }
 
     fn sort(&mut self) {
-        let Self { members, solution: Solution { fit, unknowns, covariance }, variances, .. } =
-            self;
+        let Self {
+            members,
+            solution: Solution { fit, unknowns, covariance, tiers: _ },
+            variances,
+            ..
+        } = self;
         let place = |player: usize| members.partition_point(|other| *other < player);
         fit.ratings.iter_mut().for_each(|it| it.elo = unknowns[place(it.player)] * ELO_SCALE);
         fit.ratings.sort_by(|one, other| other.elo.total_cmp(&one.elo));

@@ -12,7 +12,8 @@ use crate::matrix::{Matrix, add, dot};
 
 /// Steps of Newton's method. Pools from practice need fewer than 20.
 const STEPS_MAX: usize = 500;
-/// A step that changes no difference by more is the last. The next would be a thousand times smaller.
+/// A step that changes no difference by more is the last. The next would be a thousand times smaller. If this were 0.001, a
+/// chain of 1,000 players would end up to 27 Elo off.
 const CHANGE_MIN: f64 = 1e-6;
 /// The full step is taken if no difference changes by more than this. It gains while `exp(change) < 1 + change + change²`, up to 1.79.
 const WHOLE_STEP_MAX: f64 = 1.5;
@@ -24,19 +25,31 @@ const PASSES_MAX: usize = 4;
 /// The difference that a term depends on. The last unknown is the advantage of the first move.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Link {
-    pub(super) ends: [usize; 2],
+    /// A fit passes over half a million links 30 times, so their size counts.
+    ends: [u32; 2],
     pub(super) has_advantage: bool,
 }
 
 impl Link {
+    /// Both ends are below 2³²: so many unknowns would take 32 GiB.
+    pub(super) fn new(ends: [usize; 2], has_advantage: bool) -> Self {
+        Self { ends: ends.map(|end| u32::try_from(end).unwrap_or(u32::MAX)), has_advantage }
+    }
+
+    /// The places of its two strengths among the unknowns.
+    pub(super) const fn ends(&self) -> [usize; 2] {
+        [self.ends[0] as usize, self.ends[1] as usize]
+    }
+
     pub(super) fn difference(&self, unknowns: &[f64]) -> f64 {
-        let advantage = unknowns.last().filter(|_| self.has_advantage);
-        unknowns[self.ends[0]] - unknowns[self.ends[1]] + advantage.unwrap_or(&0.0)
+        let ([one, other], advantage) =
+            (self.ends(), unknowns.last().filter(|_| self.has_advantage));
+        unknowns[one] - unknowns[other] + advantage.unwrap_or(&0.0)
     }
 
     /// The variance of the difference if the unknowns have this covariance. It reads few rows, which is faster in a large matrix.
     pub(super) fn square(&self, covariance: &Matrix, diagonal: &[f64]) -> f64 {
-        let ([one, other], last) = (self.ends, diagonal.len() - 1);
+        let ([one, other], last) = (self.ends(), diagonal.len() - 1);
         let players = diagonal[one] + diagonal[other] - 2.0 * covariance[(one, other)];
         let advantage =
             diagonal[last] + 2.0 * (covariance[(last, one)] - covariance[(last, other)]);
@@ -59,11 +72,11 @@ fn sums<const K: usize>(
         let values = values(index, link);
         let is_last = links.get(index + 1).is_none_or(|next| next.ends[0] != link.ends[0]);
         for at in 0..K {
-            sums[at][link.ends[1]] += signs[at] * values[at];
+            sums[at][link.ends()[1]] += signs[at] * values[at];
             of_first[at] += values[at];
             of_advantage[at] += if link.has_advantage { values[at] } else { 0.0 };
             if is_last {
-                sums[at][link.ends[0]] += core::mem::take(&mut of_first[at]);
+                sums[at][link.ends()[0]] += core::mem::take(&mut of_first[at]);
             }
         }
     }

@@ -53,8 +53,8 @@ pub struct Meeting {
 }
 
 impl Meeting {
-    pub(super) const fn link(&self) -> Link {
-        Link { ends: self.players, has_advantage: matches!(self.results, Results::Games(_)) }
+    pub(super) fn link(&self) -> Link {
+        Link::new(self.players, matches!(self.results, Results::Games(_)))
     }
 }
 
@@ -135,23 +135,24 @@ impl Pool {
         groups(self.members.len(), took_points.flatten())
     }
 
-    /// The drawn games to add to each meeting, so that all ratings are finite.
+    /// The drawn games to add to a meeting, so that all ratings are finite. It needs the [`Self::tiers`].
     ///
     /// A player that won all of its 40 games has no most likely rating: each higher one is likelier. It gets one draw, spread over
     /// its opponents, and so stands 760 Elo above them. The same holds for a group that never lost a point to the others.
-    pub(super) fn virtual_draws(&self) -> Vec<f64> {
-        let groups = self.tiers();
+    pub(super) fn virtual_draws(&self, tiers: &[usize]) -> impl Fn(&Meeting) -> f64 {
         let across = |meeting: &Meeting| {
-            let ends = meeting.players.map(|player| groups[player]);
-            (ends[0] != ends[1]).then(|| (ends, meeting.results.games_and_points().0 as f64))
+            let ends = meeting.players.map(|player| tiers[player]);
+            is_open(tiers, meeting.players)
+                .then(|| (ends, meeting.results.games_and_points().0 as f64))
         };
-        let mut totals = vec![0.0; groups.len()];
+        let mut totals = vec![0.0; tiers.len()];
         for (ends, games) in self.meetings.iter().filter_map(across) {
             ends.iter().for_each(|group| totals[*group] += games);
         }
-        let draws =
-            |([one, other], games): ([usize; 2], f64)| games / f64::min(totals[one], totals[other]);
-        self.meetings.iter().map(|meeting| across(meeting).map_or(0.0, draws)).collect()
+        move |meeting| {
+            across(meeting)
+                .map_or(0.0, |([one, other], games)| games / f64::min(totals[one], totals[other]))
+        }
     }
 
     /// The number of its games that are no part of a pair.
@@ -175,10 +176,8 @@ impl Pool {
             (0..self.members.len()).map(|player| (player == 0).then_some(0)).collect();
         for _ in 0..self.members.len() {
             let was_complete = changes.iter().all(Option::is_some);
-            for Link { ends: [first, second], has_advantage } in
-                self.meetings.iter().map(Meeting::link)
-            {
-                let unit = i32::from(has_advantage);
+            for link in self.meetings.iter().map(Meeting::link) {
+                let ([first, second], unit) = (link.ends(), i32::from(link.has_advantage));
                 match (changes[first], changes[second]) {
                     (Some(one), Some(other)) if one + unit != other => return true,
                     (Some(one), None) => changes[second] = Some(one + unit),
@@ -192,6 +191,11 @@ impl Pool {
         }
         false
     }
+}
+
+/// Whether the games leave the distance of two members open, by their [`Pool::tiers`].
+pub(super) fn is_open(tiers: &[usize], [one, other]: [usize; 2]) -> bool {
+    tiers[one] != tiers[other]
 }
 
 /// For each player, the first player that it reaches along the arrows and that reaches it (Warshall's algorithm on bits).
