@@ -138,6 +138,13 @@ impl<K: Number, V> CowMap<K, V> {
         self.pages.get(&page)?.slots.get(slot)?.as_deref()
     }
 
+    /// A shared pointer to the value of a number. While it lives, [`Self::get_mut`] copies the value.
+    #[must_use]
+    pub fn share(&self, key: &K) -> Option<Arc<V>> {
+        let (page, slot) = place(*key);
+        self.pages.get(&page)?.slots.get(slot)?.clone()
+    }
+
     /// Whether the number has a value.
     #[must_use]
     pub fn contains_key(&self, key: &K) -> bool {

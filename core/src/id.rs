@@ -1,7 +1,7 @@
 //! Identifiers as types of their own: mixing them up must not compile.
 
-use alloc::boxed::Box;
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use core::fmt;
 use core::str::FromStr;
 
@@ -54,12 +54,13 @@ fn refused_name(text: &str) -> IdError {
     IdError::Name { text: text.chars().take(limits::NAME_BYTES_MAX).collect() }
 }
 
+// Copies of a name share its text. Each task copies the names of its run, its queue and its node a dozen times.
 macro_rules! name {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(try_from = "String", into = "String")]
-        pub struct $name(Box<str>);
+        pub struct $name(Arc<str>);
 
         impl $name {
             /// The name as text.
@@ -92,7 +93,7 @@ macro_rules! name {
 
         impl From<$name> for String {
             fn from(name: $name) -> Self {
-                name.0.into()
+                name.as_str().into()
             }
         }
 

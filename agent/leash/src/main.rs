@@ -153,6 +153,8 @@ impl Leash {
     /// Runs what the agent orders. Ends when the agent has gone, and with it the last program.
     fn serve(mut self, mut agent: Agent) -> io::Result<()> {
         while agent.is_there() || self.running.is_some() || self.legacy.is_some() {
+            let is_persistent = self.running.as_ref().is_some_and(|it| it.streams.is_persistent());
+            self.priority.set_patient(is_persistent && self.batch.is_some());
             let news = self.wait(&agent)?;
             if news.of_agent {
                 agent.receive();

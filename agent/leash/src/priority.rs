@@ -2,19 +2,48 @@
 
 use std::io;
 
+use thread_priority::{
+    NormalThreadSchedulePolicy as Policy, ThreadPriority, ThreadSchedulePolicy,
+    set_thread_priority_and_policy, thread_native_id, thread_schedule_policy,
+};
+
 /// Their nice value.
 const NICENESS: i32 = 5;
 
 pub(crate) struct Priority {
     /// Whether the session of this leash has yet to get the value.
     is_pending: bool,
+    /// The nice value of the leash, on the library's scale. `None` if the agent has an unusual policy, which the leash keeps.
+    level: Option<ThreadPriority>,
+    is_patient: bool,
 }
 
 impl Priority {
     pub(crate) fn lower() -> Self {
         // A sandbox may forbid it; programs then run at the agent's own priority.
-        let _same_priority = rustix::process::nice(NICENESS);
-        Self { is_pending: true }
+        let nice = rustix::process::nice(NICENESS).ok();
+        let usual = ThreadSchedulePolicy::Normal(Policy::Other);
+        let mut levels = (0..=u8::MAX).filter_map(|level| ThreadPriority::try_from(level).ok());
+        let level = nice
+            .filter(|_| thread_schedule_policy() == Ok(usual))
+            .and_then(|nice| levels.find(|level| level.to_posix(usual) == Ok(nice)));
+        Self { is_pending: true, level, is_patient: false }
+    }
+
+    /// A patient leash interrupts no process when it wakes up: `docs/adr/2026-12-29-a-patient-leash.md`. A program that it
+    /// starts would inherit that.
+    pub(crate) fn set_patient(&mut self, is_patient: bool) {
+        if std::mem::replace(&mut self.is_patient, is_patient) != is_patient
+            && let Some(level) = self.level
+        {
+            let policy = ThreadSchedulePolicy::Normal(if is_patient {
+                Policy::Batch
+            } else {
+                Policy::Other
+            });
+            // A sandbox may forbid it; batches then take a tenth longer.
+            let _same_policy = set_thread_priority_and_policy(thread_native_id(), level, policy);
+        }
     }
 
     /// With autogroups, `nice` counts only within a session, and a leash has its own. So the session gets the value too.

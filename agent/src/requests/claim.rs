@@ -20,7 +20,6 @@ use ringrift_consensus::{Committed, Consensus, ProposeError};
 use ringrift_core::command::{Claim, Command, Refusal, Reply};
 use ringrift_core::id::{NodeId, Position, QueueName};
 use ringrift_core::machine::{Claimer, Machine};
-use ringrift_core::queue::capability;
 use ringrift_core::queue::item::Item;
 use ringrift_wire::problem::Code;
 use tokio::sync::{mpsc, oneshot};
@@ -48,7 +47,7 @@ const FUTILE_PAUSE: Duration = Duration::from_millis(2);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Granted {
     pub(crate) position: Position,
-    pub(crate) items: Vec<Item>,
+    pub(crate) items: Vec<Arc<Item>>,
 }
 
 /// Why a claim brought nothing and waits no longer.
@@ -259,7 +258,7 @@ impl Requests {
         slot: SessionSlot,
         claim: Claim,
         wait: Duration,
-    ) -> Result<Vec<Item>, Failure> {
+    ) -> Result<Vec<Arc<Item>>, Failure> {
         self.admit_claimer(slot, &claim)?;
         let replica = self.replica()?;
         let has_reply = |machine: &Machine| machine.claimable(&claim) || slot.is_answered(machine);
@@ -310,7 +309,7 @@ impl Requests {
         claim: Claim,
         queue: &QueueName,
         key: &str,
-    ) -> Result<Vec<Item>, Failure> {
+    ) -> Result<Vec<Arc<Item>>, Failure> {
         self.admit_claimer(slot, &claim)?;
         let work_id = self.view(|machine| machine.keyed(queue, key).map(|item| item.id)).await?;
         let work_id = work_id.ok_or_else(|| {
@@ -329,7 +328,11 @@ impl Requests {
         Ok(())
     }
 
-    async fn claim_now(&self, slot: SessionSlot, command: Command) -> Result<Vec<Item>, Failure> {
+    async fn claim_now(
+        &self,
+        slot: SessionSlot,
+        command: Command,
+    ) -> Result<Vec<Arc<Item>>, Failure> {
         match self.commit_in(slot, command).await? {
             Reply::Claimed(items) => Ok(items),
             other => Err(Failure::unexpected(&other)),
@@ -354,12 +357,8 @@ fn wish(claim: &Claim, machine: &Machine) -> Wish {
 /// Those who wish the same, by arrival.
 type Alike = VecDeque<(i64, Waiter)>;
 
-/// Nodes with a program that waits for a task come first, so that others need not start it. Then the order of arrival counts.
+/// Nodes that have the program of their next item come first, so that others need not start it. Then the order of arrival counts.
 type Turn = (bool, i64);
-
-fn turn((number, waiter): &(i64, Waiter)) -> Turn {
-    (!waiter.claim.capabilities.contains(capability::WARM), *number)
-}
 
 /// The waiting claims, by wish and in order of arrival.
 #[derive(Debug, Default)]
@@ -407,15 +406,15 @@ impl Line {
         // there may be as many wishes as nodes.
         let mut heads: BTreeMap<Turn, (bool, &mut Alike)> = BTreeMap::new();
         for waiters in self.wishes.values_mut() {
-            if let Some(first) = waiters.front() {
-                heads.insert(turn(first), (false, waiters));
+            if let Some((number, first)) = waiters.front() {
+                heads.insert((!machine.is_warm(&first.claim), *number), (false, waiters));
             }
         }
         let (mut chosen, mut taken) = (Vec::new(), 0_usize);
         let ready = free;
         while free > 0
             && chosen.len() < ROUND_CLAIMS_MAX
-            && let Some((_, (asked, waiters))) = heads.pop_first()
+            && let Some(((is_cold, _), (asked, waiters))) = heads.pop_first()
         {
             let fits = |waiter: &Waiter| asked || machine.claimable(&waiter.claim);
             let Some((_, mut waiter)) = waiters.pop_front_if(|(_, waiter)| fits(waiter)) else {
@@ -423,8 +422,8 @@ impl Line {
             };
             waiter.claim.limit = share(waiter.claim.limit, ready, self.length.saturating_sub(1));
             taken = taken.saturating_add(1);
-            if let Some(next) = waiters.front() {
-                heads.insert(turn(next), (true, waiters));
+            if let Some((number, _)) = waiters.front() {
+                heads.insert((is_cold, *number), (true, waiters));
             }
             // A claim whose caller has gone is skipped.
             if !waiter.answer.is_closed() && waiter.state.choose() {

@@ -1,6 +1,8 @@
 //! Between a stream's messages and the machine's commands. Requests are checked here once, as those
 //! over HTTP are, and with the same codes.
 
+use std::sync::Arc;
+
 use ringrift_core::command::{self, Command, Reply};
 use ringrift_core::id::SessionId;
 use ringrift_core::limits;
@@ -246,11 +248,12 @@ pub(super) fn done(reply: Reply) -> Result<(), Refused> {
 
 /// Items as their claimer gets them. `read` looks at the machine, which is needed for parts of runs
 /// and of arrays only.
-pub(super) fn claimed(items: Vec<Item>, read: impl Fn(&Item) -> String) -> Result<Answer, Refused> {
+pub(super) fn claimed(
+    items: Vec<Arc<Item>>,
+    read: impl Fn(&Item) -> String,
+) -> Result<Answer, Refused> {
     let items = items.into_iter().map(|item| {
         let run_id = item.origin().map(|origin| origin.run.to_string());
-        let derived = !matches!(item.request.payload, Payload::Opaque(_));
-        let written = derived.then(|| read(&item));
         let Item {
             id,
             request,
@@ -262,26 +265,26 @@ pub(super) fn claimed(items: Vec<Item>, read: impl Fn(&Item) -> String) -> Resul
             last_error: _,
             last_node: _,
             awaited: _,
-        } = item;
+        } = &*item;
         let State::Claimed(lease) = state else {
             let error = format!("work item {id} was claimed and is not held");
             return Err(of_failure(Failure::internal(error)));
         };
-        let config = match request.payload {
-            Payload::Opaque(text) => text,
-            Payload::OfRun(_) | Payload::OfArray(_) => written.unwrap_or_default(),
+        let config = match &request.payload {
+            Payload::Opaque(text) => text.clone(),
+            Payload::OfRun(_) | Payload::OfArray(_) => read(&item),
         };
         Ok(ClaimedWork {
-            hold: Hold { work_id: id, token: lease.token },
-            work_type: request.work_type,
+            hold: Hold { work_id: *id, token: lease.token },
+            work_type: request.work_type.clone(),
             priority: request.priority,
             config,
-            attempts: attempts.into(),
+            attempts: (*attempts).into(),
             max_attempts: request.attempts_max,
             timeout_ms: request.attempt_timeout.0,
             deadline_ms: lease.deadline.0,
             run_id,
-            devices: lease.share.gpus,
+            devices: lease.share.gpus.clone(),
         })
     });
     Ok(Answer::Claimed(items.collect::<Result<_, _>>()?))

@@ -189,7 +189,7 @@ async fn work_once(leader: &Consensus) {
         panic!("a claim must be answered");
     };
     for item in items {
-        let State::Claimed(lease) = item.state else { panic!("{item:?} must be claimed") };
+        let State::Claimed(lease) = &item.state else { panic!("{item:?} must be claimed") };
         let (work_id, token) = (item.id, lease.token);
         let result = WorkResult { text: "{}".to_owned(), pair: None };
         let commands = vec![

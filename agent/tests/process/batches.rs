@@ -67,6 +67,23 @@ async fn each_task_of_a_batch_runs_once_and_has_its_own_result_and_output() {
 }
 
 #[tokio::test]
+async fn a_leash_has_the_policy_for_batches_during_a_batch_and_no_program_inherits_it() {
+    // Field 41 is the policy: 0 is the usual one, and 3 is SCHED_BATCH.
+    let script = r#"while read -r task; do id=${task#*:\"} id=${id%%\"*}
+        [ "$id" != dies ] || exit 3
+        read -r stat < /proc/$$/stat; set -- $stat; own=${41}
+        read -r stat < /proc/$PPID/stat; set -- $stat
+        echo "{\"id\": \"$id\", \"result\": \"$own ${41}\"}"
+    done"#;
+    let bench = Bench::new();
+    assert_eq!(to_the_end(&bench.task("first", script)).await.ending, done("0 0"));
+    let ids = (0..200).map(|number| format!("w{number}")).chain(["dies".to_owned()]);
+    let (endings, _) = all(&Vec::from_iter(ids.map(|id| bench.task(&id, script)))).await;
+    assert!(endings.contains(&done("0 3")), "{endings:?}");
+    assert_eq!(to_the_end(&bench.task("next", script)).await.ending, done("0 0"));
+}
+
+#[tokio::test]
 async fn a_program_that_ends_in_a_batch_fails_only_the_task_that_it_had() {
     let bench = Bench::new();
     let (endings, _) = all(&tasks(&bench, &["a", "dies", "b", "last", "c"]).await).await;

@@ -195,3 +195,21 @@ fn code(error: &ClientError) -> Option<Code> {
 fn is_unknown(error: &ClientError) -> bool {
     code(error).is_none_or(|code| code.retry() == Retry::IfHarmless)
 }
+
+/// The pause after so many claims in a row: `first` after one, and twice as long after each further one, up to `longest`.
+pub(super) fn pause(claims: u32, first: Duration, longest: Duration) -> Duration {
+    first.saturating_mul(1 << claims.saturating_sub(1).min(8)).min(longest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{CLAIM_EMPTY_FIRST, CLAIM_EMPTY_MAX};
+
+    #[test]
+    fn pauses_between_claims_double_up_to_a_bound() {
+        let pauses =
+            [1, 2, 5, 6, 99].map(|claims| pause(claims, CLAIM_EMPTY_FIRST, CLAIM_EMPTY_MAX));
+        assert_eq!(pauses, [10, 20, 160, 250, 250].map(Duration::from_millis));
+    }
+}

@@ -34,6 +34,7 @@ mod stops;
 mod sweep;
 mod task;
 mod user;
+mod warm;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::future::Future;
@@ -42,7 +43,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use batch::BatchItem;
-use claim::{Claims, SentClaim, open_session};
+use claim::{Claims, SentClaim, open_session, pause};
 pub use data::{InputError, TaskData};
 use folders::Folders;
 pub use gpus::GpuTask;
@@ -64,6 +65,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 pub use user::OtherUser;
+use warm::WarmRuns;
 
 /// Longest wait for work in one request; see also [`Timing`].
 const CLAIM_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -193,6 +195,7 @@ struct Worker {
     folders: Folders,
     inheritance: Inheritance,
     slots: Slots,
+    warm: WarmRuns,
     client: Client,
     clock: Clock,
     spool: Spool,
@@ -244,6 +247,7 @@ impl Worker {
             folders,
             inheritance,
             slots: Slots::new(config.slots),
+            warm: WarmRuns::default(),
             client,
             clock,
             sweeper: Sweeper::new(spool.root(), config.disk_limit),
@@ -299,7 +303,7 @@ impl Worker {
         tracing::info!(abandoned = self.held.len(), "worker stopped");
     }
 
-    /// Waits for one thing to happen and deals with it.
+    /// Waits for one thing to happen and deals with it, or with all tasks that have ended.
     async fn turn(&mut self, stop: impl Future<Output = ()>) {
         self.stop_expiring();
         self.renew_if_due();
@@ -314,7 +318,14 @@ impl Worker {
             () = stop => {}
             () = self.slots.freed() => {}
             returned = self.inheritance.next() => self.inherit(returned),
-            Some(ended) = self.tasks.join_next_with_id() => self.settle(ended),
+            Some(ended) = self.tasks.join_next_with_id() => {
+                self.settle(ended);
+                // Hundreds of items end together, and each turn sets a timer.
+                for _ in 0..self.tasks.len() {
+                    let Some(ended) = self.tasks.try_join_next_with_id() else { break };
+                    self.settle(ended);
+                }
+            }
             () = tokio::time::sleep(pause) => {}
         }
     }
@@ -340,7 +351,7 @@ impl Worker {
         let most = u32::try_from(limits::CLAIM_ITEMS_MAX).unwrap_or(u32::MAX);
         let claim = work::Claim {
             node_id: self.config.node_id.to_string(),
-            capabilities: self.runners.capabilities(&self.config.capabilities),
+            capabilities: self.warm.beside(&self.config.capabilities),
             labels: self.config.labels.clone(),
             work_types: self.runners.work_types(),
             max_items: wanted.min(most),
@@ -475,6 +486,7 @@ impl Worker {
             0 => now,
             empty => sent.saturating_add(pause(empty, CLAIM_EMPTY_FIRST, CLAIM_EMPTY_MAX)),
         };
+        items.iter().for_each(|item| self.warm.note(item));
         let size = self.slots.batch_size(items.len());
         for batch in batch::divide(items, size) {
             match <[_; 1]>::try_from(batch) {
@@ -589,23 +601,6 @@ impl Worker {
                 lease.stop(Cause::Lost);
             }
         }
-    }
-}
-
-/// The pause after so many claims in a row: `first` after one, and twice as long after each further one, up to `longest`.
-fn pause(claims: u32, first: Duration, longest: Duration) -> Duration {
-    first.saturating_mul(1 << claims.saturating_sub(1).min(8)).min(longest)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pauses_between_claims_double_up_to_a_bound() {
-        let pauses =
-            [1, 2, 5, 6, 99].map(|claims| pause(claims, CLAIM_EMPTY_FIRST, CLAIM_EMPTY_MAX));
-        assert_eq!(pauses, [10, 20, 160, 250, 250].map(Duration::from_millis));
     }
 }
 

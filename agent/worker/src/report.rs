@@ -146,7 +146,8 @@ impl Reporter {
     }
 
     async fn once<B: Serialize + Sync>(&self, path: &'static str, body: &B) -> ClusterReply {
-        match send::<B, work::Changed>(&self.client, self.timing, path, body).await {
+        // This future is large, and would be part of that of every task. Most tasks send no request of their own.
+        match Box::pin(send::<B, work::Changed>(&self.client, self.timing, path, body)).await {
             Ok(_changed) => ClusterReply::Accepted,
             Err(reply) => reply,
         }

@@ -9,8 +9,6 @@ use std::time::Duration;
 
 pub(crate) use prepare::prepare;
 use ringrift_core::id::WorkId;
-use ringrift_core::limits;
-use ringrift_core::queue::capability;
 use ringrift_core::queue::failure::is_retried;
 use ringrift_core::queue::work_type::{PAIR, PROCESS};
 use ringrift_wire::process::ProcessSpec;
@@ -89,16 +87,6 @@ impl Runners {
         }
     }
 
-    /// The capabilities of this node now.
-    pub(super) fn capabilities(&self, given: &BTreeSet<String>) -> BTreeSet<String> {
-        let mut capabilities = given.clone();
-        // More would be refused.
-        if capabilities.len() < limits::NEEDS_MAX && self.leashes.have_idle_program() {
-            capabilities.insert(capability::WARM.to_owned());
-        }
-        capabilities
-    }
-
     /// Removes the folder of an attempt's outputs.
     async fn clear(&self, outputs: Option<Outputs>) {
         self.spool.clear(outputs.into_iter().map(|outputs| outputs.folder).collect()).await;
@@ -159,7 +147,6 @@ impl Runners {
             env.insert("RINGRIFT_TOKEN".to_owned(), token.to_owned());
         }
         env.extend(gpus::environment(&item.devices, gpus::are_of_amd));
-        let scratch = self.spool.attempt_directory(work_id, token);
         let note = Note {
             work_id,
             token: token.to_owned(),
@@ -168,7 +155,7 @@ impl Runners {
             attempt: item.attempts.saturating_add(1),
             timeout,
             begun: now,
-            scratch: cwd.is_none().then_some(scratch),
+            scratch: cwd.is_none().then(|| self.spool.attempt_directory(work_id, token)),
             is_persistent: reply.is_some(),
             retry_on,
             secrets: secrets::names(&env),
@@ -193,14 +180,13 @@ impl Runners {
 
     /// The attempt that the note is about, as far as it matters after its start.
     fn noted(&self, note: &Note) -> Attempt {
-        let Note { work_id, attempt, timeout, begun, scratch, is_persistent, retry_on, .. } =
-            note.clone();
+        let Note { work_id, attempt, timeout, begun, ref scratch, is_persistent, .. } = *note;
         Attempt {
             leashes: self.leashes.clone(),
             argv: Vec::new(),
             env: BTreeMap::new(),
             cwd: scratch.is_none().then(String::new),
-            directory: scratch.unwrap_or_default(),
+            directory: scratch.clone().unwrap_or_default(),
             trash: self.spool.trash(),
             log: self.spool.log_path(work_id, attempt),
             stdin: Vec::new(),
@@ -210,7 +196,7 @@ impl Runners {
             user: None,
             is_awaited: false,
             hidden: Vec::new(),
-            retry_on,
+            retry_on: note.retry_on.clone(),
             timeout,
             begun,
             // Without a note the next agent would not know the program, and its leash would end it.

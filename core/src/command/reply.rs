@@ -1,6 +1,7 @@
 //! The replies of the machine to commands, and the reasons for which it refuses them.
 
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
@@ -15,7 +16,7 @@ pub enum Reply {
     /// The items' numbers in the order asked, and whether each is new.
     Enqueued(Vec<(WorkId, bool)>),
     /// The claimed items.
-    Claimed(Vec<Item>),
+    Claimed(Vec<Arc<Item>>),
     /// How many leases were renewed, and which items the node no longer holds.
     Renewed {
         /// Renewed leases.

@@ -78,8 +78,21 @@ pub fn on_ssh_hosts(known: &BTreeSet<NodeId>, chosen: &BTreeSet<NodeId>) -> BTre
     others.chain([OVER_SSH.to_string()]).collect()
 }
 
-/// The word of a node with a persistent program that waits for a task. Among nodes that wait for work, it gets some first.
-pub const WARM: &str = "keeps a program";
+const WARM: &str = "keeps a program";
+
+/// The word of a node that has started the persistent program of a run, or of items without a run. Among nodes that wait for
+/// work, it gets their tasks first.
+#[must_use]
+pub fn warm(run: Option<&str>) -> String {
+    // A word is no longer than a name. Runs that begin with the same 100 characters share it.
+    run.map_or_else(|| WARM.to_string(), |run| format!("{WARM} of {run:.100}"))
+}
+
+/// Whether a word is one of [`warm`].
+#[must_use]
+pub fn is_warm(word: &str) -> bool {
+    word.starts_with(WARM)
+}
 
 /// Whether a word of a node says that it lacks a folder.
 #[must_use]
@@ -90,7 +103,7 @@ pub fn is_no_folder(word: &str) -> bool {
 /// Whether a word comes and goes while its node runs.
 #[must_use]
 pub fn is_passing(word: &str) -> bool {
-    is_no_folder(word) || word == WARM
+    is_no_folder(word) || is_warm(word)
 }
 
 /// The folder that the items need, when a node lacks it and nothing else.

@@ -7,7 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 
-use crate::check::{Checked, at_most, quoted, refuse_if};
+use crate::check::{Checked, at_most, fault, quoted, refuse_if};
 use crate::limits;
 use crate::time::Span;
 
@@ -36,10 +36,10 @@ pub fn command(field: &str, argv: &[String]) -> Checked {
     let nameless = argv.first().is_none_or(|program| program.trim_ascii().is_empty());
     refuse_if(nameless, field, || "must begin with a program".to_string())?;
     at_most(field, "words", argv.len(), limits::TASK_WORDS_MAX)?;
-    for (at, word) in argv.iter().enumerate() {
-        refuse_if(word.contains('\0'), &format!("{field}[{at}]"), zero_byte)?;
+    match argv.iter().position(|word| word.contains('\0')) {
+        Some(at) => Err(fault(&format!("{field}[{at}]"), zero_byte())),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 /// Checks the variables of a process. `field` is the field that has them, such as `config.env`. Variables
@@ -54,7 +54,9 @@ pub fn environment(field: &str, env: &BTreeMap<String, String>) -> Checked {
         refuse_if(name.is_empty() || name.contains(['=', '\0']), field, || {
             format!("has the name {}; a name is not empty, without '=' or NUL", quoted(name))
         })?;
-        refuse_if(value.contains('\0'), &format!("{field}.{name}"), zero_byte)?;
+        if value.contains('\0') {
+            return Err(fault(&format!("{field}.{name}"), zero_byte()));
+        }
     }
     Ok(())
 }

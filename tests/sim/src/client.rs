@@ -349,7 +349,7 @@ fn learn(
                     return Err(format!("{} was handed out as {}", item.id, item.status()));
                 };
                 let done_at = now + chance.between(20, 1_600);
-                let (item, token) = (item.clone(), lease.token);
+                let (item, token) = (Item::clone(item), lease.token);
                 held.push(Held { item, token, started: false, done_at });
             }
         }

@@ -8,6 +8,9 @@ use tokio::process::Command;
 
 use super::{AGREE_LIMIT, one_agent, one_agent_with, ringrift, text};
 
+/// Takes 100 MB, and keeps them.
+const HOG: &str = "import time; kept = b'x' * 100_000_000; time.sleep(600)";
+
 /// Runs a script as the only task of a run, and returns what `get` says about the task.
 async fn task(agent: &str, run: &str, flags: &[&str], script: &str) -> String {
     let submit = ["submit", "--wait", "--run-id", run];
@@ -153,6 +156,54 @@ async fn among_thousands_of_short_tasks_only_the_bad_ones_fail_and_each_runs_onc
     assert_eq!(results, format!("task,seen\n{rows}"));
     assert_eq!(std::fs::read_to_string(dir.path().join("begun")).unwrap().lines().count(), 3_000);
     assert!(std::fs::read_to_string(&cluster.agents[0].log).unwrap().contains("batch ended"));
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn tasks_go_to_the_node_that_has_started_their_program() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(Binaries::locate(None).unwrap(), dir.path(), 3, 2).unwrap();
+    cluster.wait_until_agreed(3, AGREE_LIMIT).await.unwrap();
+    let agent = cluster.agents[0].http.clone();
+    // A task is too long to be claimed in advance, and its node has time to claim for its second slot.
+    let script =
+        r#"echo $$ >> $RINGRIFT_RUN; while read -r task; do sleep 0.4; echo "${task%%,*}}"; done"#;
+    let flags = "submit --wait --count 4 --parallelism 1 --persistent --cwd";
+    for run in ["first", "second"] {
+        let mut submit: Vec<&str> = flags.split(' ').collect();
+        submit.extend([dir.path().to_str().unwrap(), "--run-id", run, "--", "sh", "-c", script]);
+        assert!(ringrift(&agent, &submit).await.status.success());
+        let started = std::fs::read_to_string(dir.path().join(run)).unwrap();
+        assert_eq!(started.lines().count(), 1, "programs of {run}: {started}");
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn retry_rules_tell_real_failures_apart() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent_with(dir.path(), 4, &[]).await;
+    let failures: [(&str, &[&str]); 4] = [
+        ("signal", &["--", "sh", "-c", "kill -SEGV $$"]),
+        ("timeout", &["--timeout", "1s", "--", "sleep", "600"]),
+        ("memory", &["--memory-mib", "16", "--", "python3", "-c", HOG]),
+        ("start", &["--", "/dev/null"]),
+    ];
+    // Each failure is retried by its own rule, and not by the other three.
+    let tries = failures.iter().flat_map(|(cause, words)| {
+        let others = failures.iter().map(|(other, _)| *other).filter(|other| other != cause);
+        [(cause.to_string(), 2), (Vec::from_iter(others).join(","), 1)].map(|(rules, attempts)| {
+            let (agent, run) = (&agent, format!("{cause}-{attempts}"));
+            async move {
+                let submit =
+                    ["submit", "--wait", "--attempts", "2", "--run-id", &run, "--retry-on", &rules];
+                ringrift(agent, &[&submit[..], words].concat()).await;
+                let said = text(&ringrift(agent, &["get", &format!("{run}/0")]).await);
+                assert!(said.contains(&format!("attempts   {attempts}")), "{run}: {said}");
+            }
+        })
+    });
+    futures::future::join_all(tries).await;
     cluster.stop().await;
 }
 

@@ -83,7 +83,7 @@ impl Story {
     /// Claims one item of a type.
     fn claim(&mut self, work_type: &str) -> (WorkId, Token) {
         match self.act(Command::Claim(claimer(work_type))) {
-            Reply::Claimed(items) => match &items[0] {
+            Reply::Claimed(items) => match &*items[0] {
                 Item { id, state: State::Claimed(lease), .. } => (*id, lease.token),
                 other => panic!("{other:?}"),
             },

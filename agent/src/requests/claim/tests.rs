@@ -1,5 +1,6 @@
 use ringrift_core::command::Batch;
 use ringrift_core::machine::Machine;
+use ringrift_core::queue::capability;
 use ringrift_core::queue::item::{Needs, NewItem, Payload};
 use ringrift_core::queue::resources::{Capacity, Demand, ReportedBy};
 use ringrift_core::time::{Moment, Span};
@@ -82,13 +83,16 @@ fn as_many_are_served_as_there_is_work_and_in_order() {
 }
 
 #[test]
-fn a_node_that_keeps_a_program_goes_first() {
+fn a_node_that_keeps_the_program_of_its_next_item_goes_first() {
     let machine = machine(&["a", "a"]);
-    let (mut line, _ends) = line(&[("cold", "a"), ("colder", "a")]);
-    let (answer, _end) = oneshot::channel();
-    let claim = Claim { capabilities: [capability::WARM.into()].into(), ..claim("warm", "a") };
-    let (slot, state) = (SessionSlot::default(), Arc::default());
-    line.push_back(Waiter { claim, slot, answer, state }, &machine);
+    let (mut line, mut ends) = line(&[("cold", "a"), ("colder", "a")]);
+    for (node, run) in [("warm-for-another", Some("sweep")), ("warm", None)] {
+        let (answer, end) = oneshot::channel();
+        let claim = Claim { capabilities: [capability::warm(run)].into(), ..claim(node, "a") };
+        let (slot, state) = (SessionSlot::default(), Arc::default());
+        line.push_back(Waiter { claim, slot, answer, state }, &machine);
+        ends.push(end);
+    }
     assert_eq!(names(&line.choose(&machine, 0).unwrap()), ["warm", "cold"]);
 }
 
@@ -173,7 +177,7 @@ async fn who_is_being_served_when_its_time_is_over_hears_what_it_got() {
         assert!(!caller.is_finished(), "its claim is on its way and may take something");
         assert!(!waiter.state.back_in_line(), "it does not wait any longer");
         let position = Position { term: 1, index: 2 };
-        let items: Vec<_> = machine.ready(items).collect();
+        let items: Vec<_> = machine.ready(items).map(Arc::new).collect();
         let granted = Ok(Granted { position, items });
         waiter.answer.send(granted.clone()).unwrap();
         assert_eq!(caller.await.unwrap(), Some(granted));

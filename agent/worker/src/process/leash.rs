@@ -130,11 +130,6 @@ impl Leashes {
         None
     }
 
-    /// Whether a persistent program waits for a task.
-    pub(crate) fn have_idle_program(&self) -> bool {
-        !self.idle.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
-    }
-
     /// Keeps a persistent program for its next task. Beyond the bound the oldest one ends.
     pub(super) fn keep_idle(&self, attempt: &Attempt, mut leash: Leash) {
         leash.program.get_or_insert_with(|| ProgramKey::of(attempt));

@@ -60,7 +60,7 @@ impl Machine {
         let mut admissions = Vec::with_capacity(requests.len());
         let (mut fresh, mut bytes) = (0_u64, 0_u64);
         for (at, request) in requests.iter().enumerate() {
-            check_request(at, request, source)?;
+            check_request(request, source).map_err(|refusal| of_item(at, refusal))?;
             self.check_room(&request.queue, 0)?;
             let mut admission = Admission::Fresh;
             if let Some(key) = request.key.as_deref() {
@@ -148,9 +148,14 @@ impl Machine {
         } else {
             State::Delayed { until: now.after(request.delay) }
         };
+        let mut request = request.clone();
+        // A million items share the text of their queue's name.
+        if let Some((name, _load)) = self.index.queues.get_key_value(&request.queue) {
+            request.queue = name.clone();
+        }
         let item = Item {
             id,
-            request: request.clone(),
+            request,
             awaited,
             state,
             attempts: 0,
@@ -222,7 +227,15 @@ fn repeat_in_batch(requests: &[NewItem], first: usize, at: usize) -> Result<Admi
     Err(invalid(format!("items[{at}].key"), problem))
 }
 
-fn check_request(at: usize, request: &NewItem, source: Source) -> Result<(), Refusal> {
+/// Puts the place of an item before the name of its field, as in `items[3].key`.
+fn of_item(at: usize, mut refusal: Refusal) -> Refusal {
+    if let Refusal::Invalid { field, problem: _ } = &mut refusal {
+        *field = format!("items[{at}].{field}");
+    }
+    refusal
+}
+
+fn check_request(request: &NewItem, source: Source) -> Result<(), Refusal> {
     let NewItem {
         key,
         queue: _,
@@ -239,52 +252,43 @@ fn check_request(at: usize, request: &NewItem, source: Source) -> Result<(), Ref
         after: _,
         notify: _,
     } = request;
-    let field = |name: &str| format!("items[{at}].{name}");
     if let Some(key) = key {
-        check_text(&field("key"), key, limits::KEY_BYTES_MAX)?;
+        check_text("key", key, limits::KEY_BYTES_MAX)?;
     }
-    check_text(&field("work_type"), work_type, limits::NAME_BYTES_MAX)?;
+    check_text("work_type", work_type, limits::NAME_BYTES_MAX)?;
     if *priority > limits::PRIORITY_MAX {
-        return Err(invalid(
-            field("priority"),
-            format!("must be at most {}", limits::PRIORITY_MAX),
-        ));
+        return Err(invalid("priority", format!("must be at most {}", limits::PRIORITY_MAX)));
     }
-    check_payload(&field, source, key.as_deref(), payload)?;
-    check_needs(&field("needs"), needs)?;
+    check_payload(source, key.as_deref(), payload)?;
+    check_needs(needs)?;
     if !(1..=limits::ATTEMPTS_MAX).contains(attempts_max) {
         let problem = format!("must be 1 to {}", limits::ATTEMPTS_MAX);
-        return Err(invalid(field("attempts_max"), problem));
+        return Err(invalid("attempts_max", problem));
     }
-    check_span(&field("attempt_timeout"), *attempt_timeout, Span(1), limits::ATTEMPT_TIMEOUT_MAX)?;
+    check_span("attempt_timeout", *attempt_timeout, Span(1), limits::ATTEMPT_TIMEOUT_MAX)?;
     for (name, span) in [("pending_timeout", pending_timeout), ("total_timeout", total_timeout)] {
         if let Some(span) = span {
-            check_span(&field(name), *span, Span(1), limits::DEADLINE_MAX)?;
+            check_span(name, *span, Span(1), limits::DEADLINE_MAX)?;
         }
     }
-    check_span(&field("delay"), *delay, Span(0), limits::DELAY_MAX)
+    check_span("delay", *delay, Span(0), limits::DELAY_MAX)
 }
 
-fn check_payload(
-    field: &impl Fn(&str) -> String,
-    source: Source,
-    key: Option<&str>,
-    payload: &Payload,
-) -> Result<(), Refusal> {
+fn check_payload(source: Source, key: Option<&str>, payload: &Payload) -> Result<(), Refusal> {
     let of_planner = key.is_some_and(|key| key.starts_with(RUN_KEYS));
     match (source, payload) {
         (_, Payload::OfArray(_)) => {
-            Err(invalid(field("payload"), "may be part of an array only when the array is claimed"))
+            Err(invalid("payload", "may be part of an array only when the array is claimed"))
         }
         (Source::Submitter | Source::OfArray { .. } | Source::Worker { .. }, Payload::OfRun(_)) => {
-            Err(invalid(field("payload"), "may be part of a run only when its planner asks"))
+            Err(invalid("payload", "may be part of a run only when its planner asks"))
         }
         (
             Source::Submitter | Source::OfArray { .. } | Source::Worker { .. },
             Payload::Opaque(_),
         ) if of_planner => {
             let problem = format!("must not begin with {RUN_KEYS:?}, which runs use");
-            Err(invalid(field("key"), problem))
+            Err(invalid("key", problem))
         }
         (
             Source::Submitter | Source::OfArray { .. } | Source::Worker { .. },
@@ -293,30 +297,28 @@ fn check_payload(
             if text.len() > limits::PAYLOAD_BYTES_MAX {
                 let problem =
                     format!("holds {} of at most {} bytes", text.len(), limits::PAYLOAD_BYTES_MAX);
-                return Err(invalid(field("payload"), problem));
+                return Err(invalid("payload", problem));
             }
             Ok(())
         }
         (Source::Planner, Payload::OfRun(_)) if of_planner => Ok(()),
         (Source::Planner, Payload::OfRun(_)) => {
-            Err(invalid(field("key"), format!("must begin with {RUN_KEYS:?}")))
+            Err(invalid("key", format!("must begin with {RUN_KEYS:?}")))
         }
-        (Source::Planner, Payload::Opaque(_)) => {
-            Err(invalid(field("payload"), "must be part of the run"))
-        }
+        (Source::Planner, Payload::Opaque(_)) => Err(invalid("payload", "must be part of the run")),
     }
 }
 
-fn check_needs(field: &str, needs: &Needs) -> Result<(), Refusal> {
+fn check_needs(needs: &Needs) -> Result<(), Refusal> {
     let Needs { capabilities, labels, demand } = needs;
     if !demand.is_placeable() {
         let Demand { gpu_milli, .. } = demand;
         let problem = format!("is {gpu_milli}, neither below one device nor whole devices");
-        return Err(invalid(format!("{field}.gpu_milli"), problem));
+        return Err(invalid("needs.gpu_milli", problem));
     }
-    check_words(&format!("{field}.capabilities"), capabilities.len(), capabilities.iter())?;
+    check_words("needs.capabilities", capabilities.len(), capabilities.iter())?;
     let words = labels.iter().flat_map(|(label, value)| [label, value]);
-    check_words(&format!("{field}.labels"), labels.len(), words)
+    check_words("needs.labels", labels.len(), words)
 }
 
 /// A bounded number of bounded words, for needs and for claimers alike. Values may be empty.

@@ -56,7 +56,7 @@ impl Machine {
         for (id, share) in choice.items {
             if self.may_be_granted(id) {
                 self.grant(id, &claim.node, claim.lease, share, grants.take());
-                claimed.extend(self.item(id).cloned());
+                claimed.extend(self.facts.items.share(&id));
             }
         }
         Reply::Claimed(claimed)
@@ -91,6 +91,17 @@ impl Machine {
     pub fn claimable(&self, claim: &Claim) -> bool {
         // Items that depend on one that has just ended become ready with the next command.
         !self.index.resolvable.is_empty() || Merge::for_claim(self, claim).has_any()
+    }
+
+    /// Whether the claimer says that it has started the program of the next item that it would get.
+    #[must_use]
+    pub fn is_warm(&self, claim: &Claim) -> bool {
+        let is_warm_for = |(id, _share): &(WorkId, Share)| {
+            let run = self.item(*id).and_then(Item::origin).map(|origin| origin.run.as_str());
+            claim.capabilities.contains(&capability::warm(run))
+        };
+        claim.capabilities.iter().any(|word| capability::is_warm(word))
+            && Merge::for_claim(self, claim).choose(1).items.iter().any(is_warm_for)
     }
 
     /// The holder starts the item; from now on the attempt counts. A repeat changes nothing.

@@ -125,11 +125,8 @@ impl Machine {
             Answer::Reply(reply) => reply.clone(),
             Answer::Claimed(claims) => {
                 let held = claims.iter().filter_map(|(id, token)| {
-                    let item = self.item(*id)?;
-                    match &item.state {
-                        State::Claimed(lease) if lease.token == *token => Some(item.clone()),
-                        _ => None,
-                    }
+                    let item = self.facts.items.share(id)?;
+                    (item.state.lease()?.token == *token).then_some(item)
                 });
                 Ok(Reply::Claimed(held.collect::<Vec<_>>()))
             }
