@@ -67,6 +67,8 @@ pub const SUCCESSOR_SOCKET: &str = "leashes.sock";
 pub const MEASURED_FROM: Duration = Duration::from_secs(1);
 /// No task of a batch begins later than this after the order, and no reply waits longer.
 pub const BATCH_TIME_MAX: Duration = Duration::from_millis(80);
+/// A persistent program ends when it has had no task for so long. It may hold the memory of a GPU.
+pub const IDLE_MAX: Duration = Duration::from_secs(60);
 /// Bytes of a message's length.
 const LENGTH_BYTES: usize = size_of::<u32>();
 

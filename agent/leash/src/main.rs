@@ -37,7 +37,6 @@ use std::mem::take;
 use std::os::unix::net::UnixStream;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
 
 use agent::Agent;
 use alarm::{Alarm, since_boot};
@@ -45,7 +44,7 @@ use batch::Batch;
 use meter::Meter;
 use output::Output;
 use priority::Priority;
-use ringrift_leash::{Order, Program, Report, Task, Usage};
+use ringrift_leash::{IDLE_MAX, Order, Program, Report, Task, Usage};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 use rustix::process::Signal;
@@ -54,9 +53,6 @@ use signal_hook::consts::{
 };
 use start::Running;
 use successor::{LOOK_INTERVAL, Legacy};
-
-/// A persistent program ends when it has had no task for so long. It may hold the memory of a GPU.
-const IDLE_MAX: Duration = Duration::from_secs(60);
 
 fn main() -> ExitCode {
     let mut words = std::env::args_os().skip(1);

@@ -20,6 +20,7 @@ use ringrift_consensus::{Committed, Consensus, ProposeError};
 use ringrift_core::command::{Claim, Command, Refusal, Reply};
 use ringrift_core::id::{NodeId, Position, QueueName};
 use ringrift_core::machine::{Claimer, Machine};
+use ringrift_core::queue::capability;
 use ringrift_core::queue::item::Item;
 use ringrift_wire::problem::Code;
 use tokio::sync::{mpsc, oneshot};
@@ -35,6 +36,8 @@ pub(crate) const WAITERS_MAX: usize = 16_384;
 const ARRIVALS_MAX: usize = 1_024;
 /// Claims in one batch; the next batch follows while this one is on its way.
 const ROUND_CLAIMS_MAX: usize = 256;
+/// Nodes whose warm programs are compared with their next items for one batch. Each costs a look at all kinds of work.
+const WARM_ASKED_MAX: usize = 32;
 /// Batches on their way at once.
 const ROUNDS_MAX: usize = 4;
 /// Ready items are shared among the nodes that wait. Some of these cannot run them, so a claim may always take this many.
@@ -405,9 +408,13 @@ impl Line {
         // Each with whether the machine was asked: only those whose turn comes are asked about, for
         // there may be as many wishes as nodes.
         let mut heads: BTreeMap<Turn, (bool, &mut Alike)> = BTreeMap::new();
+        let mut warm_asked = 0..WARM_ASKED_MAX;
         for waiters in self.wishes.values_mut() {
-            if let Some((number, first)) = waiters.front() {
-                heads.insert((!machine.is_warm(&first.claim), *number), (false, waiters));
+            if let Some((number, Waiter { claim, .. })) = waiters.front() {
+                let is_warm = claim.capabilities.iter().any(|word| capability::is_warm(word))
+                    && warm_asked.next().is_some()
+                    && machine.is_warm(claim);
+                heads.insert((!is_warm, *number), (is_warm, waiters));
             }
         }
         let (mut chosen, mut taken) = (Vec::new(), 0_usize);

@@ -65,7 +65,6 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 pub use user::OtherUser;
-use warm::WarmRuns;
 
 /// Longest wait for work in one request; see also [`Timing`].
 const CLAIM_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -195,7 +194,6 @@ struct Worker {
     folders: Folders,
     inheritance: Inheritance,
     slots: Slots,
-    warm: WarmRuns,
     client: Client,
     clock: Clock,
     spool: Spool,
@@ -247,7 +245,6 @@ impl Worker {
             folders,
             inheritance,
             slots: Slots::new(config.slots),
-            warm: WarmRuns::default(),
             client,
             clock,
             sweeper: Sweeper::new(spool.root(), config.disk_limit),
@@ -351,7 +348,7 @@ impl Worker {
         let most = u32::try_from(limits::CLAIM_ITEMS_MAX).unwrap_or(u32::MAX);
         let claim = work::Claim {
             node_id: self.config.node_id.to_string(),
-            capabilities: self.warm.beside(&self.config.capabilities),
+            capabilities: self.runners.warm.beside(&self.config.capabilities, now),
             labels: self.config.labels.clone(),
             work_types: self.runners.work_types(),
             max_items: wanted.min(most),
@@ -486,7 +483,7 @@ impl Worker {
             0 => now,
             empty => sent.saturating_add(pause(empty, CLAIM_EMPTY_FIRST, CLAIM_EMPTY_MAX)),
         };
-        items.iter().for_each(|item| self.warm.note(item));
+        items.iter().for_each(|item| self.runners.warm.note(item, None, now));
         let size = self.slots.batch_size(items.len());
         for batch in batch::divide(items, size) {
             match <[_; 1]>::try_from(batch) {

@@ -26,6 +26,7 @@ use super::secrets::{self, TaskSecrets};
 use super::slots::{Place, Slot};
 use super::spool::Spool;
 use super::user::OtherUser;
+use super::warm::WarmRuns;
 use super::{PodConfig, WorkerConfig};
 use crate::logs;
 use crate::process::{self, Attempt, Ending, Finished, Leashes, Returned, Underway};
@@ -40,6 +41,7 @@ const PAIR_SPEC_REFUSED: i32 = 2;
 /// How this node runs each kind of item.
 #[derive(Debug)]
 pub(super) struct Runners {
+    pub(super) warm: WarmRuns,
     leashes: Leashes,
     match_program: Option<PathBuf>,
     environment: BTreeMap<String, String>,
@@ -74,6 +76,7 @@ impl Runners {
         let secrets_dir = config.secrets_dir.clone();
         let pod = config.pod.clone();
         Self {
+            warm: WarmRuns::default(),
             leashes,
             match_program,
             environment,
@@ -354,6 +357,7 @@ pub(super) async fn report(
     holding: Holding,
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
+    runners.warm.note(&item, Some(!matches!(finished.ending, Ending::Done { .. })), reporter.now());
     secrets.hide_in(&mut finished);
     if let (Ending::NotStarted { .. }, Some(folder)) = (&finished.ending, &attempt.cwd)
         && !runners.folders.has(folder).await

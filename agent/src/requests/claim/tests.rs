@@ -82,18 +82,36 @@ fn as_many_are_served_as_there_is_work_and_in_order() {
     assert_eq!(left(&line), ["3"]);
 }
 
-#[test]
-fn a_node_that_keeps_the_program_of_its_next_item_goes_first() {
-    let machine = machine(&["a", "a"]);
+/// Two nodes without programs wait. Behind them stand one with the program of a run, and one with that of the items here.
+fn chosen_of_cold_and_warm(machine: &Machine) -> Vec<Waiter> {
     let (mut line, mut ends) = line(&[("cold", "a"), ("colder", "a")]);
     for (node, run) in [("warm-for-another", Some("sweep")), ("warm", None)] {
         let (answer, end) = oneshot::channel();
         let claim = Claim { capabilities: [capability::warm(run)].into(), ..claim(node, "a") };
         let (slot, state) = (SessionSlot::default(), Arc::default());
-        line.push_back(Waiter { claim, slot, answer, state }, &machine);
+        line.push_back(Waiter { claim, slot, answer, state }, machine);
         ends.push(end);
     }
-    assert_eq!(names(&line.choose(&machine, 0).unwrap()), ["warm", "cold"]);
+    line.choose(machine, 0).unwrap()
+}
+
+#[test]
+fn a_node_that_keeps_the_program_of_its_next_item_goes_first() {
+    assert_eq!(names(&chosen_of_cold_and_warm(&machine(&["a", "a"]))), ["warm", "cold"]);
+}
+
+#[test]
+fn an_item_that_comes_again_prefers_no_node() {
+    let mut machine = machine(&["a"]);
+    let mut apply = |index, command| {
+        machine
+            .apply(Position { term: 1, index }, &Batch { now: Moment(1), commands: vec![command] })
+    };
+    let replies = apply(2, Command::Claim(claim("warm", "a")));
+    let [Ok(Reply::Claimed(items))] = replies.as_slice() else { panic!("{replies:?}") };
+    let (work_id, token) = (items[0].id, items[0].state.lease().unwrap().token);
+    apply(3, Command::Release { work_id, token, delay: Span(0) });
+    assert_eq!(names(&chosen_of_cold_and_warm(&machine)), ["cold"]);
 }
 
 #[test]

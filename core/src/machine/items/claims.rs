@@ -93,15 +93,17 @@ impl Machine {
         !self.index.resolvable.is_empty() || Merge::for_claim(self, claim).has_any()
     }
 
-    /// Whether the claimer says that it has started the program of the next item that it would get.
+    /// Whether the claimer says that it has started the program of the next item that it would get. An item that comes again
+    /// prefers no node: the first one may be at fault.
     #[must_use]
     pub fn is_warm(&self, claim: &Claim) -> bool {
-        let is_warm_for = |(id, _share): &(WorkId, Share)| {
-            let run = self.item(*id).and_then(Item::origin).map(|origin| origin.run.as_str());
-            claim.capabilities.contains(&capability::warm(run))
-        };
-        claim.capabilities.iter().any(|word| capability::is_warm(word))
-            && Merge::for_claim(self, claim).choose(1).items.iter().any(is_warm_for)
+        let choice = Merge::for_claim(self, claim).choose(1);
+        choice.items.first().is_some_and(|(id, _share)| {
+            let item = self.item(*id);
+            let run = item.and_then(Item::origin).map(|origin| origin.run.as_str());
+            item.is_none_or(|item| item.deliveries == 0)
+                && claim.capabilities.contains(&capability::warm(run))
+        })
     }
 
     /// The holder starts the item; from now on the attempt counts. A repeat changes nothing.
