@@ -119,14 +119,28 @@ impl Requests {
         &self,
         commands: Vec<Command>,
     ) -> Result<Vec<Result<Reply, Refusal>>, Failure> {
-        let replica = self.replica()?;
+        self.commit_with_step(commands, None).await
+    }
+
+    /// The same, and after them a step of a planner if the disks have room. The step is the leader's own, so it needs no rights,
+    /// and its reply is left out.
+    pub(crate) async fn commit_with_step(
+        &self,
+        commands: Vec<Command>,
+        step: Option<Command>,
+    ) -> Result<Vec<Result<Reply, Refusal>>, Failure> {
+        let (replica, count) = (self.replica()?, commands.len());
         self.check_format(&commands).map_err(|text| Failure::problem(Code::Unsupported, text))?;
         if commands.iter().any(|command| command.class() == CommandClass::Brings) {
             replica.admit()?;
         }
-        let outcome = replica.propose(self.with_caller(commands)?).await;
+        let mut commands = self.with_caller(commands)?;
+        commands.extend(step.filter(|_| replica.admit().is_ok()));
+        let outcome = replica.propose(commands).await;
         self.metrics.count_proposal(&outcome);
-        Ok(outcome?.replies)
+        let mut replies = outcome?.replies;
+        replies.truncate(count);
+        Ok(replies)
     }
 
     /// Checks the commands against the rights of the request's caller, and returns them with its name.

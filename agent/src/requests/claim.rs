@@ -41,7 +41,8 @@ const WARM_ASKED_MAX: usize = 32;
 /// Batches on their way at once.
 const ROUNDS_MAX: usize = 4;
 /// Ready items are shared among the nodes that wait. Some of these cannot run them, so a claim may always take this many.
-const SHARE_MIN: u64 = 8;
+/// Smaller shares of short tasks would cost more in requests than the tasks take.
+const SHARE_MIN: u64 = 32;
 /// Pause after a look that found ready work which fits nobody in line: a busy queue changes hundreds
 /// of times a second, and readers hold up `apply`.
 const FUTILE_PAUSE: Duration = Duration::from_millis(2);

@@ -2,14 +2,13 @@
 //! and few log entries.
 
 use std::pin::{Pin, pin};
-use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_client::Client;
 use ringrift_core::limits;
 use ringrift_wire::work;
 use serde_json::Value;
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::Sleep;
 
 use super::lease::Timing;
@@ -26,24 +25,27 @@ const GATHERING: Duration = Duration::from_millis(20);
 /// The longest of these times. A result may wait that long.
 const GATHERING_MAX: Duration = Duration::from_millis(100);
 
-/// A result, and who waits for the reply.
-type Waiting = (work::Complete, oneshot::Sender<ClusterReply>);
+/// A result on its way.
+#[derive(Debug)]
+struct Waiting {
+    body: work::Complete,
+    /// Whether it ends the pause.
+    is_awaited: bool,
+    reply: oneshot::Sender<ClusterReply>,
+}
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
 pub(super) struct Completions {
     waiting: mpsc::Sender<Waiting>,
-    /// Ends the pause.
-    hurry: Arc<Notify>,
     patience: Duration,
 }
 
 impl Completions {
     pub(super) fn new(client: Client, timing: Timing) -> Self {
         let (waiting, come) = mpsc::channel(TOGETHER_MAX);
-        let hurry = Arc::<Notify>::default();
-        tokio::spawn(send_all(come, Arc::clone(&hurry), client, timing));
-        Self { waiting, hurry, patience: timing.request_wait() }
+        tokio::spawn(send_all(come, client, timing));
+        Self { waiting, patience: timing.request_wait() }
     }
 
     /// Sends a result once, together with others; at once if another item waits for it.
@@ -51,10 +53,7 @@ impl Completions {
         let (reply, replied) = oneshot::channel();
         let exchange = async {
             // Both errors mean that the worker has ended.
-            let _ended = self.waiting.send((body, reply)).await;
-            if is_awaited {
-                self.hurry.notify_one();
-            }
+            let _ended = self.waiting.send(Waiting { body, is_awaited, reply }).await;
             replied.await
         };
         // An earlier request may hang. The caller then keeps the result on disk.
@@ -67,20 +66,16 @@ impl Completions {
 }
 
 /// Ends with the last clone of [`Completions`].
-async fn send_all(
-    mut come: mpsc::Receiver<Waiting>,
-    hurry: Arc<Notify>,
-    client: Client,
-    timing: Timing,
-) {
+async fn send_all(mut come: mpsc::Receiver<Waiting>, client: Client, timing: Timing) {
     let mut batch = Vec::with_capacity(TOGETHER_MAX);
     let mut pause = pin!(tokio::time::sleep(Duration::ZERO));
     while come.recv_many(&mut batch, TOGETHER_MAX).await > 0 {
-        gather(&mut batch, &mut come, &hurry, pause.as_mut()).await;
+        gather(&mut batch, &mut come, pause.as_mut()).await;
         let count = u32::try_from(batch.len()).unwrap_or(u32::MAX);
         while !batch.is_empty() {
-            let fitting = fitting(batch.iter().map(|(item, _)| &item.result));
-            let (items, waiting): (Vec<_>, Vec<_>) = batch.drain(..fitting).unzip();
+            let fitting = fitting(batch.iter().map(|it| &it.body.result));
+            let (items, waiting): (Vec<_>, Vec<_>) =
+                batch.drain(..fitting).map(|it| (it.body, it.reply)).unzip();
             let replies = send_together(&client, timing, items).await;
             for (waiting, reply) in waiting.into_iter().zip(replies) {
                 // The attempt was given up.
@@ -103,21 +98,25 @@ fn fitting<'a>(results: impl Iterator<Item = &'a Value>) -> usize {
     results.take_while(fits).count().max(1)
 }
 
-/// Takes more results until the pause is over, there is a hurry, or the request is full.
+/// Takes more results until the pause is over, one of them is awaited, or the request is full.
 async fn gather(
     batch: &mut Vec<Waiting>,
     come: &mut mpsc::Receiver<Waiting>,
-    hurry: &Notify,
     mut pause: Pin<&mut Sleep>,
 ) {
     while batch.len() < TOGETHER_MAX {
+        if pause.is_elapsed() || batch.iter().any(|it| it.is_awaited) {
+            // The results of a batch come one by one, but at the same moment. They share a request.
+            tokio::task::yield_now().await;
+            if come.is_empty() {
+                return;
+            }
+        }
         let room = TOGETHER_MAX - batch.len();
         tokio::select! {
-            // First, since the result that is in a hurry comes before its notice.
             biased;
             more = come.recv_many(batch, room) => if more == 0 { return },
-            () = hurry.notified() => return,
-            () = &mut pause => return,
+            () = &mut pause => {}
         }
     }
 }

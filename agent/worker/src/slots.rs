@@ -88,7 +88,7 @@ impl Slots {
     pub(super) fn batch_size(&self, items: usize) -> usize {
         let state = self.state();
         let fit = usize::try_from(state.attempts_in(BATCH_TIME)).unwrap_or(usize::MAX);
-        let share = items / usize::try_from(state.slots.max(1)).unwrap_or(usize::MAX);
+        let share = items.div_ceil(usize::try_from(state.slots.max(1)).unwrap_or(usize::MAX));
         fit.min(share).clamp(1, BATCH_TASKS_MAX)
     }
 
@@ -219,7 +219,7 @@ mod tests {
         assert_eq!(slots.batch_size(256), 1, "no duration is known yet");
         let turn = slots.take_place().turn().await.unwrap();
         turn.note(REMEMBERED, 128 * MS);
-        assert_eq!([256, 20, 3].map(|items| slots.batch_size(items)), [10, 5, 1]);
+        assert_eq!([256, 20, 19, 3].map(|items| slots.batch_size(items)), [10, 5, 5, 1]);
         turn.note(REMEMBERED, MS);
         assert_eq!(slots.batch_size(256), BATCH_TASKS_MAX);
         turn.note(1, 800 * MS);

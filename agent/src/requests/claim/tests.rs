@@ -222,6 +222,6 @@ async fn what_became_of_a_claim_on_its_way_is_not_known_when_the_line_ends() {
 fn nodes_that_wait_get_their_part() {
     assert_eq!(share(60, 120, 0), 60);
     assert_eq!(share(60, 120, 2), 40);
-    assert_eq!(share(60, 120, 1_000), 8, "not all of them can run it");
+    assert_eq!(share(60, 120, 1_000), 32, "not all of them can run it");
     assert_eq!(share(2, 0, 0), 2);
 }

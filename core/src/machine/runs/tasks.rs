@@ -5,7 +5,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
-use crate::command::{FORMAT_WITH_TASKS, Refusal, Reply};
+use crate::command::{Command, FORMAT_WITH_TASKS, Refusal, Reply};
 use crate::event::Event;
 use crate::id::{NodeId, RunId, WorkId};
 use crate::limits;
@@ -110,6 +110,18 @@ impl Machine {
             run.ledger.tasks.end(index, end, is_done);
             self.index.results.resize(run, before, run.ledger.tasks.bytes);
         }
+    }
+
+    /// The step that may follow the result of this item in the same log entry. A Job with a small parallelism adds tasks only
+    /// when others end, so its nodes would be idle until the planner's own entry. It cannot have too many tasks that wait.
+    #[must_use]
+    pub fn step_after(&self, id: WorkId) -> Option<Command> {
+        let run = self.run(&self.item(id)?.origin()?.run)?;
+        let RunSpec::Job(spec) = &run.spec else { return None };
+        let is_due = self.facts.format >= FORMAT_WITH_TASKS
+            && u64::from(spec.parallelism) <= limits::JOB_WAITING_FEW
+            && run.plan.next_task() < spec.completions;
+        is_due.then(|| Command::StepJob { run: run.id.clone(), most: spec.parallelism })
     }
 
     /// Returns whether the end of a task with this text has room, after older runs have gone for it.

@@ -130,6 +130,18 @@ fn results_may_come_between_the_plan_of_a_step_and_the_step() {
 }
 
 #[test]
+fn the_step_after_a_result_adds_the_next_task() {
+    let mut bench = with_job(None);
+    assert!(bench.step());
+    let held = bench.claim("gpu-1", 3);
+    let step = bench.machine.step_after(held[0].0).expect("its parallelism is small");
+    bench.complete(held[0]).expect("completed");
+    assert_eq!(bench.machine.run_items(&id()).outstanding, 2);
+    bench.apply(step).expect("stepped");
+    assert_eq!(bench.machine.run_items(&id()).outstanding, 3);
+}
+
+#[test]
 fn failed_tasks_run_again_in_the_same_run() {
     let mut bench = with_job(None);
     bench.play_out(&[2, 7]);
