@@ -122,7 +122,7 @@ impl Requests {
         self.commit_with_step(commands, None).await
     }
 
-    /// The same, and after them a step of a planner if the disks have room. The step is the leader's own, so it needs no rights,
+    /// The same, and after them a step of a planner if the leader has room for it. The step is the leader's own, so it needs no rights,
     /// and its reply is left out.
     pub(crate) async fn commit_with_step(
         &self,
@@ -135,7 +135,8 @@ impl Requests {
             replica.admit()?;
         }
         let mut commands = self.with_caller(commands)?;
-        commands.extend(step.filter(|_| replica.admit().is_ok()));
+        // A step brings new work, so it could make an overloaded leader refuse the results too.
+        commands.extend(step.filter(|_| replica.admit().is_ok() && !replica.is_crowded()));
         let outcome = replica.propose(commands).await;
         self.metrics.count_proposal(&outcome);
         let mut replies = outcome?.replies;

@@ -346,14 +346,16 @@ impl Worker {
             return;
         }
         let most = u32::try_from(limits::CLAIM_ITEMS_MAX).unwrap_or(u32::MAX);
+        let is_busy = !self.held.is_empty();
+        let wait = self.timing.claim_wait().min(self.slots.patience());
         let claim = work::Claim {
             node_id: self.config.node_id.to_string(),
-            capabilities: self.runners.warm.beside(&self.config.capabilities, now),
+            capabilities: self.runners.warm.beside(&self.config.capabilities, is_busy, now),
             labels: self.config.labels.clone(),
             work_types: self.runners.work_types(),
             max_items: wanted.min(most),
             lease_seconds: self.timing.lease().as_secs_f64(),
-            wait_seconds: self.timing.claim_wait().as_secs_f64(),
+            wait_seconds: wait.as_secs_f64(),
             key: None,
             queue: None,
         };
@@ -478,6 +480,9 @@ impl Worker {
         };
         self.claim_failures = 0;
         let is_early = items.is_empty() && now < sent.saturating_add(CLAIM_EMPTY_MAX);
+        if items.is_empty() && !is_early {
+            self.slots.forget();
+        }
         self.empty_claims = if is_early { self.empty_claims.saturating_add(1) } else { 0 };
         self.claim_at = match self.empty_claims {
             0 => now,

@@ -17,6 +17,8 @@ const HELD_AHEAD: Duration = Duration::from_millis(200);
 const AHEAD_OF_SLOT_MAX: u32 = 256;
 /// Items that waited for longer are given back: the tasks before them turned out to be long.
 const WAIT_MAX: Duration = Duration::from_millis(400);
+/// A claim for items in advance waits this long. Work that comes later may be of another kind, with long tasks.
+const AHEAD_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Work of one batch, as time: half of what its leash allows, so that most batches are done whole.
 const BATCH_TIME: Duration = BATCH_TIME_MAX.checked_div(2).unwrap();
 /// The most tasks in one batch. Larger batches save almost no time.
@@ -84,6 +86,16 @@ impl Slots {
         self.state().wanted()
     }
 
+    /// The longest time that the next claim may wait for work.
+    pub(super) fn patience(&self) -> Duration {
+        if self.state().ahead() > 0 { AHEAD_WAIT_MAX } else { Duration::MAX }
+    }
+
+    /// Forgets how long the last attempts took. No item is held in advance until one ends.
+    pub(super) fn forget(&self) {
+        self.state().took.clear();
+    }
+
     /// The size of the batches into which this many claimed items are divided. Each slot gets some of them.
     pub(super) fn batch_size(&self, items: usize) -> usize {
         let state = self.state();
@@ -146,8 +158,8 @@ impl Place {
         match tokio::time::timeout(WAIT_MAX, permit).await {
             Ok(permit) => Some(Turn { slots: self.slots.clone(), permit: permit.ok()? }),
             Err(_elapsed) => {
-                // The tasks that run now are longer than the last ones. Nothing is held ahead until one ends.
-                self.slots.state().took.clear();
+                // The tasks that run now are longer than the last ones.
+                self.slots.forget();
                 None
             }
         }
@@ -202,7 +214,7 @@ mod tests {
         for _ in 0..REMEMBERED {
             slots.take_place().slot().await.unwrap().leave(5 * MS);
         }
-        assert_eq!(slots.wanted(), 82);
+        assert_eq!((slots.wanted(), slots.patience()), (82, AHEAD_WAIT_MAX));
         let mut places: Vec<Place> = (0..42).map(|_| slots.take_place()).collect();
         assert_eq!(slots.wanted(), 0, "half of them still wait");
         drop(places.pop());
@@ -210,7 +222,7 @@ mod tests {
         places.pop().unwrap().slot().await.unwrap().leave(60_000 * MS);
         assert_eq!(slots.wanted(), 0, "one of the last was long");
         drop(places);
-        assert_eq!(slots.wanted(), 2);
+        assert_eq!((slots.wanted(), slots.patience()), (2, Duration::MAX));
     }
 
     #[tokio::test(start_paused = true)]

@@ -51,11 +51,18 @@ impl WarmRuns {
         runs.truncate(RUNS_MAX);
     }
 
-    /// These capabilities, and the words of as many runs as a claim has room for.
-    pub(super) fn beside(&self, given: &BTreeSet<String>, now: Duration) -> BTreeSet<String> {
+    /// These capabilities, and the words of as many runs as a claim has room for. On a node that `is_busy`, an old run may
+    /// still have a long task.
+    pub(super) fn beside(
+        &self,
+        given: &BTreeSet<String>,
+        is_busy: bool,
+        now: Duration,
+    ) -> BTreeSet<String> {
         let runs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let warm =
-            runs.iter().filter(|run| !run.has_failed && now.saturating_sub(run.seen) < IDLE_MAX);
+        let warm = runs
+            .iter()
+            .filter(|run| !run.has_failed && (is_busy || now.saturating_sub(run.seen) < IDLE_MAX));
         let words = warm.map(|run| capability::warm(run.id.as_deref()));
         given
             .iter()
@@ -81,7 +88,7 @@ mod tests {
             serde_json::from_value::<WorkItem>(item).unwrap()
         };
         let (warm, task) = (WarmRuns::default(), item("sweep", json!({ "payload": {} })));
-        let words = |now| Vec::from_iter(warm.beside(&BTreeSet::new(), now));
+        let words = |now| Vec::from_iter(warm.beside(&BTreeSet::new(), false, now));
         warm.note(&item("plain", json!({})), None, Duration::ZERO);
         for (has_failed, count) in [(None, 1), (Some(true), 0), (None, 0), (Some(false), 1)] {
             warm.note(&task, has_failed, Duration::ZERO);
@@ -92,5 +99,6 @@ mod tests {
             );
         }
         assert!(words(IDLE_MAX).is_empty());
+        assert_eq!(warm.beside(&BTreeSet::new(), true, IDLE_MAX).len(), 1, "its task may be long");
     }
 }
