@@ -6,9 +6,10 @@ use ringrift_core::limits;
 use ringrift_core::time::Span;
 use tokio::sync::watch;
 
-use super::CLAIM_WAIT_MAX;
 use crate::process;
 
+/// Longest wait for work in one request.
+const CLAIM_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A process is killed at least this long before its lease ends. Otherwise the margin is a tenth of the
 /// lease, by which the cluster's time may be ahead of this clock.
 const DEAD_BEFORE_MIN: Duration = Duration::from_secs(2);

@@ -66,8 +66,6 @@ use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 pub use user::OtherUser;
 
-/// Longest wait for work in one request; see also [`Timing`].
-const CLAIM_WAIT_MAX: Duration = Duration::from_secs(10);
 /// First and longest time between two claims that bring no item at once: another node was faster, or the agent does not
 /// wait.
 const CLAIM_EMPTY_FIRST: Duration = Duration::from_millis(10);
