@@ -51,9 +51,14 @@ async fn one_agent(dir: &Path) -> (Cluster, String) {
 }
 
 async fn one_agent_with(dir: &Path, slots: usize, flags: &[String]) -> (Cluster, String) {
+    agents(dir, 1, slots, flags).await
+}
+
+/// Starts agents, and waits until they agree. Also returns the address of the first one.
+async fn agents(dir: &Path, count: usize, slots: usize, flags: &[String]) -> (Cluster, String) {
     let cluster =
-        Cluster::start_with(Binaries::locate(None).unwrap(), dir, 1, slots, flags).unwrap();
-    cluster.wait_until_agreed(1, AGREE_LIMIT).await.unwrap();
+        Cluster::start_with(Binaries::locate(None).unwrap(), dir, count, slots, flags).unwrap();
+    cluster.wait_until_agreed(count, AGREE_LIMIT).await.unwrap();
     let address = cluster.agents[0].http.clone();
     (cluster, address)
 }
@@ -168,9 +173,8 @@ echo "{\"loss\": NaN, \"square\": $((RINGRIFT_INDEX * RINGRIFT_INDEX))}"
 #[tokio::test]
 async fn two_hundred_commands_are_followed_to_their_end_while_an_agent_dies() {
     let dir = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start(Binaries::locate(None).unwrap(), dir.path(), 3, 4).unwrap();
-    cluster.wait_until_agreed(3, AGREE_LIMIT).await.unwrap();
-    let (asked, other) = (cluster.agents[0].http.clone(), cluster.agents[1].http.clone());
+    let (mut cluster, asked) = agents(dir.path(), 3, 4, &[]).await;
+    let other = cluster.agents[1].http.clone();
     let fixed = dir.path().join("fixed");
     let fixed_env = format!("FIXED={}", fixed.display());
     let submit = [

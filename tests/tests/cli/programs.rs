@@ -2,11 +2,11 @@
 
 use std::process::Stdio;
 
-use ringrift_tests::agents::{Binaries, Cluster, SECRET, wait_for};
+use ringrift_tests::agents::{SECRET, wait_for};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
-use super::{AGREE_LIMIT, one_agent, one_agent_with, ringrift, text};
+use super::{AGREE_LIMIT, agents, one_agent, one_agent_with, ringrift, text};
 
 /// Takes 100 MB, and keeps them.
 const HOG: &str = "import time; kept = b'x' * 100_000_000; time.sleep(600)";
@@ -64,9 +64,7 @@ async fn a_secret_reaches_its_task_and_no_backup() {
 #[tokio::test]
 async fn attempts_follow_their_rules_and_each_is_found_on_its_own_node() {
     let dir = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start(Binaries::locate(None).unwrap(), dir.path(), 2, 1).unwrap();
-    cluster.wait_until_agreed(2, AGREE_LIMIT).await.unwrap();
-    let agent = cluster.agents[0].http.clone();
+    let (mut cluster, agent) = agents(dir.path(), 2, 1, &[]).await;
     assert!(ringrift(&agent, &["drain", "agent-1", "--reason", "later"]).await.status.success());
     // The first attempt sends the second one to the other node.
     let own = format!("ringrift --agent {agent} --token {SECRET}");
@@ -87,9 +85,8 @@ async fn attempts_follow_their_rules_and_each_is_found_on_its_own_node() {
 #[tokio::test]
 async fn the_output_of_a_running_task_is_followed_at_another_agent() {
     let dir = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start(Binaries::locate(None).unwrap(), dir.path(), 2, 1).unwrap();
-    cluster.wait_until_agreed(2, AGREE_LIMIT).await.unwrap();
-    let (agent, folder) = (cluster.agents[0].http.clone(), dir.path().to_str().unwrap());
+    let (mut cluster, agent) = agents(dir.path(), 2, 1, &[]).await;
+    let folder = dir.path().to_str().unwrap();
     assert!(ringrift(&agent, &["drain", "agent-1", "--reason", "test"]).await.status.success());
     let script = "echo first; until [ -e go ]; do sleep 0.05; done; echo second";
     ringrift(&agent, &["submit", "--run-id", "r", "--cwd", folder, "--", "sh", "-c", script]).await;
@@ -162,9 +159,7 @@ async fn among_thousands_of_short_tasks_only_the_bad_ones_fail_and_each_runs_onc
 #[tokio::test]
 async fn tasks_go_to_the_node_that_has_started_their_program() {
     let dir = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start(Binaries::locate(None).unwrap(), dir.path(), 3, 2).unwrap();
-    cluster.wait_until_agreed(3, AGREE_LIMIT).await.unwrap();
-    let agent = cluster.agents[0].http.clone();
+    let (mut cluster, agent) = agents(dir.path(), 3, 2, &[]).await;
     // A task is too long to be claimed in advance, and its node has time to claim for its second slot.
     let script =
         r#"echo $$ >> $RINGRIFT_RUN; while read -r task; do sleep 0.4; echo "${task%%,*}}"; done"#;
