@@ -94,7 +94,7 @@ impl Covariance {
 fn lower_sum<'a>(weights: impl Iterator<Item = (&'a Link, f64)>, is_free: &[bool]) -> Matrix {
     let (mut sum, advantage) = (Matrix::zero(is_free.len()), is_free.len() - 1);
     for (link, weight) in weights {
-        let [one, other] = link.ends();
+        let [one, other] = link.ends;
         sum[(one, one)] += weight;
         sum[(other, other)] += weight;
         sum[(one.max(other), one.min(other))] -= weight;

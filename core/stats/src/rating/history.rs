@@ -76,7 +76,7 @@ pub fn fit(games: &[DatedGame], variance_per_day: f64) -> Result<Vec<DatedRating
         precision => ([at, at - 1], Term::Drift { precision }),
     });
     let (links, terms): (Vec<Link>, Vec<Term>) =
-        played.chain(ties).map(|(ends, term)| (Link::new(ends, false), term)).unzip();
+        played.chain(ties).map(|(ends, term)| (Link { ends, has_advantage: false }, term)).unzip();
     let slope = |at: usize, difference: f64| match terms[at] {
         Term::Games { points, games } => logistic(points, games, difference),
         Term::Drift { precision } => {
@@ -94,7 +94,7 @@ pub fn fit(games: &[DatedGame], variance_per_day: f64) -> Result<Vec<DatedRating
     for (at, link) in
         links.iter().enumerate().filter(|(at, _)| matches!(terms[*at], Term::Games { .. }))
     {
-        link.ends()
+        link.ends
             .iter()
             .for_each(|end| own[*end] += slope(at, link.difference(&strengths)).curvature);
     }

@@ -70,15 +70,15 @@ impl Pool {
         let (mut links, mut results) = self.single_results();
         let mut games = vec![0.0; self.members.len()];
         for (link, counts) in links.iter().zip(&results) {
-            link.ends().iter().for_each(|player| games[*player] += counts.iter().sum::<f64>());
+            link.ends.iter().for_each(|player| games[*player] += counts.iter().sum::<f64>());
         }
         for at in 0..links.len() {
-            let [one, other] = links[at].ends();
+            let [one, other] = links[at].ends;
             let draws = settings.prior / 4.0
                 * results[at].iter().sum::<f64>()
                 * (1.0 / games[one] + 1.0 / games[other]);
             results[at][1] += draws;
-            links.push(Link::new([other, one], true));
+            links.push(Link { ends: [other, one], has_advantage: true });
             results.push([0.0, draws, 0.0]);
         }
         let mut unknowns = vec![0.0; self.members.len()];

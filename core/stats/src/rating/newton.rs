@@ -25,31 +25,19 @@ const PASSES_MAX: usize = 4;
 /// The difference that a term depends on. The last unknown is the advantage of the first move.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Link {
-    /// A fit passes over half a million links 30 times, so their size counts.
-    ends: [u32; 2],
+    pub(super) ends: [usize; 2],
     pub(super) has_advantage: bool,
 }
 
 impl Link {
-    /// Both ends are below 2³²: so many unknowns would take 32 GiB.
-    pub(super) fn new(ends: [usize; 2], has_advantage: bool) -> Self {
-        Self { ends: ends.map(|end| u32::try_from(end).unwrap_or(u32::MAX)), has_advantage }
-    }
-
-    /// The places of its two strengths among the unknowns.
-    pub(super) const fn ends(&self) -> [usize; 2] {
-        [self.ends[0] as usize, self.ends[1] as usize]
-    }
-
     pub(super) fn difference(&self, unknowns: &[f64]) -> f64 {
-        let ([one, other], advantage) =
-            (self.ends(), unknowns.last().filter(|_| self.has_advantage));
+        let ([one, other], advantage) = (self.ends, unknowns.last().filter(|_| self.has_advantage));
         unknowns[one] - unknowns[other] + advantage.unwrap_or(&0.0)
     }
 
     /// The variance of the difference if the unknowns have this covariance. It reads few rows, which is faster in a large matrix.
     pub(super) fn square(&self, covariance: &Matrix, diagonal: &[f64]) -> f64 {
-        let ([one, other], last) = (self.ends(), diagonal.len() - 1);
+        let ([one, other], last) = (self.ends, diagonal.len() - 1);
         let players = diagonal[one] + diagonal[other] - 2.0 * covariance[(one, other)];
         let advantage =
             diagonal[last] + 2.0 * (covariance[(last, one)] - covariance[(last, other)]);
@@ -72,11 +60,11 @@ fn sums<const K: usize>(
         let values = values(index, link);
         let is_last = links.get(index + 1).is_none_or(|next| next.ends[0] != link.ends[0]);
         for at in 0..K {
-            sums[at][link.ends()[1]] += signs[at] * values[at];
+            sums[at][link.ends[1]] += signs[at] * values[at];
             of_first[at] += values[at];
             of_advantage[at] += if link.has_advantage { values[at] } else { 0.0 };
             if is_last {
-                sums[at][link.ends()[0]] += core::mem::take(&mut of_first[at]);
+                sums[at][link.ends[0]] += core::mem::take(&mut of_first[at]);
             }
         }
     }

@@ -53,8 +53,8 @@ pub struct Meeting {
 }
 
 impl Meeting {
-    pub(super) fn link(&self) -> Link {
-        Link::new(self.players, matches!(self.results, Results::Games(_)))
+    pub(super) const fn link(&self) -> Link {
+        Link { ends: self.players, has_advantage: matches!(self.results, Results::Games(_)) }
     }
 }
 
@@ -177,7 +177,7 @@ impl Pool {
         for _ in 0..self.members.len() {
             let was_complete = changes.iter().all(Option::is_some);
             for link in self.meetings.iter().map(Meeting::link) {
-                let ([first, second], unit) = (link.ends(), i32::from(link.has_advantage));
+                let ([first, second], unit) = (link.ends, i32::from(link.has_advantage));
                 match (changes[first], changes[second]) {
                     (Some(one), Some(other)) if one + unit != other => return true,
                     (Some(one), None) => changes[second] = Some(one + unit),
