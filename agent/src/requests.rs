@@ -20,6 +20,7 @@ use ringrift_consensus::{Consensus, aside};
 use ringrift_core::access::Principal;
 use ringrift_core::command::{Command, CommandClass, FORMAT_WITH_MODES, Refusal, Reply};
 use ringrift_core::id::{NodeId, Position, RunId};
+use ringrift_core::limits;
 use ringrift_core::machine::{Claimer, Explainer, Machine};
 use ringrift_core::mode::{ModeState, ModeWish};
 use ringrift_core::queue::pool::Obstacle;
@@ -119,29 +120,49 @@ impl Requests {
         &self,
         commands: Vec<Command>,
     ) -> Result<Vec<Result<Reply, Refusal>>, Failure> {
-        self.commit_with_step(commands, None).await
+        self.propose(self.checked(commands)?).await
     }
 
-    /// The same, and after them a step of a planner if the leader has room for it. The step is the leader's own, so it needs no rights,
-    /// and its reply is left out.
-    pub(crate) async fn commit_with_step(
+    /// The same for results of items. If the leader has room for it, the entry also gets the next step of their Job. The step is
+    /// the leader's own, so it needs no rights, and its reply is left out.
+    pub(crate) async fn commit_results(
         &self,
-        commands: Vec<Command>,
-        step: Option<Command>,
+        results: Vec<Command>,
     ) -> Result<Vec<Result<Reply, Refusal>>, Failure> {
-        let (replica, count) = (self.replica()?, commands.len());
+        let (replica, count) = (self.replica()?, results.len());
+        // A step brings new work, so it could make an overloaded leader refuse the results too.
+        let has_room =
+            count < limits::BATCH_ITEMS_MAX && replica.admit().is_ok() && !replica.is_crowded();
+        let step = match results.first() {
+            Some(Command::Complete { work_id, .. }) if has_room => {
+                replica.read(|machine| machine.step_after(*work_id))
+            }
+            Some(_) | None => None,
+        };
+        let mut commands = self.checked(results)?;
+        commands.extend(step);
+        let mut replies = self.propose(commands).await?;
+        replies.truncate(count);
+        Ok(replies)
+    }
+
+    /// Returns the commands of a request as the log gets them, if the cluster takes them now.
+    fn checked(&self, commands: Vec<Command>) -> Result<Vec<Command>, Failure> {
+        let replica = self.replica()?;
         self.check_format(&commands).map_err(|text| Failure::problem(Code::Unsupported, text))?;
         if commands.iter().any(|command| command.class() == CommandClass::Brings) {
             replica.admit()?;
         }
-        let mut commands = self.with_caller(commands)?;
-        // A step brings new work, so it could make an overloaded leader refuse the results too.
-        commands.extend(step.filter(|_| replica.admit().is_ok() && !replica.is_crowded()));
-        let outcome = replica.propose(commands).await;
+        self.with_caller(commands)
+    }
+
+    async fn propose(
+        &self,
+        commands: Vec<Command>,
+    ) -> Result<Vec<Result<Reply, Refusal>>, Failure> {
+        let outcome = self.replica()?.propose(commands).await;
         self.metrics.count_proposal(&outcome);
-        let mut replies = outcome?.replies;
-        replies.truncate(count);
-        Ok(replies)
+        Ok(outcome?.replies)
     }
 
     /// Checks the commands against the rights of the request's caller, and returns them with its name.

@@ -183,15 +183,8 @@ pub(crate) async fn complete_batch(
             Err(Failure::NotLeader) => return Err(Failure::NotLeader),
         }
     }
-    let replies = match commands.first() {
-        Some(Command::Complete { work_id, .. }) => {
-            // The step counts as one of the commands of a log entry.
-            let step = requests.replica()?.read(|machine| machine.step_after(*work_id));
-            let step = step.filter(|_| commands.len() < limits::BATCH_ITEMS_MAX);
-            requests.commit_with_step(commands, step).await?
-        }
-        Some(_) | None => Vec::new(),
-    };
+    let replies =
+        if commands.is_empty() { Vec::new() } else { requests.commit_results(commands).await? };
     let accepted = refused.iter_mut().filter(|refused| refused.is_none());
     for (place, reply) in accepted.zip(replies) {
         *place = reply.err().and_then(|refusal| match convert::wire_field(refusal.into()) {
