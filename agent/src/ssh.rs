@@ -46,10 +46,12 @@ const MISSED_AFTER: Duration = Duration::from_secs(15);
 /// Two ports on the other machine and one here are free among these, most likely. If not, the next connection takes others.
 /// Systems use higher ones for outgoing connections.
 const PORTS: std::ops::Range<u16> = 20_000..32_000;
-/// It must not ask for passwords, and not share the connection of a person. A dead connection ends after 12 seconds.
-const OPTIONS: [&str; 8] = [
+/// It must not ask for passwords, and not share the connection of a person. The machine gets the cluster's secret, so its key
+/// must be known. A dead connection ends after 12 seconds.
+const OPTIONS: [&str; 9] = [
     "-T",
     "-oBatchMode=yes",
+    "-oStrictHostKeyChecking=yes",
     "-oControlMaster=no",
     "-oControlPath=none",
     "-oConnectTimeout=10",

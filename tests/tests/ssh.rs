@@ -46,9 +46,9 @@ impl Server {
         let key = fs::read_to_string(at("host.pub")).unwrap();
         fs::write(at("known"), format!("[127.0.0.1]:{port} {key}")).unwrap();
         let client = format!(
-            "Host stranger\nUserKnownHostsFile /dev/null\nHost *\nUserKnownHostsFile {}\nHostName 127.0.0.1\n\
-             Port {port}\nIdentityFile {}\nGlobalKnownHostsFile /dev/null\nControlMaster auto\nControlPath {}\n\
-             ControlPersist 10m\n",
+            "Host stranger\nUserKnownHostsFile /dev/null\nStrictHostKeyChecking no\nHost *\nUserKnownHostsFile {}\n\
+             HostName 127.0.0.1\nPort {port}\nIdentityFile {}\nGlobalKnownHostsFile /dev/null\nControlMaster auto\n\
+             ControlPath {}\nControlPersist 10m\n",
             at("known"),
             at("user"),
             at("master")
@@ -224,6 +224,16 @@ async fn machines_without_an_agent_run_tasks_and_games_and_survive_broken_connec
     let ledger: Value = client.get("/runs/cup/ledger").await.unwrap();
     let pairs = ledger["pairs"].as_array().unwrap();
     assert!(pairs.len() == 20 && pairs.iter().all(|pair| pair["node"] == "box"), "{ledger}");
+    let endless =
+        json!({ "job_id": "league", "contestants": [own("a"), own("b")], "pairs": 5_000 });
+    let start = json!({ "hosts": ["box"], "tournament": endless });
+    client.post::<_, Value>("/tournament/ssh_start", &start).await.unwrap();
+    until(&client, "a pair is played", "/runs/league", |run| run["done"].as_u64() > Some(0)).await;
+    client
+        .post::<_, Value>("/tournament/ssh_cancel", &json!({ "job_id": "league" }))
+        .await
+        .unwrap();
+    assert_eq!(end_of(&client, "league").await["phase"], "cancelled");
 
     let log = fs::read_to_string(&cluster.agents[0].log).unwrap();
     assert!(log.contains("Host key verification failed"), "{log}");
