@@ -22,7 +22,7 @@ import tempfile
 import threading
 import time
 from pathlib import Path
-from typing import Dict, List, NamedTuple, Tuple
+from typing import Dict, List, NamedTuple, Optional, Tuple
 
 import matplotlib
 from nodes import NODES, Agents, children, wait_for
@@ -32,6 +32,8 @@ from matplotlib import pyplot  # noqa: E402
 
 # A killed program has failed, so its task needs further attempts.
 ATTEMPTS = 20
+# A run of this length must be able to judge growth.
+MINUTES = 20.0
 LATER_TASKS_MAX = 20_000
 SAMPLE_SECONDS = 5.0
 # An agent is started again as soon as a service manager does it.
@@ -121,7 +123,7 @@ def usage(process: int) -> Tuple[float, int]:
     return int(status.split("VmRSS:")[1].split()[0]) / 1_024, len(os.listdir(f"/proc/{process}/fd"))
 
 
-def has_grown(rests: List[Rest]) -> bool:
+def has_grown(rests: List[Rest]) -> Optional[bool]:
     """Prints and compares the lowest use in the middle and the last third of the time. A leak raises it; a peak does not.
 
     >>> has_grown([Rest(run, run * 100_000, 300 if run == 9 else 100, 40) for run in range(1, 10)])
@@ -135,7 +137,6 @@ def has_grown(rests: List[Rest]) -> bool:
     True
     >>> has_grown([Rest(1, 100_000, 100, 40)])  # doctest: +ELLIPSIS
     too short, cannot judge growth: ...
-    False
     """
     third = rests[-1].seconds / 3
     warm = [rest for rest in rests if rest.tasks_done >= WARM_TASKS_MIN]
@@ -146,7 +147,7 @@ def has_grown(rests: List[Rest]) -> bool:
             f"too short, cannot judge growth: after the first {WARM_TASKS_MIN:,} tasks, {len(middle)} runs ended in the "
             f"middle third and {len(last)} in the last, and each needs {RUNS_MIN}. Give more --minutes or fewer --tasks"
         )
-        return False
+        return None
     mib, mib_last = (min(rest.mib for rest in part) for part in (middle, last))
     files, files_last = (min(rest.files for rest in part) for part in (middle, last))
     print(f"middle third: {mib:.0f} MiB, {files} files; last third: {mib_last:.0f} MiB, {files_last} files")
@@ -239,7 +240,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path, help="where the figures go")
     parser.add_argument("--tasks", type=int, default=100_000, help="tasks of the first run")
-    parser.add_argument("--minutes", type=float, default=20.0, help="runs follow each other for this long")
+    parser.add_argument("--minutes", type=float, default=MINUTES, help="runs follow each other for this long")
     parser.add_argument("--seed", type=int, default=1)
     args = parser.parse_args()
     assert not doctest.testmod().failed, "the check of growth fails its examples"
@@ -278,7 +279,10 @@ def main() -> None:
     draw(meter.rows, args.folder / "kills.png")
     print(f"no program was left over; figures in {args.folder}")
     print(f"n{SPARED} was never killed; its lowest use between two runs:")
-    if has_grown(rests):
+    grown = has_grown(rests)
+    if grown is None and args.minutes >= MINUTES:
+        raise SystemExit("the growth of memory was not judged")
+    if grown:
         raise SystemExit(f"n{SPARED} has clearly grown, so it may leak; see {args.folder / 'kills.png'}")
 
 

@@ -66,7 +66,7 @@ def of_ringrift(figures: Figures, folder: Path) -> None:
             title = "RingRift" if parallelism is None else f"RingRift, `--parallelism {parallelism}`"
 
             def programs(count: int, parallelism: Optional[int] = parallelism) -> None:
-                client.submit(ONE, count=count, parallelism=parallelism).wait()
+                assert client.submit(ONE, count=count, parallelism=parallelism).wait()["done"] == count
 
             before = processor_seconds(processes)
             figures.setdefault(("programs", title), []).append(rate(PROGRAMS, programs))
@@ -74,7 +74,7 @@ def of_ringrift(figures: Figures, folder: Path) -> None:
             figures.setdefault(("processor", title), []).append(used)
 
         def persistent(count: int) -> None:
-            client.submit([sys.executable, "-c", PERSISTENT], count=count, persistent=True).wait()
+            assert client.submit([sys.executable, "-c", PERSISTENT], count=count, persistent=True).wait()["done"] == count
 
         def calls(count: int) -> None:
             assert sum(1 for _ in client.map(square, range(count)).results()) == count

@@ -1,5 +1,7 @@
 //! Programs on nodes, as the command line shows them: secrets, attempts and usage.
 
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 
 use ringrift_tests::agents::{SECRET, wait_for};
@@ -216,5 +218,36 @@ async fn a_retry_and_a_later_run_do_not_get_the_program_with_the_old_model() {
     model(r#""result":"newer""#);
     let said = task(&agent, "second", &flags, script).await;
     assert!(said.contains("newer"), "{said}");
+    cluster.stop().await;
+}
+
+/// Only root can do this.
+#[tokio::test]
+async fn a_task_runs_as_the_task_user_with_a_lower_priority_and_cannot_read_the_agents_files() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::set_permissions(dir.path(), Permissions::from_mode(0o755)).unwrap();
+    let (mut cluster, agent) =
+        one_agent_with(dir.path(), 1, &["--task-user=nobody".to_owned()]).await;
+    let data = dir.path().join("agent-1").display().to_string();
+    let script =
+        format!("id -un; nice; echo own > file; cat file; ls {data} 2>/dev/null || echo closed");
+    let said = task(&agent, "r", &["--scratch"], &script).await;
+    let nice = (rustix::process::getpriority_process(None).unwrap() + 5).min(19);
+    let printed = text(&ringrift(&agent, &["logs", "r"]).await);
+    assert_eq!(printed, format!("nobody\n{nice}\nown\nclosed\n"), "{said}");
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_machine_that_goes_away_takes_no_task_and_the_task_ends_at_its_deadline() {
+    let dir = tempfile::tempdir().unwrap();
+    let until = "--until=2020-01-01T00:00:00Z".to_owned();
+    let (mut cluster, agent) = one_agent_with(dir.path(), 1, &[until]).await;
+    let drained = wait_for("the node is drained", AGREE_LIMIT, || async {
+        Ok(text(&ringrift(&agent, &["nodes"]).await).contains("as --until says").then_some(()))
+    });
+    drained.await.unwrap();
+    let said = task(&agent, "r", &["--task-deadline", "1s"], "true").await;
+    assert!(said.contains("did not end within"), "{said}");
     cluster.stop().await;
 }
