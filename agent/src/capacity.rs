@@ -16,7 +16,7 @@ use ringrift_core::command::in_first_format;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
 use ringrift_core::queue::drain::{Drain, DrainRequest, DrainStep, OwnState, own_step};
-use ringrift_core::queue::resources::{Capacity, CapacityChange, Gpu};
+use ringrift_core::queue::resources::{Capacity, CapacityChange};
 use ringrift_system::clock::Clock;
 use ringrift_system::disk;
 use ringrift_wire::problem::Code;
@@ -64,11 +64,11 @@ impl Offer {
             return "nothing, since --slots is 0".to_owned();
         }
         let replied = tokio::time::timeout(GPUS_WAIT, self.gpus.wait_for(Option::is_some)).await;
-        let gpus = replied.ok().and_then(|found| Some(named(&found.ok()?.as_ref()?.gpus)));
-        let is_known = gpus.is_some();
-        let found = gpus.as_ref().map_or(0, BTreeMap::len);
+        let cards = replied.ok().and_then(|cards| cards.ok()?.clone());
+        let (is_known, cards) = (cards.is_some(), cards.unwrap_or_default());
+        let found = cards.gpus.len();
         let Capacity { cpu_milli, memory_mib, gpu_devices, .. } =
-            offered(self.given, measure::now(&self.data_dir), gpus.unwrap_or_default());
+            offered(self.given, measure::now(&self.data_dir), cards);
         let counted = |number: f64, one: &str| {
             format!("{number} {one}{}", if number == 1.0 { "" } else { "s" })
         };
@@ -123,17 +123,12 @@ impl Offer {
         let nodes = client.get::<Nodes>(&format!("/nodes?node_id={node_id}")).await?;
         let ledger = nodes.nodes.first().map(convert::stated);
         let found = gpus.borrow().clone();
-        let (are_known, Found { gpus, faults, busy_percent: _ }) =
-            (found.is_some(), found.unwrap_or_default());
-        let gpus = named(&gpus);
+        let (are_known, found) = (found.is_some(), found.unwrap_or_default());
         let (given, data_dir) = (*given, data_dir.clone());
         // Beside the runtime's threads: a disk that hangs answers this late.
         let measured =
-            tokio::task::spawn_blocking(move || offered(given, measure::now(&data_dir), gpus));
+            tokio::task::spawn_blocking(move || offered(given, measure::now(&data_dir), found));
         let mut offered = measured.await.ok().filter(|_| works);
-        if let Some(offered) = &mut offered {
-            offered.gpu_faults = faults;
-        }
         if let (Some(offered), Some(stated), false) = (&mut offered, &ledger, are_known) {
             offered.gpu_devices = stated.capacity.gpu_devices;
             offered.gpus.clone_from(&stated.capacity.gpus);
@@ -203,23 +198,18 @@ fn is_of_earlier_version(error: &ClientError) -> bool {
     matches!(code, Some(Code::Unsupported | Code::UnknownField))
 }
 
-/// Devices with the numbers of their places in the machine.
-fn named(found: &[Gpu]) -> BTreeMap<u16, Gpu> {
-    (0..limits::NODE_GPUS_MAX).zip(found.iter().cloned()).collect()
-}
-
-/// Combines the given values with measured ones for the rest. `gpus` are the devices that were found.
-fn offered(given: Given, measured: Capacity, mut gpus: BTreeMap<u16, Gpu>) -> Capacity {
+/// Combines the given values with measured ones for the rest.
+fn offered(given: Given, measured: Capacity, Found { gpus, faults, .. }: Found) -> Capacity {
     let Given { cpu_milli, memory_mib, gpu_devices, until } = given;
-    let found = u16::try_from(gpus.len()).unwrap_or(u16::MAX);
-    let gpu_devices = gpu_devices.unwrap_or(found);
-    while gpus.len() > usize::from(gpu_devices) {
-        gpus.pop_last();
-    }
-    if found < gpu_devices {
-        // A person says that there are more than the driver shows. The names of some would be missing.
-        gpus.clear();
-    }
+    let most = gpu_devices.unwrap_or(u16::MAX).min(limits::NODE_GPUS_MAX);
+    let named: BTreeMap<_, _> = (0..most).zip(gpus).collect();
+    let working = u16::try_from(named.len()).unwrap_or(most);
+    let (gpu_devices, gpus) = match gpu_devices {
+        // A person says that there are more than the driver shows, so tasks get numbers and not names. Not if a device has
+        // a fault: a task could get its number.
+        Some(given) if given > working && faults.is_empty() => (given, BTreeMap::new()),
+        Some(_) | None => (working, named),
+    };
     Capacity {
         cpu_milli: cpu_milli.unwrap_or(measured.cpu_milli),
         memory_mib: memory_mib.unwrap_or(measured.memory_mib),
@@ -227,7 +217,7 @@ fn offered(given: Given, measured: Capacity, mut gpus: BTreeMap<u16, Gpu>) -> Ca
         disk_free_mib: measured.disk_free_mib,
         gpus,
         until,
-        gpu_faults: Vec::new(),
+        gpu_faults: faults,
     }
 }
 
@@ -236,6 +226,7 @@ mod tests {
     use tokio::sync::mpsc;
 
     use super::*;
+    use crate::gpus::Gpu;
 
     #[tokio::test]
     async fn an_offer_is_told_in_plain_words() {
@@ -270,18 +261,18 @@ mod tests {
     fn what_is_given_goes_before_what_is_measured() {
         let measured =
             Capacity { cpu_milli: 8_000, memory_mib: 100, disk_free_mib: 7, ..Capacity::default() };
-        assert_eq!(offered(Given::default(), measured.clone(), BTreeMap::new()), measured);
+        assert_eq!(offered(Given::default(), measured.clone(), Found::default()), measured);
         let given =
             |gpus| Given { cpu_milli: Some(500), gpu_devices: Some(gpus), ..Given::default() };
         let expected = Capacity { cpu_milli: 500, gpu_devices: 2, ..measured.clone() };
-        assert_eq!(offered(given(2), measured.clone(), BTreeMap::new()), expected);
+        assert_eq!(offered(given(2), measured.clone(), Found::default()), expected);
         let card = |id: &str| Gpu {
             id: id.to_owned(),
             model: "H200".to_owned(),
             memory_mib: 143_771,
             group: 0,
         };
-        let two = named(&[card("a"), card("b")]);
+        let two = Found { gpus: vec![card("a"), card("b")], ..Found::default() };
         let names = |given| {
             let gpus = offered(given, measured.clone(), two.clone()).gpus;
             gpus.into_values().map(|gpu| gpu.id).collect::<Vec<_>>()

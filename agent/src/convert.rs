@@ -15,6 +15,7 @@ pub(crate) mod task;
 pub(crate) mod training;
 
 use std::str::FromStr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_core::command;
@@ -265,15 +266,38 @@ pub(crate) fn claim(claim: work::Claim) -> Result<(command::Claim, Wanted), Fail
 
 /// The reader of an item. Only its holder may see the token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Viewer {
+enum Viewer {
     /// Its holder, in the reply to the claim.
     Holder,
     /// Anybody else: with the token they could act in the holder's place.
     Other,
 }
 
-/// An item as callers see it.
-pub(crate) fn work_item(machine: &Machine, item: &Item, viewer: Viewer) -> work::WorkItem {
+/// The items of a claim, as their holder sees them. See [`work::ClaimQuery`] for `programs_once`.
+pub(crate) fn claimed_items(
+    machine: &Machine,
+    items: &[Arc<Item>],
+    programs_once: bool,
+) -> Vec<work::WorkItem> {
+    let convert = |(at, item): (usize, &Arc<Item>)| {
+        let before = items[..at].last().filter(|_| programs_once);
+        let short = before.and_then(|before| config::without_program(machine, before, item));
+        with_config(
+            machine,
+            item,
+            Viewer::Holder,
+            short.unwrap_or_else(|| config::render(machine, item)),
+        )
+    };
+    items.iter().enumerate().map(convert).collect()
+}
+
+/// An item as others than its holder see it.
+pub(crate) fn work_item(machine: &Machine, item: &Item) -> work::WorkItem {
+    with_config(machine, item, Viewer::Other, config::render(machine, item))
+}
+
+fn with_config(machine: &Machine, item: &Item, viewer: Viewer, config: Value) -> work::WorkItem {
     let Item {
         id,
         request,
@@ -320,7 +344,7 @@ pub(crate) fn work_item(machine: &Machine, item: &Item, viewer: Viewer) -> work:
         queue: request.queue.to_string(),
         priority: request.priority,
         status: item.status().into(),
-        config: config::render(machine, item),
+        config,
         attempts: (*attempts).into(),
         max_attempts: request.attempts_max,
         timeout_seconds: seconds(request.attempt_timeout),

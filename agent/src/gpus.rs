@@ -48,6 +48,9 @@ pub struct Found {
     pub gpus: Vec<Gpu>,
     /// Devices and drivers that do not work, with the reason.
     pub faults: Vec<String>,
+    /// Whether a driver could not list its devices. They may still work.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_driver_failed: bool,
     /// The part of the last second in which each device worked. Only the library of NVIDIA tells it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub busy_percent: BTreeMap<String, u8>,
@@ -117,7 +120,7 @@ struct Watcher {
     clock: Clock,
     agent: Option<NodeId>,
     idle: IdleGpus,
-    /// The last reply of the drivers, and the last one that had a device or no fault.
+    /// The last reply of the drivers, and the last one that listed the devices.
     reply: Option<Found>,
     found: Option<Found>,
     devices: Devices,
@@ -186,9 +189,8 @@ impl Watcher {
             Ok(found) if self.reply.as_ref() == Some(&found) => {}
             Ok(found) => {
                 tell(&found);
-                // With faults alone no device is known, such as after a new driver was installed. Programs that run go on
-                // with the old one.
-                if !found.gpus.is_empty() || found.faults.is_empty() {
+                // The known devices stay if only the driver has failed, as after its upgrade. Programs go on with the old one.
+                if !found.gpus.is_empty() || !found.has_driver_failed {
                     self.found = Some(found.clone());
                 }
                 self.reply = Some(found);
@@ -241,7 +243,7 @@ fn without_resting(found: &Found, devices: &Devices, now: Span) -> Found {
     Found { gpus: gpus.into_iter().cloned().collect(), faults, ..Found::default() }
 }
 
-fn tell(Found { gpus, faults, busy_percent: _ }: &Found) {
+fn tell(Found { gpus, faults, has_driver_failed: _, busy_percent: _ }: &Found) {
     for fault in faults {
         tracing::warn!(fault, "a GPU does not work, and is not offered");
     }

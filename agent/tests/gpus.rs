@@ -10,8 +10,13 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use ringrift_agent::gpus::{Found, Gpu};
+use ringrift_client::Client;
+use ringrift_wire::tenancy::{Capacity, Nodes};
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
+
+const PATIENCE: Duration = Duration::from_secs(60);
 
 fn probe() -> Command {
     let mut probe = Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
@@ -54,7 +59,7 @@ fn a_probe_finds_the_cards_that_work_and_names_the_others() {
     std::fs::write(&cards, text).unwrap();
     let driver =
         |cards: &Path| found(probe().env("LD_LIBRARY_PATH", dir.path()).env("FAKE_CARDS", cards));
-    let Found { gpus, faults, busy_percent } = driver(&cards);
+    let Found { gpus, faults, busy_percent, .. } = driver(&cards);
     assert_eq!(busy_percent.get(&gpus[0].id), Some(&3));
     let expected = [
         gpu("GPU-a", "NVIDIA GeForce RTX 4090", 24_576),
@@ -77,7 +82,9 @@ fn a_probe_finds_the_cards_that_work_and_names_the_others() {
         "{faults:?}"
     );
     std::fs::write(&cards, "00000000:3B:00.0 GPU-b 143771 crashes NVIDIA H200\n").unwrap();
-    assert_eq!(driver(&cards).faults, ["the library of NVIDIA's driver crashed with signal 6"]);
+    let Found { faults, has_driver_failed, .. } = driver(&cards);
+    assert_eq!(faults, ["the library of NVIDIA's driver crashed with signal 6"]);
+    assert!(has_driver_failed);
     // The library is there, and the driver is not.
     assert_eq!(driver(Path::new("/nonexistent")).faults, [""; 0]);
 }
@@ -115,23 +122,67 @@ fn the_driver_of_this_machine_is_asked_without_harm() {
     }
 }
 
+/// An agent whose driver reads the file `cards` in this folder.
+fn agent_with_driver(folder: &Path, flags: &str) -> tokio::process::Command {
+    build_driver(folder);
+    let mut agent = tokio::process::Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
+    let always = "--data-dir data --swim-port 0 --raft-port 0 --insecure-no-token --disk-limit 100";
+    agent.args(always.split(' ')).args(flags.split(' '));
+    agent.current_dir(folder).env("LD_LIBRARY_PATH", folder).kill_on_drop(true);
+    agent
+}
+
+/// The runners of a pool always have `--gpus`.
+#[tokio::test]
+async fn cards_that_break_under_a_running_agent_are_taken_out_down_to_the_last_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let cards = |[a, b]: [&str; 2]| {
+        std::fs::write(dir.path().join("new"), format!("0:1 GPU-a 1 {a} A\n0:2 GPU-b 1 {b} B\n"))
+            .unwrap();
+        std::fs::rename(dir.path().join("new"), dir.path().join("cards")).unwrap();
+    };
+    cards(["ok", "ok"]);
+    let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let flags = format!("--listen {address} --gpus 2");
+    let _agent = agent_with_driver(dir.path(), &flags).spawn().unwrap();
+    let client = Client::new(&[address.to_string()], None, PATIENCE).unwrap();
+    let offers = async |ids: &[&str], faults: usize| {
+        let is_right = |it: &Capacity| {
+            usize::from(it.gpu_devices) == ids.len()
+                && it.gpus.iter().map(|gpu| &gpu.id).eq(ids)
+                && it.gpu_faults.len() == faults
+        };
+        let seen = async {
+            while !client
+                .get::<Nodes>("/nodes")
+                .await
+                .is_ok_and(|it| it.nodes.iter().any(|node| is_right(&node.capacity)))
+            {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        let seen = tokio::time::timeout(PATIENCE, seen).await;
+        assert!(seen.is_ok(), "{ids:?}: {:?}", client.get::<Nodes>("/nodes").await);
+    };
+    offers(&["GPU-a", "GPU-b"], 0).await;
+    for (states, left) in [(["sick", "ok"], &["GPU-b"][..]), (["sick", "lost"], &[])] {
+        cards(states);
+        // The agent asks the driver after a task with a GPU has failed.
+        let fails = json!({ "work_type": "process", "config": { "argv": ["false"] }, "resources": { "gpus": 1 }, "max_attempts": 1 });
+        client.post::<_, Value>("/work/add", &fails).await.unwrap();
+        offers(left, 2 - left.len()).await;
+    }
+}
+
 #[tokio::test]
 async fn an_agent_gets_ready_while_its_driver_hangs() {
     let dir = tempfile::tempdir().unwrap();
-    build_driver(dir.path());
     std::fs::write(dir.path().join("cards"), "00000000:3B:00.0 GPU-b 143771 hangs NVIDIA H200\n")
         .unwrap();
-    let mut agent = tokio::process::Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
-    agent.args(
-        "--data-dir data --listen 127.0.0.1:0 --swim-port 0 --raft-port 0 --insecure-no-token"
-            .split(' '),
-    );
-    agent
-        .current_dir(&dir)
-        .env("LD_LIBRARY_PATH", dir.path())
+    let mut agent = agent_with_driver(dir.path(), "--listen 127.0.0.1:0")
         .stderr(Stdio::piped())
-        .kill_on_drop(true);
-    let mut agent = agent.spawn().unwrap();
+        .spawn()
+        .unwrap();
     let mut log = BufReader::new(agent.stderr.take().unwrap()).lines();
     let story = async {
         let mut line = String::new();
@@ -143,5 +194,5 @@ async fn an_agent_gets_ready_while_its_driver_hangs() {
             .unwrap();
         assert!(agent.wait().await.unwrap().success());
     };
-    tokio::time::timeout(Duration::from_secs(60), story).await.unwrap();
+    tokio::time::timeout(PATIENCE, story).await.unwrap();
 }

@@ -60,7 +60,7 @@ impl Bench {
         Attempt {
             leashes: self.leashes.clone(),
             argv: argv.iter().map(|word| (*word).to_owned()).collect(),
-            env,
+            env: env.into(),
             cwd: None,
             directory: self.at("attempt"),
             trash: Trash::open(self.at("trash")).unwrap(),
@@ -239,7 +239,7 @@ async fn a_program_gets_its_input_directory_and_environment_and_nothing_else() {
     let unread = to_the_end(&Attempt { stdin: input, ..bench.shell("exit 0") }).await;
     assert_eq!(unread.ending, Ending::Exited { code: 0 });
 
-    let env = BTreeMap::from([("ONLY".to_owned(), "this".to_owned())]);
+    let env = BTreeMap::from([("ONLY".to_owned(), "this".to_owned())]).into();
     let shown = to_the_end(&Attempt { env, ..bench.attempt(&["/usr/bin/env"]) }).await;
     assert_eq!(shown.result()["output_tail"], "ONLY=this\n");
 }

@@ -34,6 +34,9 @@ pub struct PoolLoad {
     pub work_ms: u64,
     /// The runners, each with the number of items that it holds.
     pub runners: BTreeMap<String, u64>,
+    /// The runners of which no GPU works, each with the first fault.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub gpu_faults: BTreeMap<String, String>,
 }
 
 /// Body of `PUT /pools`. The leader keeps it in memory until the next one comes, to explain why items wait.

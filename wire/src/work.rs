@@ -104,6 +104,16 @@ fn seconds(span: Span) -> f64 {
     span.0 as f64 / 1_000.0
 }
 
+/// Query of `POST /work/claim`. An agent that does not know it ignores it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::IntoParams)]
+#[serde(default)]
+#[into_params(parameter_in = Query)]
+pub struct ClaimQuery {
+    /// If a task of a persistent program has the same program as the item before it, its `config` has only its `payload`.
+    /// The reply also has no `work`.
+    pub programs_once: bool,
+}
+
 /// Reply of `POST /work/claim`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Claimed {

@@ -74,11 +74,18 @@ impl Watch {
                 count: u32::try_from(processes.len()).unwrap_or(u32::MAX),
             });
         }
-        // Processes share memory after a fork, so this sum can be too high. The exact one takes the kernel longer.
-        let at_most = sum(processes, resident);
-        self.peak = self.peak.max(at_most);
-        let limit = self.reserved.memory.filter(|limit| at_most > *limit)?;
-        let used = sum(processes, proportional);
+        // Processes share memory after a fork, so these sums can be too high. The exact one takes the kernel longer.
+        let (private, shared) = processes
+            .iter()
+            .map(|process| resident(*process))
+            .fold((0, 0), |sums, it| (sums.0 + it.0, sums.1 + it.1));
+        self.peak = self.peak.max(private);
+        let limit = self.reserved.memory.unwrap_or(u64::MAX);
+        if private <= limit && shared == 0 {
+            return None;
+        }
+        let used = processes.iter().map(|process| proportional(*process)).sum();
+        self.peak = self.peak.max(used);
         (used > limit).then_some(End::Memory { used })
     }
 }
@@ -96,26 +103,35 @@ pub(crate) fn die_before_agent() -> io::Result<()> {
     fs::write(OOM_SCORE_FILE, OOM_SCORE.to_string())
 }
 
-fn sum(processes: &[Pid], of: fn(Pid) -> Option<u64>) -> u64 {
-    processes.iter().filter_map(|process| of(*process)).sum()
+/// Bytes of a process that belong to no file, and bytes of the shared memory that it has mapped.
+fn resident(process: Pid) -> (u64, u64) {
+    let status = processes::file_of(process, "status");
+    (field(&status, "RssAnon:"), field(&status, "RssShmem:"))
 }
 
-/// Bytes of a process that belong to no file.
-fn resident(process: Pid) -> Option<u64> {
-    field(process, "status", "RssAnon:")
+/// Bytes that become free when the processes of a task end. Memory that several of them share counts once.
+fn proportional(process: Pid) -> u64 {
+    let sums = processes::file_of(process, "smaps_rollup");
+    let shared = match field(&sums, "Pss_Shmem:") {
+        0 => 0,
+        all => all.min(without_name(&processes::file_of(process, "smaps"))),
+    };
+    field(&sums, "Pss_Anon:") + shared
 }
 
-/// The same, but memory that several processes share counts once.
-fn proportional(process: Pid) -> Option<u64> {
-    field(process, "smaps_rollup", "Pss_Anon:")
+/// Bytes in the mappings of files that have no name, such as the shared memory of PyTorch's data loaders. A data set in
+/// `/dev/shm` has a name, and does not belong to a task that reads it.
+fn without_name(mappings: &str) -> u64 {
+    let of_each = mappings.split(" (deleted)\n").skip(1);
+    of_each.map(|fields| field(fields, "Pss:")).sum()
 }
 
-/// The bytes in a line such as `RssAnon:  512 kB`.
-fn field(process: Pid, file: &str, name: &str) -> Option<u64> {
-    let text = processes::file_of(process, file);
-    let line = text.lines().find_map(|line| line.strip_prefix(name))?;
-    let kibibytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    Some(kibibytes.saturating_mul(1_024))
+/// The bytes in the first line such as `RssAnon:  512 kB`; 0 if there is none, as after the end of a process.
+fn field(text: &str, name: &str) -> u64 {
+    let line = text.lines().find_map(|line| line.strip_prefix(name));
+    let kibibytes =
+        line.and_then(|line| line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok());
+    kibibytes.unwrap_or(0).saturating_mul(1_024)
 }
 
 #[cfg(test)]
@@ -126,11 +142,25 @@ mod tests {
     fn memory_is_measured_in_two_ways() {
         let own = rustix::process::getpid();
         let block = std::hint::black_box(vec![1_u8; 64 << 20]);
-        for of in [resident, proportional] {
-            let used = of(own).unwrap();
+        for used in [resident(own).0, proportional(own)] {
             assert!((64 << 20..1 << 30).contains(&used), "{used}");
         }
         drop(block);
+    }
+
+    #[test]
+    fn a_shared_file_counts_only_if_it_has_no_name() {
+        let mapping = |(file, kib)| {
+            format!(
+                "7f00-7f10 rw-s 0 00:01 7 {file}\nRss: 999 kB\nPss: {kib} kB\nPss_Dirty: 999 kB\n"
+            )
+        };
+        let all = [
+            ("/dev/zero (deleted)", 1),
+            ("/dev/shm/games", 20),
+            ("/dev/shm/torch_7 (deleted)", 300),
+        ];
+        assert_eq!(without_name(&all.map(mapping).concat()), 301 * 1_024);
     }
 
     #[test]

@@ -29,6 +29,7 @@ const DOUBLE_BIT_ERRORS: FieldId = FieldId(4);
 struct Found {
     gpus: Vec<Gpu>,
     faults: Vec<String>,
+    has_driver_failed: bool,
     busy_percent: BTreeMap<String, u32>,
 }
 
@@ -51,9 +52,7 @@ fn main() -> ExitCode {
             let _nobody_reads = write!(io::stderr(), "{error}");
             return ExitCode::FAILURE;
         }
-        Err(error) => {
-            Found { faults: vec![format!("the driver of NVIDIA: {error}")], ..Found::default() }
-        }
+        Err(error) => fault_of_driver(format!("the driver of NVIDIA: {error}")),
     };
     // The library may print lines of its own.
     let line = serde_json::to_string(&found).map_err(io::Error::other);
@@ -61,21 +60,38 @@ fn main() -> ExitCode {
     written.map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 
+fn fault_of_driver(text: String) -> Found {
+    Found { faults: vec![text], has_driver_failed: true, ..Found::default() }
+}
+
 fn find(nvml: &Nvml) -> Found {
+    let count = match nvml.device_count() {
+        Ok(count) => count,
+        Err(error) => {
+            let text =
+                format!("the driver of NVIDIA does not say how many GPUs there are: {error}");
+            return fault_of_driver(text);
+        }
+    };
     let mut found = Found::default();
-    let count = nvml.device_count().unwrap_or_else(|error| {
-        found
-            .faults
-            .push(format!("the driver of NVIDIA does not say how many GPUs there are: {error}"));
-        0
-    });
     let mut placed = Vec::new();
     for index in 0..count {
         match nvml.device_by_index(index).and_then(devices) {
             Ok(devices) => placed.extend(devices),
             // This process may not use it: it belongs to another container.
             Err(NvmlError::NoPermission | NvmlError::OperatingSystem) => {}
-            Err(error) => found.faults.push(format!("GPU {index}: {error}")),
+            Err(error) => {
+                // A card that has fallen off the bus often gives the error `Unknown`.
+                found.has_driver_failed |= !matches!(
+                    error,
+                    NvmlError::GpuLost
+                        | NvmlError::ResetRequired
+                        | NvmlError::InsufficientPower
+                        | NvmlError::IrqIssue
+                        | NvmlError::Unknown
+                );
+                found.faults.push(format!("GPU {index}: {error}"));
+            }
         }
     }
     // The driver may number them in another way after a boot.

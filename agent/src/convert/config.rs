@@ -7,7 +7,7 @@ use ringrift_core::machine::Machine;
 use ringrift_core::queue::capability;
 use ringrift_core::queue::item::{Item, Origin, Payload};
 use ringrift_core::queue::work_type::{PAIR, PROCESS};
-use ringrift_core::run::{Contestant, JobSpec, Play, Run, RunSpec, Task, opening};
+use ringrift_core::run::{Contestant, JobSpec, Parameters, Play, Run, RunSpec, Task, opening};
 use ringrift_wire::any_game::RunnerPair;
 use ringrift_wire::pair::PairSpec;
 use ringrift_wire::process::ProcessSpec;
@@ -84,21 +84,14 @@ fn part(run: &Run, origin: &Origin) -> Option<Value> {
         RunSpec::Job(JobSpec {
             task: Task { argv, env, cwd, each, persistent: true, retry_on },
             ..
-        }) => {
-            let mut payload: serde_json::Map<String, Value> = each
-                .row(origin.index)
-                .map(|(name, value)| (name.to_owned(), value.into()))
-                .collect();
-            payload.insert("index".to_owned(), origin.index.into());
-            serde_json::to_value(ProcessSpec {
-                argv: argv.clone(),
-                env: env.clone().into_iter().chain(round(run, origin)).collect(),
-                cwd: cwd.clone(),
-                payload: Some(payload.into()),
-                retry_on: retry_on.clone(),
-            })
-            .ok()
-        }
+        }) => serde_json::to_value(ProcessSpec {
+            argv: argv.clone(),
+            env: env.clone().into_iter().chain(round(run, origin)).collect(),
+            cwd: cwd.clone(),
+            payload: Some(payload(each, origin)),
+            retry_on: retry_on.clone(),
+        })
+        .ok(),
         RunSpec::Job(JobSpec {
             task: Task { argv, env, cwd, each, persistent: false, retry_on },
             ..
@@ -133,6 +126,20 @@ fn part(run: &Run, origin: &Origin) -> Option<Value> {
             serde_json::to_value(pair).ok()
         }
     }
+}
+
+fn payload(each: &Parameters, origin: &Origin) -> Value {
+    let row = each.row(origin.index).map(|(name, value)| (name.to_owned(), Value::from(value)));
+    row.chain([("index".to_owned(), origin.index.into())]).collect()
+}
+
+/// The config of a task without its program; `None` unless the item `before` it has the same persistent program.
+pub(crate) fn without_program(machine: &Machine, before: &Item, item: &Item) -> Option<Value> {
+    let (before, origin) = (before.origin()?, item.origin()?);
+    let RunSpec::Job(JobSpec { task, .. }) = &machine.run(&origin.run)?.spec else { return None };
+    // The program's variables name the run and the round.
+    let is_same = task.persistent && (&before.run, before.replay) == (&origin.run, origin.replay);
+    is_same.then(|| Value::from_iter([("payload", payload(&task.each, origin))]))
 }
 
 /// A persistent program gets only tasks with its own variables. So a later run or a retry starts a new program, which reads its

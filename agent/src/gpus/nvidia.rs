@@ -35,9 +35,9 @@ pub(super) fn find() -> Found {
     }
 }
 
-/// The agent keeps the devices that it knows if it finds only a fault.
+/// A fault of the driver, and not of a device.
 fn fault(text: String) -> Found {
-    Found { faults: vec![text], ..Found::default() }
+    Found { faults: vec![text], has_driver_failed: true, ..Found::default() }
 }
 
 /// Asks by `agent/nvml`. That fails without the library, and if the C library of this machine is too old for it.

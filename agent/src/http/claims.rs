@@ -10,13 +10,13 @@ use ringrift_core::id::{NodeId, Token, WorkId};
 use ringrift_core::limits;
 use ringrift_wire::problem::Problem;
 use ringrift_wire::work::{
-    Change, Claim, ClaimOutcome, Claimed, Heartbeat, HeldClaim, Renewed, Stops, StopsQuery,
-    WorkItem,
+    Change, Claim, ClaimOutcome, ClaimQuery, Claimed, Heartbeat, HeldClaim, Renewed, Stops,
+    StopsQuery,
 };
 
 use super::body::{JsonBody, UrlQuery};
 use super::reply::Answer;
-use crate::convert::{self, Viewer, Wanted};
+use crate::convert::{self, Wanted};
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
 use crate::requests::session::SessionSlot;
@@ -29,12 +29,14 @@ const STOPS_PAUSE: Duration = Duration::from_millis(200);
 /// reply may be empty before that time is over, if other claims took the work. With `key` only that item is taken.
 #[utoipa::path(
     post, path = "/work/claim", operation_id = "work_claim", tag = "work",
+    params(ClaimQuery),
     request_body = Claim,
     responses((status = 200, body = Claimed), (status = "default", body = Problem))
 )]
 pub(crate) async fn claim(
     State(requests): State<Arc<Requests>>,
     slot: SessionSlot,
+    UrlQuery(ClaimQuery { programs_once }): UrlQuery<ClaimQuery>,
     JsonBody(claim): JsonBody<Claim>,
 ) -> Answer<Claimed> {
     let (claim, wanted) = convert::claim(claim)?;
@@ -43,12 +45,11 @@ pub(crate) async fn claim(
         Wanted::Keyed { queue, key } => requests.claim_keyed(slot, claim, &queue, &key).await,
     };
     let items = items.map_err(convert::wire_field)?;
-    let items: Vec<WorkItem> = requests.replica()?.read(|machine| {
-        items.iter().map(|item| convert::work_item(machine, item, Viewer::Holder)).collect()
-    });
+    let items =
+        requests.replica()?.read(|machine| convert::claimed_items(machine, &items, programs_once));
     let status =
         if items.is_empty() { ClaimOutcome::NoWorkAvailable } else { ClaimOutcome::Claimed };
-    Ok(Json(Claimed { status, work: items.first().cloned(), items }))
+    Ok(Json(Claimed { status, work: items.first().filter(|_| !programs_once).cloned(), items }))
 }
 
 /// Renews all claims of a node at once, and names those that it no longer holds.

@@ -34,7 +34,13 @@ fn pools(machine: &Machine) -> Pools {
         );
     }
     for (name, node, held) in machine.runners() {
-        all.pools.entry(name.to_owned()).or_default().runners.insert(node.to_string(), held as u64);
+        let load = all.pools.entry(name.to_owned()).or_default();
+        load.runners.insert(node.to_string(), held as u64);
+        let fault = machine
+            .capacity(node)
+            .filter(|it| it.gpu_devices == 0)
+            .and_then(|it| it.gpu_faults.first());
+        load.gpu_faults.extend(fault.map(|fault| (node.to_string(), fault.clone())));
     }
     all
 }

@@ -19,7 +19,7 @@ use ringrift_wire::work::{
 use super::body::UrlQuery;
 use super::reply::Answer;
 use super::tasks::named;
-use crate::convert::{self, Viewer};
+use crate::convert;
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
 
@@ -31,7 +31,7 @@ const RUNNING_SHOWN: usize = 100;
 const HISTORY_PAGE_MAX: u32 = 1_000;
 
 pub(super) fn shown(machine: &Machine, item: &Item) -> WorkItem {
-    convert::work_item(machine, item, Viewer::Other)
+    convert::work_item(machine, item)
 }
 
 /// How full the queue is, what waits and what runs.

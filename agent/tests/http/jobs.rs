@@ -35,6 +35,26 @@ async fn a_job_needs_no_name_and_shows_its_node() {
 }
 
 #[tokio::test]
+async fn a_claim_can_ask_for_each_persistent_program_once() {
+    let agent = start("--slots 0").await;
+    let claim = |count: u32| json!({ "node_id": "n", "max_items": count, "wait_seconds": 30 });
+    let mut has_program = Vec::new();
+    for (run, persistent, query) in
+        [("a", true, "?programs_once=true"), ("b", true, ""), ("c", false, "?programs_once=true")]
+    {
+        let job = json!({ "argv": ["x"], "cwd": "/", "completions": 3, "persistent": persistent });
+        agent.post("/runs", &json!({ "run_id": run, "spec": { "job": job } })).await.ok();
+        let claimed = agent.post(&format!("/work/claim{query}"), &claim(3)).await.ok();
+        let items = claimed["items"].as_array().unwrap();
+        has_program
+            .push(items.iter().map(|it| it["config"]["argv"].is_array()).collect::<Vec<_>>());
+        assert!(!persistent || items[2]["config"]["payload"] == json!({ "index": 2 }), "{claimed}");
+    }
+    assert_eq!(has_program, [[true, false, false], [true; 3], [true; 3]]);
+    agent.stop().await;
+}
+
+#[tokio::test]
 async fn jobs_are_runs_of_any_kind() {
     let agent = start("--slots 0").await;
     let job = |id: &str| json!({ "job_id": id, "spec": { "job": { "argv": ["true"] } } });

@@ -1,5 +1,7 @@
 //! Several programs, or several tasks of a persistent program, by one message.
 
+use std::sync::Arc;
+
 use ringrift_worker::process::{Attempt, BatchResult, Ending, Successor, resume, run_batch};
 use serde_json::json;
 
@@ -154,7 +156,7 @@ async fn a_leash_that_hangs_in_a_batch_is_killed_when_a_task_must_end() {
 async fn a_batch_has_only_tasks_of_one_program() {
     let bench = Bench::new();
     let mut attempts = tasks(&bench, &["a", "other"]).await;
-    attempts[1].env.insert("OTHER".to_owned(), "1".to_owned());
+    Arc::make_mut(&mut attempts[1].env).insert("OTHER".to_owned(), "1".to_owned());
     let BatchResult { finished, underway } = batch(&attempts).await;
     assert_eq!(finished.len() + usize::from(underway.is_some()), 1);
     let BatchResult { finished, underway } = batch(&attempts[1..]).await;

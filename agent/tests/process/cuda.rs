@@ -4,6 +4,7 @@
 //! instead. No other program may use it meanwhile.
 
 use std::process::Command;
+use std::sync::Arc;
 
 use ringrift_agent::gpus::Found;
 use ringrift_worker::process::{Attempt, Ending};
@@ -57,7 +58,7 @@ async fn a_cuda_program_sees_its_gpu_and_leaves_it_free_when_it_is_killed() {
     let variables = variables(&bench);
     let program = |hog_mib: u32, seconds: &str| {
         let mut attempt = bench.attempt(&["python3", "-c", PROGRAM, &hog_mib.to_string(), seconds]);
-        attempt.env.extend(variables.clone());
+        Arc::make_mut(&mut attempt.env).extend(variables.clone());
         let cwd = bench.root.path().to_str().map(str::to_owned);
         Attempt { cwd, memory_mib: MEMORY_MIB, ..attempt }
     };
@@ -77,7 +78,7 @@ async fn a_cuda_program_sees_its_gpu_and_leaves_it_free_when_it_is_killed() {
     assert_eq!(to_the_end(&program(0, "0.6")).await.result(), json!({ "devices": 1 }));
 
     let mut without = program(0, "0");
-    without.env.insert("CUDA_VISIBLE_DEVICES".to_owned(), String::new());
+    Arc::make_mut(&mut without.env).insert("CUDA_VISIBLE_DEVICES".to_owned(), String::new());
     let blind = to_the_end(&without).await.error();
     assert!(blind.ends_with("cuInit: error 100"), "{blind}");
 }

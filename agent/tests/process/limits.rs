@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::sync::Arc;
 
 use ringrift_worker::process::{Attempt, Ending, Finished, TaskUser};
 
@@ -10,15 +11,19 @@ use super::{Bench, Path, to_the_end};
 #[tokio::test]
 async fn a_program_that_uses_more_memory_than_it_may_is_ended() {
     let bench = Bench::new();
-    // A child takes it, and leaves its group.
-    let script = "setsid python3 -c 'b = b\"x\" * (400 << 20); import time; time.sleep(600)'";
-    let hog = Attempt { memory_mib: 100, ..bench.shell(script) };
-    let finished = to_the_end(&hog).await;
-    assert!(
-        matches!(finished.ending, Ending::OutOfMemory { used_mib: 100.. }) && finished.is_gone,
-        "{:?}",
-        finished.ending
-    );
+    // A child takes it, and leaves its group. The second one takes shared memory.
+    for takes in
+        ["b = b'x' * (400 << 20)", "b = mmap.mmap(-1, 400 << 20); b[::4096] = bytes(100 << 10)"]
+    {
+        let script = format!("setsid python3 -c \"import mmap, time; {takes}; time.sleep(600)\"");
+        let hog = Attempt { memory_mib: 100, ..bench.shell(&script) };
+        let finished = to_the_end(&hog).await;
+        assert!(
+            matches!(finished.ending, Ending::OutOfMemory { used_mib: 100.. }) && finished.is_gone,
+            "{takes}: {:?}",
+            finished.ending
+        );
+    }
     // Its leash takes the next one.
     let modest = Attempt { memory_mib: 100, ..bench.shell("sleep 0.6; echo fine") };
     assert_eq!(to_the_end(&modest).await.ending, Ending::Exited { code: 0 });
@@ -63,8 +68,9 @@ async fn a_program_can_run_as_another_user() {
     let traces = bench.at("traces");
     std::fs::create_dir(&traces).unwrap();
     permit(&traces, 0o777);
-    attempt.env.insert("LD_DEBUG".to_owned(), "files".to_owned());
-    attempt.env.insert("LD_DEBUG_OUTPUT".to_owned(), traces.join("t").display().to_string());
+    Arc::make_mut(&mut attempt.env).insert("LD_DEBUG".to_owned(), "files".to_owned());
+    Arc::make_mut(&mut attempt.env)
+        .insert("LD_DEBUG_OUTPUT".to_owned(), traces.join("t").display().to_string());
     let finished = to_the_end(&attempt).await;
     let output = finished.result()["output_tail"].clone();
     assert_eq!(output, "65534\n65534 100\n65534\nname two words\n", "{finished:?}");

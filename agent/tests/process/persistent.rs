@@ -1,5 +1,7 @@
 //! Programs that take one task after the other.
 
+use std::sync::Arc;
+
 use ringrift_worker::process::{Attempt, Ending};
 use serde_json::Value;
 
@@ -35,7 +37,7 @@ async fn done(attempt: &Attempt) -> Value {
 }
 
 fn on_gpu(mut attempt: Attempt, gpus: &str) -> Attempt {
-    attempt.env.insert("CUDA_VISIBLE_DEVICES".to_owned(), gpus.to_owned());
+    Arc::make_mut(&mut attempt.env).insert("CUDA_VISIBLE_DEVICES".to_owned(), gpus.to_owned());
     attempt
 }
 
@@ -195,7 +197,7 @@ async fn idle_programs_are_few_and_end_with_the_agent() {
     let mut pids = Vec::new();
     for number in 0..3 {
         let mut task = bench.task("w1", SERVES);
-        task.env.insert("NUMBER".to_owned(), number.to_string());
+        Arc::make_mut(&mut task.env).insert("NUMBER".to_owned(), number.to_string());
         pids.push(i32::try_from(done(&task).await.as_i64().unwrap()).unwrap());
     }
     wait_until(|| !is_there(pids[0])).await;

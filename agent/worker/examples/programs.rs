@@ -41,7 +41,7 @@ async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()
     let attempt = |number: u32| Attempt {
         leashes: leashes.clone(),
         argv: vec![clock.unwrap_or("/bin/true").to_owned()],
-        env: inherited_environment(),
+        env: inherited_environment().into(),
         cwd: Some("/".to_owned()),
         directory: root.join(number.to_string()),
         trash: trash.clone(),

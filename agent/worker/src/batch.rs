@@ -2,6 +2,8 @@
 //!
 //! Example: a claim brings 100 tasks that take 0.3 ms each. They are divided into batches of 32, 32, 32 and 4. Each batch
 //! waits for a slot, and runs there. Then each of its items goes on by itself, as [`AfterBatch`] says.
+//!
+//! The tasks of a persistent program share its arguments and variables, so a batch reads and checks them once.
 
 use std::sync::Arc;
 
@@ -13,6 +15,7 @@ use ringrift_leash::BATCH_TIME_MAX;
 use ringrift_wire::work::WorkItem;
 use tokio::sync::oneshot;
 
+use super::claimed::{ClaimedItem, SharedProgram};
 use super::data;
 use super::lease::Holding;
 use super::process::{self, BatchResult, Finished, Underway};
@@ -61,12 +64,14 @@ impl BatchItem {
 }
 
 /// Divides claimed items into batches of at most `size`, and keeps their order. A list of one item is no batch.
-pub(super) fn divide(items: Vec<WorkItem>, size: usize) -> Vec<Vec<WorkItem>> {
-    let mut batches: Vec<Vec<WorkItem>> = Vec::new();
-    for item in items {
+pub(super) fn divide(items: Vec<ClaimedItem>, size: usize) -> Vec<Vec<ClaimedItem>> {
+    let mut batches: Vec<Vec<ClaimedItem>> = Vec::new();
+    for next in items {
         match batches.last_mut() {
-            Some(last) if last.len() < size && are_alike(&last[0], &item) => last.push(item),
-            Some(_) | None => batches.push(vec![item]),
+            Some(last) if last.len() < size && are_alike(&last[0].item, &next.item) => {
+                last.push(next)
+            }
+            Some(_) | None => batches.push(vec![next]),
         }
     }
     batches
@@ -84,7 +89,7 @@ fn are_alike(one: &WorkItem, other: &WorkItem) -> bool {
 
 /// Runs a batch. If no slot becomes free, its items are dropped, and [`follow`] gives them back.
 pub(super) async fn run(
-    items: Vec<(WorkItem, BatchItem)>,
+    items: Vec<(ClaimedItem, BatchItem)>,
     runners: Arc<Runners>,
     reporter: Reporter,
 ) {
@@ -93,39 +98,50 @@ pub(super) async fn run(
     let begun = reporter.now();
     // A folder or a secret may be on a slow drive. That time must not count for other tasks.
     let is_late = || reporter.now().saturating_sub(begun) > BATCH_TIME_MAX;
-    let mut ready = Vec::with_capacity(items.len());
-    for (mut item, held) in items {
+    let mut ready: Vec<(Prepared, SharedProgram, BatchItem)> = Vec::with_capacity(items.len());
+    for (ClaimedItem { item, program }, held) in items {
+        let like = ready.last().filter(|(_, known, _)| known.is(&program));
+        let mut item = if like.is_some() { item } else { program.put_into(item) };
         if held.holding.cause().is_some() || is_late() || data::is_used(&mut item.config) {
-            held.leave(|place| AfterBatch::NotBegun(item, place));
+            held.leave(|place| AfterBatch::NotBegun(program.put_into(item), place));
             continue;
         }
-        match task::prepare(held.work_id, item, begun, &held.holding, (&runners, &reporter)).await {
-            Ok(prepared) => ready.push((prepared, held)),
+        let prepared = match like {
+            Some((like, _, _)) => {
+                Ok(like.again_for(held.work_id, item, held.holding.token(), &runners))
+            }
+            None => {
+                task::prepare(held.work_id, item, begun, &held.holding, (&runners, &reporter)).await
+            }
+        };
+        match prepared {
+            Ok(prepared) => ready.push((prepared, program, held)),
             Err(end) => held.leave(|_place| AfterBatch::Ended(end)),
         }
     }
     let timing = reporter.timing();
-    let attempts = ready.iter().map(|(it, held)| (&it.attempt, held.holding.deadline(timing)));
+    let attempts = ready.iter().map(|(it, _, held)| (&it.attempt, held.holding.deadline(timing)));
     let attempts = if is_late() { Vec::new() } else { attempts.collect() };
     let stop = async {
-        let ends: FuturesUnordered<_> = ready.iter().map(|(_, it)| it.holding.must_end()).collect();
+        let ends: FuturesUnordered<_> =
+            ready.iter().map(|(_, _, it)| it.holding.must_end()).collect();
         ends.take(1).count().await;
     };
     let BatchResult { finished, underway } = process::run_batch(attempts, stop).await;
     let is_last = turn.note(finished.len(), reporter.now().saturating_sub(begun));
     tracing::debug!(tasks = ready.len(), finished = finished.len(), "batch ended");
     let mut ready = ready.into_iter();
-    for (finished, (mut prepared, held)) in finished.into_iter().zip(&mut ready) {
+    for (finished, (mut prepared, _, held)) in finished.into_iter().zip(&mut ready) {
         prepared.attempt.is_awaited = is_last;
         held.leave(|_place| AfterBatch::Finished(prepared, finished));
     }
     if let Some(underway) = underway
-        && let Some((prepared, held)) = ready.next()
+        && let Some((prepared, _, held)) = ready.next()
     {
         held.leave(|place| AfterBatch::Underway(prepared, underway, place.into_slot(turn)));
     }
-    for (prepared, held) in ready {
-        held.leave(|place| AfterBatch::NotBegun(prepared.item, place));
+    for (prepared, program, held) in ready {
+        held.leave(|place| AfterBatch::NotBegun(program.put_into(prepared.item), place));
     }
 }
 
@@ -161,20 +177,13 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::claimed::tests::task;
 
     /// The sizes of the batches of five tasks, of which the third has these fields.
     fn sizes(third: &Value) -> Vec<usize> {
-        let item = |number| {
-            let mut item = json!({
-                "work_id": "w1", "work_type": "process", "priority": 50, "status": "claimed", "run_id": "a",
-                "config": {}, "attempts": 0, "max_attempts": 1, "timeout_seconds": 60, "created_at": 0,
-            });
-            if number == 3 {
-                item.as_object_mut().unwrap().extend(third.as_object().unwrap().clone());
-            }
-            serde_json::from_value(item).unwrap()
-        };
-        divide((1..=5).map(item).collect(), 4).iter().map(Vec::len).collect()
+        let plain = json!({});
+        let items = [&plain, &plain, third, &plain, &plain].map(task);
+        divide(ClaimedItem::all(items.into()), 4).iter().map(Vec::len).collect()
     }
 
     #[test]

@@ -17,6 +17,8 @@ use super::CLAIM_RETRY_FIRST;
 use super::lease::Timing;
 use super::report::Reporter;
 
+/// [`crate::claimed`] finds the program of each task.
+const PATH: &str = "/work/claim?programs_once=true";
 /// Pause before opening a session is tried again, if there are too many. Until then, claims are sent
 /// without one.
 const SESSION_PAUSE: Duration = Duration::from_secs(60);
@@ -62,11 +64,11 @@ pub(super) struct SentClaim {
 
 impl SentClaim {
     pub(super) async fn send(&self, client: &Client) -> Result<Vec<work::WorkItem>, ClientError> {
-        let claimed = match &self.place {
+        let claimed: work::Claimed = match &self.place {
             Some((session, seq)) => {
-                client.in_session(session, *seq, *seq).claim(&self.claim).await?
+                client.in_session(session, *seq, *seq).post(PATH, &self.claim).await?
             }
-            None => client.claim(&self.claim).await?,
+            None => client.post(PATH, &self.claim).await?,
         };
         Ok(claimed.items)
     }

@@ -8,7 +8,9 @@
 
 mod batch;
 mod claim;
+mod claimed;
 mod completions;
+mod config;
 mod data;
 mod folders;
 mod games;
@@ -44,6 +46,8 @@ use std::time::Duration;
 
 use batch::BatchItem;
 use claim::{Claims, SentClaim, open_session, pause};
+use claimed::ClaimedItem;
+pub use config::{PodConfig, WorkerConfig};
 pub use data::{InputError, TaskData};
 use folders::Folders;
 pub use gpus::GpuTask;
@@ -52,16 +56,15 @@ use lease::{Cause, Holding, Lease, Timing};
 use process::{Leashes, Successor};
 use report::Reporter;
 use ringrift_client::{Client, ClientError};
-use ringrift_core::id::{NodeId, WorkId};
+use ringrift_core::id::WorkId;
 use ringrift_core::limits;
-use ringrift_core::time::Span;
 use ringrift_system::clock::Clock;
 use ringrift_wire::work;
 use slots::Slots;
 use spool::Spool;
 use sweep::Sweeper;
 use task::Runners;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 pub use user::OtherUser;
@@ -80,50 +83,6 @@ const EXHAUSTED_PAUSE: Duration = Duration::from_secs(5);
 const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// Longest time for ending: SIGTERM, SIGKILL, and reporting both.
 const SHUTDOWN_MAX: Duration = Duration::from_secs(15);
-
-/// Settings of a worker.
-#[derive(Debug, Clone)]
-pub struct WorkerConfig {
-    /// This agent.
-    pub node_id: NodeId,
-    /// Number of items that may run at the same time; with 0 the worker claims none.
-    pub slots: u32,
-    /// Capabilities of this node, which items can require.
-    pub capabilities: BTreeSet<String>,
-    /// This node's labels.
-    pub labels: BTreeMap<String, String>,
-    /// The game runner, as a path or as a name to be found in PATH. Without it no pairs are claimed.
-    pub match_program: PathBuf,
-    /// Directory for outputs and results; it is created if necessary. No other agent may use it.
-    pub spool_dir: PathBuf,
-    /// Percent of its disk that may be in use. Near that, the worker keeps less output.
-    pub disk_limit: u8,
-    /// Directory with a file for each secret of tasks; it need not exist.
-    pub secrets_dir: PathBuf,
-    /// How soon an agent that ends is started again. Its programs go on for that time and wait for the next agent; zero to
-    /// end them with this one.
-    pub restarts_within: Duration,
-    /// Length of a claim's lease, limited to the range from [`limits::LEASE_MIN`] to [`limits::LEASE_MAX`].
-    pub lease: Span,
-    /// The user that tasks run as; `None` for the agent's.
-    pub task_user: Option<OtherUser>,
-    /// Gets each task that had a GPU when it has ended.
-    pub gpu_tasks: mpsc::Sender<GpuTask>,
-    /// The settings of a runner in a pod; `None` in an agent.
-    pub pod: Option<PodConfig>,
-    /// The blobs of this node; `None` if it keeps none.
-    pub data: Option<Arc<dyn TaskData>>,
-}
-
-/// The settings of a worker in a pod of its user's image. Such a worker also logs the end of each task's output, since its files
-/// go with the pod.
-#[derive(Debug, Clone)]
-pub struct PodConfig {
-    /// The variables of the image and the pod, which all tasks get.
-    pub environment: BTreeMap<String, String>,
-    /// The working directory of the image. Tasks without a folder run there.
-    pub folder: Option<String>,
-}
 
 /// Why a worker could not begin.
 #[derive(Debug, thiserror::Error)]
@@ -488,9 +447,9 @@ impl Worker {
         };
         items.iter().for_each(|item| self.runners.warm.note(item, None, now));
         let size = self.slots.batch_size(items.len());
-        for batch in batch::divide(items, size) {
+        for batch in batch::divide(ClaimedItem::all(items), size) {
             match <[_; 1]>::try_from(batch) {
-                Ok([item]) => self.start(sent, item),
+                Ok([item]) => self.start(sent, item.whole()),
                 Err(several) => self.start_batch(sent, several),
             }
         }
@@ -510,10 +469,10 @@ impl Worker {
         });
     }
 
-    fn start_batch(&mut self, sent: Duration, items: Vec<work::WorkItem>) {
+    fn start_batch(&mut self, sent: Duration, items: Vec<ClaimedItem>) {
         let mut accepted = Vec::with_capacity(items.len());
         for item in items {
-            let Some((work_id, token, until)) = self.accept(sent, &item) else { continue };
+            let Some((work_id, token, until)) = self.accept(sent, &item.item) else { continue };
             let (after, told) = oneshot::channel();
             let holding =
                 self.hold(work_id, token, until, |holding, runners, reporter| async move {

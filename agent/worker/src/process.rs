@@ -33,6 +33,7 @@ use std::future::Future;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 pub use batch::{BatchResult, Underway, run_batch};
@@ -71,8 +72,9 @@ pub struct Attempt {
     pub leashes: Leashes,
     /// Program and arguments; no shell reads them. Empty for a program that runs already.
     pub argv: Vec<String>,
-    /// The complete environment; no other variables are inherited. See [`inherited_environment`].
-    pub env: BTreeMap<String, String>,
+    /// The complete environment; no other variables are inherited. See [`inherited_environment`]. The tasks of a batch may
+    /// share it: it can hold a Python function.
+    pub env: Arc<BTreeMap<String, String>>,
     /// The folder that it runs in; `None` for `directory`.
     pub cwd: Option<String>,
     /// A temporary folder, for an attempt without `cwd`.
@@ -137,7 +139,7 @@ impl Attempt {
         let Inherited { files, umask } = Inherited::of_this_process();
         Program {
             argv: self.argv.clone(),
-            env: self.env.clone(),
+            env: BTreeMap::clone(&self.env),
             cwd: self.cwd.as_ref().map_or_else(|| self.directory.clone(), PathBuf::from),
             files,
             umask,

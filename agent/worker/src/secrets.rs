@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
 use ringrift_core::queue::process::{SECRET, is_name_of_secret};
 use tokio::io::AsyncReadExt as _;
@@ -18,6 +19,7 @@ const BYTES_MAX: u64 = 64 * 1024;
 const HIDDEN: &str = "[secret]";
 
 /// The secrets of one task, by their names.
+#[derive(Clone)]
 pub(super) struct TaskSecrets(BTreeMap<String, String>);
 
 /// The names of the secrets that these variables ask for.
@@ -41,7 +43,7 @@ impl TaskSecrets {
 
     pub(super) fn put_into(&self, attempt: &mut Attempt) {
         attempt.hidden = self.lines().map(str::to_owned).collect();
-        for value in attempt.env.values_mut() {
+        for value in Arc::make_mut(&mut attempt.env).values_mut() {
             if let Some(text) = value.strip_prefix(SECRET).and_then(|name| self.0.get(name)) {
                 value.clone_from(text);
             }

@@ -128,21 +128,22 @@ impl Runners {
         }
     }
 
-    /// Creates the attempt of an item. An error names the field at fault.
+    /// Creates the attempt of an item, and its note. An error names the field at fault. [`Prepared::again_for`] must set
+    /// each field that differs between the tasks of a persistent program.
     fn attempt(
         &self,
         work_id: WorkId,
         token: &str,
-        (item, outputs): (&work::WorkItem, &Option<Outputs>),
+        (item, outputs): (&work::WorkItem, Option<Outputs>),
         now: Duration,
-    ) -> Result<Attempt, String> {
+    ) -> Result<(Attempt, Note), String> {
         let timeout = Duration::try_from_secs_f64(item.timeout_seconds)
             .map_err(|error| format!("timeout_seconds: {error}"))?;
         let (ProcessSpec { argv, env: asked, cwd, payload, retry_on }, stdin) =
             self.program(work_id, item)?;
         let mut env = self.environment.clone();
         env.extend(asked);
-        let reply = payload.map(|_| format!("{{\"id\":\"{work_id}\"").into_bytes());
+        let reply = payload.map(|_| start_of_reply(work_id));
         let cwd = cwd.or_else(|| self.pod.as_ref()?.folder.clone());
         // A persistent program has many items, one after the other.
         if reply.is_none() {
@@ -162,14 +163,14 @@ impl Runners {
             is_persistent: reply.is_some(),
             retry_on,
             secrets: secrets::names(&env),
-            outputs: outputs.clone(),
+            outputs,
         };
         let (memory_mib, cpu_milli) = (item.memory_mib, milli(item.cpu));
         let is_awaited = reserves(item);
         let user = self.user.as_ref().map(|user| user.numbers.clone());
-        Ok(Attempt {
+        let attempt = Attempt {
             argv,
-            env,
+            env: Arc::new(env),
             cwd,
             stdin,
             reply,
@@ -178,7 +179,8 @@ impl Runners {
             user,
             is_awaited,
             ..self.noted(&note)
-        })
+        };
+        Ok((attempt, note))
     }
 
     /// The attempt that the note is about, as far as it matters after its start.
@@ -187,7 +189,7 @@ impl Runners {
         Attempt {
             leashes: self.leashes.clone(),
             argv: Vec::new(),
-            env: BTreeMap::new(),
+            env: Arc::default(),
             cwd: scratch.is_none().then(String::new),
             directory: scratch.clone().unwrap_or_default(),
             trash: self.spool.trash(),
@@ -202,11 +204,15 @@ impl Runners {
             retry_on: note.retry_on.clone(),
             timeout,
             begun,
-            // Without a note the next agent would not know the program, and its leash would end it.
-            note: match self.leashes.programs_outlive_agent() {
-                true => serde_json::to_vec(note).unwrap_or_default(),
-                false => Vec::new(),
-            },
+            note: self.for_successor(note),
+        }
+    }
+
+    /// Without a note the next agent would not know the program, and its leash would end it.
+    fn for_successor(&self, note: &Note) -> Vec<u8> {
+        match self.leashes.programs_outlive_agent() {
+            true => serde_json::to_vec(note).unwrap_or_default(),
+            false => Vec::new(),
         }
     }
 }
@@ -229,6 +235,10 @@ fn milli(processors: f64) -> u32 {
 /// The line by which a persistent program gets a task.
 fn line(work_id: WorkId, attempt: u32, payload: &serde_json::Value) -> Vec<u8> {
     format!("{{\"id\":\"{work_id}\",\"attempt\":{attempt},\"payload\":{payload}}}\n").into_bytes()
+}
+
+fn start_of_reply(work_id: WorkId) -> Vec<u8> {
+    format!("{{\"id\":\"{work_id}\"").into_bytes()
 }
 
 /// An agent of an older version may have accepted an invalid process.
@@ -303,7 +313,7 @@ async fn run_in_slot(
             }
         };
         if !has_begun {
-            runners.clear(prepared.outputs).await;
+            runners.clear(prepared.note.outputs).await;
             return ItemEnd::Settled;
         }
     }
@@ -312,11 +322,10 @@ async fn run_in_slot(
 
 /// An item with its attempt.
 pub(super) struct Prepared {
-    work_id: WorkId,
     pub(super) item: work::WorkItem,
     pub(super) attempt: Attempt,
+    note: Note,
     secrets: TaskSecrets,
-    outputs: Option<Outputs>,
 }
 
 /// Runs an attempt, or goes on with one that a batch has begun, and reports it.
@@ -327,7 +336,7 @@ pub(super) async fn run(
     holding: Holding,
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
-    let Prepared { work_id, item, attempt, secrets: _, outputs: _ } = &mut prepared;
+    let Prepared { item, attempt, note: Note { work_id, .. }, secrets: _ } = &mut prepared;
     tracing::debug!(%work_id, work_type = item.work_type, "attempt started");
     let deadline = holding.deadline(reporter.timing());
     let on_gpu = runners.gpu_tasks.begin(item);
@@ -352,7 +361,7 @@ pub(super) async fn run(
 
 /// Reports the end of an attempt that this agent has begun.
 pub(super) async fn report(
-    Prepared { work_id, item, attempt, secrets, outputs }: Prepared,
+    Prepared { item, attempt, note: Note { work_id, outputs, .. }, secrets }: Prepared,
     mut finished: Finished,
     holding: Holding,
     (runners, reporter): (&Runners, &Reporter),

@@ -81,11 +81,7 @@ mod tests {
     #[test]
     fn a_run_is_named_while_its_program_works_and_has_not_ended() {
         let item = |run: &str, config| {
-            let item = json!({
-                "work_id": "w1", "work_type": "process", "priority": 50, "status": "claimed", "run_id": run,
-                "config": config, "attempts": 0, "max_attempts": 1, "timeout_seconds": 60, "created_at": 0,
-            });
-            serde_json::from_value::<WorkItem>(item).unwrap()
+            crate::claimed::tests::task(&json!({ "run_id": run, "config": config }))
         };
         let (warm, task) = (WarmRuns::default(), item("sweep", json!({ "payload": {} })));
         let words = |now| Vec::from_iter(warm.beside(&BTreeSet::new(), false, now));

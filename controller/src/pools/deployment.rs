@@ -194,13 +194,15 @@ fn pod(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Value {
     })
 }
 
+/// Thousandths of the GPUs of one pod; `None` if the pool asks for none.
+pub(super) fn gpu_milli(pool: &RunnerPool) -> Option<u32> {
+    let (_, gpus) = pool.spec.resources.iter().find(|(name, _)| name.ends_with("/gpu"))?;
+    number::milli(&json!(gpus))
+}
+
 fn command(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Vec<String> {
     let RunnerPoolSpec { resources, slots_per_runner, .. } = &pool.spec;
     let [cpu, memory] = ["cpu", "memory"].map(|name| json!(resources.get(name)));
-    let gpus = resources
-        .iter()
-        .find(|(name, _)| name.ends_with("/gpu"))
-        .and_then(|(_, gpus)| number::milli(&json!(gpus)));
     let fixed = [
         "/ringrift/bin/ringrift-agent",
         "runner",
@@ -219,7 +221,7 @@ fn command(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Vec<String> {
     words.extend(runner.authorities.iter().map(|key| format!("--authority={key}")));
     words.extend(number::milli(&cpu).map(|milli| format!("--cpu-milli={milli}")));
     words.extend(number::mebibytes(&memory).map(|mib| format!("--memory-mib={mib}")));
-    words.extend(gpus.map(|milli| format!("--gpus={}", milli / 1_000)));
+    words.extend(gpu_milli(pool).map(|milli| format!("--gpus={}", milli / 1_000)));
     words
 }
 

@@ -41,7 +41,12 @@ pub(super) fn diagnose(
     let waiting = sight.pods.iter().filter(|pod| sight.held_by(pod).is_none());
     // The order of the pods changes from look to look, and the sentence must not.
     waiting
-        .filter_map(|pod| pod.trouble.clone().or_else(|| of_start(pod, preparations, now)))
+        .filter_map(|pod| {
+            pod.trouble
+                .clone()
+                .or_else(|| of_gpu(sight, pod))
+                .or_else(|| of_start(pod, preparations, now))
+        })
         .chain(refused)
         // An evicted pod has ended, so it has no trouble of its own. This reason does not stall the pool.
         .chain(recent_kill(&sight.pods, now).filter(|it| it.reason == Reason::RunnerEvicted))
@@ -58,6 +63,15 @@ pub(super) fn recent_kill(pods: &[Arc<SeenPod>], now: Timestamp) -> Option<Troub
     };
     let kills = pods.iter().filter_map(|pod| pod.crash.as_ref()).filter(is_recent_kill);
     kills.map(|(_, trouble)| trouble).min_by_key(|it| (it.reason, &it.message)).cloned()
+}
+
+/// Kubernetes may not know of a broken GPU, and then it leaves the pod where it is.
+fn of_gpu(sight: &Sight, pod: &SeenPod) -> Option<Trouble> {
+    let (name, fault) = (name_of(&pod.metadata), sight.gpu_fault_of(pod)?);
+    let message = format!(
+        "no GPU of the pod {name} works: {fault}; mend it, or cordon its node and delete the pod"
+    );
+    Some(Trouble::new(Reason::RunnerCannotStart, message))
 }
 
 /// The trouble of a pod that is starting. It stalls the pool only when the start takes so long that a person must look.

@@ -190,14 +190,16 @@ async fn base(
     Ok(memory.base.insert((now, template)).1.template.clone())
 }
 
-/// Lets Kubernetes delete idle pods first. A busy pod that it deletes anyway gives its items back, so the pool
-/// shrinks even if a pod has gone or a policy refuses its mark. After a passing error of the API server, it tries again.
+/// Lets Kubernetes delete pods without a working GPU first, and then idle ones. A busy pod that it deletes anyway gives its
+/// items back, so the pool shrinks even if a pod has gone or a policy refuses its mark. After a passing error of the API
+/// server, it tries again.
 async fn mark_busy(context: &Context, sight: &Sight) -> Result<(), ServerError> {
     let pods = server::beside::<SeenPod>(&context.kube, &sight.pool.metadata);
     for pod in &sight.pods {
         let is_busy = sight.held_by(pod) > Some(0);
-        if pod.is_marked != is_busy {
-            let cost = if is_busy { "1" } else { "0" };
+        let idle_cost = if sight.gpu_fault_of(pod).is_some() { "-1" } else { "0" };
+        let cost = if is_busy { "1" } else { idle_cost };
+        if pod.is_marked != is_busy || cost == "-1" {
             let patch =
                 Patch::Merge(json!({ "metadata": { "annotations": { DELETION_COST: cost } } }));
             let name = name_of(&pod.metadata);

@@ -1,5 +1,6 @@
 //! Decides about the number of a pool's pods, and sums the pool up, without any calls.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use ringrift_crds::condition::{ConditionType, Reason, State};
 use ringrift_crds::pool::{AUTOMATIC, RunnerCounts, RunnerPoolStatus, Runners};
 use ringrift_wire::pool::PoolLoad;
 
-use super::deployment::Digests;
+use super::deployment::{Digests, gpu_milli};
 use super::full_name;
 use super::seen::{SeenDeployment, SeenPod};
 use super::trouble::Trouble;
@@ -38,12 +39,19 @@ impl Sight {
         self.deployment.as_ref().map_or(0, |it| it.replicas)
     }
 
-    /// The items that the runner of a pod holds; `None` if the agents do not know it.
+    /// The items that the runner of a pod holds; `None` if the agents do not know it, or if it is idle and no GPU of it works.
     pub(super) fn held_by(&self, pod: &SeenPod) -> Option<u64> {
-        self.load
-            .runners
-            .get(pool::runner(&full_name(&self.pool), name_of(&pod.metadata))?.as_str())
-            .copied()
+        let held = *self.of_runner(&self.load.runners, pod)?;
+        (held > 0 || self.gpu_fault_of(pod).is_none()).then_some(held)
+    }
+
+    /// The reason why a pod has no working GPU, although its pool asks for one.
+    pub(super) fn gpu_fault_of(&self, pod: &SeenPod) -> Option<&String> {
+        self.of_runner(&self.load.gpu_faults, pod).filter(|_| gpu_milli(&self.pool) > Some(0))
+    }
+
+    fn of_runner<'a, T>(&self, runners: &'a BTreeMap<String, T>, pod: &SeenPod) -> Option<&'a T> {
+        runners.get(pool::runner(&full_name(&self.pool), name_of(&pod.metadata))?.as_str())
     }
 }
 
@@ -89,7 +97,7 @@ pub(super) struct Plan {
 /// A pool grows at once. Pods that have not started go at once too, and ready ones after `idleSeconds`. While the agents
 /// are away, a pool keeps its size unless it is suspended.
 pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
-    let (spec, PoolLoad { runs, slots, slots_untimed, work_ms, runners: _ }) =
+    let (spec, PoolLoad { runs, slots, slots_untimed, work_ms, runners: _, gpu_faults: _ }) =
         (&sight.pool.spec, &sight.load);
     let Runners { min, max, idle_seconds, start_together } = spec.runners;
     let held = sight.pods.iter().filter_map(|pod| sight.held_by(pod));

@@ -205,6 +205,25 @@ fn a_volume_that_cannot_be_mounted_is_named_after_ten_seconds_and_stalls_its_poo
 }
 
 #[test]
+fn a_runner_without_a_working_gpu_is_not_ready_if_its_pool_asks_for_one() {
+    let seen = |resources: Value| {
+        let mut sight =
+            sight(json!({ "image": "x", "resources": resources }), 1, &[(Some(0), json!({}))], 1);
+        sight.load.gpu_faults.insert("pool:lab:gpu:p0".to_owned(), "it fell off".to_owned());
+        let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
+        let now = "2026-01-01T00:00:00Z".parse().unwrap();
+        (plan.ready, diagnosis::diagnose(&sight, &plan, &Preparations::default(), now))
+    };
+    let message =
+        "no GPU of the pod p0 works: it fell off; mend it, or cordon its node and delete the pod";
+    assert_eq!(
+        seen(json!({ "nvidia.com/gpu": 1 })),
+        (0, Some(Trouble::new(Reason::RunnerCannotStart, message)))
+    );
+    assert_eq!(seen(json!({ "cpu": 1 })), (1, None));
+}
+
+#[test]
 fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_its_pool() {
     let found = |name: &str, reason: &str, now: &str| {
         let end =

@@ -40,7 +40,7 @@ pub struct Leashes {
 #[derive(Debug)]
 struct ProgramKey {
     argv: Vec<String>,
-    env: BTreeMap<String, String>,
+    env: Arc<BTreeMap<String, String>>,
     cwd: Option<String>,
     memory_mib: u32,
     cpu_milli: u32,
@@ -50,7 +50,7 @@ impl ProgramKey {
     fn of(attempt: &Attempt) -> Self {
         Self {
             argv: attempt.argv.clone(),
-            env: attempt.env.clone(),
+            env: Arc::clone(&attempt.env),
             cwd: attempt.cwd.clone(),
             memory_mib: attempt.memory_mib,
             cpu_milli: attempt.cpu_milli,

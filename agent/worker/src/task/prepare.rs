@@ -5,11 +5,13 @@ use std::time::Duration;
 use ringrift_core::id::WorkId;
 use ringrift_wire::work;
 
-use super::{ItemEnd, Prepared, Runners, give_up, leave_to_others};
+use super::{ItemEnd, Prepared, Runners, give_up, leave_to_others, line, start_of_reply};
 use crate::data::{self, InputError, Outputs};
 use crate::lease::Holding;
+use crate::note::Note;
+use crate::process::Attempt;
 use crate::report::Reporter;
-use crate::secrets::{self, TaskSecrets};
+use crate::secrets::TaskSecrets;
 
 /// Creates the attempt with its data and its secrets. If this node cannot run it, the cluster has been told.
 pub(crate) async fn prepare(
@@ -59,6 +61,29 @@ pub(crate) async fn prepare(
     Err(ItemEnd::Settled)
 }
 
+impl Prepared {
+    /// Prepares another task of the same persistent program. The caller has checked that it uses no data and reserves
+    /// nothing. Such a program has a `cwd`, so no task has a temporary folder.
+    pub(crate) fn again_for(
+        &self,
+        work_id: WorkId,
+        item: work::WorkItem,
+        token: &str,
+        runners: &Runners,
+    ) -> Self {
+        let number = item.attempts.saturating_add(1);
+        let note = Note { work_id, token: token.to_owned(), attempt: number, ..self.note.clone() };
+        let attempt = Attempt {
+            stdin: line(work_id, number, &item.config["payload"]),
+            reply: Some(start_of_reply(work_id)),
+            log: runners.spool.log_path(work_id, number),
+            note: runners.for_successor(&note),
+            ..self.attempt.clone()
+        };
+        Self { item, attempt, note, secrets: self.secrets.clone() }
+    }
+}
+
 async fn with_secrets(
     work_id: WorkId,
     (item, outputs): (work::WorkItem, Option<Outputs>),
@@ -66,8 +91,9 @@ async fn with_secrets(
     holding: &Holding,
     (runners, reporter): (&Runners, &Reporter),
 ) -> Result<Prepared, ItemEnd> {
-    let mut attempt = match runners.attempt(work_id, holding.token(), (&item, &outputs), now) {
-        Ok(attempt) => attempt,
+    let (mut attempt, note) = match runners.attempt(work_id, holding.token(), (&item, outputs), now)
+    {
+        Ok(both) => both,
         Err(fault) => {
             reporter.fail(work_id, holding, &fault, false).await;
             return Err(ItemEnd::Settled);
@@ -78,10 +104,10 @@ async fn with_secrets(
     {
         return Err(leave_to_others(work_id, folder, holding, (runners, reporter)).await);
     }
-    let fault = match TaskSecrets::read(&runners.secrets_dir, &secrets::names(&attempt.env)).await {
+    let fault = match TaskSecrets::read(&runners.secrets_dir, &note.secrets).await {
         Ok(secrets) => {
             secrets.put_into(&mut attempt);
-            return Ok(Prepared { work_id, item, attempt, secrets, outputs });
+            return Ok(Prepared { item, attempt, note, secrets });
         }
         Err(fault) => fault,
     };

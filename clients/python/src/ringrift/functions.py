@@ -23,7 +23,7 @@ from .wire import RunStatus
 Result = TypeVar("Result")
 
 FUNCTION_BYTES_MAX = 48 * 1024
-"""A function with its fixed arguments: it travels with each task."""
+"""A function with its fixed arguments: a node gets it with each claim of tasks."""
 SKIPPED_MIN = 32
 """So many known results in a row are skipped. Reading fewer again costs less than a further request."""
 MISSING, KNOWN = 0, 1

@@ -1,0 +1,95 @@
+//! The items of a claim. A persistent program comes only with the first of its tasks: `ringrift_wire::work::ClaimQuery`.
+//!
+//! Example: a claim brings 256 calls of a Python function of 40 kB. All of them point to one copy of it.
+
+use std::sync::Arc;
+
+use ringrift_wire::work::WorkItem;
+use serde_json::Value;
+
+/// An item whose `config` may lack its program.
+pub(super) struct ClaimedItem {
+    pub(super) item: WorkItem,
+    pub(super) program: SharedProgram,
+}
+
+/// The `config` of the task that has brought a program; `None` for an item that shares no program.
+#[derive(Clone)]
+pub(super) struct SharedProgram(Option<Arc<Value>>);
+
+impl ClaimedItem {
+    /// Reads the items of one claim, in the order of its reply.
+    pub(super) fn all(items: Vec<WorkItem>) -> Vec<Self> {
+        let mut all: Vec<Self> = Vec::with_capacity(items.len());
+        for item in items {
+            let program = all.last_mut().filter(|_| lacks_program(&item)).map(|before| {
+                Arc::clone(
+                    before.program.0.get_or_insert_with(|| Arc::new(before.item.config.clone())),
+                )
+            });
+            all.push(Self { item, program: SharedProgram(program) });
+        }
+        all
+    }
+
+    /// The item with its program.
+    pub(super) fn whole(self) -> WorkItem {
+        self.program.put_into(self.item)
+    }
+}
+
+impl SharedProgram {
+    /// Whether both point to the same program.
+    pub(super) fn is(&self, other: &Self) -> bool {
+        matches!((&self.0, &other.0), (Some(one), Some(other)) if Arc::ptr_eq(one, other))
+    }
+
+    /// Adds the fields that the `config` of the item lacks.
+    pub(super) fn put_into(&self, mut item: WorkItem) -> WorkItem {
+        if let (Some(own), Some(Value::Object(shared))) =
+            (item.config.as_object_mut(), self.0.as_deref())
+        {
+            for (name, value) in shared {
+                own.entry(name).or_insert_with(|| value.clone());
+            }
+        }
+        item
+    }
+}
+
+fn lacks_program(item: &WorkItem) -> bool {
+    item.run_id.is_some()
+        && item.config.get("payload").is_some()
+        && item.config.get("argv").is_none()
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// A claimed task of the run `a`, but with these fields.
+    pub(crate) fn task(fields: &Value) -> WorkItem {
+        let mut item = json!({
+            "work_id": "w1", "work_type": "process", "priority": 50, "status": "claimed", "run_id": "a",
+            "config": {}, "attempts": 0, "max_attempts": 1, "timeout_seconds": 60, "created_at": 0,
+        });
+        item.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+        serde_json::from_value(item).unwrap()
+    }
+
+    #[test]
+    fn each_task_keeps_its_payload_and_finds_its_program_without_the_tasks_before_it() {
+        // Each letter is the program of a task. A dash is a task without one.
+        let item = |(index, program)| match program {
+            '-' => task(&json!({ "config": { "payload": index } })),
+            _ => task(&json!({ "config": { "argv": [program], "payload": index } })),
+        };
+        let all = ClaimedItem::all("a--bbc-".chars().enumerate().map(item).collect());
+        let shares: Vec<_> = all.windows(2).map(|two| two[0].program.is(&two[1].program)).collect();
+        assert_eq!(shares, [true, true, false, false, false, true]);
+        let whole = all.into_iter().skip(1).map(ClaimedItem::whole);
+        assert!(whole.eq("aaabbcc".chars().enumerate().map(item).skip(1)));
+    }
+}

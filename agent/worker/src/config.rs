@@ -1,0 +1,58 @@
+//! The settings of a worker.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ringrift_core::id::NodeId;
+use ringrift_core::time::Span;
+use tokio::sync::mpsc;
+
+use crate::data::TaskData;
+use crate::gpus::GpuTask;
+use crate::user::OtherUser;
+
+/// Settings of a worker.
+#[derive(Debug, Clone)]
+pub struct WorkerConfig {
+    /// This agent.
+    pub node_id: NodeId,
+    /// Number of items that may run at the same time; with 0 the worker claims none.
+    pub slots: u32,
+    /// Capabilities of this node, which items can require.
+    pub capabilities: BTreeSet<String>,
+    /// This node's labels.
+    pub labels: BTreeMap<String, String>,
+    /// The game runner, as a path or as a name to be found in PATH. Without it no pairs are claimed.
+    pub match_program: PathBuf,
+    /// Directory for outputs and results; it is created if necessary. No other agent may use it.
+    pub spool_dir: PathBuf,
+    /// Percent of its disk that may be in use. Near that, the worker keeps less output.
+    pub disk_limit: u8,
+    /// Directory with a file for each secret of tasks; it need not exist.
+    pub secrets_dir: PathBuf,
+    /// How soon an agent that ends is started again. Its programs go on for that time and wait for the next agent; zero to
+    /// end them with this one.
+    pub restarts_within: Duration,
+    /// Length of a claim's lease, limited to the range from `LEASE_MIN` to `LEASE_MAX` of [`ringrift_core::limits`].
+    pub lease: Span,
+    /// The user that tasks run as; `None` for the agent's.
+    pub task_user: Option<OtherUser>,
+    /// Gets each task that had a GPU when it has ended.
+    pub gpu_tasks: mpsc::Sender<GpuTask>,
+    /// The settings of a runner in a pod; `None` in an agent.
+    pub pod: Option<PodConfig>,
+    /// The blobs of this node; `None` if it keeps none.
+    pub data: Option<Arc<dyn TaskData>>,
+}
+
+/// The settings of a worker in a pod of its user's image. Such a worker also logs the end of each task's output, since its files
+/// go with the pod.
+#[derive(Debug, Clone)]
+pub struct PodConfig {
+    /// The variables of the image and the pod, which all tasks get.
+    pub environment: BTreeMap<String, String>,
+    /// The working directory of the image. Tasks without a folder run there.
+    pub folder: Option<String>,
+}
