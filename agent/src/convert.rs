@@ -264,15 +264,6 @@ pub(crate) fn claim(claim: work::Claim) -> Result<(command::Claim, Wanted), Fail
     Ok((claim, wanted))
 }
 
-/// The reader of an item. Only its holder may see the token.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Viewer {
-    /// Its holder, in the reply to the claim.
-    Holder,
-    /// Anybody else: with the token they could act in the holder's place.
-    Other,
-}
-
 /// The items of a claim, as their holder sees them. See [`work::ClaimQuery`] for `programs_once`.
 pub(crate) fn claimed_items(
     machine: &Machine,
@@ -282,22 +273,19 @@ pub(crate) fn claimed_items(
     let convert = |(at, item): (usize, &Arc<Item>)| {
         let before = items[..at].last().filter(|_| programs_once);
         let short = before.and_then(|before| config::without_program(machine, before, item));
-        with_config(
-            machine,
-            item,
-            Viewer::Holder,
-            short.unwrap_or_else(|| config::render(machine, item)),
-        )
+        let config = short.unwrap_or_else(|| config::render(machine, item));
+        let token = item.state.lease().map(|lease| lease.token.to_string());
+        work::WorkItem { token, ..with_config(machine, item, config) }
     };
     items.iter().enumerate().map(convert).collect()
 }
 
-/// An item as others than its holder see it.
+/// An item as others than its holder see it. It has no token: with one they could act in the holder's place.
 pub(crate) fn work_item(machine: &Machine, item: &Item) -> work::WorkItem {
-    with_config(machine, item, Viewer::Other, config::render(machine, item))
+    with_config(machine, item, config::render(machine, item))
 }
 
-fn with_config(machine: &Machine, item: &Item, viewer: Viewer, config: Value) -> work::WorkItem {
+fn with_config(machine: &Machine, item: &Item, config: Value) -> work::WorkItem {
     let Item {
         id,
         request,
@@ -350,7 +338,7 @@ fn with_config(machine: &Machine, item: &Item, viewer: Viewer, config: Value) ->
         timeout_seconds: seconds(request.attempt_timeout),
         created_at: unix_seconds(*created),
         claimed_by: last_node.as_ref().map(ToString::to_string),
-        token: lease.filter(|_| viewer == Viewer::Holder).map(|lease| lease.token.to_string()),
+        token: None,
         deadline: lease.map(|lease| unix_seconds(lease.deadline)),
         run_id: item.origin().map(|origin| origin.run.to_string()),
         engines_key: config::engines_key(machine, item),

@@ -30,10 +30,6 @@ const RUNNING_SHOWN: usize = 100;
 /// Ended items of one page of history.
 const HISTORY_PAGE_MAX: u32 = 1_000;
 
-pub(super) fn shown(machine: &Machine, item: &Item) -> WorkItem {
-    convert::work_item(machine, item)
-}
-
 /// How full the queue is, what waits and what runs.
 #[utoipa::path(
     get, path = "/work/status", operation_id = "work_status", tag = "work",
@@ -49,7 +45,7 @@ pub(super) fn status_of(requests: &Requests, machine: &Machine) -> QueueStatus {
     let explainer = requests.explainer(machine, &claimers);
     let waiting = |item: Item| WorkItem {
         why: convert::reasons(&explainer.why(item.id)),
-        ..shown(machine, &item)
+        ..convert::work_item(machine, &item)
     };
     QueueStatus {
         total_items: counts.unfinished() + counts.finished(),
@@ -60,7 +56,10 @@ pub(super) fn status_of(requests: &Requests, machine: &Machine) -> QueueStatus {
             .map(|(work_type, count)| (work_type.to_owned(), count))
             .collect(),
         pending: machine.ready(PENDING_SHOWN).map(waiting).collect(),
-        running: machine.held(RUNNING_SHOWN).map(|item| shown(machine, item)).collect(),
+        running: machine
+            .held(RUNNING_SHOWN)
+            .map(|item| convert::work_item(machine, item))
+            .collect(),
         is_leader: true,
         leader_id: Some(requests.node_id.to_string()),
         backpressure: backpressure(machine),
@@ -136,7 +135,7 @@ pub(crate) async fn of_node(
     let node: NodeId = convert::id("node_id", &node_id)?;
     let held = requests.view(|machine| {
         let held = machine.held_by(&node).take(limits::HEARTBEAT_CLAIMS_MAX);
-        held.map(|item| shown(machine, item)).collect::<Vec<_>>()
+        held.map(|item| convert::work_item(machine, item)).collect::<Vec<_>>()
     });
     let work_items = held.await?;
     Ok(Json(NodeWork { node_id, count: work_items.len(), work_items }))
@@ -156,7 +155,7 @@ pub(crate) async fn history(
     let wanted = status.as_ref().map(convert::ended_status).transpose()?;
     let history = requests.view(|machine| {
         let items = machine.history(lines, wanted);
-        items.map(|item| shown(machine, item)).collect::<Vec<_>>()
+        items.map(|item| convert::work_item(machine, item)).collect::<Vec<_>>()
     });
     let history = history.await?;
     Ok(Json(History { count: history.len(), history, limit, status_filter: status }))
@@ -173,7 +172,8 @@ pub(crate) async fn item(
     Path(work_id): Path<String>,
 ) -> Answer<WorkItem> {
     let id = named(&requests, &work_id).await?.id;
-    let item = requests.view(|machine| machine.find(id).map(|item| shown(machine, &item)));
+    let item =
+        requests.view(|machine| machine.find(id).map(|item| convert::work_item(machine, &item)));
     let item = item.await?.ok_or_else(|| Failure::from(Refusal::UnknownWork(id)))?;
     Ok(Json(item))
 }

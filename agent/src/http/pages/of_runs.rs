@@ -25,7 +25,7 @@ use super::{Shown, Unshown, recent_runs, shown};
 use crate::convert;
 use crate::http::reports::RunView;
 use crate::http::tasks::Named;
-use crate::http::{Doors, logs, queue, runs, tasks};
+use crate::http::{Doors, logs, runs, tasks};
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
 
@@ -141,7 +141,7 @@ fn find(
         let (item, claimers) = (machine.find(id)?, requests.claimers(machine));
         Some(WorkItem {
             why: convert::reasons(&requests.explainer(machine, &claimers).why(id)),
-            ..queue::shown(machine, &item)
+            ..convert::work_item(machine, &item)
         })
     };
     let Some((run, index)) = name.split_once('/') else {
