@@ -5,13 +5,15 @@ use alloc::vec::Vec;
 use core::array::from_fn;
 use core::ops::{Index, IndexMut, Range};
 
+use fearless_simd::prelude::*;
+use fearless_simd::{Level, dispatch, f64x8};
 use libm::{copysign, fabs, hypot, sqrt};
 
 /// Rows that are used together, so that each other row is read from memory once for all of them.
-const BLOCK: usize = 64;
-/// Rows and columns of the part of a product that stays in the processor's registers.
+const BLOCK: usize = 32;
+/// Rows of the part of a product that stays in the processor's registers. That part has [`LANES`] columns.
 const TILE: usize = 4;
-/// Sums that run side by side in a dot product. They fill the processor's vectors.
+/// Sums that run side by side. They fill the processor's vectors.
 const LANES: usize = 8;
 /// Sweeps of Jacobi's method: about eight reach the last digit.
 const SWEEPS_MAX: usize = 50;
@@ -59,18 +61,33 @@ fn blocks(size: usize) -> impl Iterator<Item = Range<usize>> {
     (0..size).step_by(BLOCK).map(move |start| start..size.min(start + BLOCK))
 }
 
-/// The sum of the outer products of each factor with its part of a strip. Each factor is there twice, to fill both lanes of a register.
-#[inline(never)]
-fn tile(factors: &[[[f64; 2]; TILE]], strip: &[[f64; TILE]]) -> [[f64; TILE]; TILE] {
-    let mut sums = [[0.0; TILE]; TILE];
-    for (factors, part) in factors.iter().zip(strip) {
-        for row in 0..TILE {
-            for lane in 0..TILE {
-                sums[row][lane] += factors[row][lane % 2] * part[lane];
+/// Adds the outer product of each factor with its part of a strip to some rows. Each strip gives the next columns.
+///
+/// It uses the widest vectors of the processor. Each lane has a sum of its own, and rounds once in each step, so all processors
+/// get the same bits. Those without fused multiply-add, as before AVX2, are slower.
+#[expect(clippy::inline_always, reason = "only inlined code gets the wider vectors")]
+#[inline(always)]
+fn add_tiles<S: Simd>(
+    simd: S,
+    rows: &mut [&mut [f64]],
+    factors: &[[f64; TILE]],
+    strips: &[[f64; LANES]],
+) {
+    for (column, strip) in (0..).step_by(LANES).zip(strips.chunks(factors.len())) {
+        let mut sums = [f64x8::splat(simd, 0.0); TILE];
+        for (factors, part) in factors.iter().zip(strip) {
+            let part = f64x8::from_slice(simd, part);
+            for row in 0..TILE {
+                sums[row] = part.mul_add_precise(factors[row], sums[row]);
+            }
+        }
+        for (row, sums) in rows.iter_mut().zip(sums) {
+            match row[column..].first_chunk_mut::<LANES>() {
+                Some(cells) => (f64x8::from_slice(simd, cells) + sums).store_slice(cells),
+                None => add(&mut row[column..], 1.0, sums.as_slice()),
             }
         }
     }
-    sums
 }
 
 /// Sweeps some rows of a symmetric matrix, from the row `first` on; `None` if a pivot is not positive.
@@ -159,20 +176,17 @@ impl Matrix {
         let part = |column: usize, other: &[f64]| {
             from_fn(|lane| other.get(column + lane).copied().unwrap_or(0.0))
         };
-        let strips: Vec<[f64; TILE]> = (0..width(size - 1))
-            .step_by(TILE)
+        let strips: Vec<[f64; LANES]> = (0..width(size - 1))
+            .step_by(LANES)
             .flat_map(|column| others.iter().map(move |other| part(column, other.as_ref())))
             .collect();
-        for first in (0..size).step_by(TILE) {
+        for (first, cells) in (0..size).step_by(TILE).zip(self.cells.chunks_mut(TILE * size)) {
             let last = (first + TILE).min(size) - 1;
-            let factors: Vec<[[f64; 2]; TILE]> = (0..depth)
-                .map(|at| from_fn(|row| [factor(last.min(first + row), at); 2]))
-                .collect();
-            for (column, strip) in (0..width(last)).step_by(TILE).zip(strips.chunks(depth)) {
-                for (row, sums) in (first..=last).zip(tile(&factors, strip)) {
-                    add(&mut self.row_mut(row)[column..], 1.0, &sums);
-                }
-            }
+            let factors: Vec<[f64; TILE]> =
+                (0..depth).map(|at| from_fn(|row| factor(last.min(first + row), at))).collect();
+            let mut rows = Vec::from_iter(cells.chunks_mut(size));
+            let strips = &strips[..width(last).div_ceil(LANES) * depth];
+            dispatch!(Level::new(), simd => add_tiles(simd, &mut rows, &factors, strips));
         }
     }
 
@@ -247,6 +261,19 @@ mod tests {
                 (0..size).map(|inner| matrix[(at / size, inner)] * lower[(inner, at % size)]);
             assert!((terms.sum::<f64>() - value).abs() < 1e-8, "{at}");
         }
+    }
+
+    #[test]
+    fn narrow_and_wide_vectors_give_the_same_bits() {
+        let cells = random().cells;
+        let (factors, strips) =
+            (cells[..BLOCK * TILE].as_chunks().0, cells[..BLOCK * LANES].as_chunks().0);
+        let [narrow, wide] = [Level::baseline(), Level::new()].map(|level| {
+            let mut row = [0.0; LANES];
+            dispatch!(level, simd => add_tiles(simd, &mut [&mut row], factors, strips));
+            row.map(f64::to_bits)
+        });
+        assert!(narrow == wide && !wide.contains(&0));
     }
 
     #[test]

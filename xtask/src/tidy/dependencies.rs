@@ -121,6 +121,7 @@ const PURE: &[(&str, &[&str])] = &[
 ];
 /// The dependencies that every crate of [`PURE`] may have.
 const PURE_TREE: &[&str] = &[
+    "fearless_simd",
     "itoa",
     "libm",
     "memchr",
