@@ -112,6 +112,7 @@ struct DataState {
     serving: Semaphore,
     fetching: Semaphore,
     syncs: Arc<Semaphore>,
+    sync_turns: BlobLocks,
     locks: BlobLocks,
 }
 
@@ -164,6 +165,7 @@ impl Data {
             serving: Semaphore::new(BLOCKS_AT_ONCE_MAX),
             fetching: Semaphore::new(BLOCKS_AT_ONCE_MAX),
             syncs: Arc::new(Semaphore::new(SYNCS_MAX)),
+            sync_turns: BlobLocks::default(),
             locks: BlobLocks::default(),
         }))
     }

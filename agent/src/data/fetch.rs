@@ -212,6 +212,15 @@ impl Data {
                 .map_err(DataError::Unavailable)?;
             return Ok(serde_json::from_slice::<Synced>(&reply).map_err(io::Error::other)?.done);
         }
+        tokio::time::timeout(SYNC_WAIT, self.copy_here(id))
+            .await
+            .map_or(Ok(false), |copied| copied.map(|()| true))
+    }
+
+    /// Fetches a blob. A copy that has begun goes on if the caller leaves.
+    async fn copy_here(&self, id: BlobId) -> Result<(), DataError> {
+        // Callers ask again and again during a long copy. They wait here, so that each blob takes one place at most.
+        let turn = self.0.sync_turns.take(id).await;
         let place = Arc::clone(&self.0.syncs).try_acquire_owned();
         let (place, data) = (
             place.map_err(|_full| {
@@ -220,17 +229,14 @@ impl Data {
             self.clone(),
         );
         let copy = tokio::spawn(async move {
-            let _place = place;
+            let _held = (turn, place);
             // The catalog may not know a copy that was here before.
             match data.0.store.bytes(id) {
                 Some(_) => data.report(vec![id]).await,
                 None => data.fetch(id).await.map(drop),
             }
         });
-        match tokio::time::timeout(SYNC_WAIT, copy).await {
-            Ok(copied) => copied.map_err(io::Error::other)?.map(|()| true),
-            Err(_goes_on) => Ok(false),
-        }
+        copy.await.map_err(io::Error::other)?
     }
 
     /// Copies a blob to one node that lacks it, if there is one. After `rounds` times [`SYNC_WAIT`], the copy goes on by itself.
