@@ -28,6 +28,7 @@ def generation_of(contestant: dict) -> int:
 
 def pairs(every: str) -> None:
     """The model of every so many generations wins all its games, and the others lose all."""
+    note("runner", BEGIN)
     for line in sys.stdin:
         begin, task = time.time(), json.loads(line)
         generation = generation_of(task["payload"]["contestants"][0])
