@@ -97,6 +97,7 @@ pub(crate) fn keep_looking(
             clock,
             agent,
             idle: IdleGpus::default(),
+            reports: JoinSet::new(),
             reply: None,
             found: None,
             devices: Devices::default(),
@@ -120,6 +121,8 @@ struct Watcher {
     clock: Clock,
     agent: Option<NodeId>,
     idle: IdleGpus,
+    /// Reports of idle GPUs. Each returns its GPU if the cluster has not taken it, as during a training.
+    reports: JoinSet<Option<String>>,
     /// The last reply of the drivers, and the last one that listed the devices.
     reply: Option<Found>,
     found: Option<Found>,
@@ -172,14 +175,16 @@ impl Watcher {
         let Some(node) = self.agent.as_ref().filter(|_| !busy.is_empty()) else { return };
         self.look_at = self.look_at.min(self.clock.monotonic().saturating_add(BUSY_INTERVAL));
         let now = self.now();
+        while let Some(report) = self.reports.try_join_next() {
+            report.into_iter().flatten().for_each(|gpu| self.idle.forget(&gpu));
+        }
         for gpu in self.idle.note(busy, now) {
             let (client, node) = (self.client.clone(), node.clone());
-            tokio::spawn(async move {
-                if let Err(error) =
-                    incidents::report(&client, &node, &NodeIncident::GpuIdle { gpu }, None).await
-                {
-                    tracing::debug!(%error, "cannot report an idle GPU");
-                }
+            self.reports.spawn(async move {
+                let incident = NodeIncident::GpuIdle { gpu: gpu.clone() };
+                let error = incidents::report(&client, &node, &incident, None).await.err()?;
+                tracing::debug!(%error, "cannot report an idle GPU; will try again in a minute");
+                Some(gpu)
             });
         }
     }

@@ -51,6 +51,7 @@ pub(crate) async fn run(
             return print(json, &rest, |_| output::line(&format!("{id} is forgotten")));
         }
         Training::Forget { id } => return Err(Failure::failed(format!("{id} stays"))),
+        Training::Drop { id, model } => (id, TrainingAction::Drop { model }),
         Training::Pause { id } => (id, TrainingAction::Pause {}),
         Training::Resume { id, generations } => (id, TrainingAction::Resume { generations }),
         Training::Promote { id, model, reason } => (

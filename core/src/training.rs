@@ -32,6 +32,8 @@ use crate::limits;
 use crate::run::{RunSpec, Verdict};
 use crate::time::{Moment, Span};
 
+pub(crate) const DAY: Span = Span::seconds(86_400);
+
 /// A Training as the machine holds it. A model has the number of the newest generation that it has learnt from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -265,7 +267,7 @@ pub enum TrainingStep {
     Trained(Model),
     /// The gate has a verdict.
     Judged(GateResult),
-    /// The candidate gets no verdict: a person has promoted it, or it is lost.
+    /// The candidate gets no verdict: a person has promoted or dropped it, or it is lost.
     Skip,
     /// The model has played these pairs against an older champion.
     Rated(u32, [u32; 5]),
@@ -365,8 +367,34 @@ impl Training {
         reviews.find(|review| review.plays_from <= generation).unwrap_or_default()
     }
 
+    /// The Elo of the champion over that of 24 hours ago, with its error; `None` on the first day.
+    #[must_use]
+    pub fn gain_of_day(&self, now: Moment) -> Option<[f64; 2]> {
+        let then = self.reigns.iter().rfind(|it| now.since(it.since) >= DAY)?.model;
+        match self.champion()? {
+            champion if champion >= then => self.gain(then, champion),
+            champion => self.gain(champion, then).map(|[elo, error]| [-elo, error]),
+        }
+    }
+
+    /// The Elo of a champion over an older one, and half the width of its 95 % interval. `None` if their meetings do not link them.
+    pub(crate) fn gain(&self, older: u32, newer: u32) -> Option<[f64; 2]> {
+        if older == newer {
+            Some([0.0; 2])
+        } else {
+            self.fit(older, newer)?.by_model.get(&newer).copied()
+        }
+    }
+
+    /// The candidate that has no verdict yet.
+    #[must_use]
+    pub fn candidate(&self) -> Option<u32> {
+        let mut open = self.numbered().skip_while(|(number, _)| *number <= self.settled);
+        open.find(|(_, it)| it.model.is_some()).map(|(number, _)| number)
+    }
+
     /// Fits the meetings of the champions from `first` to `last`, with `first` at 0.
-    pub(crate) fn fit(&self, first: u32, last: u32) -> Option<ChampionRatings> {
+    fn fit(&self, first: u32, last: u32) -> Option<ChampionRatings> {
         let all = self.numbered().filter(|(newer, _)| (first..=last).contains(newer)).flat_map(
             |(newer, it)| it.meetings.iter().map(move |(older, pairs)| (newer, *older, *pairs)),
         );

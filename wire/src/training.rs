@@ -2,6 +2,8 @@
 
 pub mod views;
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -58,7 +60,7 @@ words! {
         Rejected = "rejected",
         /// The pairs ran out before the test of its model had decided.
         Inconclusive = "inconclusive",
-        /// A rollback took it out, or its model was lost before the verdict.
+        /// A rollback took it out, or its model was lost or dropped before the verdict.
         Dropped = "dropped",
     }
 }
@@ -135,6 +137,24 @@ pub struct TrainingStatus {
     pub has_cycle: bool,
     /// Whether some champions won all games against the others. Their true lead may then be any larger one.
     pub has_sweep: bool,
+    /// The Elo of the champion over that of 24 hours ago, and half the width of the 95 % interval. Both are 0 if it is the same
+    /// model. Null on the first day, and while the champion has no rating.
+    pub gain_of_day: Option<[f64; 2]>,
+    /// The seed of all its random choices.
+    pub seed: u64,
+    /// The program that has played all its games.
+    pub play: ProgramStatus,
+    /// The program that has trained all its models.
+    pub train: ProgramStatus,
+}
+
+/// A program of a Training, as its spec names it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ProgramStatus {
+    /// Program and arguments.
+    pub argv: Vec<String>,
+    /// Its own variables.
+    pub env: BTreeMap<String, String>,
 }
 
 /// The games of one generation, and the model that came of them.
@@ -227,6 +247,11 @@ pub enum TrainingAction {
     Promote(NewChampion),
     /// Makes an older model the champion, and takes all newer games out of the window.
     Rollback(NewChampion),
+    /// Ends the test of a candidate without a verdict. The trainer goes on from the champion.
+    Drop {
+        /// The candidate.
+        model: u32,
+    },
     /// Plays the shards of a generation again, and compares their digests.
     Replay {
         /// The generation.
@@ -263,7 +288,49 @@ pub struct TrainingMatch {
     pub pairs: u32,
 }
 
+/// The number of recent verdicts that are shown and counted.
+const VERDICTS_COUNTED: usize = 10;
+
+impl GenerationStatus {
+    /// Whether its model is or was the champion.
+    #[must_use]
+    pub const fn was_promoted(&self) -> bool {
+        matches!(
+            self.state,
+            GenerationState::Champion | GenerationState::Retired | GenerationState::RolledBack
+        )
+    }
+}
+
 impl TrainingStatus {
+    /// Says whether it still gets stronger, such as `getting stronger: +77 ± 40 Elo in the last 24 hours`.
+    #[must_use]
+    pub fn trend(&self) -> Option<String> {
+        let [elo, error] =
+            self.gain_of_day.filter(|_| self.summary.phase == TrainingPhase::Running)?;
+        let words = match elo {
+            _ if error <= 0.0 => {
+                return Some("the champion is the same as 24 hours ago".to_owned());
+            }
+            _ if elo > error => "getting stronger",
+            _ if elo < -error => "getting weaker",
+            _ => "no clear gain",
+        };
+        Some(format!("{words}: {elo:+.0} ± {error:.0} Elo in the last 24 hours"))
+    }
+
+    /// The generations with the last ten verdicts, newest first. An old champion before a gap in the list is not among them.
+    pub fn last_judged(&self) -> impl Iterator<Item = &GenerationStatus> {
+        let newest = self.generations.last().map_or(0, |it| it.generation);
+        let in_a_row = self
+            .generations
+            .iter()
+            .rev()
+            .zip((0..=newest).rev())
+            .take_while(|(it, number)| it.generation == *number);
+        in_a_row.map(|(it, _)| it).filter(|it| it.gate.is_some()).take(VERDICTS_COUNTED)
+    }
+
     /// The model to which a rollback returns by default. After the champions 1, 4, 7 and a rollback to 4, that is 1.
     #[must_use]
     pub fn champion_before(&self) -> Option<u32> {
@@ -273,5 +340,49 @@ impl TrainingStatus {
             earlier.push(reign.model);
         }
         earlier.into_iter().rev().nth(1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// A running Training that shows these generations, each with a verdict.
+    fn status(generations: &[u32], gain_of_day: &Value) -> TrainingStatus {
+        let generation = |number| {
+            json!({
+                "generation": number, "state": "rejected", "player": 0, "games": 1, "positions": 1, "excluded": false,
+                "task_seconds": 1.0, "gate": { "against": 0, "verdict": "reject", "pairs": 1 },
+            })
+        };
+        let program = json!({ "argv": [], "env": {} });
+        serde_json::from_value(json!({
+            "training_id": "t", "queue": "default", "phase": "running", "started_at": 0.0, "settled": 9, "generations_max": 99,
+            "games": 9, "why": [], "runs": [], "history": [], "has_cycle": false, "has_sweep": false, "seed": 0,
+            "play": program, "train": program, "gain_of_day": gain_of_day,
+            "generations": Vec::from_iter(generations.iter().map(generation)),
+        }))
+        .unwrap()
+    }
+
+    #[test]
+    fn the_trend_claims_only_what_its_interval_shows() {
+        for (gain, words) in [
+            (json!([77, 40]), Some("getting stronger: +77 ± 40 Elo in the last 24 hours")),
+            (json!([39, 40]), Some("no clear gain: +39 ± 40 Elo in the last 24 hours")),
+            (json!([-41, 40]), Some("getting weaker: -41 ± 40 Elo in the last 24 hours")),
+            (json!([0, 0]), Some("the champion is the same as 24 hours ago")),
+            (Value::Null, None),
+        ] {
+            assert_eq!(status(&[], &gain).trend().as_deref(), words);
+        }
+    }
+
+    #[test]
+    fn an_old_champion_is_not_among_the_last_verdicts() {
+        let status = status(&[2, 8, 9], &Value::Null);
+        assert_eq!(Vec::from_iter(status.last_judged().map(|it| it.generation)), [9, 8]);
     }
 }

@@ -6,11 +6,11 @@ use ringrift_core::event::TrainingNews;
 use ringrift_core::id::{CallerName, RunId};
 use ringrift_core::limits;
 use ringrift_core::run::{JobSpec, Verdict};
-use ringrift_core::time::Span;
+use ringrift_core::time::{Moment, Span};
 use ringrift_core::training::{
     ByHand, ChampionRatings, Finding, GateResult, GateSpec, Generation, Initial, Order, PaceRule,
     PlateauRule, Reactions, Reign, RollbackRule, Training, TrainingChange, TrainingSpec,
-    TrainingState, Trigger, WindowSpec,
+    TrainingState, TrainingStep, Trigger, WindowSpec,
 };
 use ringrift_wire::training::{
     self as wire, GenerationState, ReignCause, TrainingAction, TrainingOrder, TrainingPhase,
@@ -173,6 +173,7 @@ fn job_of(program: wire::Program, cwd: Option<String>, priority: u8) -> Result<J
 /// The order of a person.
 pub(crate) fn change(
     action: TrainingAction,
+    training: &Training,
     by: Option<CallerName>,
 ) -> Result<TrainingChange, Failure> {
     let (is_rollback, wire::NewChampion { champion, model, reason }) = match action {
@@ -181,6 +182,16 @@ pub(crate) fn change(
             return Ok(TrainingChange::Resume { generations });
         }
         TrainingAction::Replay { generation } => return Ok(TrainingChange::Replay { generation }),
+        TrainingAction::Drop { model } if training.candidate() == Some(model) => {
+            let (version, step) = (training.version, TrainingStep::Skip);
+            return Ok(TrainingChange::Step { version, generation: model, step });
+        }
+        TrainingAction::Drop { model } => {
+            return Err(Failure::invalid(
+                "model",
+                format!("must be the candidate that waits for its verdict, but g{model} is not"),
+            ));
+        }
         TrainingAction::Promote(new) => (false, new),
         TrainingAction::Rollback(new) => (true, new),
     };
@@ -219,7 +230,11 @@ pub(crate) fn summary(training: &Training) -> wire::TrainingSummary {
 }
 
 /// A Training with its `last` generations, and without its runs.
-pub(crate) fn status(training: &Training, last: Option<usize>) -> wire::TrainingStatus {
+pub(crate) fn status(
+    training: &Training,
+    last: Option<usize>,
+    now: Moment,
+) -> wire::TrainingStatus {
     let ChampionRatings { by_model: ratings, has_cycle, has_sweep } =
         training.ratings().unwrap_or_default();
     let mut reigned = BTreeMap::new();
@@ -254,7 +269,15 @@ pub(crate) fn status(training: &Training, last: Option<usize>) -> wire::Training
         history: training.reigns.iter().map(reign).collect(),
         has_cycle,
         has_sweep,
+        gain_of_day: training.gain_of_day(now),
+        seed: training.spec.seed,
+        play: program(&training.spec.play),
+        train: program(&training.spec.train),
     }
+}
+
+fn program(JobSpec { task, .. }: &JobSpec) -> wire::ProgramStatus {
+    wire::ProgramStatus { argv: task.argv.clone(), env: task.env.clone() }
 }
 
 /// The state of a generation whose model was never champion.

@@ -10,6 +10,7 @@ use ringrift_core::command::Command;
 use ringrift_core::event::Incident;
 use ringrift_core::id::CallerName;
 use ringrift_core::limits;
+use ringrift_core::machine::Machine;
 use ringrift_wire::admin::{CheckoutStatus, CheckoutUpdated, NodeIncident};
 use ringrift_wire::problem::{Code, Problem};
 use serde::Deserialize;
@@ -128,6 +129,11 @@ pub(crate) async fn record(
     let incident = match &reported {
         NodeIncident::SwimRecovered { recoveries } => {
             Incident::SwimRecovered { recoveries: *recoveries }
+        }
+        // The log would drop the report. This way it costs no entry, and its node sends it again.
+        NodeIncident::GpuIdle { .. } if requests.view_own(Machine::is_training)? => {
+            let text = "no GPU counts as idle while a model is trained; report it again later";
+            return Err(Failure::problem(Code::Unavailable, text.to_owned()));
         }
         NodeIncident::GpuIdle { gpu } => {
             Incident::GpuIdle { gpu: gpu.chars().take(limits::NAME_BYTES_MAX).collect() }

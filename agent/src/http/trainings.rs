@@ -112,11 +112,15 @@ pub(super) async fn status(
     })??;
     // The fit of a thousand champions takes a second.
     requests
-        .compute(move || TrainingStatus { why, runs, ..convert::training::status(&training, last) })
+        .compute(move || TrainingStatus {
+            why,
+            runs,
+            ..convert::training::status(&training, last, now)
+        })
         .await
 }
 
-/// Pauses or resumes a Training, names its champion, or plays a generation again.
+/// Pauses or resumes a Training, names its champion, drops its candidate, or plays a generation again.
 #[utoipa::path(
     post, path = "/trainings/{training_id}/orders", operation_id = "training_order", tag = "trainings",
     params(("training_id" = String, Path, description = "The Training.")),
@@ -130,7 +134,9 @@ pub(crate) async fn order(
     JsonBody(action): JsonBody<TrainingAction>,
 ) -> Answer<TrainingSummary> {
     let id: RunId = convert::id("training_id", &id)?;
-    let change = convert::training::change(action, caller::current().map(|caller| caller.name))?;
+    let training = requests.view(|machine| find(machine, &id)).await??;
+    let change =
+        convert::training::change(action, &training, caller::current().map(|caller| caller.name))?;
     requests.commit_in(session, Command::ChangeTraining { training: id.clone(), change }).await?;
     summary(&requests, &id).await
 }

@@ -78,6 +78,14 @@ pub(crate) enum Training {
         #[arg(long)]
         reason: String,
     },
+    /// End the test of a candidate that cannot play. The trainer goes on from the champion.
+    Drop {
+        /// The Training.
+        id: RunId,
+        /// The candidate, such as `g13`.
+        #[arg(value_parser = generation)]
+        model: u32,
+    },
     /// Play the shards of a generation again, and compare their digests. The exit status is 4 if one differs.
     Replay {
         /// The Training.

@@ -65,6 +65,7 @@ pub(super) fn history(reigns: &[ReignStatus]) {
 
 pub(super) fn heading(status: &TrainingStatus) {
     summary(&status.summary);
+    status.trend().iter().for_each(|words| output::line(words));
     let champion = status
         .generations
         .iter()
@@ -88,10 +89,17 @@ pub(super) fn heading(status: &TrainingStatus) {
 
 pub(super) fn show(status: &TrainingStatus) {
     heading(status);
+    if let Some(ReignStatus { model, since, .. }) = status.history.last() {
+        output::line(&format!("g{model} is champion since {}", output::moment(*since)));
+    }
     for run in &status.runs {
         output::line(&format!("  {}: {}", run.run_id, run.message));
     }
     status.why.iter().for_each(|sentence| output::line(&format!("  {sentence}")));
+    if let judged @ 1.. = status.last_judged().count() {
+        let promoted = status.last_judged().filter(|it| it.was_promoted()).count();
+        output::line(&format!("  {promoted} of the last {judged} candidates were promoted"));
+    }
     let ratings = || status.generations.iter().filter_map(|it| it.rating).map(|[elo, _]| elo);
     let (lowest, highest) =
         (ratings().fold(f64::MAX, f64::min), ratings().fold(f64::MIN, f64::max));

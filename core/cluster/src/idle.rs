@@ -30,6 +30,11 @@ impl IdleGpus {
             .filter_map(|(gpu, since)| since.take_if(is_due).map(|_| gpu.clone()))
             .collect()
     }
+
+    /// Restarts the timer of a GPU whose report the cluster has not taken.
+    pub fn forget(&mut self, gpu: &str) {
+        self.0.remove(gpu);
+    }
 }
 
 #[cfg(test)]
@@ -44,5 +49,8 @@ mod tests {
             !idle.note(&[("a".into(), *percent)].into(), Span::seconds(30 * look)).is_empty()
         });
         assert_eq!(Vec::from_iter(reported.map(|(look, _)| look)), [5, 10]);
+        idle.forget("a");
+        let idle_at = |second| idle.note(&[("a".into(), 0)].into(), Span::seconds(second)).len();
+        assert_eq!([330, 360, 390, 420].map(idle_at), [0, 0, 1, 0]);
     }
 }

@@ -84,7 +84,8 @@ impl Machine {
     }
 
     /// Whether a model is being trained: by a Training, or by an item of the work type `training`.
-    pub(super) fn is_training(&self) -> bool {
+    #[must_use]
+    pub fn is_training(&self) -> bool {
         let is_active = |run: &Run| run.ended.is_none() && Stage::Train.is_of(run.id.as_str());
         self.facts.trainings.values().any(|training| self.runs_of(training).any(is_active))
             || self.index.types.contains_key("training")

@@ -122,6 +122,12 @@ impl Planner<'_> {
         self.rulings().into_iter().find_map(|ruling| match ruling {
             Ruling::Record(generation, step) => Some(self.propose(generation, step)),
             Ruling::Go(generation, step) => goes_on.then(|| self.propose(generation, step)),
+            // A replay that a person wants begins during a pause too.
+            Ruling::Begin(number, Stage::Replay)
+                if self.training.generation(number)?.wants_replay =>
+            {
+                self.begin(number, Stage::Replay)
+            }
             Ruling::Begin(generation, stage) => goes_on.then(|| self.begin(generation, stage))?,
             Ruling::Wait(_) | Ruling::Stuck(_) | Ruling::Busy => None,
         })
@@ -238,6 +244,8 @@ impl Planner<'_> {
             Child::Failed if stage == Stage::Play => {
                 Ruling::Go(generation, TrainingStep::Retry(stage))
             }
+            // The generation before goes first. Otherwise the trainer would wait for the games of both.
+            Child::Due if stage == Stage::Play && !self.is_queued(generation - 1) => Ruling::Busy,
             Child::Due | Child::Failed => Ruling::Begin(generation, stage),
             Child::Busy => Ruling::Busy,
             Child::Wait(sentence) => Ruling::Stuck(sentence),
@@ -245,9 +253,25 @@ impl Planner<'_> {
         })
     }
 
+    /// The Job that plays a generation; `None` before it is submitted, also if another run has its id.
+    fn play_run(&self, number: u32) -> Option<&Run> {
+        let id = Stage::Play.run(&self.training.id, number)?;
+        let (_, submitted) = self.training.children.get(&id)?;
+        (self.runs.find)(&id).filter(|run| run.submitted == *submitted)
+    }
+
+    /// Whether a generation will add no more shards to the queue.
+    fn is_queued(&self, number: u32) -> bool {
+        let has_all =
+            |run: &Run| run.ended.is_some() || run.plan.next_task() >= self.training.spec.shards();
+        number <= self.training.settled
+            || self.training.generation(number).is_some_and(|it| it.played.is_some())
+            || self.play_run(number).is_some_and(has_all)
+    }
+
     /// Adds the next generation.
     fn open(&self) -> Option<Ruling> {
-        let Training { spec, settled, reigns, id, .. } = self.training;
+        let Training { spec, settled, reigns, .. } = self.training;
         let next =
             Some(self.training.next_generation()).filter(|next| *next <= spec.generations)?;
         let ahead = spec.order.ahead();
@@ -264,7 +288,7 @@ impl Planner<'_> {
             && next > 1
             && self.training.generation(next - 1)?.played.is_none()
         {
-            let last = (self.runs.find)(&Stage::Play.run(id, next - 1)?)?;
+            let last = self.play_run(next - 1)?;
             if last.ended.is_some() || (self.has_waiting)(last) {
                 return Some(Ruling::Busy);
             }
@@ -282,15 +306,23 @@ impl Planner<'_> {
             Order::Lockstep(_) => closed.take(1).last(),
             Order::Free(_) => closed.last(),
         };
-        let (number, generation) = unsettled().find(|(_, it)| it.lesson.is_some()).or(newest)?;
+        let Some((number, generation)) = unsettled().find(|(_, it)| it.lesson.is_some()).or(newest)
+        else {
+            return self.missing_shards(settled + 1);
+        };
         let champion = self.training.champion()?;
         if champion == number || self.is_lost(number) {
             return Some(Ruling::Record(number, TrainingStep::Skip));
         }
         if generation.model.is_some() {
-            return Some(self.of_run(number, Stage::Gate, |run| {
-                results::gate(run, champion).map(TrainingStep::Judged)
-            }));
+            let judged = |run: &Run| results::gate(run, champion).map(TrainingStep::Judged);
+            return Some(match self.of_run(number, Stage::Gate, judged) {
+                Ruling::Stuck(sentence) => Ruling::Stuck(format!(
+                    "{sentence}. If the model is at fault, type `ringrift training drop {} g{number}`",
+                    self.training.id
+                )),
+                ruling => ruling,
+            });
         }
         if let (Order::Free(trigger), None) = (spec.order, generation.lesson) {
             let games =
@@ -309,6 +341,14 @@ impl Planner<'_> {
         Some(
             self.of_run(number, Stage::Train, |run| results::model(run).map(TrainingStep::Trained)),
         )
+    }
+
+    /// Says how many shards the next training waits for.
+    fn missing_shards(&self, number: u32) -> Option<Ruling> {
+        let (done, all) = (self.play_run(number)?.ledger.tasks_done, self.training.spec.shards());
+        (done < all).then(|| {
+            Ruling::Wait(format!("no training yet: g{number} has {done} of its {all} shards"))
+        })
     }
 
     /// The shards of a generation that must be played again.
@@ -473,7 +513,7 @@ impl Planner<'_> {
     }
 
     /// The trainer goes on from its own weights whatever the verdict, so a strict gate costs little. It returns to the champion
-    /// after some failures in a row, and after a person has named the champion.
+    /// after some failures in a row, after a dropped candidate, and after a person has named the champion.
     fn parent(&self) -> Option<u32> {
         let reign = self.training.reigns.last()?;
         let failed = self
@@ -482,7 +522,8 @@ impl Planner<'_> {
             .filter(|(number, it)| *number > reign.after && it.model.is_some());
         let (count, last) =
             failed.fold((0_u32, reign.model), |(count, _), (number, _)| (count + 1, number));
-        Some(if count.is_multiple_of(self.training.spec.restart_after) || self.is_lost(last) {
+        let is_usable = self.training.generation(last)?.gate.is_some() && !self.is_lost(last);
+        Some(if count.is_multiple_of(self.training.spec.restart_after) || !is_usable {
             reign.model
         } else {
             last

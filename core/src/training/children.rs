@@ -29,7 +29,7 @@ pub enum Stage {
     Gate,
     /// Lets it play against this older champion.
     Rate(u32),
-    /// Plays doubtful shards on another node: in round 1, and if those differ, in round 2.
+    /// Plays doubtful shards on another node: in round 1, and if those differ, in round 2. Round 3 plays those of a wrong witness.
     Check(u8),
     /// Lets it play again against this older champion, to which it seems to lose.
     Redo(u32),

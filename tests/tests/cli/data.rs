@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ringrift_tests::agents::{Binaries, Cluster, wait_for};
-use serde_json::Value;
+use ringrift_tests::agents::{Binaries, Cluster, client, wait_for};
+use serde_json::{Value, json};
 
 use super::any_game::typed;
 use super::{AGREE_LIMIT, json, one_agent, ringrift, text};
@@ -71,6 +71,30 @@ async fn a_damaged_copy_is_removed_and_its_blocks_come_from_the_other_holder_at_
         !std::fs::read(damaged).is_ok_and(|now| now != bytes),
         "the damaged copy is still there"
     );
+}
+
+#[tokio::test]
+async fn requests_for_a_copy_that_is_on_its_way_leave_room_for_other_copies() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = three_agents(dir.path(), &["--data-rate=2".to_owned()]).await;
+    let (digest, [_, _, third]) = put(&cluster, &large_file(dir.path()).0).await;
+    let agent = &cluster.agents[third];
+    let client = client(std::slice::from_ref(&agent.http)).unwrap();
+    let ask = async |digest: &str, wait| {
+        tokio::time::timeout(wait, client.post::<_, Value>(&format!("/data/{digest}/sync"), &()))
+            .await
+    };
+    // A node has 256 places for copies. These callers leave, as those do whose ten seconds are over.
+    for _ in 0..15 {
+        futures::future::join_all([(); 20].map(|()| ask(&digest, Duration::from_millis(150))))
+            .await;
+    }
+    let unknown =
+        ask(&format!("blake3:{}", "0".repeat(64)), AGREE_LIMIT).await.unwrap().unwrap_err();
+    assert!(!unknown.to_string().contains("too many"), "{unknown}");
+    let synced = typed(&agent.http, &format!("data sync {digest} {}", agent.node_id)).await;
+    assert!(synced.status.success(), "{synced:?}");
+    assert!(dir.path().join(&agent.node_id).join("data/blobs").join(&digest[7..]).exists());
 }
 
 #[tokio::test]
@@ -148,5 +172,33 @@ async fn wrong_data_is_refused_with_its_cause() {
     assert_eq!(
         text(&typed(&agent, &format!("{put}{of_abc}")).await),
         "blake3:6437b3ac38465133ffb63b75273a8db548c558465d79db03fd359c6cd5bd9d85\n"
+    );
+}
+
+#[tokio::test]
+async fn a_training_goes_on_when_a_person_drops_a_candidate_that_cannot_play() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_cluster, agent) = one_agent(dir.path()).await;
+    let program = json!({ "argv": ["sh", "-c", "echo $RINGRIFT_SEED > $RINGRIFT_OUT"] });
+    let spec = json!({
+        "generations": 1, "initial": { "program": program }, "play": program, "train": program,
+        "generation": { "games": 1, "games_per_shard": 1 },
+        "gate": { "limit": { "nodes": 1 }, "play": { "runner": { "argv": ["false"] } } },
+    });
+    let file = dir.path().join("t.json");
+    std::fs::write(&file, json!({ "training_id": "t", "spec": spec }).to_string()).unwrap();
+    let started = typed(&agent, &format!("training start -f {}", file.display())).await;
+    assert!(started.status.success(), "{started:?}");
+    wait_for("the gate fails", AGREE_LIMIT, || async {
+        let shown = text(&typed(&agent, "training show t").await);
+        Ok(shown.contains("t.g1.gate failed").then_some(()))
+    })
+    .await
+    .unwrap();
+    assert!(typed(&agent, "training drop t g1").await.status.success());
+    let ended = json(&typed(&agent, "training watch t --json").await);
+    assert_eq!(
+        (&ended["champion"], &ended["generations"][1]["state"]),
+        (&json!(0), &json!("dropped"))
     );
 }

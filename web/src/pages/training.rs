@@ -16,7 +16,7 @@ use crate::parts::{Link, Part, Step};
 
 /// Generations in the chart.
 pub const GENERATIONS_DRAWN: usize = 200;
-/// Generations in the table, and champions in the history.
+/// Champions in the history.
 const ROWS_MAX: usize = 10;
 
 /// The list of all Trainings.
@@ -78,8 +78,9 @@ pub fn page(status: &TrainingStatus, run: &RunStatus, made: Made) -> Page {
         ),
         (Some(model), None) => format!("g{model} is champion, and not rated yet"),
     };
+    let trend = status.trend().map(|words| format!("; {words}")).unwrap_or_default();
     let lead = format!(
-        "The Training is {phase}: {} of {} generations, {}.",
+        "The Training is {phase}: {} of {} generations, {}{trend}.",
         count((*settled).into()),
         count((*generations_max).into()),
         amount(*games, "game")
@@ -94,8 +95,7 @@ pub fn page(status: &TrainingStatus, run: &RunStatus, made: Made) -> Page {
             "The games contradict one rating for each model, so take the ratings as rough.",
         ),
     ];
-    let judged: Vec<_> =
-        status.generations.iter().rev().filter(|it| it.gate.is_some()).take(ROWS_MAX).collect();
+    let judged: Vec<_> = status.last_judged().collect();
     let columns = [
         ("Model", "t"),
         ("Verdict", ""),
@@ -134,13 +134,6 @@ pub fn page(status: &TrainingStatus, run: &RunStatus, made: Made) -> Page {
     .with(history.slim().under("Last champions", ""))
 }
 
-fn was_promoted(generation: &GenerationStatus) -> bool {
-    matches!(
-        generation.state,
-        GenerationState::Champion | GenerationState::Retired | GenerationState::RolledBack
-    )
-}
-
 fn steps(status: &TrainingStatus, judged: &[&GenerationStatus]) -> Vec<Step> {
     let step = |(name, stage): (&'static str, Stage)| {
         let run = status.runs.iter().find(|run| stage.is_of(&run.run_id));
@@ -152,7 +145,7 @@ fn steps(status: &TrainingStatus, judged: &[&GenerationStatus]) -> Vec<Step> {
     };
     let promoted = format!(
         "{} of the last {} were",
-        judged.iter().filter(|it| was_promoted(it)).count(),
+        judged.iter().filter(|it| it.was_promoted()).count(),
         judged.len()
     );
     let last = Step {
@@ -197,14 +190,14 @@ pub fn chart(status: &TrainingStatus) -> Option<Chart> {
         status
             .generations
             .iter()
-            .filter(|it| was_promoted(it))
+            .filter(|it| it.was_promoted())
             .filter_map(|it| Some((it, it.rating?)))
     };
     let reigned = || champions().filter(|(it, _)| it.state != GenerationState::RolledBack);
     let (newest, [elo, error]) = reigned().next_back().filter(|_| champions().count() > 1)?;
     // A model that was not promoted has met only the champion of its time.
     let other = |it: &GenerationStatus| {
-        let gate = it.gate.as_ref().filter(|_| !was_promoted(it))?;
+        let gate = it.gate.as_ref().filter(|_| !it.was_promoted())?;
         Some([f64::from(it.generation), rating(gate.against)?[0] + f64::from(gate.elo?)])
     };
     let others = || status.generations.iter().filter_map(other);

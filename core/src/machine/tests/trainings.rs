@@ -1,5 +1,6 @@
 //! Whole Trainings in a seeded world. Its programs are hashes of their inputs, and tasks end in any order.
 
+mod orders;
 mod reactions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,8 +21,8 @@ use crate::queue::tenant::QueueSettings;
 use crate::run::{Contestant, Openings, Play, RunSpec, Score, Stop, Verdict};
 use crate::time::{Moment, Span};
 use crate::training::{
-    ByHand, GateSpec, Initial, MODEL, Order, Training, TrainingChange, TrainingSpec, TrainingState,
-    Trigger, WindowSpec,
+    ByHand, DAY, GateSpec, Initial, MODEL, Order, Training, TrainingChange, TrainingSpec,
+    TrainingState, TrainingStep, Trigger, WindowSpec,
 };
 
 fn id() -> RunId {
@@ -288,6 +289,16 @@ fn in_lockstep_the_order_of_tasks_changes_no_model() {
 }
 
 #[test]
+fn the_shards_of_a_generation_are_in_the_queue_before_those_of_the_next() {
+    let mut world = Loop::new(TrainingSpec { games: 1_000, ..spec(Order::Lockstep(2), 3) }, 1);
+    for [before, next] in [["t.g1.play", "t.g2.play"], ["t.g2.play", "t.g3.play"]] {
+        world.until(|it| it.children.contains_key(&next.parse().unwrap()));
+        let run = world.bench.machine.run(&before.parse().unwrap());
+        assert_eq!(run.map(|it| it.plan.next_task()), Some(100), "{before}");
+    }
+}
+
+#[test]
 fn the_trainer_goes_on_from_failed_candidates_and_returns_to_the_champion_after_three() {
     let mut world = Loop::new(spec(Order::Lockstep(0), 7), 1);
     world.weak = (2..=6).collect();
@@ -333,6 +344,7 @@ fn a_failed_run_is_named_and_tried_again_after_half_an_hour_or_a_resume() {
     world.broken = "g3.play";
     world.bench.now += limits::TRAINING_RETRY_PAUSE.0;
     assert_eq!(world.rest().settled, 2);
+    assert!(world.why().contains("no training yet: g3 has 2 of its 3 shards"), "{}", world.why());
     world.broken = "none";
     world.change(TrainingChange::Resume { generations: None }).unwrap();
     assert_eq!(world.rest().state, TrainingState::Complete);
@@ -364,15 +376,23 @@ fn a_run_that_would_be_refused_is_named_with_the_cause() {
 }
 
 #[test]
-fn a_paused_training_begins_nothing() {
-    let mut world = Loop::new(spec(Order::Lockstep(1), 3), 4);
-    world.until(|it| it.settled == 1);
-    world.change(TrainingChange::Pause).unwrap();
-    let (held, done) = (world.held.len(), world.done.len());
-    assert_eq!(world.rest().state, TrainingState::Paused);
-    assert!(world.done.len() <= done + held);
-    world.change(TrainingChange::Resume { generations: Some(4) }).unwrap();
-    assert_eq!(world.rest().settled, 4);
+fn the_gain_of_a_day_is_that_over_the_champion_of_24_hours_ago() {
+    let spec =
+        TrainingSpec { rating_pairs: 8, rating_back: [1].into(), ..spec(Order::Lockstep(0), 3) };
+    let mut world = Loop::new(spec, 4);
+    let since = Vec::from_iter(world.rest().reigns.iter().map(|reign| reign.since));
+    let gain = |world: &Loop, then: Moment| {
+        let gain = world.training().gain_of_day(then.after(DAY));
+        gain.map(|[elo, error]| format!("{elo:.0} ± {error:.0}")).unwrap_or_default()
+    };
+    // Each champion scores 87.5 % against the one before. Two such steps have √2 times the error of one.
+    assert_eq!(
+        [Moment(0), since[1], since[2], since[3]].map(|it| gain(&world, it)),
+        ["", "676 ± 515", "338 ± 364", "0 ± 0"]
+    );
+    world.bench.now += 1;
+    world.crown(3, 2, true).unwrap();
+    assert_eq!(gain(&world, since[3]), "-338 ± 364");
 }
 
 #[test]
@@ -397,30 +417,6 @@ fn a_lost_shard_is_played_again_and_another_digest_is_counted() {
         let manifest = training.generation(2).unwrap().lesson.unwrap().manifest;
         assert_eq!(world.manifests[&manifest].contains(&shard.to_string()), noise == 0);
         assert_eq!(world.count("t.g1.replay"), 1);
-    }
-}
-
-#[test]
-fn a_rollback_drops_all_newer_games_and_the_candidate_under_way() {
-    for stage in ["t.g4.play", "t.g4.train", "t.g4.gate"] {
-        let window = WindowSpec { positions_min: 9_000, positions_max: 9_000 };
-        let mut world = Loop::new(TrainingSpec { window, ..spec(Order::Lockstep(0), 5) }, 6);
-        world.until(|it| it.children.contains_key(&stage.parse().unwrap()));
-        assert!(world.crown(2, 1, true).is_err(), "the champion is g3");
-        assert!(world.crown(3, 9, false).is_err(), "there is no such model");
-        world.broken = "g4.play";
-        world.crown(3, 1, true).unwrap();
-        let training = world.rest();
-        assert_eq!(
-            Vec::from_iter(training.reigns.iter().map(|reign| reign.model)),
-            [0, 1, 2, 3, 1, 5],
-            "{stage}"
-        );
-        assert_eq!(
-            training.generation(5).map(|it| (it.player, it.lesson.unwrap().parent)),
-            Some((1, 1))
-        );
-        assert_eq!(world.generations_in_manifest(5), ["g1", "g5"].into());
     }
 }
 
@@ -473,17 +469,6 @@ fn specs_that_would_fill_the_catalog_or_the_memory_are_refused() {
     };
     job.task.argv.push(format!("ringrift-data:{{a}}{}", "x".repeat(60_000)));
     assert!(RunSpec::Job(job).data_words().unwrap_err().contains("with parameters"));
-}
-
-#[test]
-fn a_promotion_by_hand_begins_the_open_gate_again() {
-    let mut world = Loop::new(spec(Order::Lockstep(0), 3), 7);
-    world.weak = [2].into();
-    world.until(|it| it.children.contains_key(&"t.g3.gate".parse().unwrap()));
-    world.crown(1, 2, false).unwrap();
-    assert_eq!(world.rest().generation(3).unwrap().gate.unwrap().against, 2);
-    let gate = world.bench.machine.run(&"t.g3.gate".parse().unwrap()).unwrap();
-    assert_eq!(gate.spec.players().last().unwrap().name, "g2");
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! The check of a generation's shards before it is closed.
 //!
 //! Example: the games of gpu-3 are half as long as all others. Another node plays four of its shards again, and gets other digests.
-//! A third node plays all of them, and agrees with the second. Its shards take the place of those of gpu-3.
+//! A third node plays all of them, and agrees with the second. Its shards take the place of those of gpu-3. If it
+//! agrees with gpu-3 instead, the second node is wrong, and a further round replaces the shards of that one.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -24,6 +25,11 @@ const SAMPLE_MAX: usize = 4;
 /// The Training pauses if more than one in so many shards of a generation were wrong.
 const SHARDS_PER_WRONG_ONE: usize = 20;
 
+/// The rounds play a sample of the doubted node's shards, all its shards, and all shards of a wrong witness.
+const SAMPLE: u8 = 1;
+const OF_DOUBTED: u8 = 2;
+const OF_WITNESS: u8 = 3;
+
 /// The node whose shards are played again. A generation has one at most, so that all other nodes can play them.
 struct Doubt {
     node: NodeId,
@@ -34,6 +40,16 @@ struct Doubt {
 
 fn of_node<'a>(shards: &'a Shards, node: &'a NodeId) -> impl Iterator<Item = u32> + 'a {
     shards.iter().filter(move |(_, it)| it.node.as_ref() == Some(node)).map(|(index, _)| *index)
+}
+
+/// The replayed shards whose digests differ from the first ones.
+fn differing<'a>(
+    first: &'a Shards,
+    again: &'a Shards,
+) -> impl Iterator<Item = (&'a u32, &'a Printed)> {
+    again
+        .iter()
+        .filter(|(index, shard)| first.get(index).is_none_or(|it| it.output != shard.output))
 }
 
 /// The number of nodes that have played these shards.
@@ -49,32 +65,36 @@ impl Planner<'_> {
         let Some(Doubt { node, signal, sample: _ }) = self.doubt(number, &shards) else {
             return Ok(TrainingStep::Close(results::played(shards.values(), spec)));
         };
-        let second = self.replays(number, 1, &node)?;
-        let differs = |(index, shard): &(&u32, &Printed)| {
-            shards.get(index).is_none_or(|it| it.output != shard.output)
-        };
+        let second = self.replays(number, SAMPLE, &node)?;
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
-        let other = second.iter().filter(differs).count();
+        let other = differing(&shards, &second).count();
         let ([same, other], mut findings) =
             ([second.len() - other, other].map(count), Findings::default());
         // Two nodes cannot outvote each other, so only a signal can decide between them.
-        if let Some((index, witness)) =
-            second.iter().find(differs).filter(|_| signal.is_some() || players(&shards) > 2)
+        let first = differing(&shards, &second).next().map(|(index, _)| *index);
+        if let Some((index, witness)) = first
+            .and_then(|index| second.get_key_value(&index))
+            .filter(|_| signal.is_some() || players(&shards) > 2)
         {
-            let third = self.replays(number, 2, &node)?;
+            let third = self.replays(number, OF_DOUBTED, &node)?;
             let judge = third.get(index).filter(|it| it.node != witness.node).map(|it| it.output);
-            if judge.is_some() && judge == shards.get(index).map(|it| it.output) {
-                findings.all.extend(witness.node.clone().map(|node| Finding::WrongNode {
-                    node,
-                    signal: None,
-                    replaced: 0,
-                }));
-            // Three different digests come from a program that is not deterministic. Only its signal then speaks against the node.
-            } else if judge == Some(witness.output) || signal.is_some() {
-                let replaced = third.iter().filter(differs).count();
-                findings.pauses = replaced * SHARDS_PER_WRONG_ONE > shards.len();
+            let wrong = if judge.is_some() && judge == shards.get(index).map(|it| it.output) {
+                witness.node.clone().map(|node| (node, None, OF_WITNESS))
+            } else {
+                // Three different digests come from a program that is not deterministic. Only its signal then speaks against the node.
+                (judge == Some(witness.output) || signal.is_some())
+                    .then_some((node, signal, OF_DOUBTED))
+            };
+            if let Some((node, signal, round)) = wrong {
+                let has_shards = of_node(&shards, &node).next().is_some();
+                let right =
+                    if has_shards { self.replays(number, round, &node)? } else { Shards::new() };
+                let replaced = differing(&shards, &right).count();
+                // The node may have taken some of its own checks. Those shards stay as they are.
+                let left = of_node(&shards, &node).filter(|it| !right.contains_key(it)).count();
+                findings.pauses = (replaced + left) * SHARDS_PER_WRONG_ONE > shards.len();
                 findings.all.push(Finding::WrongNode { node, signal, replaced: count(replaced) });
-                shards.extend(third);
+                shards.extend(right);
             }
         }
         Ok(TrainingStep::Checked {
@@ -96,19 +116,19 @@ impl Planner<'_> {
     pub(super) fn check_job(&self, number: u32, round: u8) -> Option<RunSpec> {
         let shards = self.result(number, Stage::Play, results::shards).ok()?;
         let Doubt { node, sample, signal: _ } = self.doubt(number, &shards)?;
-        let mut avoided = Vec::from([preference::not_on(&node)]);
-        let indexes = if round == 1 {
-            sample
-        } else {
-            let mut second = self.replays(number, 1, &node).ok()?.into_iter();
-            let (_, witness) = second.find(|(index, shard)| {
-                shards.get(index).is_none_or(|it| it.output != shard.output)
-            })?;
-            avoided.extend(
-                witness.node.filter(|_| players(&shards) > 2).as_ref().map(preference::not_on),
-            );
-            of_node(&shards, &node).collect()
+        let witness = || {
+            let second = self.replays(number, SAMPLE, &node).ok()?;
+            differing(&shards, &second).next()?.1.node.clone()
         };
+        let (indexes, avoided) = match round {
+            SAMPLE => (sample, [Some(node), None]),
+            OF_DOUBTED => (
+                of_node(&shards, &node).collect(),
+                [witness().filter(|_| players(&shards) > 2), Some(node)],
+            ),
+            _ => (of_node(&shards, &witness()?).collect(), [witness(), None]),
+        };
+        let avoided = avoided.iter().flatten().map(preference::not_on).collect();
         self.play_job((Stage::Check(round), number), indexes.into_iter(), avoided)
     }
 

@@ -11,10 +11,9 @@ use ringrift_stats::{Estimate, Pentanomial};
 
 use super::{Planner, Ruling, results};
 use crate::limits;
-use crate::time::Span;
 use crate::training::{
-    Finding, Findings, GateResult, Generation, Order, Pace, PaceRule, PlateauRule, Remedy, Review,
-    RollbackRule, Signal, Stage, Training, TrainingStep, UNCHANGED,
+    DAY, Finding, Findings, GateResult, Generation, Order, Pace, PaceRule, PlateauRule, Remedy,
+    Review, RollbackRule, Signal, Stage, Training, TrainingStep, UNCHANGED,
 };
 
 /// Factors in thousandths: on exploration for a boost and for each generation after it, and the largest exploration.
@@ -34,7 +33,6 @@ const USUAL_MAX: usize = 20;
 const CANDIDATES_MAX: usize = 100;
 /// The width of a 90 % interval over that of a 95 % one.
 const NINETY: f64 = 1.644_854 / 1.959_964;
-const DAY: Span = Span::seconds(86_400);
 
 #[expect(clippy::cast_possible_truncation, reason = "differences have a few digits")]
 fn whole(elo: f64) -> i32 {
@@ -107,8 +105,7 @@ impl Planner<'_> {
             self.training.reigns.iter().rev().find(|it| it.after <= generation).map(|it| it.model)
         };
         let (from, to) = (champion(last.checked_sub(rule.generations)?)?, champion(last)?);
-        let [elo, error] =
-            if from == to { [0.0; 2] } else { *self.training.fit(from, to)?.by_model.get(&to)? };
+        let [elo, error] = self.training.gain(from, to)?;
         let class = |elo: f64| match elo {
             _ if elo < rule.elo_slow.into() => Pace::Stalled,
             _ if elo > rule.elo_fast.into() => Pace::Fast,

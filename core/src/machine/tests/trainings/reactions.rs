@@ -176,15 +176,19 @@ fn an_audit_finds_a_node_whose_games_look_usual() {
     let sound = checked(react, None);
     let [same, other] = sound.training().generation(1).unwrap().replayed.unwrap();
     assert!(same > 0 && other == 0 && sound.findings().is_empty());
-    let found = ["a", "b", "c"].into_iter().flat_map(|wrong| {
-        checked(react, Some((wrong, 100))).findings().into_iter().map(move |(_, finding)| {
-            assert!(
-                matches!(&finding, Finding::WrongNode { node, .. } if node.as_str() == wrong),
-                "{wrong}: {finding}"
-            );
-        })
-    });
-    assert!(found.count() > 0);
+    // One of them is the node that is drawn, and one is its first witness.
+    let is_found = |wrong: &&'static str| {
+        let world = checked(react, Some((wrong, 100)));
+        let [(_, finding)] = &world.findings()[..] else { return false };
+        assert!(
+            matches!(finding, Finding::WrongNode { node, .. } if node.as_str() == *wrong),
+            "{wrong}: {finding}"
+        );
+        let shards = |world: &Loop| world.training().generations[1].played.clone().unwrap().shards;
+        assert_eq!(shards(&world), shards(&sound), "{wrong}: {finding}");
+        true
+    };
+    assert!(["a", "b", "c"].into_iter().filter(is_found).count() >= 2);
 }
 
 #[test]
