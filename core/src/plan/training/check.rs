@@ -70,12 +70,9 @@ impl Planner<'_> {
         let other = differing(&shards, &second).count();
         let ([same, other], mut findings) =
             ([second.len() - other, other].map(count), Findings::default());
+        let first = differing(&shards, &second).next();
         // Two nodes cannot outvote each other, so only a signal can decide between them.
-        let first = differing(&shards, &second).next().map(|(index, _)| *index);
-        if let Some((index, witness)) = first
-            .and_then(|index| second.get_key_value(&index))
-            .filter(|_| signal.is_some() || players(&shards) > 2)
-        {
+        if let Some((index, witness)) = first.filter(|_| signal.is_some() || players(&shards) > 2) {
             let third = self.replays(number, OF_DOUBTED, &node)?;
             let judge = third.get(index).filter(|it| it.node != witness.node).map(|it| it.output);
             let wrong = if judge.is_some() && judge == shards.get(index).map(|it| it.output) {
