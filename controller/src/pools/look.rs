@@ -197,11 +197,10 @@ async fn mark_busy(context: &Context, sight: &Sight) -> Result<(), ServerError> 
     let pods = server::beside::<SeenPod>(&context.kube, &sight.pool.metadata);
     for pod in &sight.pods {
         let is_busy = sight.held_by(pod) > Some(0);
-        let idle_cost = if sight.gpu_fault_of(pod).is_some() { "-1" } else { "0" };
-        let cost = if is_busy { "1" } else { idle_cost };
-        if pod.is_marked != is_busy || cost == "-1" {
-            let patch =
-                Patch::Merge(json!({ "metadata": { "annotations": { DELETION_COST: cost } } }));
+        let cost = if is_busy { 1 } else { -i32::from(sight.gpu_fault_of(pod).is_some()) };
+        if pod.deletion_cost != cost {
+            let annotations = json!({ DELETION_COST: cost.to_string() });
+            let patch = Patch::Merge(json!({ "metadata": { "annotations": annotations } }));
             let name = name_of(&pod.metadata);
             let marked = in_time(pods.patch(name, &PatchParams::default(), &patch)).await;
             if let Err(error) = marked {

@@ -25,8 +25,8 @@ pub(super) struct SeenPod {
     pub(super) metadata: ObjectMeta,
     /// The name of its pool in its namespace.
     pub(super) pool: String,
-    /// Whether its deletion cost marks it as busy.
-    pub(super) is_marked: bool,
+    /// Kubernetes deletes pods with a low cost first. A pod without one has 0.
+    pub(super) deletion_cost: i32,
     /// The time at which its node took it; `None` before that, and once it runs.
     pub(super) starting_since: Option<Timestamp>,
     /// The reason for which it does not run.
@@ -43,10 +43,10 @@ impl From<Pod> for SeenPod {
         Self {
             starting_since: pending.and_then(|status| Some(status.start_time.as_ref()?.0)),
             pool: labels.as_ref().and_then(|it| it.get(LABEL)).cloned().unwrap_or_default(),
-            is_marked: annotations
+            deletion_cost: annotations
                 .as_ref()
-                .and_then(|it| it.get(DELETION_COST))
-                .is_some_and(|cost| cost != "0"),
+                .and_then(|it| it.get(DELETION_COST)?.parse().ok())
+                .unwrap_or(0),
             trouble: trouble::of_pod(&pod),
             crash: trouble::last_crash(&pod),
             metadata: identity(pod.metadata),
