@@ -14,10 +14,12 @@ Answer = Optional[Tuple[int, Any]]
 class Seen:
     """A request that arrived."""
 
-    def __init__(self, method: str, path: str, headers: Dict[str, str], body: Any) -> None:
+    def __init__(self, method: str, path: str, headers: Dict[str, str], body: Any, port: int) -> None:
         self.route = f"{method} {path}"
         self.headers = headers
         self.body = body
+        self.port = port
+        """The client's port, which tells its connections apart."""
 
 
 class FakeAgent:
@@ -43,17 +45,23 @@ class FakeAgent:
 
     def _handler(agent) -> type[BaseHTTPRequestHandler]:
         class Handler(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            disable_nagle_algorithm = True
+
             def reply(self) -> None:
                 size = int(self.headers.get("content-length", 0))
                 body = json.loads(self.rfile.read(size) or b"null")
                 headers = {name.lower(): value for name, value in self.headers.items()}
-                agent.seen.append(Seen(self.command, self.path, headers, body))
+                agent.seen.append(Seen(self.command, self.path, headers, body, self.client_address[1]))
                 answer = agent._answer(agent.seen[-1])
+                self.close_connection = answer is None
                 if answer is not None:
                     status, value = answer
+                    content = value if isinstance(value, bytes) else json.dumps(value).encode()
                     self.send_response(status)
+                    self.send_header("content-length", str(len(content)))
                     self.end_headers()
-                    self.wfile.write(value if isinstance(value, bytes) else json.dumps(value).encode())
+                    self.wfile.write(content)
 
             do_GET = do_POST = do_DELETE = reply
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import errno
+import pickle
 import socket
 import unittest
 from typing import List
@@ -35,6 +37,34 @@ class Requests(unittest.TestCase):
             with mock.patch.object(socket.socket, "setsockopt") as options:
                 client(agent.address).run("a").status()
         options.assert_any_call(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def test_reads_share_a_connection_and_get_a_new_one_when_it_has_ended(self) -> None:
+        replies: List[Answer] = [(200, 1), (200, 2), None, (200, 3), (200, 4), (200, 5)]
+        with FakeAgent(lambda _: replies.pop(0)) as agent:
+            agents = requests.Agents(agent.address, [], 5)
+            self.assertEqual([agents.get("/a") for _ in range(3)], [1, 2, 3])
+            self.assertEqual(agents.post("/a", {}), 4)
+            with mock.patch("os.getpid", return_value=1):
+                self.assertEqual(agents.get("/a"), 5)
+        is_new = [one.port != other.port for one, other in zip(agent.seen, agent.seen[1:])]
+        self.assertEqual(is_new, [False, False, True, True, True], "a write and a forked process get new ones")
+
+    def test_a_kept_connection_that_the_system_gives_up_is_replaced(self) -> None:
+        with FakeAgent(lambda _: (200, 1)) as agent:
+            agents = requests.Agents(agent.address, [], 5)
+            agents.get("/a")
+            timed_out = OSError(errno.ETIMEDOUT, "Connection timed out")
+            with mock.patch.object(agents._kept[0].http, "getresponse", side_effect=timed_out):
+                self.assertEqual(agents.get("/a"), 1)
+            self.assertEqual(pickle.loads(pickle.dumps(agents)).get("/a"), 1, "a copy has no connection")
+
+    def test_the_output_of_an_earlier_attempt_is_asked_for_by_its_number(self) -> None:
+        with FakeAgent(lambda seen: (200, seen.route.encode())) as agent:
+            self.assertEqual(client(agent.address).run("a").logs(2, attempt=1), "GET /work/a%2F2/logs?attempt=1")
+
+    def test_a_function_is_not_called_with_the_keys_of_a_grid(self) -> None:
+        with self.assertRaisesRegex(RingRiftError, "not a dict"):
+            client(NOBODY).map(abs, {"seed": [1, 2]})
 
     def test_a_retry_whose_reply_is_lost_is_repeated_in_its_session(self) -> None:
         lost: List[Seen] = []

@@ -6,6 +6,7 @@ as they are. Any other request is sent in a session: there a repeat gets the fir
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import http.client
 import json
@@ -13,7 +14,8 @@ import os
 import socket
 import ssl
 import time
-from typing import Any, Dict, Iterator, List, NamedTuple, Optional, Sequence, Tuple, Union
+import weakref
+from typing import Any, Deque, Dict, Iterator, List, NamedTuple, Optional, Sequence, Tuple, Union
 from urllib.parse import urlsplit
 
 from . import secret
@@ -27,6 +29,8 @@ AGENT_NAME = "agent.ringrift.internal"
 
 CONNECT_SECONDS_MAX = 2.0
 """A machine that vanished does not refuse a connection; it stays silent."""
+KEPT_SECONDS_MAX = 5.0
+"""A connection serves the next read within this time. Agents close unused ones after 10 s."""
 PASSING_CODES = frozenset(
     {
         "BACKPRESSURE",
@@ -110,6 +114,33 @@ class NoReply(Exception):
         self.is_other_secret = isinstance(cause, ssl.SSLCertVerificationError)
 
 
+class Connection:
+    """An open connection to an agent. It is kept for the next read, since a handshake costs more than ten reads do."""
+
+    def __init__(self, address: str, opened: http.client.HTTPConnection) -> None:
+        self.address = address
+        self.http = opened
+        self._process = os.getpid()
+        self._kept_until = 0.0
+        weakref.finalize(self, opened.close)
+
+    def keep(self) -> bool:
+        """Returns whether it can be kept. The system must be able to notice a machine that has vanished meanwhile."""
+        option = getattr(socket, "TCP_USER_TIMEOUT", None)
+        if self.http.sock is None or option is None:
+            return False
+        try:
+            self.http.sock.setsockopt(socket.IPPROTO_TCP, option, round(CONNECT_SECONDS_MAX * 1_000))
+        except OSError:
+            return False
+        self._kept_until = time.monotonic() + KEPT_SECONDS_MAX
+        return True
+
+    def serves(self, address: str) -> bool:
+        """Whether a read may use it. A forked process must leave it to its parent."""
+        return (self.address, self._process) == (address, os.getpid()) and time.monotonic() < self._kept_until
+
+
 def usual_agents() -> List[str]:
     """The agents of the variable or the default one, and then the others of their cluster, as far as they are known."""
     named, known = (os.environ.get(AGENTS) or DEFAULT_AGENT).split(","), secret.known_agents()
@@ -138,9 +169,19 @@ class Agents:
         if not self._addresses:
             raise invalid("agents", "must have at least one HOST:PORT")
         self._first = 0
+        # A thread takes the connection out while it uses it.
+        self._kept: Deque[Connection] = collections.deque(maxlen=1)
+
+    def __getstate__(self) -> Dict[str, Any]:
+        """A copy makes its own connections."""
+        return {**self.__dict__, "_tls": None, "_kept": collections.deque(maxlen=1)}
 
     def __repr__(self) -> str:
         return ", ".join(self._addresses)
+
+    def close(self) -> None:
+        """Closes the kept connection."""
+        self._kept.clear()
 
     def get(self, path: str) -> Any:
         """Reads JSON."""
@@ -226,17 +267,43 @@ class Agents:
         """Sends a request to one agent and reads the whole reply."""
         was_sent = False
         try:
-            with contextlib.closing(self._connect(address)) as connection:
-                was_sent = True
-                headers = self._headers(request)
-                connection.request(request.method, request.path, request.body, headers)
-                response = connection.getresponse()
-                return Reply(address, response.status, response.read())
+            if request.method == "GET" and (reply := self._read_by_kept(address, request)):
+                return reply
+            connection = Connection(address, self._connect(address))
+            was_sent = True
+            return self._exchange(connection, request)
         except (OSError, http.client.HTTPException) as error:
             raise NoReply(address, error, was_sent) from error
 
+    def _read_by_kept(self, address: str, request: Request) -> Optional[Reply]:
+        """`None` if no connection to this agent is kept, or if it has broken meanwhile."""
+        try:
+            kept = self._kept.pop()
+        except IndexError:
+            return None
+        try:
+            return self._exchange(kept, request) if kept.serves(address) else None
+        except (OSError, http.client.HTTPException) as error:
+            # Python's own timeout has no number. That agent hangs, and would hang again.
+            if isinstance(error, socket.timeout) and error.errno is None:
+                raise
+            return None
+
+    def _exchange(self, connection: Connection, request: Request) -> Reply:
+        """Sends a request and reads its reply. Then the connection is kept or closed."""
+        try:
+            connection.http.request(request.method, request.path, request.body, self._headers(request))
+            response = connection.http.getresponse()
+            reply = Reply(connection.address, response.status, response.read())
+        except BaseException:
+            connection.http.close()
+            raise
+        if connection.keep():
+            self._kept.append(connection)
+        return reply
+
     def _headers(self, request: Request) -> Dict[str, str]:
-        headers = {"connection": "close"}
+        headers: Dict[str, str] = {}
         if self._secrets:
             headers["authorization"] = f"Bearer {self._secrets[0]}"
         if request.body is not None:

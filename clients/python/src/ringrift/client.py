@@ -77,7 +77,8 @@ class Client:
         return self
 
     def __exit__(self, *_error: object) -> None:
-        """There is nothing to close; `with` is for those who are used to it."""
+        """Closes the connection that is kept for the next read. Without `with`, it closes with the client."""
+        self._agents.close()
 
     def status(self) -> Status:
         """The cluster as one agent sees it: the leader, the voters and the other agents."""
@@ -192,6 +193,8 @@ class Client:
     def _call(
         self, function: Callable[..., Result], items: Iterable[Any], fixed: Dict[str, Any]
     ) -> Calls[Result]:
+        if isinstance(items, Mapping):
+            raise invalid("items", "must be a list with the first argument of each call, not a dict")
         options: Dict[str, Any] = {}
         if isinstance(function, Task):
             options = dict(function.options)

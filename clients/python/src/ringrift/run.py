@@ -176,10 +176,11 @@ class Run:
         """Removes the ended run with its results. They use memory of the agents until then, at most 30 days."""
         self._agents.post_once(f"{self._path}/forget", {})
 
-    def logs(self, index: int = 0) -> str:
-        """The output of the last attempt of a task; empty if there is none."""
+    def logs(self, index: int = 0, attempt: Optional[int] = None) -> str:
+        """The output of the last attempt of a task, or of this one, counted from 1; empty if there is none."""
+        query = "" if attempt is None else f"?attempt={attempt}"
         try:
-            return self._agents.get_text(f"/work/{quote(f'{self.run_id}/{index}', safe='')}/logs")
+            return self._agents.get_text(f"/work/{quote(f'{self.run_id}/{index}', safe='')}/logs{query}")
         except RingRiftError as error:
             if error.code == "NOT_FOUND":
                 return ""
