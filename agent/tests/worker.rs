@@ -72,33 +72,7 @@ impl Bench {
     }
 
     fn give(&self, work_id: &str, work_type: &str, config: Value, timeout_seconds: f64) {
-        let item = work::WorkItem {
-            work_id: work_id.to_owned(),
-            work_type: work_type.to_owned(),
-            queue: "default".to_owned(),
-            priority: 50,
-            status: work::ItemStatus::Claimed,
-            config,
-            attempts: 0,
-            max_attempts: 3,
-            timeout_seconds,
-            created_at: 0.0,
-            claimed_by: None,
-            memory_mib: 0,
-            cpu: 0.0,
-            token: Some(queue::TOKEN.to_owned()),
-            deadline: None,
-            run_id: None,
-            engines_key: None,
-            array_id: None,
-            array_index: None,
-            devices: Vec::new(),
-            cause: None,
-            result: None,
-            error: None,
-            ended_at: None,
-            why: Vec::new(),
-        };
+        let item = item(work_id, work_type, config, timeout_seconds);
         self.agent.with(|script| script.waiting.push_back(item));
     }
 
@@ -157,6 +131,36 @@ impl Bench {
     async fn end(self) {
         self.cancel.cancel();
         tokio::time::timeout(PATIENCE, self.worker).await.unwrap().unwrap().unwrap();
+    }
+}
+
+fn item(work_id: &str, work_type: &str, config: Value, timeout_seconds: f64) -> work::WorkItem {
+    work::WorkItem {
+        work_id: work_id.to_owned(),
+        work_type: work_type.to_owned(),
+        queue: "default".to_owned(),
+        priority: 50,
+        status: work::ItemStatus::Claimed,
+        config,
+        attempts: 0,
+        max_attempts: 3,
+        timeout_seconds,
+        created_at: 0.0,
+        claimed_by: None,
+        memory_mib: 0,
+        cpu: 0.0,
+        token: Some(queue::TOKEN.to_owned()),
+        deadline: None,
+        run_id: None,
+        engines_key: None,
+        array_id: None,
+        array_index: None,
+        devices: Vec::new(),
+        cause: None,
+        result: None,
+        error: None,
+        ended_at: None,
+        why: Vec::new(),
     }
 }
 
@@ -238,6 +242,43 @@ async fn the_results_of_many_short_tasks_share_requests() {
     let (told, batches) = bench.agent.with(|script| (ends(script), script.batches));
     assert_eq!(told, all, "each once");
     assert!(batches > 0);
+    bench.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_task_of_a_batch_is_reported_with_its_own_end() {
+    let bench = Bench::new(Span::seconds(30)).await;
+    // The result is the last two digits of the id. Tasks that end in 7 fail.
+    let script = r#"while read -r line; do id=${line#*w}; id=${id%%\"*}
+        case $id in *7) end='"error":"seven"';; *) end='"result":'$((id % 100));; esac
+        echo "{\"id\":\"w$id\",$end}"; done"#;
+    let config = json!({ "argv": ["sh", "-c", script], "cwd": "/", "payload": {} });
+    // The worker runs the first tasks singly, and learns that they are short.
+    for numbers in [100..200_u64, 200..400] {
+        let of_job = |number| work::WorkItem {
+            run_id: Some("sweep".to_owned()),
+            ..item(&format!("w{number}"), "process", config.clone(), 600.0)
+        };
+        bench.agent.with(|script| script.waiting.extend(numbers.clone().map(of_job)));
+        for number in numbers {
+            let id = format!("w{number}");
+            let expected = match number % 100 {
+                queue::REFUSED_RESULT => {
+                    failed(&id, "the result was refused: as the test wants", true)
+                }
+                result if result % 10 == 7 => failed(&id, "seven", true),
+                result => completed(&id, result.into()),
+            };
+            // On a busy machine, the worker gives back some items that it has claimed in advance.
+            let mut told = bench.ended(&id, 1).await;
+            while told.last() == Some(&Told::Release(id.clone())) && told.len() < 20 {
+                bench.agent.with(|script| script.waiting.push_back(of_job(number)));
+                told = bench.ended(&id, told.len() + 1).await;
+            }
+            told.retain(|told| !matches!(told, Told::Release(_)));
+            assert_eq!(told, [expected]);
+        }
+    }
     bench.end().await;
 }
 

@@ -337,7 +337,7 @@ pub enum Command {
     StepJob {
         /// The Job.
         run: RunId,
-        /// The number of tasks that it may add.
+        /// The number of tasks that it may add. It adds none if more than this number wait already, unless those are few.
         most: u32,
     },
     /// Cancels one task of a Job, also if it has no work item yet. The task counts as failed and can be retried. Returns

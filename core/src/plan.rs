@@ -43,20 +43,21 @@ const UNREMEMBERED_MAX: u64 = 64;
 /// Returns the command for the next step of a run, in a cluster with this format. See [`plan`].
 #[must_use]
 pub fn next_command(run: &Run, room: u64, format: u16) -> Option<Command> {
+    let replicas_plan = format >= FORMAT_WITH_TASKS && matches!(run.spec, RunSpec::Job(_));
     let advance = match run.trial() {
         Trial::Due if format >= FORMAT_WITH_POOLS && run.outcome.is_none() => {
             pairs::trial(run).filter(|_| room > 0)
         }
         Trial::Added => None,
-        Trial::Due | Trial::Over => plan(run, room),
+        // Replicas plan the step again, so one task is enough here.
+        Trial::Due | Trial::Over => plan(run, if replicas_plan { room.min(1) } else { room }),
     };
     let (id, version, advance) = (run.id.clone(), run.version, advance?);
-    if format < FORMAT_WITH_TASKS || !matches!(run.spec, RunSpec::Job(_)) {
+    if !replicas_plan {
         return Some(Command::AdvanceRun { run: id, version, advance });
     }
     // Tasks that end before the entry is applied make room for further ones.
-    let most =
-        if advance.enqueue.is_empty() { 0 } else { room.min(limits::BATCH_ITEMS_MAX as u64) };
+    let most = if advance.enqueue.is_empty() { 0 } else { room };
     Some(Command::StepJob { run: id, most: u32::try_from(most).unwrap_or(u32::MAX) })
 }
 

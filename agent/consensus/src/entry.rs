@@ -10,6 +10,7 @@ use std::io;
 
 use bytes::Bytes;
 use ringrift_core::command::{Batch, Command};
+use ringrift_core::limits::BATCH_ITEMS_MAX;
 use ringrift_core::time::Moment;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -69,7 +70,8 @@ impl Proposal {
         let damaged = |error| io::Error::new(io::ErrorKind::InvalidData, error);
         let taken = postcard::take_from_bytes(&self.0).map_err(damaged)?;
         let ((now, count), mut rest): ((Moment, u32), &[u8]) = taken;
-        let mut commands = Vec::new();
+        // The count of a damaged entry may be anything.
+        let mut commands = Vec::with_capacity(BATCH_ITEMS_MAX.min(count.try_into().unwrap_or(0)));
         for _ in 0..count {
             let (command, behind) = postcard::take_from_bytes(rest).map_err(damaged)?;
             commands.push(command);

@@ -1,5 +1,6 @@
 //! The connection to the agent. It never waits.
 
+use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::net::Shutdown;
 use std::os::fd::AsFd as _;
@@ -23,10 +24,11 @@ pub(crate) struct Agent {
 }
 
 impl Agent {
-    /// The agent at the other end of the standard input.
+    /// The agent at the other end of the standard input. That input is empty afterwards, so programs may inherit it.
     pub(crate) fn new() -> io::Result<Self> {
         let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
         socket.set_nonblocking(true)?;
+        rustix::stdio::dup2_stdin(File::open("/dev/null")?)?;
         Ok(Self::at(socket))
     }
 

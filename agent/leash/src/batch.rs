@@ -11,7 +11,7 @@ use crate::agent::Agent;
 use crate::alarm::since_boot;
 
 /// The batch ends when so many bytes of replies wait. The leash must stay small.
-const REPLIES_BYTES_MAX: usize = 64 * 1024;
+const REPLIES_BYTES_MAX: usize = 128 * 1024;
 
 pub(crate) struct Batch {
     /// An [`Order::Start`] or an [`Order::Give`] for each task that has not begun.

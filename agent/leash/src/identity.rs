@@ -14,8 +14,9 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use ringrift_leash::{Program, TaskUser};
-use rustix::fs::fchown;
+use rustix::fs::{FileType, fchown, fstat};
 use rustix::process::{Gid, Uid};
+use rustix::stdio::{stderr, stdin, stdout};
 use rustix::thread::{set_thread_gid, set_thread_groups, set_thread_uid};
 
 use crate::search::{DEFAULT_PATH, find};
@@ -61,10 +62,12 @@ fn change_user(uid: &OsStr, gid: &OsStr, groups: &OsStr) -> io::Result<()> {
     let groups = groups.split(',').filter(|text| !text.is_empty());
     let groups: Vec<Gid> =
         groups.map(|text| number(text).map(Gid::from_raw)).collect::<io::Result<_>>()?;
-    // Otherwise the program could not open /dev/stderr.
-    fchown(io::stdin(), Some(uid), Some(gid))?;
-    fchown(io::stdout(), Some(uid), Some(gid))?;
-    fchown(io::stderr(), Some(uid), Some(gid))?;
+    // Otherwise the program could not open /dev/stderr. Its input may be the machine's /dev/null, which must keep its owner.
+    for stream in [stdin(), stdout(), stderr()] {
+        if FileType::from_raw_mode(fstat(stream)?.st_mode) == FileType::Fifo {
+            fchown(stream, Some(uid), Some(gid))?;
+        }
+    }
     // The user comes last: it may not change the rest.
     set_thread_groups(&groups)?;
     set_thread_gid(gid)?;

@@ -135,7 +135,7 @@ pub struct TaskUser {
 /// The work of a program: all of it, or one task of a persistent program.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Task {
-    /// The standard input. It ends there, unless the program is persistent.
+    /// The standard input. It ends there, unless the program is persistent. Without any, the program reads `/dev/null`.
     pub input: Vec<u8>,
     /// How the line begins by which a persistent program says that it is done, without blanks, such as `{"id":"w7"`.
     /// `None` if the program ends with this task.

@@ -2,7 +2,7 @@
 //!
 //! It exists because an agent can be killed without a chance to clean up, and because a program may leave
 //! child processes that the agent does not know. The leash
-//! - holds one end of a socket to the agent as its standard input. If the socket closes, the agent is dead. Then the
+//! - holds one end of a socket to the agent, which it gets as its standard input. If the socket closes, the agent is dead. Then the
 //!   leash looks for the next agent, if one is expected, or kills the program with all its processes and ends. (The
 //!   kernel's parent-death signal would reach only the program and not its children, and it depends on the thread that
 //!   started the program.)
@@ -51,7 +51,7 @@ use rustix::process::Signal;
 use signal_hook::consts::{
     SIGALRM, SIGCHLD, SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,
 };
-use start::Running;
+use start::{ProcessSettings, Running};
 use successor::{LOOK_INTERVAL, Legacy};
 
 fn main() -> ExitCode {
@@ -107,6 +107,7 @@ struct Leash {
     output: Output,
     meter: Meter,
     priority: Priority,
+    settings: ProcessSettings,
     running: Option<Running>,
     batch: Option<Batch>,
     /// The last program, for the next agent; `None` if that one need not hear of it.
@@ -140,6 +141,7 @@ impl Leash {
             output,
             meter,
             priority,
+            settings: ProcessSettings::default(),
             running: None,
             batch: None,
             legacy: None,
@@ -256,7 +258,7 @@ impl Leash {
             if self.alarm.has_rung() {
                 return Err(io::Error::other("its lease or its time was over before it began"));
             }
-            start::start(program)
+            start::start(program, &mut self.settings)
         });
         match started {
             Ok(running) => {
@@ -271,7 +273,7 @@ impl Leash {
 
     fn begin(&mut self, task: &mut Task) -> io::Result<()> {
         self.legacy = None;
-        self.meter.begin();
+        self.meter.begin(self.running.is_some());
         self.output.begin(take(&mut task.log), take(&mut task.cut), take(&mut task.hidden));
         self.alarm.set(task.until)
     }
@@ -323,9 +325,13 @@ impl Leash {
 
     /// Does what the running program needs, and reports its end.
     fn look_after(&mut self, agent: &mut Agent, news: News) -> io::Result<()> {
-        let has_died = news.of_death && self.deaths.read(&mut [0; 64]).is_ok();
+        let mut has_died = news.of_death && self.deaths.read(&mut [0; 64]).is_ok();
         if let Some(running) = self.running.as_mut().filter(|_| news.of_streams || has_died) {
             running.streams.pass(&mut self.output);
+            // The end of the output usually comes with the death, so this saves another wait.
+            if !has_died && running.streams.have_ended() {
+                has_died = self.deaths.read(&mut [0; 64]).is_ok();
+            }
         }
         self.pass_on_reply(agent)?;
         let Some(running) = &mut self.running else { return Ok(()) };

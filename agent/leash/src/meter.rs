@@ -23,10 +23,13 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    pub(crate) fn begin(&mut self) {
+    /// `has_program` says whether a persistent program runs already. Otherwise no process is below the leash.
+    pub(crate) fn begin(&mut self, has_program: bool) {
         self.begun = since_boot();
         if self.begun.saturating_sub(self.read_at) > READING_AGE_MAX {
-            (self.reading, self.read_at) = (processes::processor_time(), self.begun);
+            let read =
+                if has_program { processes::processor_time } else { processes::time_of_ended };
+            (self.reading, self.read_at) = (read(), self.begun);
         }
     }
 

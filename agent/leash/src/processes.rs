@@ -22,12 +22,19 @@ const TIMES_OF_CHILDREN: Range<usize> = 13..15;
 
 /// The processor time of all processes that are or were below this one.
 pub(crate) fn processor_time() -> Duration {
-    let ticks = |process: Pid, fields: Range<usize>| -> u64 {
-        let stat = file_of(process, "stat");
-        fields.filter_map(|at| field_in(&stat, at)?.parse::<u64>().ok()).sum()
-    };
-    let alive: u64 = below(PROCESSES_MAX).into_iter().map(|it| ticks(it, ALL_TIMES)).sum();
-    Duration::from_millis((alive + ticks(rustix::process::getpid(), TIMES_OF_CHILDREN)) * TICK_MS)
+    let alive: Duration = below(PROCESSES_MAX).into_iter().map(|it| times(it, ALL_TIMES)).sum();
+    alive + time_of_ended()
+}
+
+/// The processor time of the processes that this one has collected.
+pub(crate) fn time_of_ended() -> Duration {
+    times(rustix::process::getpid(), TIMES_OF_CHILDREN)
+}
+
+fn times(process: Pid, fields: Range<usize>) -> Duration {
+    let stat = file_of(process, "stat");
+    let ticks: u64 = fields.filter_map(|at| field_in(&stat, at)?.parse::<u64>().ok()).sum();
+    Duration::from_millis(ticks * TICK_MS)
 }
 
 /// The children of this process.

@@ -35,17 +35,36 @@ impl Running {
     }
 }
 
-pub(crate) fn start(program: Program) -> io::Result<Running> {
-    if let Some(files) = program.files {
-        let maximum = getrlimit(Resource::Nofile).maximum;
-        let current = Some(maximum.map_or(files, |maximum| files.min(maximum)));
-        setrlimit(Resource::Nofile, Rlimit { current, maximum })?;
+/// The limit of open files and the mask that this process has set for its programs.
+#[derive(Default)]
+pub(crate) struct ProcessSettings {
+    files: Option<u64>,
+    umask: Option<u32>,
+}
+
+impl ProcessSettings {
+    /// Skips the system calls if the values are unchanged.
+    fn set_for(&mut self, program: &Program) -> io::Result<()> {
+        if let Some(files) = program.files.filter(|files| self.files != Some(*files)) {
+            let maximum = getrlimit(Resource::Nofile).maximum;
+            let current = Some(maximum.map_or(files, |maximum| files.min(maximum)));
+            setrlimit(Resource::Nofile, Rlimit { current, maximum })?;
+            self.files = Some(files);
+        }
+        if let Some(mask) = program.umask.filter(|mask| self.umask != Some(*mask)) {
+            umask(Mode::from_bits_truncate(mask));
+            self.umask = Some(mask);
+        }
+        Ok(())
     }
-    if let Some(mask) = program.umask {
-        umask(Mode::from_bits_truncate(mask));
-    }
+}
+
+pub(crate) fn start(program: Program, settings: &mut ProcessSettings) -> io::Result<Running> {
+    settings.set_for(&program)?;
+    let has_input = !program.task.input.is_empty() || program.task.reply.is_some();
     let mut child = command(&program)?
-        .stdin(Stdio::piped())
+        // The standard input of the leash is `/dev/null`.
+        .stdin(if has_input { Stdio::piped() } else { Stdio::inherit() })
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .process_group(0)

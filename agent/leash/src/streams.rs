@@ -78,6 +78,11 @@ impl Streams {
         self.stdin.is_some()
     }
 
+    /// Whether no more output can come.
+    pub(crate) fn have_ended(&self) -> bool {
+        self.stdout.is_none() && self.stderr.is_none()
+    }
+
     /// Whether the program has left its task in the pipe, or did not even get it there.
     pub(crate) fn is_unread(&self) -> bool {
         let left = self.stdin.as_ref().map(|pipe| ioctl_fionread(pipe).unwrap_or(0));

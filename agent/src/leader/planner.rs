@@ -117,7 +117,7 @@ fn is_settled(machine: &Machine, run: &Run, known: Settled, before: u32) -> bool
 
 /// The number of items that the planner may add. `before` of the run's tasks had ended when it last added some.
 fn room(machine: &Machine, run: &Run, before: u32) -> u64 {
-    machine.room_to_plan(run, run.ledger.tasks_ended().saturating_sub(before))
+    machine.room_for_step(run, run.ledger.tasks_ended().saturating_sub(before))
 }
 
 /// Plans one run as it is now and proposes the step.

@@ -74,6 +74,8 @@ async fn a_program_can_run_as_another_user() {
     let finished = to_the_end(&attempt).await;
     let output = finished.result()["output_tail"].clone();
     assert_eq!(output, "65534\n65534 100\n65534\nname two words\n", "{finished:?}");
+    let owner_of_null = std::fs::metadata("/dev/null").unwrap().uid();
+    assert_ne!(owner_of_null, 65_534, "the program's input belongs to the machine");
     let owners =
         std::fs::read_dir(&traces).unwrap().map(|it| it.unwrap().metadata().unwrap().uid());
     assert_eq!(owners.collect::<BTreeSet<_>>(), [65_534].into());

@@ -19,6 +19,9 @@ use crate::PATIENCE;
 /// The token of all claims.
 pub(crate) const TOKEN: &str = "0.1.2.3";
 
+/// No completion with this result is accepted.
+pub(crate) const REFUSED_RESULT: u64 = 13;
+
 /// The requests that the fake agent got, in order.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Told {
@@ -102,15 +105,18 @@ impl Agent {
     }
 }
 
-fn problem(status: StatusCode, code: Code) -> Response {
-    let problem = Problem {
+fn refusal(status: StatusCode, code: Code) -> Problem {
+    Problem {
         error: "as the test wants".to_owned(),
         status: status.as_u16(),
         code,
         field: None,
         retry_after_seconds: None,
-    };
-    (status, Json(problem)).into_response()
+    }
+}
+
+fn problem(status: StatusCode, code: Code) -> Response {
+    (status, Json(refusal(status, code))).into_response()
 }
 
 async fn open_session() -> Json<Value> {
@@ -197,6 +203,7 @@ async fn stops(State(agent): State<Agent>) -> Json<work::Stops> {
 
 async fn complete(State(agent): State<Agent>, Json(body): Json<work::Complete>) -> Response {
     let refused = agent.with(|script| script.refuse_completions.take());
+    let refused = refused.or((body.result == REFUSED_RESULT).then_some(Code::InvalidValue));
     if let Some(code) = refused {
         return problem(StatusCode::CONFLICT, code);
     }
@@ -207,10 +214,14 @@ async fn complete_batch(
     State(agent): State<Agent>,
     Json(body): Json<work::CompleteBatch>,
 ) -> Response {
-    let refused = vec![None; body.items.len()];
+    let mut refused = Vec::new();
     agent.with(|script| script.batches += 1);
     for work::Complete { work_id, result, .. } in body.items {
-        agent.reply(Told::Complete(work_id, result));
+        let is_refused = result == REFUSED_RESULT;
+        refused.push(is_refused.then(|| refusal(StatusCode::BAD_REQUEST, Code::InvalidValue)));
+        if !is_refused {
+            agent.reply(Told::Complete(work_id, result));
+        }
     }
     Json(work::CompletedBatch { refused }).into_response()
 }

@@ -1,65 +1,102 @@
 //! Short tasks of one Job share a slot: `docs/adr/2026-12-25-short-tasks-travel-in-batches.md`.
 //!
-//! Example: a claim brings 100 tasks that take 0.3 ms each. They are divided into batches of 32, 32, 32 and 4. Each batch
-//! waits for a slot, and runs there. Then each of its items goes on by itself, as [`AfterBatch`] says.
+//! Example: a claim brings 100 tasks that take 1 ms each. They are divided into batches of 40, 40 and 20. Each batch
+//! waits for a slot, and runs there. Then its results are reported together. Each other item goes on by itself, as
+//! [`AfterBatch`] says.
 //!
 //! The tasks of a persistent program share its arguments and variables, so a batch reads and checks them once.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use ringrift_core::id::WorkId;
 use ringrift_core::queue::work_type::PROCESS;
 use ringrift_leash::BATCH_TIME_MAX;
 use ringrift_wire::work::WorkItem;
-use tokio::sync::oneshot;
+use tokio::task::Id;
 
 use super::claimed::{ClaimedItem, SharedProgram};
-use super::data;
+use super::completions::Haste;
 use super::lease::Holding;
 use super::process::{self, BatchResult, Finished, Underway};
-use super::report::Reporter;
+use super::report::{Reporter, Success};
 use super::slots::{Place, Slot};
 use super::task::{self, ItemEnd, Prepared, Runners};
+use super::{TaskOutput, Worker, data};
 
 /// A task's timeout starts with its batch. Its secrets, its folder and the tasks before it may each take one
 /// [`BATCH_TIME_MAX`]. Tasks with a timeout below this run alone.
 const TIMEOUT_SECONDS_MIN: f64 = 10.0;
 
 /// An item that waits for its batch.
-pub(super) struct BatchItem {
+struct BatchItem {
     work_id: WorkId,
     place: Place,
     holding: Holding,
-    after: oneshot::Sender<Box<AfterBatch>>,
 }
 
-/// The state of an item after its batch.
-pub(super) enum AfterBatch {
+/// The items of a batch that is over.
+#[derive(Default)]
+pub(super) struct BatchEnd {
+    successes: Vec<Success>,
+    others: Vec<(WorkId, Holding, AfterBatch)>,
+}
+
+/// The state of an item that goes on by itself.
+enum AfterBatch {
     /// Its program has ended or replied.
     Finished(Prepared, Finished),
     /// The program is working at it, in this slot.
     Underway(Prepared, Underway, Slot),
     /// It waits for a slot by itself.
     NotBegun(WorkItem, Place),
+    /// No slot became free, so another node should have it.
+    WithoutSlot,
     /// This node cannot run it, and the cluster knows.
     Ended(ItemEnd),
 }
 
-impl BatchItem {
-    pub(super) fn new(
-        work_id: WorkId,
-        place: Place,
-        holding: Holding,
-        after: oneshot::Sender<Box<AfterBatch>>,
-    ) -> Self {
-        Self { work_id, place, holding, after }
+impl BatchEnd {
+    /// Lets an item go on by itself.
+    fn add(&mut self, item: BatchItem, state: impl FnOnce(Place) -> AfterBatch) {
+        self.others.push((item.work_id, item.holding, state(item.place)));
+    }
+}
+
+impl Worker {
+    /// Holds the items of a claim that was sent at `sent`, and runs them as one batch.
+    pub(super) fn start_batch(&mut self, sent: Duration, items: Vec<ClaimedItem>) {
+        let mut accepted = Vec::with_capacity(items.len());
+        for item in items {
+            let Some((work_id, holding)) = self.accept(sent, &item.item) else { continue };
+            accepted.push((item, BatchItem { work_id, place: self.slots.take_place(), holding }));
+        }
+        let work_ids = accepted.iter().map(|(_, held)| held.work_id).collect();
+        let running = Box::pin(run(accepted, Arc::clone(&self.runners), self.reporter.clone()));
+        let id = self.tasks.spawn(async move { TaskOutput::BatchOver(running.await) }).id();
+        self.batches.insert(id, work_ids);
     }
 
-    /// Lets the item go on by itself.
-    fn leave(self, state: impl FnOnce(Place) -> AfterBatch) {
-        let _worker_ended = self.after.send(Box::new(state(self.place)));
+    /// Goes on with the items of the batch that the task `id` has run.
+    pub(super) fn settle_batch(&mut self, id: Id, BatchEnd { successes, others }: BatchEnd) {
+        self.batches.remove(&id);
+        let haste = match (self.batches.is_empty(), self.is_work_scarce) {
+            (true, _) => Haste::Awaited,
+            (false, true) => Haste::OfScarceBatch,
+            (false, false) => Haste::OfBatch,
+        };
+        // Without results of its own, the batch still sends those of earlier ones on their way.
+        let work_ids = successes.iter().map(|success| success.work_id).collect();
+        self.attend(work_ids, |_runners, reporter| {
+            reporter.complete(successes, haste).map(|()| ItemEnd::Settled)
+        });
+        for (work_id, holding, after) in others {
+            self.attend(vec![work_id], |runners, reporter| async move {
+                follow(work_id, after, holding, (&runners, &reporter)).await
+            });
+        }
     }
 }
 
@@ -87,14 +124,17 @@ fn are_alike(one: &WorkItem, other: &WorkItem) -> bool {
     one.run_id.is_some() && one.run_id == other.run_id && is_fit(one) && is_fit(other)
 }
 
-/// Runs a batch. If no slot becomes free, its items are dropped, and [`follow`] gives them back.
-pub(super) async fn run(
+async fn run(
     items: Vec<(ClaimedItem, BatchItem)>,
     runners: Arc<Runners>,
     reporter: Reporter,
-) {
-    let Some((_, first)) = items.first() else { return };
-    let Some(turn) = first.place.turn().await else { return };
+) -> BatchEnd {
+    let mut end = BatchEnd::default();
+    let Some((_, first)) = items.first() else { return end };
+    let Some(turn) = first.place.turn().await else {
+        items.into_iter().for_each(|(_, held)| end.add(held, |_place| AfterBatch::WithoutSlot));
+        return end;
+    };
     let begun = reporter.now();
     // A folder or a secret may be on a slow drive. That time must not count for other tasks.
     let is_late = || reporter.now().saturating_sub(begun) > BATCH_TIME_MAX;
@@ -103,7 +143,7 @@ pub(super) async fn run(
         let like = ready.last().filter(|(_, known, _)| known.is(&program));
         let mut item = if like.is_some() { item } else { program.put_into(item) };
         if held.holding.cause().is_some() || is_late() || data::is_used(&mut item.config) {
-            held.leave(|place| AfterBatch::NotBegun(program.put_into(item), place));
+            end.add(held, |place| AfterBatch::NotBegun(program.put_into(item), place));
             continue;
         }
         let prepared = match like {
@@ -116,7 +156,7 @@ pub(super) async fn run(
         };
         match prepared {
             Ok(prepared) => ready.push((prepared, program, held)),
-            Err(end) => held.leave(|_place| AfterBatch::Ended(end)),
+            Err(ended) => end.add(held, |_place| AfterBatch::Ended(ended)),
         }
     }
     let timing = reporter.timing();
@@ -128,36 +168,37 @@ pub(super) async fn run(
         ends.take(1).count().await;
     };
     let BatchResult { finished, underway } = process::run_batch(attempts, stop).await;
-    let is_last = turn.note(finished.len(), reporter.now().saturating_sub(begun));
+    let now = reporter.now();
+    turn.note(finished.len(), now.saturating_sub(begun));
     tracing::debug!(tasks = ready.len(), finished = finished.len(), "batch ended");
     let mut ready = ready.into_iter();
-    for (finished, (mut prepared, _, held)) in finished.into_iter().zip(&mut ready) {
-        prepared.attempt.is_awaited = is_last;
-        held.leave(|_place| AfterBatch::Finished(prepared, finished));
+    for (mut finished, (prepared, _, held)) in finished.into_iter().zip(&mut ready) {
+        if let Some(result) = prepared.short_result(&mut finished, &runners, now) {
+            end.successes.push(Success { work_id: held.work_id, holding: held.holding, result });
+        } else {
+            end.add(held, |_place| AfterBatch::Finished(prepared, finished));
+        }
     }
     if let Some(underway) = underway
         && let Some((prepared, _, held)) = ready.next()
     {
-        held.leave(|place| AfterBatch::Underway(prepared, underway, place.into_slot(turn)));
+        end.add(held, |place| AfterBatch::Underway(prepared, underway, place.into_slot(turn)));
     }
     for (prepared, program, held) in ready {
-        held.leave(|place| AfterBatch::NotBegun(program.put_into(prepared.item), place));
+        end.add(held, |place| AfterBatch::NotBegun(program.put_into(prepared.item), place));
     }
+    end
 }
 
-/// Waits for the batch of an item, and does the rest of its work.
-pub(super) async fn follow(
+/// Does the rest of the work of an item.
+async fn follow(
     work_id: WorkId,
-    after: oneshot::Receiver<Box<AfterBatch>>,
+    after: AfterBatch,
     holding: Holding,
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
-    let Ok(after) = after.await else {
-        reporter.release(work_id, holding.token(), holding.until()).await;
-        return ItemEnd::Settled;
-    };
     // These futures are large, and hundreds of items may wait.
-    let rest: futures::future::BoxFuture<'_, ItemEnd> = match *after {
+    let rest: futures::future::BoxFuture<'_, ItemEnd> = match after {
         AfterBatch::Finished(prepared, finished) => {
             Box::pin(task::report(prepared, finished, holding, (runners, reporter)))
         }
@@ -166,6 +207,10 @@ pub(super) async fn follow(
         }
         AfterBatch::NotBegun(item, place) => {
             Box::pin(task::carry_out(work_id, item, place, holding, runners, reporter))
+        }
+        AfterBatch::WithoutSlot => {
+            reporter.release(work_id, holding.token(), holding.until()).await;
+            return ItemEnd::Settled;
         }
         AfterBatch::Ended(end) => return end,
     };

@@ -73,6 +73,11 @@ impl SentClaim {
         Ok(claimed.items)
     }
 
+    /// Whether a reply with this number of items has all that were requested.
+    pub(super) fn is_filled_by(&self, items: usize) -> bool {
+        items as u64 >= u64::from(self.claim.max_items)
+    }
+
     /// The same claim of a node that lacks these folders.
     pub(super) fn without(mut self, folders: Vec<String>) -> Self {
         self.claim.capabilities.extend(folders);

@@ -1,88 +1,122 @@
-//! Results on their way to the cluster. They gather while the last ones are sent, so many short items cost few requests
-//! and few log entries.
+//! Results on their way to the cluster. They gather for a moment, so many short items cost few requests and few log entries.
 
-use std::pin::{Pin, pin};
+use std::mem::take;
 use std::time::Duration;
 
 use ringrift_client::Client;
 use ringrift_core::limits;
+use ringrift_system::clock::Clock;
 use ringrift_wire::work;
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Sleep;
 
 use super::lease::Timing;
 use super::reply::{ClusterReply, reply_to, send};
 
-/// Results of one request. A request costs the cluster as much as twenty small results do.
-const TOGETHER_MAX: usize = 256;
-const _: () = assert!(TOGETHER_MAX <= limits::BATCH_ITEMS_MAX);
+/// Gathering ends at this many results. A request costs the cluster as much as fifty small results do.
+const ENOUGH: usize = 512;
 /// Bytes of the results of one request: half of what a body may have.
 const TOGETHER_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Time between two requests for each result of the first one. In it results gather for the next request. So a node with a
-/// single short task at a time loses little, and one with many sends few requests.
-const GATHERING: Duration = Duration::from_millis(20);
-/// The longest of these times. A result may wait that long.
-const GATHERING_MAX: Duration = Duration::from_millis(100);
+/// The pause after a request, for each of its results. So a node with a single short task at a time loses little, and one
+/// with many sends few requests.
+const PAUSE_PER_RESULT: Duration = Duration::from_millis(20);
+/// The longest pause.
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// The results of a batch wait this long for those of further batches.
+const BATCH_WAIT: Duration = Duration::from_millis(250);
 
-/// A result on its way.
+/// How soon results must leave this node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Haste {
+    /// At once, since other work may wait for them.
+    Awaited,
+    /// When the pause after the last request is over.
+    OfSingleTask,
+    /// After [`BATCH_WAIT`].
+    OfBatch,
+    /// After [`PAUSE_MAX`]. The last claim was not filled, so the Job may add tasks only when others end.
+    OfScarceBatch,
+}
+
+/// Results on their way.
 #[derive(Debug)]
 struct Waiting {
-    body: work::Complete,
-    /// Whether it ends the pause.
-    is_awaited: bool,
-    reply: oneshot::Sender<ClusterReply>,
+    bodies: Vec<work::Complete>,
+    /// When they must leave, as time since boot; `None` for the end of the pause.
+    due: Option<Duration>,
+    replies: oneshot::Sender<Vec<ClusterReply>>,
 }
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
 pub(super) struct Completions {
     waiting: mpsc::Sender<Waiting>,
+    clock: Clock,
     patience: Duration,
 }
 
 impl Completions {
-    pub(super) fn new(client: Client, timing: Timing) -> Self {
-        let (waiting, come) = mpsc::channel(TOGETHER_MAX);
-        tokio::spawn(send_all(come, client, timing));
-        Self { waiting, patience: timing.request_wait() }
+    pub(super) fn new(client: Client, clock: Clock, timing: Timing) -> Self {
+        // Each item that a node can hold may bring its own message.
+        let (waiting, come) = mpsc::channel(limits::HEARTBEAT_CLAIMS_MAX);
+        tokio::spawn(send_all(come, client, clock, timing));
+        Self { waiting, clock, patience: timing.request_wait() }
     }
 
-    /// Sends a result once, together with others; at once if another item waits for it.
-    pub(super) async fn send(&self, body: work::Complete, is_awaited: bool) -> ClusterReply {
-        let (reply, replied) = oneshot::channel();
-        let exchange = async {
-            // Both errors mean that the worker has ended.
-            let _ended = self.waiting.send(Waiting { body, is_awaited, reply }).await;
-            replied.await
+    /// Sends results once, together with others. They take their place in line at this call. The future returns a reply for each.
+    pub(super) fn send(
+        &self,
+        bodies: Vec<work::Complete>,
+        haste: Haste,
+    ) -> impl Future<Output = Vec<ClusterReply>> + use<> {
+        let wait = match haste {
+            Haste::Awaited => Some(Duration::ZERO),
+            Haste::OfSingleTask => None,
+            Haste::OfBatch => Some(BATCH_WAIT),
+            Haste::OfScarceBatch => Some(PAUSE_MAX),
         };
-        // An earlier request may hang. The caller then keeps the result on disk.
-        match tokio::time::timeout(self.patience, exchange).await {
-            Ok(Ok(reply)) => reply,
-            Ok(Err(_ended)) => ClusterReply::Unknown("the worker ended".to_owned()),
-            Err(_elapsed) => ClusterReply::Unknown(format!("no answer within {:?}", self.patience)),
+        let (count, due) =
+            (bodies.len(), wait.map(|wait| self.clock.since_boot().saturating_add(wait)));
+        let (replies, replied) = oneshot::channel();
+        // After an error, `replied` fails too.
+        let _full_or_ended = self.waiting.try_send(Waiting { bodies, due, replies });
+        // An earlier request may hang. The caller then keeps the results on disk.
+        let patience = self.patience.saturating_add(wait.unwrap_or_default());
+        async move {
+            match tokio::time::timeout(patience, replied).await {
+                Ok(Ok(replies)) => replies,
+                Ok(Err(_dropped)) => unknown(count, "too many results wait, or the worker ended"),
+                Err(_elapsed) => unknown(count, &format!("no answer within {patience:?}")),
+            }
         }
     }
 }
 
+fn unknown(count: usize, cause: &str) -> Vec<ClusterReply> {
+    (0..count).map(|_| ClusterReply::Unknown(cause.to_owned())).collect()
+}
+
 /// Ends with the last clone of [`Completions`].
-async fn send_all(mut come: mpsc::Receiver<Waiting>, client: Client, timing: Timing) {
-    let mut batch = Vec::with_capacity(TOGETHER_MAX);
-    let mut pause = pin!(tokio::time::sleep(Duration::ZERO));
-    while come.recv_many(&mut batch, TOGETHER_MAX).await > 0 {
-        gather(&mut batch, &mut come, pause.as_mut()).await;
-        let count = u32::try_from(batch.len()).unwrap_or(u32::MAX);
-        while !batch.is_empty() {
-            let fitting = fitting(batch.iter().map(|it| &it.body.result));
-            let (items, waiting): (Vec<_>, Vec<_>) =
-                batch.drain(..fitting).map(|it| (it.body, it.reply)).unzip();
-            let replies = send_together(&client, timing, items).await;
-            for (waiting, reply) in waiting.into_iter().zip(replies) {
-                // The attempt was given up.
-                let _nobody_waits = waiting.send(reply);
-            }
+async fn send_all(mut come: mpsc::Receiver<Waiting>, client: Client, clock: Clock, timing: Timing) {
+    let mut pause_end = Duration::ZERO;
+    while let Some(first) = come.recv().await {
+        let mut gathered = gather(first, &mut come, clock, pause_end).await;
+        let counts: Vec<usize> = gathered.iter().map(|it| it.bodies.len()).collect();
+        let mut bodies: Vec<_> = gathered.iter_mut().flat_map(|it| take(&mut it.bodies)).collect();
+        let mut replies = Vec::with_capacity(bodies.len());
+        while !bodies.is_empty() {
+            let rest = bodies.split_off(fitting(bodies.iter().map(|it| &it.result)));
+            replies.extend(send_together(&client, timing, bodies).await);
+            bodies = rest;
         }
-        pause.set(tokio::time::sleep(GATHERING.saturating_mul(count).min(GATHERING_MAX)));
+        let pause =
+            PAUSE_PER_RESULT.saturating_mul(u32::try_from(replies.len()).unwrap_or(u32::MAX));
+        pause_end = clock.since_boot().saturating_add(pause.min(PAUSE_MAX));
+        let mut replies = replies.into_iter();
+        for (waiting, count) in gathered.into_iter().zip(counts) {
+            // The attempts were given up.
+            let _nobody_waits = waiting.replies.send(replies.by_ref().take(count).collect());
+        }
     }
 }
 
@@ -95,30 +129,30 @@ fn fitting<'a>(results: impl Iterator<Item = &'a Value>) -> usize {
         bytes += text.len();
         bytes <= TOGETHER_BYTES_MAX
     };
-    results.take_while(fits).count().max(1)
+    results.take(limits::BATCH_ITEMS_MAX).take_while(fits).count().max(1)
 }
 
-/// Takes more results until the pause is over, one of them is awaited, or the request is full.
+/// Takes more results until one of them must leave, or there are enough.
 async fn gather(
-    batch: &mut Vec<Waiting>,
+    first: Waiting,
     come: &mut mpsc::Receiver<Waiting>,
-    mut pause: Pin<&mut Sleep>,
-) {
-    while batch.len() < TOGETHER_MAX {
-        if pause.is_elapsed() || batch.iter().any(|it| it.is_awaited) {
-            // The results of a batch come one by one, but at the same moment. They share a request.
-            tokio::task::yield_now().await;
-            if come.is_empty() {
-                return;
-            }
-        }
-        let room = TOGETHER_MAX - batch.len();
-        tokio::select! {
-            biased;
-            more = come.recv_many(batch, room) => if more == 0 { return },
-            () = &mut pause => {}
-        }
+    clock: Clock,
+    pause_end: Duration,
+) -> Vec<Waiting> {
+    let (mut count, mut due) = (first.bodies.len(), first.due.unwrap_or(pause_end));
+    let mut gathered = vec![first];
+    while count < ENOUGH {
+        let next = match due.saturating_sub(clock.since_boot()) {
+            // A timer would wait for the next millisecond.
+            Duration::ZERO => come.try_recv().ok(),
+            left => tokio::time::timeout(left, come.recv()).await.ok().flatten(),
+        };
+        let Some(next) = next else { break };
+        count += next.bodies.len();
+        due = due.min(next.due.unwrap_or(pause_end));
+        gathered.push(next);
     }
+    gathered
 }
 
 async fn send_together(
@@ -147,12 +181,38 @@ async fn send_together(
         Err(ClusterReply::Unknown(cause)) => cause,
         Err(ClusterReply::Accepted) => String::new(),
     };
-    (0..count).map(|_| ClusterReply::Unknown(cause.clone())).collect()
+    unknown(count, &cause)
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+
+    /// The numbers of results that leave first, if these wait in this order. Each has a count, and whether it is awaited.
+    async fn first_request(waiting: &[(usize, bool)]) -> Vec<usize> {
+        let body = json!({ "work_id": "w1", "token": "t" });
+        let body: work::Complete = serde_json::from_value(body).unwrap();
+        let clock = Clock::start();
+        let in_an_hour = clock.since_boot() + Duration::from_secs(3_600);
+        let (sender, mut come) = mpsc::channel(ENOUGH);
+        for (count, is_awaited) in waiting {
+            let due = Some(if *is_awaited { Duration::ZERO } else { in_an_hour });
+            let (bodies, replies) = (vec![body.clone(); *count], oneshot::channel().0);
+            sender.try_send(Waiting { bodies, due, replies }).unwrap();
+        }
+        let gathered = gather(come.try_recv().unwrap(), &mut come, clock, in_an_hour);
+        let gathered = tokio::time::timeout(Duration::from_secs(60), gathered).await;
+        gathered.unwrap_or_default().iter().map(|it| it.bodies.len()).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn results_wait_until_one_is_awaited_or_there_are_enough() {
+        assert!(first_request(&[(32, false), (32, false)]).await.is_empty());
+        assert_eq!(first_request(&[(32, false), (1, true), (5, false)]).await, [32, 1, 5]);
+        assert_eq!(first_request(&[(500, false), (32, false), (7, false)]).await, [500, 32]);
+    }
 
     #[test]
     fn large_results_are_divided_among_requests() {

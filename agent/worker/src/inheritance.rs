@@ -86,7 +86,8 @@ impl Worker {
         let until = now.saturating_add(self.timing.lease());
         self.renew_at = now;
         let slot = self.slots.take_place().of_running();
-        self.hold(work_id, note.token.clone(), until, |holding, runners, reporter| async move {
+        let holding = self.hold(work_id, note.token.clone(), until);
+        self.attend(vec![work_id], |runners, reporter| async move {
             task::go_on(note, returned, slot, holding, &runners, &reporter).await
         });
     }

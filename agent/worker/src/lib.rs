@@ -1,7 +1,7 @@
 //! The worker: claims items from its own agent, runs them, renews its claims and reports the results.
 //!
 //! One task knows all items that this node holds. It claims items for free slots, starts a task for each
-//! item, and renews all claims with one heartbeat. It counts each lease from the moment before the claim or
+//! item or batch, and renews all claims with one heartbeat. It counts each lease from the moment before the claim or
 //! heartbeat was sent, so by its own clock it knows how long a claim is certainly valid. It stops a process
 //! before that time ends, so that no two nodes run one item at the same time. If this agent hangs, the
 //! process's leash kills the process, since it knows that time too.
@@ -44,7 +44,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use batch::BatchItem;
+use batch::BatchEnd;
 use claim::{Claims, SentClaim, open_session, pause};
 use claimed::ClaimedItem;
 pub use config::{PodConfig, WorkerConfig};
@@ -64,7 +64,6 @@ use slots::Slots;
 use spool::Spool;
 use sweep::Sweeper;
 use task::Runners;
-use tokio::sync::oneshot;
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 pub use user::OtherUser;
@@ -137,10 +136,10 @@ enum TaskOutput {
     Renewed { sent: Duration, reply: Option<work::Renewed> },
     /// The reply to a request for cancelled items.
     Stops(Result<work::Stops, ClientError>),
-    /// An item is done with here.
+    /// This node no longer holds the items of the task.
     Ended(task::ItemEnd),
-    /// The items of a batch go on by themselves.
-    BatchOver,
+    /// A batch has left its slot.
+    BatchOver(BatchEnd),
 }
 
 struct Worker {
@@ -158,7 +157,12 @@ struct Worker {
     /// No attempt must be stopped for its lease before this time.
     expires_at: Duration,
     tasks: JoinSet<TaskOutput>,
-    items: HashMap<Id, WorkId>,
+    /// The items of each task that runs or reports some.
+    items: HashMap<Id, Vec<WorkId>>,
+    /// The same for batches that wait for a slot or have one.
+    batches: HashMap<Id, Vec<WorkId>>,
+    /// Whether the last claim brought fewer items than it asked for.
+    is_work_scarce: bool,
     claims: Claims,
     /// The request for a session or for items, and at last what closes the session.
     claiming: Option<AbortHandle>,
@@ -210,6 +214,8 @@ impl Worker {
             expires_at: Duration::ZERO,
             tasks: JoinSet::new(),
             items: HashMap::new(),
+            batches: HashMap::new(),
+            is_work_scarce: true,
             claims: Claims::default(),
             claiming: None,
             is_closing: false,
@@ -390,16 +396,16 @@ impl Worker {
                     self.retry_claim();
                 }
             }
-            Ok((_, TaskOutput::Claimed { ask, reply })) => self.settle_claim(ask.sent, reply),
+            Ok((_, TaskOutput::Claimed { ask, reply })) => self.settle_claim(&ask, reply),
             Ok((_, TaskOutput::Closed)) => self.claiming = None,
             Ok((_, TaskOutput::Renewed { sent, reply })) => self.settle_renewal(sent, reply),
             Ok((_, TaskOutput::Stops(reply))) => self.settle_stops(reply),
-            Ok((_, TaskOutput::BatchOver)) => {}
+            Ok((id, TaskOutput::BatchOver(end))) => self.settle_batch(id, end),
             Ok((id, TaskOutput::Ended(end))) => {
                 if end == task::ItemEnd::NodeExhausted {
                     self.rests_until = self.clock.since_boot().saturating_add(EXHAUSTED_PAUSE);
                 }
-                self.settle_item(id);
+                self.settle_items(id);
             }
             Err(error) => {
                 // A claim that was aborted, or a fault of this program: the item is handed to
@@ -411,20 +417,22 @@ impl Worker {
                 self.claiming = self.claiming.take().filter(is_other);
                 self.renewing = self.renewing.take().filter(is_other);
                 self.asking_for_stops = self.asking_for_stops.take().filter(is_other);
-                self.settle_item(error.id());
+                self.settle_items(error.id());
             }
         }
     }
 
-    fn settle_item(&mut self, id: Id) {
-        let Some(work_id) = self.items.remove(&id) else {
-            return;
-        };
-        self.held.remove(&work_id);
-        self.sweeper.note_end_of_attempt();
+    fn settle_items(&mut self, id: Id) {
+        for work_id in
+            self.items.remove(&id).or_else(|| self.batches.remove(&id)).unwrap_or_default()
+        {
+            self.held.remove(&work_id);
+            self.sweeper.note_end_of_attempt();
+        }
     }
 
-    fn settle_claim(&mut self, sent: Duration, reply: Result<Vec<work::WorkItem>, ClientError>) {
+    fn settle_claim(&mut self, ask: &SentClaim, reply: Result<Vec<work::WorkItem>, ClientError>) {
+        let sent = ask.sent;
         self.claiming = None;
         self.claims.settle(&reply);
         let now = self.clock.since_boot();
@@ -436,6 +444,7 @@ impl Worker {
             }
         };
         self.claim_failures = 0;
+        self.is_work_scarce = !ask.is_filled_by(items.len());
         let is_early = items.is_empty() && now < sent.saturating_add(CLAIM_EMPTY_MAX);
         if items.is_empty() && !is_early {
             self.slots.forget();
@@ -462,37 +471,15 @@ impl Worker {
     }
 
     fn start(&mut self, sent: Duration, item: work::WorkItem) {
-        let Some((work_id, token, until)) = self.accept(sent, &item) else { return };
+        let Some((work_id, holding)) = self.accept(sent, &item) else { return };
         let place = self.slots.take_place();
-        self.hold(work_id, token, until, |holding, runners, reporter| async move {
+        self.attend(vec![work_id], |runners, reporter| async move {
             task::carry_out(work_id, item, place, holding, &runners, &reporter).await
         });
     }
 
-    fn start_batch(&mut self, sent: Duration, items: Vec<ClaimedItem>) {
-        let mut accepted = Vec::with_capacity(items.len());
-        for item in items {
-            let Some((work_id, token, until)) = self.accept(sent, &item.item) else { continue };
-            let (after, told) = oneshot::channel();
-            let holding =
-                self.hold(work_id, token, until, |holding, runners, reporter| async move {
-                    batch::follow(work_id, told, holding, (&runners, &reporter)).await
-                });
-            accepted.push((item, BatchItem::new(work_id, self.slots.take_place(), holding, after)));
-        }
-        let running = batch::run(accepted, Arc::clone(&self.runners), self.reporter.clone());
-        self.tasks.spawn(async move {
-            running.await;
-            TaskOutput::BatchOver
-        });
-    }
-
-    /// The number of a claimed item, its token and the end of its lease; `None` if this node cannot hold it.
-    fn accept(
-        &mut self,
-        sent: Duration,
-        item: &work::WorkItem,
-    ) -> Option<(WorkId, String, Duration)> {
+    /// Holds a claimed item; `None` if this node cannot hold it.
+    fn accept(&mut self, sent: Duration, item: &work::WorkItem) -> Option<(WorkId, Holding)> {
         let (Ok(work_id), Some(token)) = (item.work_id.parse::<WorkId>(), item.token.clone())
         else {
             tracing::error!(work_id = item.work_id, "claimed an item without a number or a token");
@@ -503,7 +490,7 @@ impl Worker {
             self.renew_at = sent.saturating_add(self.timing.renew_period());
         }
         if !self.held.contains_key(&work_id) {
-            return Some((work_id, token, until));
+            return Some((work_id, self.hold(work_id, token, until)));
         }
         // It was given back a moment ago, and came again before that was done here.
         let reporter = self.reporter.clone();
@@ -514,23 +501,24 @@ impl Worker {
         None
     }
 
-    /// Holds an item under a lease that lasts to `until`, while `attempt` deals with it.
-    fn hold<F: Future<Output = task::ItemEnd> + Send + 'static>(
-        &mut self,
-        work_id: WorkId,
-        token: String,
-        until: Duration,
-        attempt: impl FnOnce(Holding, Arc<Runners>, Reporter) -> F,
-    ) -> Holding {
+    /// Holds an item under a lease that lasts to `until`. A task must [attend](Self::attend) to it.
+    fn hold(&mut self, work_id: WorkId, token: String, until: Duration) -> Holding {
         let (lease, holding) = Lease::new(token, self.clock.since_boot(), until);
         self.expires_at = lease.stop_at(self.timing).unwrap_or_default().min(self.expires_at);
         self.held.insert(work_id, lease);
-        // It is large, and would be copied several times on its way into the task.
-        let attempt =
-            Box::pin(attempt(holding.clone(), Arc::clone(&self.runners), self.reporter.clone()));
-        let id = self.tasks.spawn(async move { TaskOutput::Ended(attempt.await) }).id();
-        self.items.insert(id, work_id);
         holding
+    }
+
+    /// Starts the task that deals with these items. They are held until it ends.
+    fn attend<F: Future<Output = task::ItemEnd> + Send + 'static>(
+        &mut self,
+        work_ids: Vec<WorkId>,
+        task: impl FnOnce(Arc<Runners>, Reporter) -> F,
+    ) {
+        // It is large, and would be copied several times on its way into the task.
+        let task = Box::pin(task(Arc::clone(&self.runners), self.reporter.clone()));
+        let id = self.tasks.spawn(async move { TaskOutput::Ended(task.await) }).id();
+        self.items.insert(id, work_ids);
     }
 
     fn settle_renewal(&mut self, sent: Duration, reply: Option<work::Renewed>) {

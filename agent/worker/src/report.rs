@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use ringrift_client::Client;
 use ringrift_core::id::WorkId;
 use ringrift_core::limits;
@@ -11,7 +12,7 @@ use ringrift_wire::work;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::completions::Completions;
+use super::completions::{Completions, Haste};
 use super::lease::{Holding, Timing};
 use super::reply::{ClusterReply, send};
 use super::spool::{Kept, Spool};
@@ -24,6 +25,13 @@ const RETRY_MAX: Duration = Duration::from_secs(1);
 /// the cluster refuses its token.
 const RESULT_PATIENCE: Duration = Duration::from_secs(300);
 
+/// An attempt that has succeeded.
+pub(super) struct Success {
+    pub(super) work_id: WorkId,
+    pub(super) holding: Holding,
+    pub(super) result: Value,
+}
+
 /// Reports to the cluster; cheap to clone.
 #[derive(Debug, Clone)]
 pub(super) struct Reporter {
@@ -34,9 +42,20 @@ pub(super) struct Reporter {
     completions: Completions,
 }
 
+impl Success {
+    fn body(&self) -> work::Complete {
+        work::Complete {
+            work_id: self.work_id.to_string(),
+            token: self.holding.token().to_owned(),
+            result: self.result.clone(),
+            then: Vec::new(),
+        }
+    }
+}
+
 impl Reporter {
     pub(super) fn new(client: Client, clock: Clock, timing: Timing, spool: Spool) -> Self {
-        let completions = Completions::new(client.clone(), timing);
+        let completions = Completions::new(client.clone(), clock, timing);
         Self { client, clock, timing, spool, completions }
     }
 
@@ -58,22 +77,31 @@ impl Reporter {
         matches!(reply, ClusterReply::Accepted)
     }
 
-    /// Reports the result. It stays on disk until the cluster has replied. One that `is_awaited` does not wait for
-    /// others.
-    pub(super) async fn complete(
-        &self,
-        work_id: WorkId,
-        holding: &Holding,
-        result: Value,
-        is_awaited: bool,
-    ) {
-        let body = work::Complete {
-            work_id: work_id.to_string(),
-            token: holding.token().to_owned(),
-            result,
-            then: Vec::new(),
-        };
-        let mut reply = self.completions.send(body.clone(), is_awaited).await;
+    /// Reports results, in the order of the calls. One that gets no reply at the first try stays on disk until the cluster
+    /// has replied.
+    pub(super) fn complete(
+        self,
+        successes: Vec<Success>,
+        haste: Haste,
+    ) -> impl Future<Output = ()> {
+        let replies = self.completions.send(successes.iter().map(Success::body).collect(), haste);
+        async move {
+            let mut others = Vec::new();
+            for (success, reply) in successes.into_iter().zip(replies.await) {
+                match reply {
+                    ClusterReply::Accepted => log(success.work_id, "complete", &reply),
+                    ClusterReply::Refused(_) | ClusterReply::Unknown(_) => {
+                        others.push(self.go_on_after(success, reply));
+                    }
+                }
+            }
+            join_all(others).await;
+        }
+    }
+
+    /// Deals with a result that the cluster did not accept at the first try.
+    async fn go_on_after(&self, success: Success, mut reply: ClusterReply) {
+        let (body, Success { work_id, holding, result: _ }) = (success.body(), success);
         if let ClusterReply::Unknown(cause) = &reply {
             tracing::warn!(%work_id, cause, "the result was not accepted; keeping it to try again");
             self.spool.keep(&body).await;
@@ -88,12 +116,14 @@ impl Reporter {
             && !is_about_the_claim(problem.code)
         {
             let error = format!("the result was refused: {}", problem.error);
-            self.fail(work_id, holding, &error, true).await;
+            self.fail(work_id, &holding, &error, true).await;
         }
     }
 
     /// Reports a failed attempt. Tries until the lease ends.
     pub(super) async fn fail(&self, work_id: WorkId, holding: &Holding, error: &str, retry: bool) {
+        // The failure may end a Job, which would cancel the tasks whose results still gather.
+        self.completions.send(Vec::new(), Haste::Awaited).await;
         // It counts against the item only if the cluster knows that it began. A repeat changes nothing.
         if !self.start(work_id, holding).await {
             return;

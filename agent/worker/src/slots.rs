@@ -1,12 +1,13 @@
 //! The slots of this node, and the items that wait for one.
 //!
 //! A claim takes some milliseconds. If tasks are shorter, the slots would be idle half of the time. So the worker claims
-//! more items than it has free slots, as many as will end while a claim is on its way.
+//! more items than it has free slots, as many as its slots will do in a fifth of a second.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use ringrift_core::limits;
 use ringrift_leash::BATCH_TIME_MAX;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
@@ -15,14 +16,16 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 const HELD_AHEAD: Duration = Duration::from_millis(200);
 /// Items held in advance for each slot. A persistent program can do thousands of tasks a second.
 const AHEAD_OF_SLOT_MAX: u32 = 256;
+/// The next claim is sent when a quarter of these items is left. That is the work of up to 50 ms, and of at least one batch.
+const LOW_PART: u32 = 4;
 /// Items that waited for longer are given back: the tasks before them turned out to be long.
 const WAIT_MAX: Duration = Duration::from_millis(400);
 /// A claim for items in advance waits this long. Work that comes later may be of another kind, with long tasks.
 const AHEAD_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Work of one batch, as time: half of what its leash allows, so that most batches are done whole.
 const BATCH_TIME: Duration = BATCH_TIME_MAX.checked_div(2).unwrap();
-/// The most tasks in one batch. Larger batches save almost no time.
-const BATCH_TASKS_MAX: usize = 32;
+/// The most tasks in one batch. With larger ones, a node with one slot would claim only when it is idle.
+const BATCH_TASKS_MAX: usize = (AHEAD_OF_SLOT_MAX / LOW_PART) as usize;
 /// Attempts whose mean duration says how many items to hold.
 const REMEMBERED: usize = 32;
 
@@ -119,11 +122,10 @@ impl Slots {
 impl State {
     fn wanted(&self) -> u32 {
         let ahead = self.ahead();
+        let room = self.slots.saturating_add(ahead).saturating_sub(self.taken);
+        let is_low = self.taken < self.slots.saturating_add(ahead / LOW_PART);
         // A claim for each item that ends would cost as much as the items.
-        if self.taken >= self.slots.saturating_add(ahead / 2) {
-            return 0;
-        }
-        self.slots.saturating_add(ahead).saturating_sub(self.taken)
+        if is_low || u64::from(room) >= limits::CLAIM_ITEMS_MAX as u64 { room } else { 0 }
     }
 
     /// Example: attempts take 5 ms, so each slot ends 40 of them in 200 ms. Two slots hold 80 in advance.
@@ -137,11 +139,10 @@ impl State {
         u32::try_from(time.as_micros() * self.took.len() as u128 / took).unwrap_or(u32::MAX)
     }
 
-    /// Remembers how long each of `count` attempts took. Returns whether no other item is here.
-    fn note(&mut self, count: u32, each: Duration) -> bool {
+    /// Remembers how long each of `count` attempts took.
+    fn note(&mut self, count: u32, each: Duration) {
         self.took.extend((0..count).map(|_| each));
         self.took.drain(..self.took.len().saturating_sub(REMEMBERED));
-        self.taken <= count
     }
 }
 
@@ -180,15 +181,17 @@ impl Slot {
     /// Makes room for the next item, and remembers how long this one took. Returns whether no other item is
     /// here.
     pub(super) fn leave(self, took: Duration) -> bool {
-        self.place.slots.state().note(1, took)
+        let mut state = self.place.slots.state();
+        state.note(1, took);
+        state.taken <= 1
     }
 }
 
 impl Turn {
-    /// Remembers how long the `count` tasks of a batch took together. Returns whether no other item is here.
-    pub(super) fn note(&self, count: usize, took: Duration) -> bool {
+    /// Remembers how long the `count` tasks of a batch took together.
+    pub(super) fn note(&self, count: usize, took: Duration) {
         let count = u32::try_from(count).unwrap_or(u32::MAX);
-        self.slots.state().note(count, took / count.max(1))
+        self.slots.state().note(count, took / count.max(1));
     }
 }
 
@@ -215,14 +218,24 @@ mod tests {
             slots.take_place().slot().await.unwrap().leave(5 * MS);
         }
         assert_eq!((slots.wanted(), slots.patience()), (82, AHEAD_WAIT_MAX));
-        let mut places: Vec<Place> = (0..42).map(|_| slots.take_place()).collect();
-        assert_eq!(slots.wanted(), 0, "half of them still wait");
+        let mut places: Vec<Place> = (0..22).map(|_| slots.take_place()).collect();
+        assert_eq!(slots.wanted(), 0, "a quarter of them still wait");
         drop(places.pop());
-        assert_eq!(slots.wanted(), 41);
+        assert_eq!(slots.wanted(), 61);
         places.pop().unwrap().slot().await.unwrap().leave(60_000 * MS);
         assert_eq!(slots.wanted(), 0, "one of the last was long");
         drop(places);
         assert_eq!((slots.wanted(), slots.patience()), (2, Duration::MAX));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_full_claim_is_sent_as_soon_as_it_has_room() {
+        let slots = Slots::new(2);
+        slots.take_place().slot().await.unwrap().leave(MS / 10);
+        let mut places: Vec<Place> = (0..259).map(|_| slots.take_place()).collect();
+        assert_eq!(slots.wanted(), 0);
+        drop(places.pop());
+        assert_eq!(slots.wanted(), 256, "two slots hold 514");
     }
 
     #[tokio::test(start_paused = true)]
@@ -233,7 +246,7 @@ mod tests {
         turn.note(REMEMBERED, 128 * MS);
         assert_eq!([256, 20, 19, 3].map(|items| slots.batch_size(items)), [10, 5, 5, 1]);
         turn.note(REMEMBERED, MS);
-        assert_eq!(slots.batch_size(256), BATCH_TASKS_MAX);
+        assert_eq!(slots.batch_size(1_024), BATCH_TASKS_MAX);
         turn.note(1, 800 * MS);
         assert_eq!(slots.batch_size(256), 1, "one of the last was long");
     }

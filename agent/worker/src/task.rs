@@ -15,13 +15,14 @@ use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 use serde::Deserialize as _;
 
+use super::completions::Haste;
 use super::data::{Outputs, TaskData};
 use super::folders::Folders;
 use super::games;
 use super::gpus::{self, GpuTasks};
 use super::lease::{Cause, Holding};
 use super::note::Note;
-use super::report::Reporter;
+use super::report::{Reporter, Success};
 use super::secrets::{self, TaskSecrets};
 use super::slots::{Place, Slot};
 use super::spool::Spool;
@@ -359,15 +360,41 @@ pub(super) async fn run(
     report(prepared, finished, holding, (runners, reporter)).await
 }
 
+impl Prepared {
+    /// Remembers how the attempt ended, and hides its secrets.
+    fn note_end(&self, finished: &mut Finished, runners: &Runners, now: Duration) {
+        runners.warm.note(&self.item, Some(!matches!(finished.ending, Ending::Done { .. })), now);
+        self.secrets.hide_in(finished);
+    }
+
+    /// The result of a task of a batch; `None` if there is more to do than to send it, and the task needs a [`report`].
+    pub(super) fn short_result(
+        &self,
+        finished: &mut Finished,
+        runners: &Runners,
+        now: Duration,
+    ) -> Option<serde_json::Value> {
+        let is_done = matches!(finished.ending, Ending::Exited { code: 0 } | Ending::Done { .. });
+        let is_plain = self.item.work_type == PROCESS && self.note.outputs.is_none();
+        (is_done && is_plain && finished.usage().is_none()).then(|| {
+            self.note_end(finished, runners, now);
+            if runners.pod.is_some() {
+                finished.log_output(self.note.work_id, &self.attempt.env);
+            }
+            finished.result()
+        })
+    }
+}
+
 /// Reports the end of an attempt that this agent has begun.
 pub(super) async fn report(
-    Prepared { item, attempt, note: Note { work_id, outputs, .. }, secrets }: Prepared,
+    prepared: Prepared,
     mut finished: Finished,
     holding: Holding,
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
-    runners.warm.note(&item, Some(!matches!(finished.ending, Ending::Done { .. })), reporter.now());
-    secrets.hide_in(&mut finished);
+    prepared.note_end(&mut finished, runners, reporter.now());
+    let Prepared { item, attempt, note: Note { work_id, outputs, .. }, secrets: _ } = prepared;
     if let (Ending::NotStarted { .. }, Some(folder)) = (&finished.ending, &attempt.cwd)
         && !runners.folders.has(folder).await
     {
@@ -477,7 +504,11 @@ async fn conclude(
         }
     };
     match result {
-        Ok(result) => reporter.complete(work_id, holding, result, attempt.is_awaited).await,
+        Ok(result) => {
+            let haste = if attempt.is_awaited { Haste::Awaited } else { Haste::OfSingleTask };
+            let holding = holding.clone();
+            reporter.clone().complete(vec![Success { work_id, holding, result }], haste).await;
+        }
         Err(fault) => reporter.fail(work_id, holding, &fault, true).await,
     }
     runners.clear(outputs).await;

@@ -106,7 +106,7 @@ impl Machine {
         if current != version {
             return Err(Refusal::StaleRun { run: id.clone(), current, planned: version });
         }
-        self.take_step(id, advance)
+        self.take_step(id, advance.clone())
     }
 
     /// Plans the next step of a Job and carries it out.
@@ -118,20 +118,20 @@ impl Machine {
         // Since the leader looked, the Job may have been suspended, or another leader has added tasks.
         let room = self.room_to_plan(run, most).min(most.into());
         match plan(run, room) {
-            Some(advance) => self.take_step(id, &advance),
+            Some(advance) => self.take_step(id, advance),
             None => Ok(Reply::Done),
         }
     }
 
-    fn take_step(&mut self, id: &RunId, advance: &Advance) -> Result<Reply, Refusal> {
+    fn take_step(&mut self, id: &RunId, advance: Advance) -> Result<Reply, Refusal> {
         let run = self.active_run(id)?;
         let Advance { plan, enqueue, fallen_handled, close, outcome } = advance;
-        let handled = usize::try_from(*fallen_handled).unwrap_or(usize::MAX);
+        let handled = usize::try_from(fallen_handled).unwrap_or(usize::MAX);
         if handled > run.fallen.len() {
             let problem = format!("is {handled} of {} fallen items", run.fallen.len());
             return Err(invalid("fallen_handled", problem));
         }
-        check_parts(run, enqueue)?;
+        check_parts(run, &enqueue)?;
         let outstanding = self.run_items(id).outstanding.saturating_add(enqueue.len() as u64);
         if outstanding > u64::from(limits::RUN_OUTSTANDING_MAX) {
             let problem = format!(
@@ -140,26 +140,25 @@ impl Machine {
             );
             return Err(invalid("enqueue", problem));
         }
-        let admissions = self.examine(enqueue, Source::Planner)?;
+        let admissions = self.examine(&enqueue, Source::Planner)?;
 
-        let numbers = self.admit_all(enqueue, admissions);
-        let fresh = numbers.iter().filter(|(_, fresh)| *fresh).count() as u64;
-        self.facts.totals.planned += fresh;
         if let Some(run) = self.facts.run_mut(id) {
             run.version += 1;
-            run.plan = plan.clone();
+            run.plan = plan;
             run.fallen.drain(..handled);
-            for request in enqueue {
+            for request in &enqueue {
                 if let Payload::OfRun(origin) = &request.payload {
                     run.ledger.tasks.again.remove(&origin.index);
                 }
             }
         }
+        let numbers = self.admit_all(enqueue, admissions);
+        self.facts.totals.planned += numbers.iter().filter(|(_, fresh)| *fresh).count() as u64;
         for matchup in close {
-            self.close_matchup(id, *matchup);
+            self.close_matchup(id, matchup);
         }
         if let Some(outcome) = outcome {
-            self.end_run(id, outcome.clone());
+            self.end_run(id, outcome);
         }
         Ok(Reply::Done)
     }

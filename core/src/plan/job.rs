@@ -38,6 +38,7 @@ pub(super) fn step(run: &Run, spec: &JobSpec, items_max: usize) -> Advance {
     let batch = usize::try_from(room).unwrap_or(usize::MAX).min(items_max);
     let again = run.ledger.tasks.again.iter().take(batch);
     advance.enqueue = again.map(|(index, replay)| task(run, spec, index, *replay)).collect();
+    advance.enqueue.reserve(batch.saturating_sub(advance.enqueue.len()));
     while advance.enqueue.len() < batch && next < spec.completions {
         // A task can be cancelled before its turn.
         if !run.ledger.tasks.failed.contains_key(&next) {

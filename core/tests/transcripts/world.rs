@@ -84,7 +84,7 @@ impl World {
         for _ in 0..STEPS_MAX {
             let is_due = self.machine.next_due().is_some_and(|due| due <= self.now);
             let step = self.machine.active_runs().find_map(|run| {
-                let room = self.machine.room_to_plan(run, 0);
+                let room = self.machine.room_for_step(run, 0);
                 next_command(run, room, self.machine.format())
             });
             let Some(duty) = is_due.then_some(Command::Tick).or(step) else {

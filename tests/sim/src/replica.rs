@@ -182,7 +182,7 @@ impl Replica {
                 .machine
                 .active_runs()
                 .filter_map(|run| {
-                    let room = self.machine.room_to_plan(run, 0);
+                    let room = self.machine.room_for_step(run, 0);
                     plan::next_command(run, room, self.machine.format())
                 })
                 .collect();

@@ -1,16 +1,21 @@
 //! Reads the JSON object that a program prints as its result.
 
 use ringrift_core::limits;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 /// Words that Python and others write for numbers that JSON does not have.
 const NO_NUMBERS: [&[u8]; 3] = [b"NaN", b"-Infinity", b"Infinity"];
 
-/// The object in a line; `None` if the line is none. `NaN` and infinite numbers become null, since a network
-/// that diverged has a result too.
+/// Reads a line of JSON. `NaN` and infinite numbers become null, since a network that diverged has a result too.
+pub(super) fn parse<T: DeserializeOwned>(line: &[u8]) -> serde_json::Result<T> {
+    serde_json::from_slice(line)
+        .or_else(|_strict| serde_json::from_slice(&without_no_numbers(line)))
+}
+
+/// The object in a line; `None` if the line is none.
 pub(super) fn read(line: &[u8]) -> Option<Value> {
-    let object = |line: &[u8]| serde_json::from_slice::<Value>(line).ok().filter(Value::is_object);
-    let object = object(line).or_else(|| object(&without_no_numbers(line)))?;
+    let object = parse(line).ok().filter(Value::is_object)?;
     fits(&object).then_some(object)
 }
 

@@ -32,7 +32,7 @@ pub(super) fn read(line: &[u8]) -> Ending {
             limits::JSON_DEPTH_MAX
         ))
     };
-    match serde_json::from_slice(line) {
+    match object::parse(line) {
         Ok(Line { error: Some(error), retry, result: _ }) => Ending::Failed { error, retry },
         Ok(Line { result, .. }) if object::fits(&result) => Ending::Done { result },
         Ok(_) => too_large(),
@@ -53,6 +53,7 @@ mod tests {
         let done = |result| Ending::Done { result };
         let failed = |error: &str, retry| Ending::Failed { error: error.to_owned(), retry };
         assert_eq!(read(br#"{"id": "w7", "result": [1, 2]}"#), done(json!([1, 2])));
+        assert_eq!(read(br#"{"id": "w7", "result": [NaN]}"#), done(json!([null])));
         assert_eq!(read(br#"{"id": "w7"}"#), done(Value::Null));
         assert_eq!(read(br#"{"id": "w7", "error": "no"}"#), failed("no", true));
         assert_eq!(read(br#"{"id": "w7", "error": "no", "retry": false}"#), failed("no", false));
@@ -60,7 +61,7 @@ mod tests {
             format!(r#"{{"id": "w7", "result": "{}"}}"#, "x".repeat(limits::RESULT_BYTES_MAX));
         for (line, expected) in [
             (long.as_str(), "the result is longer"),
-            (r#"{"id": "w7", "result": NaN}"#, "the program"),
+            (r#"{"id": "w7", "result": nil}"#, "the program"),
         ] {
             let Ending::Failed { error, retry: false } = read(line.as_bytes()) else { panic!() };
             assert!(error.starts_with(expected), "{error}");

@@ -39,7 +39,7 @@ impl Machine {
     /// Adds items, all of them or none.
     pub(in crate::machine) fn enqueue(&mut self, requests: &[NewItem]) -> Result<Reply, Refusal> {
         let admitted = self.examine(requests, Source::Submitter)?;
-        Ok(Reply::Enqueued(self.admit_all(requests, admitted)))
+        Ok(Reply::Enqueued(self.admit_all(requests.iter().cloned(), admitted)))
     }
 
     /// Checks a batch without changing anything. Returns for each request the existing item that it
@@ -118,11 +118,11 @@ impl Machine {
     /// Carries out what [`Self::examine`] judged.
     pub(in crate::machine) fn admit_all(
         &mut self,
-        requests: &[NewItem],
+        requests: impl IntoIterator<Item = NewItem>,
         admissions: Vec<Admission>,
     ) -> Vec<(WorkId, bool)> {
-        let mut numbers: Vec<(WorkId, bool)> = Vec::with_capacity(requests.len());
-        for (request, admission) in requests.iter().zip(admissions) {
+        let mut numbers: Vec<(WorkId, bool)> = Vec::with_capacity(admissions.len());
+        for (request, admission) in requests.into_iter().zip(admissions) {
             let number = match admission {
                 Admission::Fresh => (self.admit(request, &numbers), true),
                 Admission::Repeats(id) => (id, false),
@@ -135,11 +135,11 @@ impl Machine {
         numbers
     }
 
-    fn admit(&mut self, request: &NewItem, earlier: &[(WorkId, bool)]) -> WorkId {
+    fn admit(&mut self, mut request: NewItem, earlier: &[(WorkId, bool)]) -> WorkId {
         self.facts.totals.enqueued += 1;
         let id = WorkId(self.facts.totals.enqueued);
         let now = self.facts.now;
-        let awaited = Self::awaited(request, earlier);
+        let awaited = Self::awaited(&request, earlier);
         let open = self.open_dependencies(&awaited);
         let state = if !open.is_empty() {
             State::Blocked { open }
@@ -148,7 +148,6 @@ impl Machine {
         } else {
             State::Delayed { until: now.after(request.delay) }
         };
-        let mut request = request.clone();
         // A million items share the text of their queue's name.
         if let Some((name, _load)) = self.index.queues.get_key_value(&request.queue) {
             request.queue = name.clone();

@@ -60,7 +60,7 @@ impl Machine {
         self.note_end(id, |ended| ended.completed = ended.completed.saturating_add(1));
         self.record_end(id);
         self.credit(id, &lease, result);
-        let then = self.admit_all(then, admissions);
+        let then = self.admit_all(then.iter().cloned(), admissions);
         // The index does not depend on this field.
         if !then.is_empty()
             && let Some(State::Completed(completion)) =

@@ -12,6 +12,11 @@ use crate::queue::tenant::QueueSettings;
 use crate::queue::why::Reason;
 use crate::run::{Run, RunSpec};
 
+/// A Job gets more tasks when its nodes hold more than this many for each one that is ready. So their next claims are full.
+const CLAIMED_PER_SPARE_MAX: u64 = 2;
+/// Its tasks count as short if at most this many wait for each one that has ended since its last step.
+const WAITING_PER_ENDED_MAX: u64 = 8;
+
 impl Machine {
     /// Makes a queue or changes its settings. What it holds stays, even beyond a new limit.
     pub(in crate::machine) fn set_queue(
@@ -128,7 +133,9 @@ impl Machine {
     ///
     /// Few tasks of a Job wait, so that those of a newer run come soon: [`limits::JOB_WAITING_FEW`], or twice as many as
     /// have ended since the planner last added some. Example: 500 tasks ended in the last 25 ms, so 1,000 may wait. New
-    /// ones are added when half of them have been claimed.
+    /// ones are added when half of them have started or ended.
+    ///
+    /// Replicas call this when they apply a step, so another result needs a new [format](crate::command::FORMAT).
     #[must_use]
     pub fn room_to_plan(&self, run: &Run, ended: u32) -> u64 {
         if self.run_waits(&run.id).is_some() {
@@ -136,14 +143,35 @@ impl Machine {
         }
         let room = self.room_for(run);
         let RunSpec::Job(_) = run.spec else { return room };
-        let items = self.index.runs.get(&run.id);
-        let waiting = items
-            .map_or(0, |of_run| (of_run.outstanding.len() as u64).saturating_sub(of_run.running));
+        let (waiting, _claimed) = self.waiting_and_claimed(run);
         let most = limits::JOB_WAITING_FEW.max(u64::from(ended) * 2);
         if waiting > most / 2 {
             return 0;
         }
         room.min(most - waiting)
+    }
+
+    /// The room that the leader gives a step: that of [`Self::room_to_plan`], or more if the nodes of a Job run out of short tasks.
+    ///
+    /// Example: 400 tasks have not started, and 300 of them are claimed. The other 100 are less than half of 300. If at least
+    /// 50 have ended since the last step, 400 are added.
+    #[must_use]
+    pub fn room_for_step(&self, run: &Run, ended: u32) -> u64 {
+        let (waiting, claimed) = self.waiting_and_claimed(run);
+        let runs_low = waiting.saturating_sub(claimed) < claimed / CLAIMED_PER_SPARE_MAX;
+        // A long task is only claimed too, until its start is reported.
+        let are_short = waiting <= u64::from(ended) * WAITING_PER_ENDED_MAX;
+        let to_double = self.room_to_plan(run, u32::try_from(waiting).unwrap_or(u32::MAX));
+        // A replica adds no task if more tasks wait than the step has room for.
+        let early = if runs_low && are_short && to_double >= waiting { to_double } else { 0 };
+        self.room_to_plan(run, ended).max(early)
+    }
+
+    /// The items of a run that have not started, and how many of them are claimed. The start of a short task is never reported.
+    pub(in crate::machine) fn waiting_and_claimed(&self, run: &Run) -> (u64, u64) {
+        self.index.runs.get(&run.id).map_or((0, 0), |of_run| {
+            ((of_run.outstanding.len() as u64).saturating_sub(of_run.running), of_run.claimed)
+        })
     }
 
     /// Counts one item that was given away.

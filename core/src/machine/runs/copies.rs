@@ -134,7 +134,7 @@ impl Machine {
             copy[0].key.as_ref().is_some_and(|key| self.keyed(&run.queue, key).is_some());
         if !has_had_one {
             let admissions = self.examine(&copy, Source::Planner)?;
-            let added = self.admit_all(&copy, admissions);
+            let added = self.admit_all(copy, admissions);
             self.facts.totals.planned += added.iter().filter(|(_, fresh)| *fresh).count() as u64;
         }
         let copies = self.facts.copies.entry(id.clone()).or_default();

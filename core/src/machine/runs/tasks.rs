@@ -19,6 +19,9 @@ use crate::time::{Moment, Span};
 /// The error of a part of a run that somebody cancelled.
 pub(in crate::machine) const CANCELLED: &str = "cancelled by request";
 
+/// So many tasks of a Job may wait for each one that a node holds. [`Machine::room_for_step`] reaches the same number.
+const WAITING_PER_CLAIMED_MAX: u64 = 3;
+
 /// The state of a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TaskState {
@@ -114,12 +117,15 @@ impl Machine {
 
     /// The step that may follow the result of this item in the same log entry. A Job with a small parallelism adds tasks only
     /// when others end, so its nodes would be idle until the planner's own entry. It cannot have too many tasks that wait.
+    /// Small is at most 64, or at most three times its tasks that are claimed and not started.
     #[must_use]
     pub fn step_after(&self, id: WorkId) -> Option<Command> {
         let run = self.run(&self.item(id)?.origin()?.run)?;
         let RunSpec::Job(spec) = &run.spec else { return None };
+        let (_waiting, claimed) = self.waiting_and_claimed(run);
         let is_due = self.facts.format >= FORMAT_WITH_TASKS
-            && u64::from(spec.parallelism) <= limits::JOB_WAITING_FEW
+            && u64::from(spec.parallelism)
+                <= limits::JOB_WAITING_FEW.max(claimed * WAITING_PER_CLAIMED_MAX)
             && run.plan.next_task() < spec.completions;
         is_due.then(|| Command::StepJob { run: run.id.clone(), most: spec.parallelism })
     }

@@ -110,6 +110,8 @@ impl OfNode {
 pub(in crate::machine) struct OfRun {
     /// By match-up.
     pub(in crate::machine) outstanding: BTreeSet<(u16, WorkId)>,
+    /// Held by a node, and not started.
+    pub(in crate::machine) claimed: u64,
     pub(in crate::machine) running: u64,
 }
 

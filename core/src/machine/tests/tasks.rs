@@ -22,9 +22,13 @@ fn id() -> RunId {
 /// A cluster of this version with a Job of ten tasks, three at once, of which more than `failures_max` may not
 /// fail.
 fn with_job(failures_max: Option<u32>) -> Bench {
+    with_job_of(10, 3, failures_max)
+}
+
+fn with_job_of(completions: u32, parallelism: u32, failures_max: Option<u32>) -> Bench {
     let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
-    spec.completions = 10;
-    spec.parallelism = 3;
+    spec.completions = completions;
+    spec.parallelism = parallelism;
     spec.failures_max = failures_max;
     let mut bench = Bench::default();
     bench.apply(Command::RaiseFormat { format: FORMAT }).expect("raised");
@@ -36,8 +40,13 @@ fn with_job(failures_max: Option<u32>) -> Bench {
 
 impl Bench {
     fn step(&mut self) -> bool {
+        self.step_at_pace(0)
+    }
+
+    /// Steps as the leader does if so many tasks have ended since the last step.
+    fn step_at_pace(&mut self, ended: u32) -> bool {
         let run = self.machine.run(&id()).expect("the run").clone();
-        let room = self.machine.room_to_plan(&run, 0);
+        let room = self.machine.room_for_step(&run, ended);
         let Some(step) = next_command(&run, room, FORMAT) else { return false };
         self.apply(step).expect("stepped");
         true
@@ -377,6 +386,38 @@ fn more_tasks_wait_while_they_end_fast() {
     let run = bench.machine.run(&id()).expect("the run");
     let room = |ended| bench.machine.room_to_plan(run, ended);
     assert_eq!([room(0), room(32), room(500)], [64, 64, 1_000]);
+}
+
+#[test]
+fn a_job_gets_more_tasks_before_its_nodes_run_out_of_them() {
+    let mut bench = with_job_of(100_000, 10_000, None);
+    assert!(bench.step());
+    bench.claim("gpu-1", 40);
+    assert!(!bench.step_at_pace(8), "24 are left, which is more than half of 40");
+    bench.claim("gpu-1", 4);
+    assert!(!bench.step_at_pace(7), "the tasks may be long");
+    assert!(bench.step_at_pace(8));
+    assert_eq!(bench.machine.run_items(&id()).outstanding, 128);
+    // One step adds at most 1,000, also if more wait.
+    for outstanding in [256, 512, 1_024, 2_024, 3_024] {
+        while !bench.claim("gpu-1", 256).is_empty() {}
+        assert!(bench.step_at_pace(outstanding / 8));
+        assert_eq!(bench.machine.run_items(&id()).outstanding, u64::from(outstanding));
+    }
+}
+
+#[test]
+fn long_tasks_that_run_do_not_let_more_tasks_wait() {
+    let mut bench = with_job_of(100_000, 150, None);
+    assert!(bench.step());
+    let held = bench.claim("gpu-1", 64);
+    assert!(bench.machine.step_after(held[0].0).is_some(), "150 is less than three times 64");
+    for claim in &held {
+        bench.start(*claim).expect("started");
+    }
+    assert_eq!(bench.machine.step_after(held[0].0), None);
+    assert!(bench.step() && !bench.step());
+    assert_eq!(bench.machine.run_items(&id()).outstanding, 64 + limits::JOB_WAITING_FEW);
 }
 
 #[test]

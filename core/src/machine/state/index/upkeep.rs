@@ -222,11 +222,7 @@ impl Index {
         if let Some(group) = group_of(&item.request) {
             self.groups.entry(group).or_default().held += 1;
         }
-        if lease.started.is_some()
-            && let Some(of_run) = item.origin().and_then(|o| self.runs.get_mut(&o.run))
-        {
-            of_run.running += 1;
-        }
+        self.count_in_run(item, lease, true);
     }
 
     fn remove_claim(&mut self, item: &Item, lease: &Lease) {
@@ -237,10 +233,14 @@ impl Index {
         if let Some(group) = group_of(&item.request) {
             self.quit_group(&group);
         }
-        if lease.started.is_some()
-            && let Some(of_run) = item.origin().and_then(|o| self.runs.get_mut(&o.run))
-        {
-            of_run.running = of_run.running.saturating_sub(1);
+        self.count_in_run(item, lease, false);
+    }
+
+    /// Adds a held item to the counts of its run, or removes it.
+    fn count_in_run(&mut self, item: &Item, lease: &Lease, enters: bool) {
+        if let Some(of_run) = item.origin().and_then(|origin| self.runs.get_mut(&origin.run)) {
+            let is_started = lease.started.is_some();
+            change(if is_started { &mut of_run.running } else { &mut of_run.claimed }, 1, enters);
         }
     }
 
