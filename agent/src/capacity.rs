@@ -89,13 +89,14 @@ impl Offer {
     pub(crate) async fn run(self, stop: CancellationToken) {
         let mut gpus = self.gpus.clone();
         let kept = async {
-            let mut pause = RETRY_FIRST;
+            let mut retry = RETRY_FIRST;
             loop {
-                pause = match self.look(self.works).await {
-                    Ok(()) => LOOK_INTERVAL,
+                let pause;
+                (pause, retry) = match self.look(self.works).await {
+                    Ok(()) => (LOOK_INTERVAL, RETRY_FIRST),
                     Err(error) => {
                         tracing::debug!(%error, "cannot report the capacity of this node");
-                        (pause * 2).min(LOOK_INTERVAL)
+                        (retry, (retry * 2).min(LOOK_INTERVAL))
                     }
                 };
                 tokio::select! {

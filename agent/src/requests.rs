@@ -149,7 +149,14 @@ impl Requests {
     /// Returns the commands of a request as the log gets them, if the cluster takes them now.
     fn checked(&self, commands: Vec<Command>) -> Result<Vec<Command>, Failure> {
         let replica = self.replica()?;
-        self.check_format(&commands).map_err(|text| Failure::problem(Code::Unsupported, text))?;
+        if self.check_format(&commands).is_err() {
+            // A new cluster gets its name and its format by one log entry. That may have happened since the first check.
+            if replica.read(|machine| machine.cluster_id().is_empty()) {
+                return Err(Failure::leaderless("the cluster is just starting; try again"));
+            }
+            self.check_format(&commands)
+                .map_err(|text| Failure::problem(Code::Unsupported, text))?;
+        }
         if commands.iter().any(|command| command.class() == CommandClass::Brings) {
             replica.admit()?;
         }

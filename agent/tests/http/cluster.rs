@@ -23,6 +23,26 @@ async fn three() -> [Running; 3] {
 }
 
 #[tokio::test]
+async fn a_new_cluster_serves_its_first_request_in_its_own_format() {
+    let capacity =
+        json!({ "cpu_milli": 1, "memory_mib": 1, "gpu_faults": ["format 1 lacks this"] });
+    // A cluster is without a name for some milliseconds. Four of five starts get a request in that time.
+    for _ in 0..5 {
+        let agent = launch("--slots 0 --node-id n", tempfile::tempdir().unwrap()).await;
+        let first = async {
+            loop {
+                let reply = agent.put("/nodes/n/capacity", &capacity).await;
+                if reply.status != 503 {
+                    return reply;
+                }
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(60), first).await.unwrap().ok();
+        agent.stop().await;
+    }
+}
+
+#[tokio::test]
 async fn operators_move_leadership_write_snapshots_and_remove_members() {
     let [first, second, third] = three().await;
     // On a busy disk the heir may be too slow for the leader's patience, which it says.

@@ -90,6 +90,11 @@ impl Completions {
             }
         }
     }
+
+    /// Sends the results that gather, and waits for the reply to them.
+    pub(super) async fn flush(&self) {
+        self.send(Vec::new(), Haste::Awaited).await;
+    }
 }
 
 fn unknown(count: usize, cause: &str) -> Vec<ClusterReply> {

@@ -123,7 +123,7 @@ impl Reporter {
     /// Reports a failed attempt. Tries until the lease ends.
     pub(super) async fn fail(&self, work_id: WorkId, holding: &Holding, error: &str, retry: bool) {
         // The failure may end a Job, which would cancel the tasks whose results still gather.
-        self.completions.send(Vec::new(), Haste::Awaited).await;
+        self.completions.flush().await;
         // It counts against the item only if the cluster knows that it began. A repeat changes nothing.
         if !self.start(work_id, holding).await {
             return;

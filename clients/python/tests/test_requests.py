@@ -6,7 +6,7 @@ import errno
 import pickle
 import socket
 import unittest
-from typing import List
+from typing import Any, List
 from unittest import mock
 from urllib.parse import parse_qsl
 
@@ -181,3 +181,15 @@ class Requests(unittest.TestCase):
             with self.assertLogs("ringrift") as logs, self.assertRaisesRegex(RingRiftError, "RUN_ACTIVE"):
                 client(agent.address).run("a").wait(timeout=0.2)
         self.assertEqual([line.getMessage() for line in logs.records], ["a waits: no node has /data"])
+
+    def test_a_run_says_why_it_waits_only_when_no_task_has_ended_for_a_while(self) -> None:
+        waits = [{"reason": "in_line", "message": "it waits for a free slot"}]
+        with mock.patch.object(progress, "time") as time, mock.patch.object(progress, "LOG") as log:
+            time.monotonic.return_value = 0
+            view, warnings = progress.Progress(is_quiet=True), []
+            for now, done in [(3, 100), (4, 100), (5, 200), (8, 200)]:
+                time.monotonic.return_value = now
+                status: Any = {"run_id": "a", "done": done, "running": 0, "failed": 0, "waits": waits}
+                view.show(status)
+                warnings.append(log.warning.call_count)
+        self.assertEqual(warnings, [0, 0, 0, 1])

@@ -116,8 +116,7 @@ impl Machine {
             return Err(invalid("run", "must be a Job"));
         }
         // Since the leader looked, the Job may have been suspended, or another leader has added tasks.
-        let room = self.room_to_plan(run, most).min(most.into());
-        match plan(run, room) {
+        match plan(run, self.room_of_replica(run, most)) {
             Some(advance) => self.take_step(id, advance),
             None => Ok(Reply::Done),
         }

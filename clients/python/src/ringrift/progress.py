@@ -24,6 +24,7 @@ class Progress:
     def __init__(self, is_quiet: bool) -> None:
         self._is_quiet = is_quiet
         self._explained: Set[str] = set()
+        self._ended = 0
         self._bar: Any = None
         self._next_line = time.monotonic() + LINE_SECONDS
         self._last_line: Optional[str] = None
@@ -58,6 +59,9 @@ class Progress:
 
     def _explain(self, status: RunStatus) -> None:
         """Warns once for each reason for which nothing runs."""
+        # Short tasks never count as running, and no node may hold one at this moment.
+        if status["done"] + status["failed"] != self._ended:
+            self._ended, self._next_line = status["done"] + status["failed"], time.monotonic() + LINE_SECONDS
         waits = status.get("waits")
         if not waits or status["running"] or time.monotonic() < self._next_line:
             return

@@ -136,8 +136,7 @@ impl Machine {
     /// ones are added when half of them have started or ended.
     ///
     /// Replicas call this when they apply a step, so another result needs a new [format](crate::command::FORMAT).
-    #[must_use]
-    pub fn room_to_plan(&self, run: &Run, ended: u32) -> u64 {
+    fn room_to_plan(&self, run: &Run, ended: u32) -> u64 {
         if self.run_waits(&run.id).is_some() {
             return 0;
         }
@@ -151,20 +150,30 @@ impl Machine {
         room.min(most - waiting)
     }
 
-    /// The room that the leader gives a step: that of [`Self::room_to_plan`], or more if the nodes of a Job run out of short tasks.
+    /// The tasks that a replica may add when it applies a step that names `most`.
+    pub(in crate::machine) fn room_of_replica(&self, run: &Run, most: u32) -> u64 {
+        self.room_to_plan(run, most).min(most.into())
+    }
+
+    /// The items that the leader lets a step add. `ended` tasks have ended since the last step. A Job gets more than
+    /// `room_to_plan` allows if its nodes run out of short tasks.
     ///
-    /// Example: 400 tasks have not started, and 300 of them are claimed. The other 100 are less than half of 300. If at least
-    /// 50 have ended since the last step, 400 are added.
+    /// Example: 400 tasks have not started, and 300 of them are claimed. The other 100 are less than half of 300. If 50 have
+    /// ended, which is an eighth of 400, the step replaces these and adds 400 more.
     #[must_use]
     pub fn room_for_step(&self, run: &Run, ended: u32) -> u64 {
+        let usual = self.room_to_plan(run, ended);
         let (waiting, claimed) = self.waiting_and_claimed(run);
         let runs_low = waiting.saturating_sub(claimed) < claimed / CLAIMED_PER_SPARE_MAX;
         // A long task is only claimed too, until its start is reported.
         let are_short = waiting <= u64::from(ended) * WAITING_PER_ENDED_MAX;
-        let to_double = self.room_to_plan(run, u32::try_from(waiting).unwrap_or(u32::MAX));
+        if !(runs_low && are_short) {
+            return usual;
+        }
+        let wanted = ended.saturating_add(u32::try_from(waiting).unwrap_or(u32::MAX));
+        let early = self.room_of_replica(run, wanted);
         // A replica adds no task if more tasks wait than the step has room for.
-        let early = if runs_low && are_short && to_double >= waiting { to_double } else { 0 };
-        self.room_to_plan(run, ended).max(early)
+        if early >= waiting { usual.max(early) } else { usual }
     }
 
     /// The items of a run that have not started, and how many of them are claimed. The start of a short task is never reported.

@@ -19,7 +19,7 @@ use crate::time::{Moment, Span};
 /// The error of a part of a run that somebody cancelled.
 pub(in crate::machine) const CANCELLED: &str = "cancelled by request";
 
-/// So many tasks of a Job may wait for each one that a node holds. [`Machine::room_for_step`] reaches the same number.
+/// So many tasks of a Job may wait for each one that a node holds.
 const WAITING_PER_CLAIMED_MAX: u64 = 3;
 
 /// The state of a task.

@@ -39,7 +39,7 @@ impl Bench {
     /// Lets the planner add what it wants to add.
     pub(super) fn plan(&mut self, name: &str) {
         let run = self.machine.run(&id(name)).expect("the run").clone();
-        let room = self.machine.room_to_plan(&run, 0);
+        let room = self.machine.room_for_step(&run, 0);
         if let Some(step) = next_command(&run, room, self.machine.format()) {
             self.apply(step).expect("stepped");
         }

@@ -145,7 +145,7 @@ impl World {
         let machine = &self.bench.machine;
         let step = machine
             .active_runs()
-            .find_map(|run| next_command(run, machine.room_to_plan(run, 64), FORMAT));
+            .find_map(|run| next_command(run, machine.room_for_step(run, 64), FORMAT));
         let has_stepped = step.map(|step| self.bench.apply(step).unwrap()).is_some();
         let claimed = self.bench.claim("a", 4);
         self.held.extend(&claimed);

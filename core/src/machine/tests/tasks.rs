@@ -384,7 +384,7 @@ fn a_task_loses_no_attempt_with_its_node_but_not_for_ever() {
 fn more_tasks_wait_while_they_end_fast() {
     let bench = with_job(None);
     let run = bench.machine.run(&id()).expect("the run");
-    let room = |ended| bench.machine.room_to_plan(run, ended);
+    let room = |ended| bench.machine.room_for_step(run, ended);
     assert_eq!([room(0), room(32), room(500)], [64, 64, 1_000]);
 }
 
@@ -397,13 +397,29 @@ fn a_job_gets_more_tasks_before_its_nodes_run_out_of_them() {
     bench.claim("gpu-1", 4);
     assert!(!bench.step_at_pace(7), "the tasks may be long");
     assert!(bench.step_at_pace(8));
-    assert_eq!(bench.machine.run_items(&id()).outstanding, 128);
+    assert_eq!(bench.machine.run_items(&id()).outstanding, 2 * 64 + 8);
     // One step adds at most 1,000, also if more wait.
-    for outstanding in [256, 512, 1_024, 2_024, 3_024] {
+    for (ended, outstanding) in [(17, 289), (37, 615), (77, 1_307), (164, 2_307), (289, 3_307)] {
         while !bench.claim("gpu-1", 256).is_empty() {}
-        assert!(bench.step_at_pace(outstanding / 8));
-        assert_eq!(bench.machine.run_items(&id()).outstanding, u64::from(outstanding));
+        assert!(bench.step_at_pace(ended));
+        assert_eq!(bench.machine.run_items(&id()).outstanding, outstanding);
     }
+}
+
+#[test]
+fn nodes_that_take_turns_at_few_short_tasks_get_more() {
+    let mut bench = with_job_of(100_000, 512, None);
+    assert!(bench.step());
+    let mut held = [bench.claim("gpu-1", 32), bench.claim("gpu-2", 32)];
+    for turn in 0..8 {
+        let done = core::mem::take(&mut held[turn % 2]);
+        for claim in &done {
+            bench.complete(*claim).expect("completed");
+        }
+        bench.step_at_pace(u32::try_from(done.len()).expect("few"));
+        held[turn % 2] = bench.claim(["gpu-1", "gpu-2"][turn % 2], 256);
+    }
+    assert_eq!(bench.machine.run_items(&id()).outstanding, 512);
 }
 
 #[test]
@@ -479,7 +495,7 @@ fn kept_of(bench: &mut Bench, namespace: &str, name: &str, completions: u32) -> 
     while let Some(step) = bench
         .machine
         .run(&run)
-        .and_then(|it| next_command(it, bench.machine.room_to_plan(it, 0), FORMAT))
+        .and_then(|it| next_command(it, bench.machine.room_for_step(it, 0), FORMAT))
     {
         bench.apply(step).expect("stepped");
         for (work_id, token) in bench.claim_as(super::pools::claim(

@@ -164,7 +164,7 @@ impl Loop {
         let machine = &self.bench.machine;
         let steps = machine
             .active_runs()
-            .filter_map(|run| next_command(run, machine.room_to_plan(run, 64), FORMAT));
+            .filter_map(|run| next_command(run, machine.room_for_step(run, 64), FORMAT));
         let steps: Vec<_> = steps.collect();
         let claimed = Vec::from_iter(self.nodes.iter().flat_map(|node| self.bench.claim(node, 2)));
         self.held.extend(&claimed);

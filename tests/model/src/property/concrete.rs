@@ -189,7 +189,7 @@ impl Pairing {
             panic!("no planner's step: {op:?}")
         };
         let seen = self.machine.run(&run);
-        // A planner adds nothing to a suspended run: `room_to_plan` is 0.
+        // A planner adds nothing to a suspended run: `room_for_step` is 0.
         let parts = parts.iter().filter(|_| !self.machine.is_suspended(&run));
         let fallen = seen.filter(|_| *handle).map_or(0, |run| run.fallen.len());
         Command::AdvanceRun {
