@@ -187,8 +187,8 @@ class Requests(unittest.TestCase):
         with mock.patch.object(progress, "time") as time, mock.patch.object(progress, "LOG") as log:
             time.monotonic.return_value = 0
             view, warnings = progress.Progress(is_quiet=True), []
-            for now, done in [(3, 100), (4, 100), (5, 200), (8, 200)]:
-                time.monotonic.return_value = now
+            for seconds, done in [(3, 100), (4, 100), (5, 200), (8, 200)]:
+                time.monotonic.return_value = seconds
                 status: Any = {"run_id": "a", "done": done, "running": 0, "failed": 0, "waits": waits}
                 view.show(status)
                 warnings.append(log.warning.call_count)
