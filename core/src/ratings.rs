@@ -240,8 +240,10 @@ impl PoolFit {
         if let Some(followed) = earlier.and_then(|earlier| earlier.follow(pool)) {
             return Ok(followed);
         }
-        let meetings = pool.results().map(|(players, it)| Meeting { players, results: it.into() });
-        let groups = Pool::split(meetings.collect())?;
+        let mut meetings = Vec::with_capacity(pool.records());
+        meetings
+            .extend(pool.results().map(|(players, it)| Meeting { players, results: it.into() }));
+        let groups = Pool::split(meetings)?;
         let groups = groups.iter().map(LiveFit::new).collect::<Result<_, _>>()?;
         Ok(Self { seen: (pool.made, pool.added), groups })
     }

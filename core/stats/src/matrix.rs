@@ -12,7 +12,7 @@ use libm::{copysign, fabs, hypot, sqrt};
 /// Rows that are used together, so that each other row is read from memory once for all of them.
 const BLOCK: usize = 32;
 /// Rows of the part of a product that stays in the processor's registers. That part has [`LANES`] columns.
-const TILE: usize = 4;
+const TILE: usize = 6;
 /// Sums that run side by side. They fill the processor's vectors.
 const LANES: usize = 8;
 /// Sweeps of Jacobi's method: about eight reach the last digit.
@@ -21,6 +21,9 @@ const SWEEPS_MAX: usize = 50;
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Matrix {
     size: usize,
+    /// Cells from the start of one row to that of the next.
+    stride: usize,
+    /// Spare rows and columns of zeros follow, so that products need only whole tiles.
     cells: Vec<f64>,
 }
 
@@ -28,13 +31,13 @@ impl Index<(usize, usize)> for Matrix {
     type Output = f64;
 
     fn index(&self, (row, column): (usize, usize)) -> &f64 {
-        &self.cells[row * self.size + column]
+        &self.cells[row * self.stride + column]
     }
 }
 
 impl IndexMut<(usize, usize)> for Matrix {
     fn index_mut(&mut self, (row, column): (usize, usize)) -> &mut f64 {
-        &mut self.cells[row * self.size + column]
+        &mut self.cells[row * self.stride + column]
     }
 }
 
@@ -61,7 +64,7 @@ fn blocks(size: usize) -> impl Iterator<Item = Range<usize>> {
     (0..size).step_by(BLOCK).map(move |start| start..size.min(start + BLOCK))
 }
 
-/// Adds the outer product of each factor with its part of a strip to some rows. Each strip gives the next columns.
+/// Adds the outer product of each factor with its part of a strip to [`TILE`] rows. Each strip gives the next columns.
 ///
 /// It uses the widest vectors of the processor. Each lane has a sum of its own, and rounds once in each step, so all processors
 /// get the same bits. Those without fused multiply-add, as before AVX2, are slower.
@@ -69,28 +72,30 @@ fn blocks(size: usize) -> impl Iterator<Item = Range<usize>> {
 #[inline(always)]
 fn add_tiles<S: Simd>(
     simd: S,
-    rows: &mut [&mut [f64]],
+    cells: &mut [f64],
     factors: &[[f64; TILE]],
     strips: &[[f64; LANES]],
 ) {
-    for (column, strip) in (0..).step_by(LANES).zip(strips.chunks(factors.len())) {
-        let mut sums = [f64x8::splat(simd, 0.0); TILE];
+    let cells = cells.as_chunks_mut::<LANES>().0;
+    let stride = cells.len() / TILE;
+    for (column, strip) in strips.chunks(factors.len()).enumerate() {
+        let mut sums: [_; TILE] =
+            from_fn(|row| f64x8::from_slice(simd, &cells[row * stride + column]));
         for (factors, part) in factors.iter().zip(strip) {
             let part = f64x8::from_slice(simd, part);
             for row in 0..TILE {
                 sums[row] = part.mul_add_precise(factors[row], sums[row]);
             }
         }
-        for (row, sums) in rows.iter_mut().zip(sums) {
-            match row[column..].first_chunk_mut::<LANES>() {
-                Some(cells) => (f64x8::from_slice(simd, cells) + sums).store_slice(cells),
-                None => add(&mut row[column..], 1.0, sums.as_slice()),
-            }
+        for row in 0..TILE {
+            sums[row].store_slice(&mut cells[row * stride + column]);
         }
     }
 }
 
 /// Sweeps some rows of a symmetric matrix, from the row `first` on; `None` if a pivot is not positive.
+#[expect(clippy::inline_always, reason = "only inlined code gets the wider vectors")]
+#[inline(always)]
 fn sweep(mut rows: Vec<Vec<f64>>, first: usize) -> Option<Vec<Vec<f64>>> {
     for (at, column) in (0..rows.len()).zip(first..) {
         let mut own = core::mem::take(&mut rows[at]);
@@ -108,7 +113,8 @@ fn sweep(mut rows: Vec<Vec<f64>>, first: usize) -> Option<Vec<Vec<f64>>> {
 
 impl Matrix {
     pub(crate) fn zero(size: usize) -> Self {
-        Self { size, cells: vec![0.0; size * size] }
+        let stride = size.next_multiple_of(LANES);
+        Self { size, stride, cells: vec![0.0; size.next_multiple_of(TILE) * stride] }
     }
 
     pub(crate) fn identity(size: usize) -> Self {
@@ -118,11 +124,11 @@ impl Matrix {
     }
 
     pub(crate) fn row(&self, row: usize) -> &[f64] {
-        &self.cells[row * self.size..][..self.size]
+        &self.cells[row * self.stride..][..self.size]
     }
 
     pub(crate) fn row_mut(&mut self, row: usize) -> &mut [f64] {
-        &mut self.cells[row * self.size..][..self.size]
+        &mut self.cells[row * self.stride..][..self.size]
     }
 
     /// The inverse of a symmetric matrix, of which only the lower triangle is read; `None` unless it is positive definite.
@@ -139,7 +145,8 @@ impl Matrix {
                     .zip(&mut before)
                     .for_each(|(row, it)| it[column] = self[lower(row, column)]);
             }
-            let swept = sweep(before.clone(), block.start)?;
+            // The compiler uses the wider vectors for it.
+            let swept = dispatch!(Level::new(), _simd => sweep(before.clone(), block.start))?;
             self.add_product(|row, at| -before[at][row], &swept, |row| row + 1);
             for column in 0..size {
                 block
@@ -148,11 +155,21 @@ impl Matrix {
                     .for_each(|(row, it)| self[lower(row, column)] = it[column]);
             }
         }
-        for (row, column) in (0..size).flat_map(|row| (0..=row).map(move |column| (row, column))) {
-            let value = -self[(row, column)];
-            (self[(row, column)], self[(column, row)]) = (value, value);
-        }
+        self.change_mirrored(|lower, _| [-lower; 2]);
         Some(self)
+    }
+
+    /// `change` maps each cell of the lower triangle and its mirror image to their new values. On the diagonal, the second one wins.
+    pub(crate) fn change_mirrored(&mut self, change: impl Fn(f64, f64) -> [f64; 2]) {
+        // A few rows at a time, since each row is on another page of memory.
+        for rows in blocks(self.size) {
+            for column in 0..rows.end {
+                for row in rows.start.max(column)..rows.end {
+                    [self[(row, column)], self[(column, row)]] =
+                        change(self[(row, column)], self[(column, row)]);
+                }
+            }
+        }
     }
 
     /// The product with a matrix that has only zeros above its diagonal.
@@ -173,20 +190,21 @@ impl Matrix {
         width: impl Fn(usize) -> usize,
     ) {
         let (size, depth) = (self.size, others.len());
-        let part = |column: usize, other: &[f64]| {
-            from_fn(|lane| other.get(column + lane).copied().unwrap_or(0.0))
-        };
-        let strips: Vec<[f64; LANES]> = (0..width(size - 1))
-            .step_by(LANES)
-            .flat_map(|column| others.iter().map(move |other| part(column, other.as_ref())))
-            .collect();
-        for (first, cells) in (0..size).step_by(TILE).zip(self.cells.chunks_mut(TILE * size)) {
+        let mut strips = vec![[0.0; LANES]; width(size - 1).div_ceil(LANES) * depth];
+        for (at, other) in others.iter().enumerate() {
+            let parts = strips[at..].iter_mut().step_by(depth).zip(other.as_ref().chunks(LANES));
+            parts.for_each(|(strip, part)| strip[..part.len()].copy_from_slice(part));
+        }
+        for (first, cells) in (0..size).step_by(TILE).zip(self.cells.chunks_mut(TILE * self.stride))
+        {
             let last = (first + TILE).min(size) - 1;
-            let factors: Vec<[f64; TILE]> =
-                (0..depth).map(|at| from_fn(|row| factor(last.min(first + row), at))).collect();
-            let mut rows = Vec::from_iter(cells.chunks_mut(size));
+            let factors: Vec<[f64; TILE]> = (0..depth)
+                .map(|at| {
+                    from_fn(|row| if first + row <= last { factor(first + row, at) } else { 0.0 })
+                })
+                .collect();
             let strips = &strips[..width(last).div_ceil(LANES) * depth];
-            dispatch!(Level::new(), simd => add_tiles(simd, &mut rows, &factors, strips));
+            dispatch!(Level::new(), simd => add_tiles(simd, cells, &factors, strips));
         }
     }
 
@@ -231,22 +249,25 @@ mod tests {
     use super::*;
     use crate::chance::Chance;
 
+    fn cells(size: usize) -> impl Iterator<Item = (usize, usize)> {
+        (0..size * size).map(move |at| (at / size, at % size))
+    }
+
     /// Positive definite, and larger than two blocks.
     fn random() -> Matrix {
         let (size, mut chance) = (2 * BLOCK + 5, Chance::new(1));
-        let factor = Matrix { size, cells: (0..size * size).map(|_| chance.normal()).collect() };
-        let cell = |at: usize| dot(factor.row(at / size), factor.row(at % size));
-        Matrix { size, cells: (0..size * size).map(cell).collect() }
+        let (mut factor, mut product) = (Matrix::zero(size), Matrix::zero(size));
+        cells(size).for_each(|at| factor[at] = chance.normal());
+        cells(size).for_each(|at| product[at] = dot(factor.row(at.0), factor.row(at.1)));
+        product
     }
 
     #[test]
     fn a_matrix_times_its_inverse_is_the_identity() {
         let (matrix, inverse) = (random(), random().inverse().unwrap());
-        for (at, wanted) in Matrix::identity(matrix.size).cells.into_iter().enumerate() {
-            assert!(
-                (dot(matrix.row(at / matrix.size), inverse.row(at % matrix.size)) - wanted).abs()
-                    < 1e-7
-            );
+        for (row, column) in cells(matrix.size) {
+            let product = dot(matrix.row(row), inverse.row(column));
+            assert!((product - f64::from(row == column)).abs() < 1e-7);
         }
         assert_eq!(Matrix::zero(3).inverse(), None);
     }
@@ -256,10 +277,10 @@ mod tests {
         let (matrix, mut lower) = (random(), random());
         let size = matrix.size;
         (0..size).for_each(|row| lower.row_mut(row)[row + 1..].fill(0.0));
-        for (at, value) in matrix.times_lower(&lower).cells.into_iter().enumerate() {
-            let terms =
-                (0..size).map(|inner| matrix[(at / size, inner)] * lower[(inner, at % size)]);
-            assert!((terms.sum::<f64>() - value).abs() < 1e-8, "{at}");
+        let product = matrix.times_lower(&lower);
+        for (row, column) in cells(size) {
+            let terms = (0..size).map(|inner| matrix[(row, inner)] * lower[(inner, column)]);
+            assert!((terms.sum::<f64>() - product[(row, column)]).abs() < 1e-8, "{row} {column}");
         }
     }
 
@@ -269,9 +290,9 @@ mod tests {
         let (factors, strips) =
             (cells[..BLOCK * TILE].as_chunks().0, cells[..BLOCK * LANES].as_chunks().0);
         let [narrow, wide] = [Level::baseline(), Level::new()].map(|level| {
-            let mut row = [0.0; LANES];
-            dispatch!(level, simd => add_tiles(simd, &mut [&mut row], factors, strips));
-            row.map(f64::to_bits)
+            let mut tile = [0.0; TILE * LANES];
+            dispatch!(level, simd => add_tiles(simd, &mut tile, factors, strips));
+            tile.map(f64::to_bits)
         });
         assert!(narrow == wide && !wide.contains(&0));
     }

@@ -16,6 +16,9 @@ pub(crate) fn density(z: f64) -> f64 {
     exp(-z * z / 2.0) / sqrt(TAU)
 }
 
+/// Terms this many standard deviations before the largest one are under 10^-31 of it, and are skipped.
+const DEVIATIONS_MAX: f64 = 12.0;
+
 /// The chance that the squares of `freedom` normal values add up to more than `sum` (Abramowitz and Stegun, 26.4.4 and 26.4.5).
 pub(crate) fn chi_squared_above(sum: f64, freedom: usize) -> f64 {
     let half = sum / 2.0;
@@ -24,7 +27,11 @@ pub(crate) fn chi_squared_above(sum: f64, freedom: usize) -> f64 {
     }
     let (rest, shift) = if freedom % 2 == 1 { (erfc(sqrt(half)), 0.5) } else { (0.0, 0.0) };
     let term = |power: f64| exp(power * log(half) - half - lgamma(power + 1.0));
-    (rest + (0..freedom / 2).map(|k| term(k as f64 + shift)).sum::<f64>()).min(1.0)
+    // The terms are largest near `half`.
+    let lowest = half.min((freedom / 2) as f64) - DEVIATIONS_MAX * sqrt(half);
+    let powers =
+        (0..freedom / 2).map(|k| k as f64 + shift).skip_while(|power| *power < lowest - 1.0);
+    (rest + powers.map(term).sum::<f64>()).min(1.0)
 }
 
 #[cfg(test)]

@@ -36,20 +36,20 @@ impl Covariance {
     /// With `is_centred`, the errors are those of the distances from the mean rating. `None` if the results leave a rating open.
     pub(super) fn new(
         links: &[Link],
-        scatters: &[Scatter],
+        scatters: impl Iterator<Item = Scatter> + Clone,
         is_free: &[bool],
         is_centred: bool,
     ) -> Option<Self> {
         let size = is_free.len();
-        let curvature = |it: &Scatter| it.games_per_unit * it.squares_max;
-        let mut responses = lower_sum(links.iter().zip(scatters.iter().map(curvature)), is_free);
+        let curvature = |it: Scatter| it.games_per_unit * it.squares_max;
+        let mut responses = lower_sum(links.iter().zip(scatters.clone().map(curvature)), is_free);
         let fixed = || (0..size).filter(|at| !is_free[*at]);
         fixed().for_each(|at| responses[(at, at)] = 1.0);
         responses = responses.inverse()?;
         fixed().for_each(|at| responses[(at, at)] = 0.0);
 
         let diagonal: Vec<f64> = (0..size).map(|at| responses[(at, at)]).collect();
-        let scatter = |(link, it): (&Link, &Scatter)| {
+        let scatter = |(link, it): (&Link, Scatter)| {
             // The part of its difference that this meeting decides alone: 1 if no other games link the two players.
             let variance = link.square(&responses, &diagonal);
             let least = f64::min(curvature(it) * variance * SQUARES_MIN, it.squares_max);
@@ -93,17 +93,21 @@ impl Covariance {
 /// The lower triangle of the second derivatives of the sum of each weight times half the square of its difference.
 fn lower_sum<'a>(weights: impl Iterator<Item = (&'a Link, f64)>, is_free: &[bool]) -> Matrix {
     let (mut sum, advantage) = (Matrix::zero(is_free.len()), is_free.len() - 1);
+    // Each link is written into the row of its first player, which is in the processor's cache. The triangles are merged below.
+    let mut diagonal = vec![0.0; is_free.len()];
     for (link, weight) in weights {
-        let [one, other] = link.ends;
-        sum[(one, one)] += weight;
-        sum[(other, other)] += weight;
-        sum[(one.max(other), one.min(other))] -= weight;
+        let [one, other] = link.ends();
+        diagonal[one] += weight;
+        diagonal[other] += weight;
+        sum[(one, other)] -= weight;
         if link.has_advantage {
             sum[(advantage, one)] += weight;
             sum[(advantage, other)] -= weight;
-            sum[(advantage, advantage)] += weight;
+            diagonal[advantage] += weight;
         }
     }
+    sum.change_mirrored(|lower, upper| [lower + upper, 0.0]);
+    diagonal.into_iter().enumerate().for_each(|(at, value)| sum[(at, at)] = value);
     for fixed in (0..is_free.len()).filter(|at| !is_free[*at]) {
         (0..is_free.len()).for_each(|at| (sum[(fixed, at)], sum[(at, fixed)]) = (0.0, 0.0));
     }

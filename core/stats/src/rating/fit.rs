@@ -12,7 +12,7 @@ use libm::{fabs, log, sqrt};
 
 use super::ELO_SCALE;
 use super::covariance::{Covariance, SQUARES_MIN, Scatter};
-use super::newton::{Link, expected, logistic, maximize};
+use super::newton::{Link, Strengths, logistic, maximize};
 use super::pool::{Meeting, Pool, PoolError, Results, is_open};
 use crate::counts::Counts;
 use crate::normal::{self, Z95};
@@ -150,24 +150,20 @@ impl Pool {
         let (links, tiers): (Vec<Link>, _) =
             (self.meetings.iter().map(Meeting::link).collect(), self.tiers());
         let totals = self.totals(&tiers);
-        maximize(&links, &mut unknowns, &is_free, move |at, difference| {
-            logistic(totals[at][0], totals[at][1], difference)
+        maximize(&links, &mut unknowns, &is_free, move |at, link, strengths| {
+            logistic(totals[at][0], totals[at][1], strengths.odds(link))
         })
         .filter(|()| fabs(unknowns[players]) * ELO_SCALE < ADVANTAGE_MAX)
         .ok_or(PoolError::Diverges)?;
         if is_centred {
             centre(&mut unknowns[..players]);
         }
-        let scores: Vec<f64> =
-            links.iter().map(|link| expected(link.difference(&unknowns))).collect();
-        let scatters: Vec<Scatter> = self
-            .meetings
-            .iter()
-            .zip(&scores)
-            .map(|(it, score)| scatter(&it.results, *score))
-            .collect();
+        let strengths = Strengths::new(&unknowns);
+        let scores: Vec<f64> = links.iter().map(|link| strengths.expected(link)).collect();
+        let scatters =
+            self.meetings.iter().zip(&scores).map(|(it, score)| scatter(&it.results, *score));
         let covariance =
-            Covariance::new(&links, &scatters, &is_free, is_centred).ok_or(PoolError::Diverges)?;
+            Covariance::new(&links, scatters, &is_free, is_centred).ok_or(PoolError::Diverges)?;
         let swept = self.meetings.iter().filter(|it| is_open(&tiers, it.players));
         let fit = Fit {
             ratings: self.table(&records, &unknowns, &covariance, is_centred),
@@ -295,6 +291,7 @@ pub(super) fn above(difference: f64, variance: f64) -> Option<f64> {
     (variance > 0.0).then(|| normal::below(difference / sqrt(variance)))
 }
 
+#[inline]
 fn scatter(results: &Results, score: f64) -> Scatter {
     let ((games, points), (units, variance)) =
         (results.games_and_points(), results.units_and_variance());

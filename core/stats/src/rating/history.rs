@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use libm::sqrt;
 
 use super::ELO_SCALE;
-use super::newton::{Link, Slope, logistic, maximize};
+use super::newton::{Link, Slope, Strengths, logistic, maximize};
 use super::pool::PoolError;
 
 /// A game with its day.
@@ -76,11 +76,11 @@ pub fn fit(games: &[DatedGame], variance_per_day: f64) -> Result<Vec<DatedRating
         precision => ([at, at - 1], Term::Drift { precision }),
     });
     let (links, terms): (Vec<Link>, Vec<Term>) =
-        played.chain(ties).map(|(ends, term)| (Link { ends, has_advantage: false }, term)).unzip();
-    let slope = |at: usize, difference: f64| match terms[at] {
-        Term::Games { points, games } => logistic(points, games, difference),
+        played.chain(ties).map(|(ends, term)| (Link::new(ends, false), term)).unzip();
+    let slope = |at: usize, link: &Link, strengths: &Strengths<'_>| match terms[at] {
+        Term::Games { points, games } => logistic(points, games, strengths.odds(link)),
         Term::Drift { precision } => {
-            Slope { gradient: -precision * difference, curvature: precision }
+            Slope { gradient: -precision * strengths.difference(link), curvature: precision }
         }
     };
     let is_free: Vec<bool> = (0..=days.len()).map(|at| at < days.len()).collect();
@@ -90,13 +90,11 @@ pub fn fit(games: &[DatedGame], variance_per_day: f64) -> Result<Vec<DatedRating
         .flatten()
         .ok_or(PoolError::Diverges)?;
 
-    let mut own = vec![0.0; strengths.len()];
+    let (mut own, fitted) = (vec![0.0; strengths.len()], Strengths::new(&strengths));
     for (at, link) in
         links.iter().enumerate().filter(|(at, _)| matches!(terms[*at], Term::Games { .. }))
     {
-        link.ends
-            .iter()
-            .for_each(|end| own[*end] += slope(at, link.difference(&strengths)).curvature);
+        link.ends().iter().for_each(|end| own[*end] += slope(at, link, &fitted).curvature);
     }
     let rating = |(at, total): (usize, f64)| DatedRating {
         player: days[at].0,

@@ -6,6 +6,8 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use libm::exp;
+
 use super::ELO_SCALE;
 use super::fit::{Fit, Solution, above, error};
 use super::newton::logistic;
@@ -81,7 +83,7 @@ impl LiveFit {
         let Solution { fit, unknowns, covariance, tiers: _ } = &mut self.solution;
         let link = Meeting { players: both, results }.link();
         let (games, points) = results.games_and_points();
-        let slope = logistic(points, games as f64, link.difference(unknowns));
+        let slope = logistic(points, games as f64, exp(link.difference(unknowns)));
         let moves: Vec<f64> =
             (0..unknowns.len()).map(|at| covariance.response(at, &link)).collect();
         // A surprise between distant players has little curvature, and still moves them far.

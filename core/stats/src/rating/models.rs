@@ -8,7 +8,7 @@ use libm::{exp, log};
 
 use super::ELO_SCALE;
 use super::fit::centre;
-use super::newton::{Link, Slope, logistic, maximize};
+use super::newton::{Link, Slope, Strengths, logistic, maximize};
 use super::pool::{Pool, PoolError, Results};
 use crate::root::crossing;
 
@@ -70,25 +70,25 @@ impl Pool {
         let (mut links, mut results) = self.single_results();
         let mut games = vec![0.0; self.members.len()];
         for (link, counts) in links.iter().zip(&results) {
-            link.ends.iter().for_each(|player| games[*player] += counts.iter().sum::<f64>());
+            link.ends().iter().for_each(|player| games[*player] += counts.iter().sum::<f64>());
         }
         for at in 0..links.len() {
-            let [one, other] = links[at].ends;
+            let [one, other] = links[at].ends();
             let draws = settings.prior / 4.0
                 * results[at].iter().sum::<f64>()
                 * (1.0 / games[one] + 1.0 / games[other]);
             results[at][1] += draws;
-            links.push(Link { ends: [other, one], has_advantage: true });
+            links.push(Link::new([other, one], true));
             results.push([0.0, draws, 0.0]);
         }
         let mut unknowns = vec![0.0; self.members.len()];
         unknowns.push(settings.advantage / ELO_SCALE);
-        let handicap = settings.draw_elo / ELO_SCALE;
+        let handicap = exp(settings.draw_elo / ELO_SCALE);
         // The chance of a draw is in proportion to that of a win times that of a loss.
-        let term = |at: usize, difference: f64| {
-            let [losses, draws, wins] = results[at];
-            let won = logistic(wins + draws, wins + draws, difference - handicap);
-            let lost = logistic(0.0, losses + draws, difference + handicap);
+        let term = |at: usize, link: &Link, strengths: &Strengths<'_>| {
+            let ([losses, draws, wins], odds) = (results[at], strengths.odds(link));
+            let won = logistic(wins + draws, wins + draws, odds / handicap);
+            let lost = logistic(0.0, losses + draws, odds * handicap);
             Slope {
                 gradient: won.gradient + lost.gradient,
                 curvature: won.curvature + lost.curvature,
@@ -111,9 +111,9 @@ impl Pool {
         };
         // The best unknowns for a weight of draws, and the chances of each meeting with them.
         let fit = |log_weight: f64| {
-            let term = |at: usize, difference: f64| {
+            let term = |at: usize, link: &Link, strengths: &Strengths<'_>| {
                 let ([losses, draws, wins], [loss, draw, win]) =
-                    (results[at], chances(difference, log_weight));
+                    (results[at], chances(strengths.difference(link), log_weight));
                 let gradient = wins * (draw / 2.0 + loss)
                     - losses * (draw / 2.0 + win)
                     - draws * (win - loss) / 2.0;

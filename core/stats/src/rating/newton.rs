@@ -5,6 +5,7 @@
 
 use alloc::vec;
 use alloc::vec::Vec;
+use core::array::from_fn;
 
 use libm::{exp, fabs, log1p};
 
@@ -22,22 +23,35 @@ const RESIDUAL_MIN: f64 = 1e-6;
 /// Passes of conjugate gradients for each unknown. Exact arithmetic would need one.
 const PASSES_MAX: usize = 4;
 
+/// The largest unknown for which a product of three powers of e fits into an `f64`: e^600 is 10^260.
+const POWER_MAX: f64 = 200.0;
+
 /// The difference that a term depends on. The last unknown is the advantage of the first move.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Link {
-    pub(super) ends: [usize; 2],
+    /// `u32` saves memory, and each pass reads every link.
+    ends: [u32; 2],
     pub(super) has_advantage: bool,
 }
 
 impl Link {
+    pub(super) fn new(ends: [usize; 2], has_advantage: bool) -> Self {
+        Self { ends: ends.map(|end| u32::try_from(end).unwrap_or(u32::MAX)), has_advantage }
+    }
+
+    pub(super) const fn ends(&self) -> [usize; 2] {
+        [self.ends[0] as usize, self.ends[1] as usize]
+    }
+
     pub(super) fn difference(&self, unknowns: &[f64]) -> f64 {
-        let ([one, other], advantage) = (self.ends, unknowns.last().filter(|_| self.has_advantage));
+        let ([one, other], advantage) =
+            (self.ends(), unknowns.last().filter(|_| self.has_advantage));
         unknowns[one] - unknowns[other] + advantage.unwrap_or(&0.0)
     }
 
     /// The variance of the difference if the unknowns have this covariance. It reads few rows, which is faster in a large matrix.
     pub(super) fn square(&self, covariance: &Matrix, diagonal: &[f64]) -> f64 {
-        let ([one, other], last) = (self.ends, diagonal.len() - 1);
+        let ([one, other], last) = (self.ends(), diagonal.len() - 1);
         let players = diagonal[one] + diagonal[other] - 2.0 * covariance[(one, other)];
         let advantage =
             diagonal[last] + 2.0 * (covariance[(last, one)] - covariance[(last, other)]);
@@ -45,31 +59,70 @@ impl Link {
     }
 }
 
+/// The unknowns with their powers of e. A thousand players then need a thousand calls of `exp`, not one for each meeting.
+pub(super) struct Strengths<'a> {
+    unknowns: &'a [f64],
+    /// `None` if an unknown is beyond [`POWER_MAX`].
+    powers: Option<Vec<f64>>,
+}
+
+impl<'a> Strengths<'a> {
+    pub(super) fn new(unknowns: &'a [f64]) -> Self {
+        let power = |it: &f64| (fabs(*it) < POWER_MAX).then(|| exp(*it));
+        Self { unknowns, powers: unknowns.iter().map(power).collect() }
+    }
+
+    pub(super) fn difference(&self, link: &Link) -> f64 {
+        link.difference(self.unknowns)
+    }
+
+    /// e to the power of the difference.
+    #[inline]
+    pub(super) fn odds(&self, link: &Link) -> f64 {
+        let Some(powers) = &self.powers else { return exp(self.difference(link)) };
+        let ([one, other], advantage) = (link.ends(), powers.last().filter(|_| link.has_advantage));
+        powers[one] / powers[other] * advantage.unwrap_or(&1.0)
+    }
+
+    /// The expected score of the first player.
+    pub(super) fn expected(&self, link: &Link) -> f64 {
+        1.0 / (1.0 + 1.0 / self.odds(link))
+    }
+}
+
+/// Consecutive links that differ only in their second player.
+type Row<'a> = &'a [Link];
+
+fn rows(links: &[Link]) -> Vec<Row<'_>> {
+    let head = |link: &Link| (link.ends[0], link.has_advantage);
+    links.chunk_by(|one, next| head(one) == head(next)).collect()
+}
+
 /// For each unknown, the sum of the values of its links. The second player of a link gets each value times its sign.
 #[inline]
 fn sums<const K: usize>(
-    links: &[Link],
+    rows: &[Row<'_>],
     size: usize,
     signs: [f64; K],
     mut values: impl FnMut(usize, &Link) -> [f64; K],
 ) -> [Vec<f64>; K] {
-    let mut sums = [(); K].map(|()| vec![0.0; size]);
-    // Consecutive links mostly share their first player, so its sum can stay in a register.
-    let (mut of_first, mut of_advantage) = ([0.0; K], [0.0; K]);
-    for (index, link) in links.iter().enumerate() {
-        let values = values(index, link);
-        let is_last = links.get(index + 1).is_none_or(|next| next.ends[0] != link.ends[0]);
-        for at in 0..K {
-            sums[at][link.ends[1]] += signs[at] * values[at];
-            of_first[at] += values[at];
-            of_advantage[at] += if link.has_advantage { values[at] } else { 0.0 };
-            if is_last {
-                sums[at][link.ends[0]] += core::mem::take(&mut of_first[at]);
+    let (mut sums, mut start) = (vec![[0.0; K]; size], 0);
+    for row in rows {
+        let (head, mut of_row) = (row[0], [0.0; K]);
+        for (index, link) in (start..start + row.len()).zip(*row) {
+            // This copy shows the compiler that the first player stays the same.
+            let link = Link { ends: [head.ends[0], link.ends[1]], ..head };
+            let (values, of_second) = (values(index, &link), &mut sums[link.ends()[1]]);
+            for at in 0..K {
+                of_second[at] += signs[at] * values[at];
+                of_row[at] += values[at];
             }
         }
+        add(&mut sums[head.ends()[0]], 1.0, &of_row);
+        add(&mut sums[size - 1], f64::from(head.has_advantage), &of_row);
+        start += row.len();
     }
-    (0..K).for_each(|at| sums[at][size - 1] += of_advantage[at]);
-    sums
+    from_fn(|at| sums.iter().map(|sum| sum[at]).collect())
 }
 
 /// The first derivative of a term, and its second one with the sign changed.
@@ -79,35 +132,31 @@ pub(super) struct Slope {
     pub(super) curvature: f64,
 }
 
-/// The expected score at a difference.
-pub(super) fn expected(difference: f64) -> f64 {
-    1.0 / (1.0 + exp(-difference))
-}
-
-/// The term of so many points in so many games, where a draw is half a win.
-pub(super) fn logistic(points: f64, games: f64, difference: f64) -> Slope {
+/// The term of so many points in so many games, where a draw is half a win. `odds` is e to the power of the difference.
+#[inline]
+pub(super) fn logistic(points: f64, games: f64, odds: f64) -> Slope {
     // The smaller of the two expected scores keeps its digits.
-    let small = expected(-fabs(difference));
-    let gradient =
-        if difference < 0.0 { points - games * small } else { points - games + games * small };
+    let small = odds.min(1.0) / (1.0 + odds);
+    let gradient = if odds < 1.0 { points - games * small } else { points - games + games * small };
     Slope { gradient, curvature: games * small * (1.0 - small) }
 }
 
-/// Moves the free unknowns to the maximum; `None` if there is none. `term` gets the index of a link and its difference.
+/// Moves the free unknowns to the maximum; `None` if there is none. `term` gets a link with its index.
 pub(super) fn maximize(
     links: &[Link],
     unknowns: &mut [f64],
     is_free: &[bool],
-    term: impl Fn(usize, f64) -> Slope,
+    term: impl Fn(usize, &Link, &Strengths<'_>) -> Slope,
 ) -> Option<()> {
-    let mut curvatures = vec![0.0; links.len()];
+    let (rows, mut curvatures) = (rows(links), vec![0.0; links.len()]);
     for _ in 0..STEPS_MAX {
-        let [gradient, diagonal] = sums(links, unknowns.len(), [-1.0, 1.0], |index, link| {
-            let Slope { gradient, curvature } = term(index, link.difference(unknowns));
+        let strengths = Strengths::new(unknowns);
+        let [gradient, diagonal] = sums(&rows, unknowns.len(), [-1.0, 1.0], |index, link| {
+            let Slope { gradient, curvature } = term(index, link, &strengths);
             curvatures[index] = curvature;
             [gradient, curvature]
         });
-        let step = solve(links, &curvatures, &diagonal, gradient, is_free);
+        let step = solve(&rows, &curvatures, &diagonal, gradient, is_free);
         if !step.iter().all(|value| value.is_finite()) {
             return None;
         }
@@ -125,7 +174,7 @@ pub(super) fn maximize(
 
 /// The step of Newton's method, by conjugate gradients that are scaled with the diagonal.
 fn solve(
-    links: &[Link],
+    rows: &[Row<'_>],
     curvatures: &[f64],
     diagonal: &[f64],
     mut residual: Vec<f64>,
@@ -148,7 +197,7 @@ fn solve(
         if square <= enough {
             break;
         }
-        let [image] = sums(links, size, [-1.0], |index, link| {
+        let [image] = sums(rows, size, [-1.0], |index, link| {
             [curvatures[index] * link.difference(&direction)]
         });
         let length = square / dot(&direction, &image);

@@ -32,6 +32,7 @@ impl Results {
     }
 
     /// The number of games or pairs, and the variance of the score of one.
+    #[inline]
     pub(super) fn units_and_variance(&self) -> (f64, f64) {
         fn of<const K: usize>(counts: &Counts<K>) -> (f64, f64) {
             (counts.total() as f64, moments(&Counts::<K>::scores(), &counts.weights(0.0)).variance)
@@ -53,8 +54,8 @@ pub struct Meeting {
 }
 
 impl Meeting {
-    pub(super) const fn link(&self) -> Link {
-        Link { ends: self.players, has_advantage: matches!(self.results, Results::Games(_)) }
+    pub(super) fn link(&self) -> Link {
+        Link::new(self.players, matches!(self.results, Results::Games(_)))
     }
 }
 
@@ -177,7 +178,7 @@ impl Pool {
         for _ in 0..self.members.len() {
             let was_complete = changes.iter().all(Option::is_some);
             for link in self.meetings.iter().map(Meeting::link) {
-                let ([first, second], unit) = (link.ends, i32::from(link.has_advantage));
+                let ([first, second], unit) = (link.ends(), i32::from(link.has_advantage));
                 match (changes[first], changes[second]) {
                     (Some(one), Some(other)) if one + unit != other => return true,
                     (Some(one), None) => changes[second] = Some(one + unit),

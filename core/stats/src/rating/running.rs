@@ -11,7 +11,6 @@ use libm::{copysign, exp, fabs, log, sqrt};
 
 use super::ELO_SCALE;
 use super::history::DatedGame;
-use super::newton::expected;
 use crate::estimate::score_of_elo;
 use crate::normal::{below, density};
 use crate::root::crossing;
@@ -105,7 +104,7 @@ impl Glicko {
         let (mut information, mut gain) = (0.0, 0.0);
         for (other, score) in games {
             let weight = 1.0 / sqrt(1.0 + 3.0 * variance_of(*other) / (PI * PI));
-            let expected = expected(weight * (self.rating - other.rating) / ELO_SCALE);
+            let expected = score_of_elo(weight * (self.rating - other.rating));
             information += weight * weight * expected * (1.0 - expected);
             gain += weight * (score - expected);
         }
