@@ -71,7 +71,8 @@ impl Worker {
         let mut accepted = Vec::with_capacity(items.len());
         for item in items {
             let Some((work_id, holding)) = self.accept(sent, &item.item) else { continue };
-            accepted.push((item, BatchItem { work_id, place: self.slots.take_place(), holding }));
+            let place = self.slots.take_place(&item.item.work_type);
+            accepted.push((item, BatchItem { work_id, place, holding }));
         }
         let work_ids = accepted.iter().map(|(_, held)| held.work_id).collect();
         let running = Box::pin(run(accepted, Arc::clone(&self.runners), self.reporter.clone()));

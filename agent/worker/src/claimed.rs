@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use ringrift_core::id::WorkId;
 use ringrift_wire::work::WorkItem;
 use serde_json::Value;
 
@@ -55,6 +56,15 @@ impl SharedProgram {
         }
         item
     }
+}
+
+/// The number and the fencing token of a claimed item; `None` if the reply lacks one.
+pub(super) fn id_and_token(item: &WorkItem) -> Option<(WorkId, String)> {
+    let both = item.work_id.parse().ok().zip(item.token.clone());
+    if both.is_none() {
+        tracing::error!(work_id = item.work_id, "claimed an item without a number or a token");
+    }
+    both
 }
 
 fn lacks_program(item: &WorkItem) -> bool {

@@ -85,7 +85,7 @@ impl Worker {
         // The leash knows how long the lease certainly holds, and keeps to that until the next heartbeat is accepted.
         let until = now.saturating_add(self.timing.lease());
         self.renew_at = now;
-        let slot = self.slots.take_place().of_running();
+        let slot = self.slots.take_place(&note.work_type).of_running();
         let holding = self.hold(work_id, note.token.clone(), until);
         self.attend(vec![work_id], |runners, reporter| async move {
             task::go_on(note, returned, slot, holding, &runners, &reporter).await

@@ -46,7 +46,7 @@ use std::time::Duration;
 
 use batch::BatchEnd;
 use claim::{Claims, SentClaim, open_session, pause};
-use claimed::ClaimedItem;
+use claimed::{ClaimedItem, id_and_token};
 pub use config::{PodConfig, WorkerConfig};
 pub use data::{InputError, TaskData};
 use folders::Folders;
@@ -157,7 +157,7 @@ struct Worker {
     /// No attempt must be stopped for its lease before this time.
     expires_at: Duration,
     tasks: JoinSet<TaskOutput>,
-    /// The items of each task that runs or reports some.
+    /// The held items of each task that runs, reports or gives back some.
     items: HashMap<Id, Vec<WorkId>>,
     /// The same for batches that wait for a slot or have one.
     batches: HashMap<Id, Vec<WorkId>>,
@@ -253,7 +253,7 @@ impl Worker {
         let cause = if outlives { Cause::Succession } else { Cause::GivenBack };
         self.held.values_mut().for_each(|lease| lease.stop(cause));
         let deadline = self.clock.since_boot().saturating_add(SHUTDOWN_MAX);
-        while (!self.held.is_empty() || self.claiming.is_some())
+        while (!self.held.is_empty() || !self.items.is_empty() || self.claiming.is_some())
             && self.clock.since_boot() < deadline
         {
             self.turn(std::future::pending()).await;
@@ -436,7 +436,7 @@ impl Worker {
         self.claiming = None;
         self.claims.settle(&reply);
         let now = self.clock.since_boot();
-        let items = match reply {
+        let mut items = match reply {
             Ok(items) => items,
             Err(error) => {
                 tracing::debug!(%error, "claim failed; will try again");
@@ -454,6 +454,8 @@ impl Worker {
             0 => now,
             empty => sent.saturating_add(pause(empty, CLAIM_EMPTY_FIRST, CLAIM_EMPTY_MAX)),
         };
+        let kept = self.slots.count_to_keep(items.iter().map(|item| item.work_type.as_str()));
+        items.drain(kept..).for_each(|item| self.give_back(sent, &item));
         items.iter().for_each(|item| self.runners.warm.note(item, None, now));
         let size = self.slots.batch_size(items.len());
         for batch in batch::divide(ClaimedItem::all(items), size) {
@@ -472,19 +474,25 @@ impl Worker {
 
     fn start(&mut self, sent: Duration, item: work::WorkItem) {
         let Some((work_id, holding)) = self.accept(sent, &item) else { return };
-        let place = self.slots.take_place();
+        let place = self.slots.take_place(&item.work_type);
         self.attend(vec![work_id], |runners, reporter| async move {
             task::carry_out(work_id, item, place, holding, &runners, &reporter).await
         });
     }
 
+    /// Gives a claimed item back without holding it.
+    fn give_back(&mut self, sent: Duration, item: &work::WorkItem) {
+        let Some((work_id, token)) = id_and_token(item) else { return };
+        let until = sent.saturating_add(self.timing.lease());
+        self.attend(Vec::new(), |_runners, reporter| async move {
+            reporter.release(work_id, &token, until).await;
+            task::ItemEnd::Settled
+        });
+    }
+
     /// Holds a claimed item; `None` if this node cannot hold it.
     fn accept(&mut self, sent: Duration, item: &work::WorkItem) -> Option<(WorkId, Holding)> {
-        let (Ok(work_id), Some(token)) = (item.work_id.parse::<WorkId>(), item.token.clone())
-        else {
-            tracing::error!(work_id = item.work_id, "claimed an item without a number or a token");
-            return None;
-        };
+        let (work_id, token) = id_and_token(item)?;
         let until = sent.saturating_add(self.timing.lease());
         if self.held.is_empty() {
             self.renew_at = sent.saturating_add(self.timing.renew_period());
@@ -493,11 +501,7 @@ impl Worker {
             return Some((work_id, self.hold(work_id, token, until)));
         }
         // It was given back a moment ago, and came again before that was done here.
-        let reporter = self.reporter.clone();
-        self.tasks.spawn(async move {
-            reporter.release(work_id, &token, until).await;
-            TaskOutput::Ended(task::ItemEnd::Settled)
-        });
+        self.give_back(sent, item);
         None
     }
 
