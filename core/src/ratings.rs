@@ -5,6 +5,7 @@
 //!
 //! The machine only counts. Each agent fits the counts when somebody asks: [`PoolFit`].
 
+use alloc::borrow::Cow;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::string::String;
@@ -264,8 +265,11 @@ impl PoolFit {
         self.groups.iter().find_map(|group| group.lead(players))
     }
 
-    /// One fit for each group of players that games link.
-    pub fn groups(&self) -> impl Iterator<Item = &Fit> {
-        self.groups.iter().map(LiveFit::fit)
+    /// One fit for each group of players that games link. An anchor fixes the rating of one player, and moves only its group.
+    pub fn groups(&self, anchor: Option<(usize, f64)>) -> impl Iterator<Item = Cow<'_, Fit>> {
+        self.groups.iter().map(move |group| {
+            let anchored = anchor.and_then(|(player, elo)| group.anchored(player, elo));
+            anchored.map_or(Cow::Borrowed(group.fit()), Cow::Owned)
+        })
     }
 }

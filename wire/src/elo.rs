@@ -30,7 +30,29 @@ pub struct EloPool {
     pub updated_at: f64,
 }
 
-/// Query of `GET /elo/table` and `GET /elo/sync/db`.
+/// Query of `GET /elo/table`.
+#[derive(Debug, Clone, PartialEq, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct EloTableQuery {
+    /// The pool. By default it is the one with the newest results.
+    #[serde(default)]
+    pub pool: Option<String>,
+    /// Lines to skip.
+    #[serde(default)]
+    pub offset: usize,
+    /// The most lines: 1 to 5,000, which is the default.
+    #[serde(default)]
+    pub limit: Option<u32>,
+    /// A player whose rating is fixed. Each error in its group is then measured from this player.
+    #[serde(default)]
+    pub anchor: Option<String>,
+    /// The rating of that player; 0 by default.
+    #[serde(default)]
+    pub anchor_elo: Option<f64>,
+}
+
+/// Query of `GET /elo/sync/db`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -52,7 +74,7 @@ pub struct EloTable {
     /// The pool.
     #[serde(flatten)]
     pub pool: EloPool,
-    /// One fit for each group of players that games link. The mean of each is 0.
+    /// One fit for each group of players that games link. The mean of each is 0, unless it has the anchor.
     pub groups: Vec<EloFit>,
 }
 

@@ -11,6 +11,7 @@ use ringrift_core::machine::Machine;
 use ringrift_core::ratings::{Lead, PoolFit, ROWS_MAX, RatingPool, RatingsChange};
 use ringrift_wire::elo::{
     EloFit, EloLead, EloLeadQuery, EloPool, EloQuery, EloRow, EloRows, EloStatus, EloTable,
+    EloTableQuery,
 };
 use ringrift_wire::problem::{Code, Problem};
 
@@ -19,6 +20,9 @@ use super::reply::Answer;
 use crate::convert;
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
+
+/// A larger rating of an anchor would cost the others their digits.
+const ANCHOR_ELO_MAX: f64 = 100_000.0;
 
 fn summary(name: &RunId, pool: &RatingPool) -> EloPool {
     EloPool {
@@ -63,6 +67,22 @@ fn name_of(pool: &RatingPool, player: usize) -> String {
     pool.players.get(player).map(|it| it.name.clone()).unwrap_or_default()
 }
 
+/// The number of the player that a field of the query names. A player without games has no rating.
+fn rated_player(
+    pool: &RatingPool,
+    fit: &PoolFit,
+    field: &str,
+    name: &str,
+) -> Result<usize, Failure> {
+    let is_rated = |player: &usize| {
+        fit.groups(None).any(|it| it.ratings.iter().any(|line| line.player == *player))
+    };
+    let unknown = || {
+        Failure::problem(Code::NotFound, format!("this pool has no games of {name:?}")).at(field)
+    };
+    pool.players.iter().position(|it| it.name == name).filter(is_rated).ok_or_else(unknown)
+}
+
 /// The pools as this agent has them now.
 #[utoipa::path(
     get, path = "/elo/sync/status", operation_id = "elo_status", tag = "ratings",
@@ -84,17 +104,30 @@ pub(crate) async fn catch_up(State(requests): State<Arc<Requests>>) -> Answer<El
 /// The ratings of a pool. An agent keeps its last fit, and follows new results from there.
 #[utoipa::path(
     get, path = "/elo/table", operation_id = "elo_table", tag = "ratings",
-    params(EloQuery),
+    params(EloTableQuery),
     responses((status = 200, body = EloTable), (status = "default", body = Problem))
 )]
 pub(crate) async fn table(
     State(requests): State<Arc<Requests>>,
-    UrlQuery(query): UrlQuery<EloQuery>,
+    UrlQuery(EloTableQuery { pool, offset, limit, anchor, anchor_elo }): UrlQuery<EloTableQuery>,
 ) -> Answer<EloTable> {
+    let elo = anchor_elo.unwrap_or(0.0);
+    if anchor_elo.is_some() && anchor.is_none() {
+        return Err(Failure::invalid("anchor_elo", "needs `anchor`, the name of a player"));
+    }
+    if !(-ANCHOR_ELO_MAX..=ANCHOR_ELO_MAX).contains(&elo) {
+        return Err(Failure::invalid(
+            "anchor_elo",
+            format!("must be within ±{ANCHOR_ELO_MAX}, but is {elo}"),
+        ));
+    }
     let _may_be_older = requests.replica()?.barrier().await;
-    let lines = (query.offset, lines(query.limit)?);
-    let read = move |name: &_, pool: &_, fit: &_| table_of(name, pool, fit, lines);
-    read_fit(&requests, query.pool.as_deref(), read).await.map(Json)
+    let lines = (offset, lines(limit)?);
+    let read = move |name: &_, pool: &_, fit: &_| {
+        let anchor = anchor.map(|it| rated_player(pool, fit, "anchor", &it)).transpose()?;
+        Ok(table_of(name, pool, fit, lines, anchor.map(|player| (player, elo))))
+    };
+    read_fit(&requests, pool.as_deref(), read).await?.map(Json)
 }
 
 /// Reads the fit of a pool, as this agent's copy has it.
@@ -122,8 +155,9 @@ pub(super) fn table_of(
     pool: &RatingPool,
     fit: &PoolFit,
     lines: (usize, usize),
+    anchor: Option<(usize, f64)>,
 ) -> EloTable {
-    let groups = fit.groups().map(|it| EloFit::new(it, lines, |at| name_of(pool, at)));
+    let groups = fit.groups(anchor).map(|it| EloFit::new(&it, lines, |at| name_of(pool, at)));
     EloTable { pool: summary(name, pool), groups: groups.collect() }
 }
 
@@ -147,17 +181,12 @@ pub(super) fn lead_in(
     fit: &PoolFit,
     [player, over]: [&str; 2],
 ) -> Result<EloLead, Failure> {
-    let unknown = |field, text| Failure::problem(Code::NotFound, text).at(field);
-    let number = |field, wanted: &str| {
-        let found = pool.players.iter().position(|it| it.name == wanted);
-        found.ok_or_else(|| unknown(field, format!("this pool has no player {wanted:?}")))
-    };
-    let found = fit.lead([number("player", player)?, number("over", over)?]);
+    let found = fit
+        .lead([rated_player(pool, fit, "player", player)?, rated_player(pool, fit, "over", over)?]);
     let unlinked = || {
-        unknown(
-            "over",
-            format!("no games lead from {player:?} to {over:?}; name two players of one table"),
-        )
+        let text =
+            format!("no games lead from {player:?} to {over:?}; name two players of one table");
+        Failure::problem(Code::NotFound, text).at("over")
     };
     found
         .map(|Lead { elo, error, above, is_open }| EloLead { elo, error, above, is_open })

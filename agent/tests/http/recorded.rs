@@ -234,6 +234,8 @@ impl Words {
             (Value::Array(values), _) => {
                 values.into_iter().map(|value| self.put(path, field, value)).collect()
             }
+            // The error of a rating is no sentence.
+            (Value::Number(error), Some("sentence")) => error.into(),
             (Value::Number(_), Some(kind)) => format!("<{kind}>").into(),
             (Value::String(_), Some("sentence")) => "<sentence>".into(),
             (Value::String(text), Some(kind)) => self.word(kind, text).into(),

@@ -154,7 +154,7 @@ pub(in crate::http) async fn ratings(
         return shown(ratings::empty());
     }
     let page = elo::read_fit(&requests, pool.as_deref(), move |name, pool, fit| {
-        let table = elo::table_of(name, pool, fit, (offset, ratings::PLAYERS_SHOWN));
+        let table = elo::table_of(name, pool, fit, (offset, ratings::PLAYERS_SHOWN), None);
         let players = player.zip(over).map_or_else(|| ratings::first_two(&table), Into::into);
         let lead =
             elo::lead_in(pool, fit, [&players[0], &players[1]]).map_err(|it| super::reason(it).1);

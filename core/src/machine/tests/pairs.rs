@@ -169,7 +169,11 @@ fn a_fit_follows_imports_and_not_a_pool_that_was_made_anew() {
         rows: vec![(names.map(String::from), Counted::Pairs(counts))],
     };
     let best = |fit: &Option<PoolFit>| {
-        fit.as_ref().unwrap().groups().map(|it| (it.ratings[0].player, it.ratings[0].games)).next()
+        fit.as_ref()
+            .unwrap()
+            .groups(None)
+            .map(|it| (it.ratings[0].player, it.ratings[0].games))
+            .next()
     };
     let first = change(rows(["a", "b"], [1, 2, 9, 8, 5]), None).unwrap();
     let again = change(rows(["a", "b"], [1, 2, 9, 8, 5]), first).unwrap();

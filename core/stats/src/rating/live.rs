@@ -10,7 +10,7 @@ use libm::exp;
 
 use super::ELO_SCALE;
 use super::fit::{Fit, Solution, above, error};
-use super::newton::logistic;
+use super::newton::{Link, logistic};
 use super::pool::{Meeting, Pool, PoolError, is_open};
 use crate::matrix::add;
 
@@ -55,6 +55,22 @@ impl LiveFit {
     #[must_use]
     pub const fn fit(&self) -> &Fit {
         &self.solution.fit
+    }
+
+    /// The ratings with one player at this Elo, and the errors of the distances from it; `None` unless it is a member.
+    #[must_use]
+    pub fn anchored(&self, anchor: usize, elo: f64) -> Option<Fit> {
+        let Solution { fit, unknowns, covariance, tiers: _ } = &self.solution;
+        let mut fit = fit.clone();
+        for line in &mut fit.ratings {
+            let both = self.places([line.player, anchor])?;
+            let link = Link::new(both, false);
+            let [own, of_anchor] = both.map(|at| covariance.response(at, &link));
+            line.elo = elo + link.difference(unknowns) * ELO_SCALE;
+            (line.error, line.coin_error) =
+                (error(covariance.of_difference(both)), error(own - of_anchor));
+        }
+        Some(fit)
     }
 
     /// The lead of one player over another; `None` unless they are two different members.
@@ -161,6 +177,28 @@ mod tests {
             [[2, 5], [2, 6], [6, 5]].map(|it| swept.lead(it).unwrap().is_open),
             [false, true, true]
         );
+    }
+
+    #[test]
+    fn an_anchor_gives_the_ratings_and_errors_of_a_fit_with_that_anchor() {
+        let meetings = vec![
+            pairs([2, 5], [10, 80, 300, 100, 30]),
+            pairs([5, 6], [2, 3, 5, 3, 9]),
+            pairs([6, 2], [20, 30, 50, 30, 5]),
+            Meeting { players: [6, 9], results: Results::Games([30, 5, 60].into()) },
+            Meeting { players: [9, 6], results: Results::Games([40, 5, 50].into()) },
+        ];
+        let pool = Pool::split(meetings).unwrap().remove(0);
+        let live = LiveFit::new(&pool).unwrap();
+        let (moved, whole) =
+            (live.anchored(6, 1_500.0).unwrap(), pool.fit(&[(6, 1_500.0)], true).unwrap());
+        assert_eq!(moved.ratings.len(), 4);
+        for (moved, whole) in moved.ratings.iter().zip(&whole.ratings) {
+            assert_eq!(moved.player, whole.player);
+            let [moved, whole] = [moved, whole].map(|it| [it.elo, it.error, it.coin_error]);
+            assert!((0..3).all(|at| (moved[at] - whole[at]).abs() < 1e-3), "{moved:?} {whole:?}");
+        }
+        assert_eq!(live.anchored(3, 0.0), None);
     }
 
     #[test]
