@@ -38,6 +38,8 @@ use crate::requests::failure::Failure;
 const BLOCKS_AT_ONCE_MAX: usize = 8;
 /// Copies that others have asked this node for, and that are still on their way.
 const SYNCS_MAX: usize = 256;
+/// Reports of fetched blobs that are on their way to the catalog. Further fetches wait for them.
+const REPORTS_MAX: usize = 16;
 /// An upload is ended if one block takes longer.
 const BLOCK_PATIENCE: Duration = Duration::from_secs(300);
 /// Time between two reports of a blob that is still being copied: well within [`limits::BLOB_GRACE`].
@@ -112,6 +114,7 @@ struct DataState {
     serving: Semaphore,
     fetching: Semaphore,
     syncs: Arc<Semaphore>,
+    reports: Arc<Semaphore>,
     sync_turns: BlobLocks,
     locks: BlobLocks,
 }
@@ -165,6 +168,7 @@ impl Data {
             serving: Semaphore::new(BLOCKS_AT_ONCE_MAX),
             fetching: Semaphore::new(BLOCKS_AT_ONCE_MAX),
             syncs: Arc::new(Semaphore::new(SYNCS_MAX)),
+            reports: Arc::new(Semaphore::new(REPORTS_MAX)),
             sync_turns: BlobLocks::default(),
             locks: BlobLocks::default(),
         }))
@@ -254,7 +258,9 @@ impl Data {
             expected.filter(|it| it.starts_with("sha256:")).map(|_| Context::new(&SHA256)),
         );
         for number in 0..=BLOB_BYTES_MAX / BLOCK_BYTES {
-            let (mut block, partial) = (Vec::new(), Arc::clone(partial));
+            // A buffer that grows would read a file in many small parts, each on another thread.
+            let mut block = Vec::with_capacity(usize::try_from(BLOCK_BYTES).unwrap_or(0));
+            let partial = Arc::clone(partial);
             tokio::time::timeout(
                 BLOCK_PATIENCE,
                 (&mut content).take(BLOCK_BYTES).read_to_end(&mut block),

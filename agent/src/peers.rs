@@ -21,6 +21,8 @@ const CONNECT_PATIENCE_MIN: Duration = Duration::from_millis(500);
 pub(crate) const CALL_PATIENCE: Duration = Duration::from_secs(70);
 /// The largest reply: 256 claimed items with full payloads, and their escapes.
 pub(crate) const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// The memory that a reply gets before its bytes arrive. It holds one block of a blob.
+const RESERVED_BYTES_MAX: usize = 4 << 20;
 
 /// A question that this agent asks for itself, such as for a status view.
 pub(crate) const ASK_PATIENCE: Duration = Duration::from_secs(1);
@@ -164,7 +166,8 @@ impl Peers {
 
 /// The body of a reply.
 pub(crate) async fn collect_reply(mut reply: Response) -> Result<Vec<u8>, Lost> {
-    let mut collected = Vec::new();
+    let announced = reply.content_length().and_then(|bytes| usize::try_from(bytes).ok());
+    let mut collected = Vec::with_capacity(announced.unwrap_or(0).min(RESERVED_BYTES_MAX));
     while let Some(chunk) = reply.chunk().await? {
         if collected.len().saturating_add(chunk.len()) > REPLY_BYTES_MAX {
             return Err(Lost::Unanswered(format!("its reply exceeds {REPLY_BYTES_MAX} bytes")));

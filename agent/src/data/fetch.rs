@@ -128,11 +128,23 @@ impl Data {
         tokio::time::sleep(until - now).await;
     }
 
-    /// Brings a blob to this node, unless it is here.
+    /// Brings a blob to this node, unless it is here. The caller does not wait until the catalog knows the new copy.
     pub(super) async fn fetch(&self, id: BlobId) -> Result<PathBuf, DataError> {
+        if self.copy_to_disk(id).await? {
+            let (place, data) = (Arc::clone(&self.0.reports).acquire_owned().await, self.clone());
+            tokio::spawn(async move {
+                let _compared_later = data.report(vec![id]).await;
+                drop(place);
+            });
+        }
+        Ok(self.0.store.path(id))
+    }
+
+    /// Returns whether the catalog should learn of a new copy.
+    async fn copy_to_disk(&self, id: BlobId) -> Result<bool, DataError> {
         let _alone = self.0.locks.take(id).await;
         if self.0.store.bytes(id).is_some() {
-            return Ok(self.0.store.path(id));
+            return Ok(false);
         }
         let (holders, has_room) = self.holders(id).await?;
         let blocks = self
@@ -180,10 +192,7 @@ impl Data {
             .try_for_each_concurrent(AT_ONCE_MAX, one)
             .await?;
         self.on_disk(move |store| store.keep(&partial, &blocks)).await?;
-        if has_room {
-            let _compared_later = self.report(vec![id]).await;
-        }
-        Ok(self.0.store.path(id))
+        Ok(has_room)
     }
 
     async fn fetch_list(&self, id: BlobId) -> Result<PathBuf, DataError> {
@@ -231,10 +240,8 @@ impl Data {
         let copy = tokio::spawn(async move {
             let _held = (turn, place);
             // The catalog may not know a copy that was here before.
-            match data.0.store.bytes(id) {
-                Some(_) => data.report(vec![id]).await,
-                None => data.fetch(id).await.map(drop),
-            }
+            let should_report = data.0.store.bytes(id).is_some() || data.copy_to_disk(id).await?;
+            if should_report { data.report(vec![id]).await } else { Ok(()) }
         });
         copy.await.map_err(io::Error::other)?
     }
