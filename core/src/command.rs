@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::format::{
     FORMAT, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS, FORMAT_WITH_POOLS,
-    FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING, in_first_format,
+    FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING, FORMAT_WITH_TRAINING_FIXES,
+    in_first_format,
 };
 pub use self::reply::{Refusal, Reply};
 use crate::access::AccessChange;

@@ -437,7 +437,7 @@ impl Event {
             Self::ItemEnded { status: Status::Completed, work_type, .. } => {
                 Some(match work_type.as_str() {
                     "selfplay" => "SELFPLAY_COMPLETE",
-                    "training" => "TRAINING_COMPLETED",
+                    crate::queue::work_type::TRAINING => "TRAINING_COMPLETED",
                     _ => "TASK_COMPLETED",
                 })
             }

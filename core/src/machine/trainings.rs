@@ -1,5 +1,7 @@
 //! Trainings: their start, the steps of their planner, and the orders of people.
 
+mod orders;
+
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -8,7 +10,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::{Machine, invalid};
-use crate::command::{Refusal, Reply};
+use crate::command::{FORMAT_WITH_TRAINING_FIXES, Refusal, Reply};
 use crate::data::BlobId;
 use crate::event::{Event, TrainingNews};
 use crate::id::{NodeId, Owner, QueueName, RunId};
@@ -16,6 +18,7 @@ use crate::plan::training::Planner;
 use crate::queue::item::Needs;
 use crate::queue::pool;
 use crate::queue::resources::{ReportedCapacity, Reserved};
+use crate::queue::work_type::TRAINING;
 use crate::run::{Run, RunSpec, Verdict};
 use crate::time::Moment;
 use crate::training::{
@@ -83,12 +86,21 @@ impl Machine {
         preferences(priorities.collect())
     }
 
-    /// Whether a model is being trained: by a Training, or by an item of the work type `training`.
+    /// Whether a node trains a model: for a Training, or for an item of the work type `training`. A trainer that waits does not count.
     #[must_use]
     pub fn is_training(&self) -> bool {
-        let is_active = |run: &Run| run.ended.is_none() && Stage::Train.is_of(run.id.as_str());
-        self.facts.trainings.values().any(|training| self.runs_of(training).any(is_active))
-            || self.index.types.contains_key("training")
+        let counts_waiting = self.facts.format < FORMAT_WITH_TRAINING_FIXES;
+        let is_held =
+            |run: &Run| self.index.runs.get(&run.id).is_some_and(|it| it.claimed + it.running > 0);
+        let runs = self.facts.trainings.values().flat_map(|training| self.runs_of(training));
+        let has_run = runs
+            .filter(|run| run.ended.is_none() && Stage::Train.is_of(run.id.as_str()))
+            .any(|run| counts_waiting || is_held(run));
+        let mut held =
+            self.index.nodes.values().flat_map(|node| &node.held).filter_map(|id| self.item(*id));
+        let has_item = self.index.types.contains_key(TRAINING)
+            && (counts_waiting || held.any(|item| item.request.work_type == TRAINING));
+        has_run || has_item
     }
 
     /// Lets all Trainings try their failed runs again, which may have lacked their data.
@@ -147,16 +159,7 @@ impl Machine {
             TrainingChange::Crown { champion, model, by_hand } => {
                 self.crown_by_hand(id, [*champion, *model], by_hand)?
             }
-            TrainingChange::Replay { generation: number } => {
-                let generation = self.generation(id, *number)?;
-                if generation.played.as_ref().is_none_or(|played| played.shards.is_empty()) {
-                    return Err(invalid(
-                        "generation",
-                        format!("must have its games in the window, but g{number} does not"),
-                    ));
-                }
-                (generation.wants_replay, generation.replayed) = (true, None);
-            }
+            TrainingChange::Replay { generation } => self.ask_for_replay(id, *generation)?,
         }
         self.training(id)?.version += 1;
         Ok(Reply::Done)
@@ -480,55 +483,5 @@ impl Machine {
         training.reigns.push(Reign { model, since, plays_from, after, by_hand });
         self.tell_news(id, model, news);
         Ok(())
-    }
-
-    fn crown_by_hand(
-        &mut self,
-        id: &RunId,
-        [champion, model]: [u32; 2],
-        by_hand: &ByHand,
-    ) -> Result<(), Refusal> {
-        let (catalog, now) = (Arc::clone(&self.facts.catalog), self.facts.now);
-        let training = self.training(id)?;
-        let is_held = |digest: &BlobId| {
-            catalog.blobs().get(digest).is_some_and(|blob| !blob.holders.is_empty())
-        };
-        let orders = training.reigns.iter().filter(|reign| reign.by_hand.is_some()).count();
-        let digest = match (training.champion(), training.digest(model).filter(is_held)) {
-            (Some(now), _) if now != champion => {
-                Err(invalid("champion", format!("is g{now} by now, not g{champion}; look again")))
-            }
-            _ if model == champion => {
-                Err(invalid("model", format!("g{model} is the champion already")))
-            }
-            _ if by_hand.is_rollback && model > champion => {
-                Err(invalid("model", format!("must be older than the champion g{champion}")))
-            }
-            _ if orders >= limits::CROWNS_BY_HAND_MAX => Err(invalid(
-                "model",
-                format!("was named by hand {orders} times, which is the most"),
-            )),
-            (_, None) => Err(invalid(
-                "model",
-                format!("g{model} is not known, or its file is not kept any more"),
-            )),
-            (_, Some(digest)) => Ok(digest),
-        }?;
-        let open = training.settled + 1..training.next_generation();
-        drop(catalog);
-        Arc::make_mut(&mut self.facts.catalog).touch(&digest, now);
-        // An open gate tests against the old champion. The planner begins it again, unless this is a rollback.
-        let stages: &[_] = if by_hand.is_rollback {
-            &[Stage::Gate, Stage::Train, Stage::Play, Stage::Check(1), Stage::Check(2)]
-        } else {
-            &[Stage::Gate]
-        };
-        for run in open.flat_map(|number| stages.iter().map(move |stage| stage.run(id, number))) {
-            self.drop_stage(id, run)?;
-        }
-        if by_hand.is_rollback {
-            self.training(id)?.exclude_after(model);
-        }
-        self.crown(id, model, 0, Some(by_hand.clone()))
     }
 }

@@ -36,6 +36,9 @@ pub enum Stage {
 }
 
 impl Stage {
+    /// The last round of a [`Self::Check`].
+    pub(crate) const CHECK_ROUNDS: u8 = 3;
+
     /// The id of its run, such as `hex.g7.play`; `None` if that would be too long.
     #[must_use]
     pub fn run(self, training: &RunId, generation: u32) -> Option<RunId> {

@@ -5,7 +5,7 @@
 //! the runs that were changed or wait for others. Format 3 adds the modes, the tokens with the identities, and the
 //! authors of events and runs. Format 4 adds the keys that sign the tokens of pods, and format 5 adds no part.
 //! Format 6 adds the catalog of blobs, the Trainings and the Optimizations. Format 7 adds the health, the ratings, and the
-//! pairs that were played twice. Format 8 adds the progress of notifications.
+//! pairs that were played twice. Format 8 adds the progress of notifications, and format 9 adds no part.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -27,7 +27,7 @@ use crate::run::tasks::Tasks;
 use crate::training::Training;
 
 /// Parts of a snapshot in each format, from format 1.
-const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, 10, 11, PARTS_MAX];
+const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, 10, 11, 12, PARTS_MAX];
 const PARTS_MAX: usize = 12;
 
 /// A record that is written by the names of its fields, so that it can get more.

@@ -28,7 +28,7 @@ const SHARDS_PER_WRONG_ONE: usize = 20;
 /// The rounds play a sample of the doubted node's shards, all its shards, and all shards of a wrong witness.
 const SAMPLE: u8 = 1;
 const OF_DOUBTED: u8 = 2;
-const OF_WITNESS: u8 = 3;
+const OF_WITNESS: u8 = Stage::CHECK_ROUNDS;
 
 /// The node whose shards are played again. A generation has one at most, so that all other nodes can play them.
 struct Doubt {

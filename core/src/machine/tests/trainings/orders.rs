@@ -26,6 +26,18 @@ fn a_paused_training_plays_a_generation_again_for_a_person() {
 }
 
 #[test]
+fn a_replay_that_a_pause_has_suspended_goes_on_when_a_person_asks_again() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 3), 4);
+    world.until(|it| it.settled == 1);
+    world.change(TrainingChange::Replay { generation: 1 }).unwrap();
+    world.until(|it| it.children.contains_key(&"t.g1.replay".parse().unwrap()));
+    world.change(TrainingChange::Pause).unwrap();
+    assert_eq!(world.rest().generations[1].replayed, None);
+    world.change(TrainingChange::Replay { generation: 1 }).unwrap();
+    assert_eq!(world.rest().generations[1].replayed, Some([3, 0]));
+}
+
+#[test]
 fn after_a_dropped_candidate_the_trainer_goes_on_from_the_champion_with_all_games() {
     let mut world = Loop::new(spec(Order::Lockstep(0), 2), 4);
     let training = world.until(|it| it.children.contains_key(&"t.g1.gate".parse().unwrap()));

@@ -3,6 +3,7 @@
 use super::*;
 use crate::access::{Principal, Role};
 use crate::event::Incident;
+use crate::machine::tests::task;
 use crate::queue::resources::{Capacity, Gpu, ReportedBy};
 use crate::training::{
     Finding, Pace, PaceRule, PlateauRule, Reactions, Remedy, RollbackRule, Signal,
@@ -192,6 +193,28 @@ fn an_audit_finds_a_node_whose_games_look_usual() {
 }
 
 #[test]
+fn a_rollback_ends_the_round_that_replaces_the_shards_of_a_witness() {
+    let run: RunId = "t.g2.check3".parse().unwrap();
+    let reaches_round = |wrong: &&'static str| {
+        let react = Reactions { audit_ppm: 1_000_000, ..Reactions::default() };
+        let mut spec = TrainingSpec { games: 240, ..reacting(react, 0, 2) };
+        spec.play.parallelism = 24;
+        let mut world = Loop::new(spec, 5);
+        world.nodes = &["a", "b", "c"];
+        world.until(|it| it.settled == 1);
+        world.wrong = Some((wrong, 100));
+        let has_round =
+            world.until(|it| it.children.contains_key(&run)).children.contains_key(&run);
+        if has_round {
+            world.crown(1, 0, true).unwrap();
+            assert!(world.bench.machine.run(&run).is_none(), "{wrong}");
+        }
+        has_round
+    };
+    assert!(["a", "b", "c"].into_iter().filter(reaches_round).count() > 0);
+}
+
+#[test]
 fn a_doubted_node_is_no_witness_for_itself() {
     let mut spec = TrainingSpec {
         games: 240,
@@ -259,21 +282,45 @@ fn the_best_gpu_may_claim_a_training_first() {
     assert_eq!(world.bench.claim("old", 1).len(), 1, "the better node has not taken it");
 }
 
+/// Reports an idle GPU, and returns whether that became an event.
+fn is_idle_told(world: &mut Loop) -> bool {
+    let (before, node) = (world.events(EventKind::GpuIdle), "a".parse().unwrap());
+    let incident = Incident::GpuIdle { gpu: "GPU-a".into() };
+    world.bench.apply(Command::RecordIncident { node, incident }).unwrap();
+    world.events(EventKind::GpuIdle) > before
+}
+
 #[test]
-fn no_gpu_is_idle_while_a_model_is_trained() {
+fn no_gpu_is_idle_while_a_node_trains_a_model() {
     let mut world = Loop::new(spec(Order::Lockstep(0), 1), 7);
-    let report = |world: &mut Loop| {
-        let incident = Incident::GpuIdle { gpu: "GPU-a".into() };
-        world
-            .bench
-            .apply(Command::RecordIncident { node: "a".parse().unwrap(), incident })
-            .unwrap();
-        world.events(EventKind::GpuIdle)
-    };
     world.until(|it| it.generation(1).is_some_and(|it| it.lesson.is_some()));
-    assert_eq!(report(&mut world), 0);
+    world.change(TrainingChange::Pause).unwrap();
     world.rest();
-    assert_eq!(report(&mut world), 1);
+    assert!(is_idle_told(&mut world), "the trainer is suspended");
+    world.change(TrainingChange::Resume { generations: None }).unwrap();
+    world.nodes = &[];
+    world.rest();
+    assert!(is_idle_told(&mut world), "the trainer waits for a node");
+    world.nodes = &["a"];
+    world.feed();
+    assert!(!is_idle_told(&mut world));
+    world.rest();
+    assert!(is_idle_told(&mut world));
+
+    world.bench.apply(Command::Enqueue(vec![task("training")])).unwrap();
+    assert!(is_idle_told(&mut world), "the item waits");
+    assert_eq!(world.bench.claim("a", 1).len(), 1);
+    assert!(!is_idle_told(&mut world));
+}
+
+#[test]
+fn in_format_8_a_trainer_that_waits_still_hides_an_idle_gpu() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 1), 7);
+    world.bench = Bench::default();
+    world.bench.apply(Command::RaiseFormat { format: 8 }).unwrap();
+    assert!(is_idle_told(&mut world));
+    world.bench.apply(Command::Enqueue(vec![task("training")])).unwrap();
+    assert!(!is_idle_told(&mut world));
 }
 
 #[test]

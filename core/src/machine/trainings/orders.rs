@@ -1,0 +1,90 @@
+//! Replays, promotions and rollbacks that a person asks for. The planner's own rollbacks take the same way.
+
+use alloc::format;
+use alloc::sync::Arc;
+use alloc::vec;
+
+use crate::command::{FORMAT_WITH_TRAINING_FIXES, Refusal};
+use crate::data::BlobId;
+use crate::id::RunId;
+use crate::limits;
+use crate::machine::{Machine, invalid};
+use crate::training::{ByHand, Stage, Training, TrainingState};
+
+impl Machine {
+    pub(super) fn ask_for_replay(&mut self, id: &RunId, number: u32) -> Result<(), Refusal> {
+        let generation = self.generation(id, number)?;
+        if generation.played.as_ref().is_none_or(|played| played.shards.is_empty()) {
+            return Err(invalid(
+                "generation",
+                format!("must have its games in the window, but g{number} does not"),
+            ));
+        }
+        (generation.wants_replay, generation.replayed) = (true, None);
+        // The pause may have suspended an earlier replay of this generation.
+        if self.facts.format >= FORMAT_WITH_TRAINING_FIXES
+            && let Training { state: TrainingState::Paused, children, .. } = self.training(id)?
+            && let Some(run) = Stage::Replay.run(id, number)
+            && let Some(&(_, submitted)) = children.get(&run)
+        {
+            self.suspend_child(&run, submitted, false)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn crown_by_hand(
+        &mut self,
+        id: &RunId,
+        [champion, model]: [u32; 2],
+        by_hand: &ByHand,
+    ) -> Result<(), Refusal> {
+        let (catalog, now) = (Arc::clone(&self.facts.catalog), self.facts.now);
+        let training = self.training(id)?;
+        let is_held = |digest: &BlobId| {
+            catalog.blobs().get(digest).is_some_and(|blob| !blob.holders.is_empty())
+        };
+        let orders = training.reigns.iter().filter(|reign| reign.by_hand.is_some()).count();
+        let digest = match (training.champion(), training.digest(model).filter(is_held)) {
+            (Some(now), _) if now != champion => {
+                Err(invalid("champion", format!("is g{now} by now, not g{champion}; look again")))
+            }
+            _ if model == champion => {
+                Err(invalid("model", format!("g{model} is the champion already")))
+            }
+            _ if by_hand.is_rollback && model > champion => {
+                Err(invalid("model", format!("must be older than the champion g{champion}")))
+            }
+            _ if orders >= limits::CROWNS_BY_HAND_MAX => Err(invalid(
+                "model",
+                format!("was named by hand {orders} times, which is the most"),
+            )),
+            (_, None) => Err(invalid(
+                "model",
+                format!("g{model} is not known, or its file is not kept any more"),
+            )),
+            (_, Some(digest)) => Ok(digest),
+        }?;
+        let open = training.settled + 1..training.next_generation();
+        drop(catalog);
+        Arc::make_mut(&mut self.facts.catalog).touch(&digest, now);
+        // An open gate tests against the old champion. The planner begins it again, unless this is a rollback.
+        let mut stages = vec![Stage::Gate];
+        if by_hand.is_rollback {
+            let rounds = if self.facts.format >= FORMAT_WITH_TRAINING_FIXES {
+                Stage::CHECK_ROUNDS
+            } else {
+                2
+            };
+            stages.extend(
+                [Stage::Train, Stage::Play].into_iter().chain((1..=rounds).map(Stage::Check)),
+            );
+        }
+        for run in open.flat_map(|number| stages.iter().map(move |stage| stage.run(id, number))) {
+            self.drop_stage(id, run)?;
+        }
+        if by_hand.is_rollback {
+            self.training(id)?.exclude_after(model);
+        }
+        self.crown(id, model, 0, Some(by_hand.clone()))
+    }
+}
