@@ -9,6 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ringrift_client::ClientError;
 use ringrift_consensus::{Consensus, ConsensusConfig, ConsensusError};
 use ringrift_core::command::FORMAT;
@@ -143,7 +144,7 @@ pub fn blocking(config: Config) -> Result<(), RunError> {
         {
             println!("{}", agent.greeting());
         }
-        agent.run(stop.cancelled_owned()).await
+        agent.run(stop).await
     })
 }
 
@@ -182,6 +183,8 @@ pub(crate) fn until_signal(
 }
 
 /// An agent whose shells are up.
+///
+/// It returns boxed futures, which are compiled only in this crate. Each crate that awaits an `async fn` compiles its code again.
 pub struct Agent {
     doors: Doors,
     config: Config,
@@ -201,7 +204,11 @@ impl Agent {
     ///
     /// # Errors
     /// [`RunError`]; nothing is left running then.
-    pub async fn start(config: Config, clock: Clock) -> Result<Self, RunError> {
+    pub fn start(config: Config, clock: Clock) -> BoxFuture<'static, Result<Self, RunError>> {
+        Box::pin(Self::open(config, clock))
+    }
+
+    async fn open(config: Config, clock: Clock) -> Result<Self, RunError> {
         let chance = getrandom::u64().map_err(|error| system("draw random numbers", &error))?;
         let data_dir = Arc::new(DataDir::open(&config.data_dir)?);
         let node_id = own_name(&config, &data_dir, chance)?;
@@ -309,23 +316,23 @@ impl Agent {
         self.http_listen
     }
 
-    /// Serves until `shutdown` completes, then stops in order: the worker hands its items back, the
+    /// Serves until `shutdown` is cancelled, then stops in order: the worker hands its items back, the
     /// members hear a farewell, leadership goes to another, and requests in progress end. When the
     /// cluster has enough voters and learners, it goes on as a client under the same addresses.
     ///
     /// # Errors
     /// [`RunError`] when a part fails; the others are stopped in the same order first.
-    pub async fn run(self, shutdown: impl Future<Output = ()>) -> Result<(), RunError> {
-        let mut shutdown = std::pin::pin!(shutdown);
-        let mut agent = self;
-        loop {
-            let (clock, settings) = (agent.doors.requests.clock, agent.settings_of_a_client());
-            match agent.serve(shutdown.as_mut()).await? {
-                Entered::Settled => return Ok(()),
-                // A client asks for no part, so this happens once.
-                Entered::AsClient => agent = start_again(settings, clock).await?,
+    pub fn run(mut self, shutdown: CancellationToken) -> BoxFuture<'static, Result<(), RunError>> {
+        Box::pin(async move {
+            loop {
+                let (clock, settings) = (self.doors.requests.clock, self.settings_of_a_client());
+                match self.serve(shutdown.cancelled()).await? {
+                    Entered::Settled => return Ok(()),
+                    // A client asks for no part, so this happens once.
+                    Entered::AsClient => self = start_again(settings, clock).await?,
+                }
             }
-        }
+        })
     }
 
     /// Its settings as a client that is found where this agent was.

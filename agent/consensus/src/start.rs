@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ringrift_core::mode::Protocol;
 use ringrift_guard::Guard;
 use ringrift_system::clock::Clock;
@@ -35,18 +36,21 @@ impl Consensus {
     ///
     /// # Errors
     /// When the settings contradict each other, the disk is damaged or in use, or the port is taken.
-    pub async fn open(
+    pub fn open(
         config: ConsensusConfig,
         guard: Guard,
         clock: Clock,
-    ) -> Result<Self, ConsensusError> {
-        let opened = Self::open_on(config.clone(), guard.clone(), clock, |log| log).await;
-        let Err(ConsensusError::Forgotten { path, raft_id, forgotten }) = opened else {
-            return opened;
-        };
-        tracing::warn!(%forgotten, "this disk has an older state than before; joining again under a new raft id");
-        identity::renounce(&path, raft_id)?;
-        Self::open_on(config, guard, clock, |log| log).await
+    ) -> BoxFuture<'static, Result<Self, ConsensusError>> {
+        // Without the box, each crate that awaits this would compile all of openraft again.
+        Box::pin(async move {
+            let opened = Self::open_on(config.clone(), guard.clone(), clock, |log| log).await;
+            let Err(ConsensusError::Forgotten { path, raft_id, forgotten }) = opened else {
+                return opened;
+            };
+            tracing::warn!(%forgotten, "this disk has an older state than before; joining again under a new raft id");
+            identity::renounce(&path, raft_id)?;
+            Self::open_on(config, guard, clock, |log| log).await
+        })
     }
 
     /// Like [`Consensus::open`], but tests may wrap the log.

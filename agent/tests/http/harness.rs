@@ -125,8 +125,7 @@ async fn launch_with(
     let agent = Agent::start(config, clock).await.unwrap();
     let (address, node_id) = (agent.http_address().to_string(), agent.node_id().to_string());
     let stop = CancellationToken::new();
-    let shutdown = stop.clone().cancelled_owned();
-    let task = tokio::spawn(agent.run(shutdown));
+    let task = tokio::spawn(agent.run(stop.clone()));
     let http = http();
     Running { address, node_id, stop, task, http, token, directory: Some(directory) }
 }

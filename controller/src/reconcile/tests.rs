@@ -29,7 +29,9 @@ use crate::summary::{cut, is_true};
 const UID: &str = "0a1b2c3d-0000-4000-8000-000000000001";
 
 fn object<K: Kind>(yaml: &str) -> K {
-    let mut object: K = serde_saphyr::from_str(yaml).expect("a well-formed object");
+    // The API server sends JSON too. A YAML parser for each kind would be slow to compile.
+    let json = serde_saphyr::from_str(yaml).expect("well-formed YAML");
+    let mut object: K = serde_json::from_value(json).expect("a well-formed object");
     object.meta_mut().uid = Some(UID.to_owned());
     object
 }
