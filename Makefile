@@ -27,7 +27,7 @@ demo-gauntlet: ## three agents and a gauntlet of chess engines; DEMO_ENGINE=own 
 	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-tests -p hexzero
 	@$(RELEASE)/demo-gauntlet
 
-test: ## everything that CI runs, in an order that fails fast
+test: ## everything that CI runs, the quick checks first
 	@tests/all
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
@@ -82,7 +82,7 @@ bench-tasks: wheel ## programs and functions beside HyperQueue, Ray and GNU para
 	packaging/build-static $(MACHINE) --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
 	@tests/programs/run $(TARGET)/wheel peers.py docs/benchmarks/tasks.md $(STATIC)/examples/programs
 
-bench-games: wheel ## short games of Stockfish through three agents, beside the game runner alone, then their page
+bench-games: wheel ## short games of Stockfish through three agents, beside the game runner alone and FASTCHESS=PATH, then their page
 	@tests/packages python3-venv stockfish
 	@tests/programs/run $(TARGET)/wheel games.py docs/benchmarks/games.md
 

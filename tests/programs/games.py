@@ -2,11 +2,15 @@
 
 `make bench-games` installs what this needs, and writes a page. All ways must play the same games. They play as many pairs
 at a time as there are processors: with more, one slot would hide the waiting of another.
+
+With `FASTCHESS=PATH`, that program plays the same openings too. No package has it, so you must build it.
 """
 
 from __future__ import annotations
 
 import json
+import os
+import re
 import statistics
 import subprocess
 import sys
@@ -27,6 +31,7 @@ STOCKFISH = "/usr/games/stockfish"
 PLAYERS = {"strong": 1_000, "weak": 500}
 AT_ONCE = min(SLOTS, NODES)
 ALONE = "the game runner alone"
+FASTCHESS = os.environ.get("FASTCHESS")
 
 # The seconds that the games took, and their PGN.
 Played = Tuple[float, str]
@@ -78,10 +83,22 @@ def tournament(pairs: int, *flags: str) -> Played:
         return time.perf_counter() - begin, agents.type("games", "bench").stdout.decode()
 
 
+def fastchess(program: str, pairs: int, games: str) -> Played:
+    """Plays the openings of these games. Like the game runner, it ends a game after 400 plies."""
+    engines = [word for name, nodes in PLAYERS.items() for word in ("-engine", f"cmd={STOCKFISH}", f"name={name}", f"nodes={nodes}")]
+    flags = f"-rounds {pairs} -repeat -concurrency {AT_ONCE} -maxmoves 196 -autosaveinterval 0"
+    files = "-openings file=book.pgn format=pgn plies=8 order=sequential -pgnout file=games.pgn min=true"
+    with tempfile.TemporaryDirectory(prefix="bench") as folder:
+        Path(folder, "book.pgn").write_text("".join(f"[Event {game}" for game in games.split("[Event ")[1::2]))
+        begin = time.perf_counter()
+        subprocess.run([program, *engines, *flags.split(), *files.split()], cwd=folder, check=True, stdout=subprocess.DEVNULL)
+        return time.perf_counter() - begin, Path(folder, "games.pgn").read_text()
+
+
 def moves(pgn: str) -> Set[str]:
-    """The moves of each game, without the tags."""
+    """The moves of each game, without tags and comments."""
     games = (game.split("\n\n", 1)[1] for game in pgn.split("[Event ")[1:])
-    return {" ".join(game.split()) for game in games}
+    return {" ".join(re.sub(r"\{.*?\}", "", game, flags=re.S).split()) for game in games}
 
 
 def page(rates: Dict[str, List[float]], stolen: float) -> str:
@@ -119,13 +136,16 @@ def main() -> None:
         ),
     ]
     rates: Dict[str, List[float]] = {}
-    expected: Set[str] = set()
+    first = ""
+    if FASTCHESS:
+        version = subprocess.run([FASTCHESS, "-version"], capture_output=True, text=True, check=True).stdout.strip()
+        ways.append((version, PAIRS, lambda pairs: fastchess(FASTCHESS, pairs, first)))
     begin, stolen_before = time.monotonic(), stolen_seconds()
     for turn in range(TURNS):
         for title, pairs, play in reversed(ways) if turn % 2 else ways:
             seconds, pgn = play(pairs)
-            expected = expected or moves(pgn)
-            assert moves(pgn) <= expected and len(moves(pgn)) == 2 * pairs, f"{title} played other games"
+            first = first or pgn
+            assert moves(pgn) <= moves(first) and len(moves(pgn)) == 2 * pairs, f"{title} played other games"
             rates.setdefault(title, []).append(2 * pairs / seconds)
         print(f"turn {turn + 1} of {TURNS} done", flush=True)
     text = page(rates, (stolen_seconds() - stolen_before) / SLOTS / (time.monotonic() - begin))

@@ -1,6 +1,8 @@
-"""Programs of a Training that do no work. They note their times in the file `trace`, so the time between them is the loop's own."""
+"""Programs of a Training that do no work. They note their times in the file `trace`, so the time between them is the loop's own.
 
-import json
+Importing `json` doubles the start time, so only the programs that need it do so. Other programs would wait for the processors.
+"""
+
 import os
 import sys
 import time
@@ -19,6 +21,8 @@ def write(kind: str, seconds: str, size: str) -> None:
     with open(os.environ["RINGRIFT_OUT"], "w") as file:
         file.write(f"{os.environ['RINGRIFT_GENERATION']} {os.environ['RINGRIFT_SEED']}\n".ljust(int(size)))
     note(kind, BEGIN)
+    # The usual exit of Python takes some milliseconds, and they would count as the loop's time.
+    os._exit(0)
 
 
 def generation_of(contestant: dict) -> int:
@@ -28,18 +32,22 @@ def generation_of(contestant: dict) -> int:
 
 def pairs(every: str) -> None:
     """The model of every so many generations wins all its games, and the others lose all."""
+    import json
+
     note("runner", BEGIN)
     for line in sys.stdin:
         begin, task = time.time(), json.loads(line)
         generation = generation_of(task["payload"]["contestants"][0])
         os.environ["RINGRIFT_GENERATION"] = str(generation)
-        note("pair", begin)
         game = {"score": "loss" if generation % int(every) else "win"}
-        print(json.dumps({"id": task["id"], "result": {"games": [game, game]}}), flush=True)
+        reply = json.dumps({"id": task["id"], "result": {"games": [game, game]}})
+        note("pair", begin)
+        print(reply, flush=True)
 
 
 def coins() -> None:
     """The first contestant is stronger by the Elo of its argument. There are no draws."""
+    import json
     import random
 
     for line in sys.stdin:
@@ -52,6 +60,8 @@ def coins() -> None:
 
 def losses() -> None:
     """Each task has a small result."""
+    import json
+
     for line in sys.stdin:
         print(json.dumps({"id": json.loads(line)["id"], "result": {"loss": 0.25}}), flush=True)
 
