@@ -44,8 +44,11 @@ async fn the_greatest_name_follows_a_dead_leader() {
     let mut agents = cluster(&["a", "c", "b"]).await;
     let leader = agents.remove(0);
     level(&leader, &agents).await;
+    let before = leader.consensus.status();
+    assert_eq!(before.role, Role::Leader, "a has lost its leadership during the switch");
     leader.consensus.halt().await;
-    assert_eq!(leader_of(&agents).await.name, "c");
+    let next = leader_of(&agents).await;
+    assert_eq!(next.name, "c", "from {before:?} to {:?}", next.consensus.status());
 }
 
 #[tokio::test(flavor = "multi_thread")]
