@@ -96,9 +96,9 @@ def fastchess(program: str, pairs: int, games: str) -> Played:
 
 
 def moves(pgn: str) -> Set[str]:
-    """The moves of each game, without tags and comments."""
+    """The moves of each game, without the tags."""
     games = (game.split("\n\n", 1)[1] for game in pgn.split("[Event ")[1:])
-    return {" ".join(re.sub(r"\{.*?\}", "", game, flags=re.S).split()) for game in games}
+    return {" ".join(game.split()) for game in games}
 
 
 def page(rates: Dict[str, List[float]], stolen: float) -> str:
@@ -145,7 +145,9 @@ def main() -> None:
         for title, pairs, play in reversed(ways) if turn % 2 else ways:
             seconds, pgn = play(pairs)
             first = first or pgn
-            assert moves(pgn) <= moves(first) and len(moves(pgn)) == 2 * pairs, f"{title} played other games"
+            # The comment of a game names its ending. Only fastchess writes none.
+            expected = moves(re.sub(r"\{.*?\}", "", first, flags=re.S) if title.startswith("fastchess") else first)
+            assert moves(pgn) <= expected and len(moves(pgn)) == 2 * pairs, f"{title} played other games"
             rates.setdefault(title, []).append(2 * pairs / seconds)
         print(f"turn {turn + 1} of {TURNS} done", flush=True)
     text = page(rates, (stolen_seconds() - stolen_before) / SLOTS / (time.monotonic() - begin))
