@@ -185,7 +185,7 @@ def sweep_of_the_documentation(agents: Agents) -> None:
     program = (root / "clients/python/README.md").read_text().split("```python\n")[1].split("```")[0]
     slow = "import time; time.sleep(0.3)\n" + (root / "tests/documents/files/train.py").read_text()
     (agents.folder / "train.py").write_text(slow)
-    token = agents.folder / "0/ringrift/token"
+    token = agents.token
     settings = {**os.environ, "RINGRIFT_AGENTS": ",".join(agents.addresses), "RINGRIFT_CLUSTER_AUTH_TOKEN_FILE": str(token)}
     sweep = subprocess.Popen([sys.executable, "-c", program], cwd=agents.folder, env=settings, stdout=subprocess.PIPE, text=True)
     wait_for("the sweep runs", ORPHANS_SECONDS, lambda: agents.client.status()["local_jobs"] > 0)

@@ -66,6 +66,7 @@ class Agents:
 
     def __init__(self, folder: Path, settings: Optional[Dict[str, str]] = None, slots: int = SLOTS) -> None:
         self.folder = folder
+        self.token = folder / "0/ringrift/token"
         self.slots = slots
         self.program = Path(sys.executable).parent / "ringrift-agent"
         self.settings = settings or {}
@@ -75,12 +76,11 @@ class Agents:
         self.running: List[subprocess.Popen[bytes]] = []
 
     def __enter__(self) -> Agents:
-        token = self.folder / "0/ringrift/token"
         for number in range(NODES):
             (self.folder / str(number)).mkdir(parents=True)
             self.running.append(self.spawn(number))
-            wait_for("the first agent writes the secret", START_SECONDS, token.exists)
-        self.client = ringrift.Client(self.addresses, token_file=token)
+            wait_for("the first agent writes the secret", START_SECONDS, self.token.exists)
+        self.client = ringrift.Client(self.addresses, token_file=self.token)
         wait_for("all agents vote", START_SECONDS, lambda: self.client.status()["voters_alive"] == NODES)
         return self
 
@@ -98,14 +98,14 @@ class Agents:
         flags = ["--node-id", f"n{number}", "--listen", self.addresses[number], "--slots", str(self.slots)]
         flags += ["--swim-port", str(swim), "--raft-port", str(raft), "--disk-limit", "100", "--label", f"name=n{number}"]
         if number > 0:
-            flags += ["--join", self.addresses[0], "--token-file", str(self.folder / "0/ringrift/token")]
+            flags += ["--join", self.addresses[0], "--token-file", str(self.token)]
         environment = {**os.environ, **self.settings, "HOME": str(home), "XDG_STATE_HOME": str(home)}
         with (home / "log").open("ab") as log:
             return subprocess.Popen([self.program, *flags], env=environment, stdout=log, stderr=log)
 
     def type(self, *command: str) -> subprocess.CompletedProcess[bytes]:
         """Runs `ringrift` against these agents."""
-        flags = ["--agent", ",".join(self.addresses), "--token-file", str(self.folder / "0/ringrift/token")]
+        flags = ["--agent", ",".join(self.addresses), "--token-file", str(self.token)]
         program = Path(sys.executable).parent / "ringrift"
         return subprocess.run([program, *flags, *command], check=False, capture_output=True)
 

@@ -28,7 +28,7 @@ class Reader:
 
     def __init__(self, agents: Agents, node: int, path: str) -> None:
         self.connection, self.path = http.client.HTTPConnection(agents.addresses[node]), path
-        secret = (agents.folder / "0/ringrift/token").read_text().split()[0]
+        secret = agents.token.read_text().split()[0]
         self.connection.request("POST", "/ui/login", f"secret={secret}", {"content-type": "application/x-www-form-urlencoded"})
         reply = self.connection.getresponse()
         reply.read()

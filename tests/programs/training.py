@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Callable, Dict, Iterator, List, Tuple
 
 import loops
+import ringrift
 from nodes import NODES, SLOTS, Agents, children, processor_seconds, stolen_seconds
 
 GENERATIONS = 100
@@ -113,8 +114,10 @@ def ratings(agents: Agents) -> Iterator[Row]:
     meetings = itertools.combinations(range(PLAYERS), 2)
     while rows := [row(*players, GAMES_OF_MEETING) for players in itertools.islice(meetings, 5_000)]:
         games = http.post("/elo/sync/upload", {"pool": "large", "rows": rows})["pools"][0]["games"]
-    whole = timed(lambda: http.get("/elo/table?pool=large"))
-    yield f"the first table of {PLAYERS:,} players with {games:,} games", "< 0.5 s", f"{whole:.2f} s"
+    # Each agent makes its own fit.
+    each = [ringrift.Client([address], token_file=agents.token)._agents for address in agents.addresses]
+    whole = [round(timed(lambda: agent.get("/elo/table?pool=large")), 2) for agent in each]
+    yield f"the first table of {PLAYERS:,} players with {games:,} games, at each agent", "< 0.5 s", f"at most {max(whole)} s of {whole}"
     unchanged, changed = [], []
     for _ in range(50):
         unchanged.append(timed(lambda: http.get("/elo/table?pool=large&limit=1")))

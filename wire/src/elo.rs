@@ -4,6 +4,9 @@ use ringrift_core::ratings::{Counted, Fit, Rating, Transitivity};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+/// The largest rating that a user may name, up or down. A larger one would cost the other ratings their digits.
+pub const ELO_MAX: f64 = 100_000.0;
+
 /// Reply of `GET /elo/sync/status`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct EloStatus {

@@ -8,10 +8,10 @@ use ringrift_consensus::aside;
 use ringrift_core::command::Command;
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
-use ringrift_core::ratings::{Lead, PoolFit, ROWS_MAX, RatingPool, RatingsChange};
+use ringrift_core::ratings::{Lead, PoolFit, ROWS_MAX, RatingPool, RatingsChange, Threads};
 use ringrift_wire::elo::{
-    EloFit, EloLead, EloLeadQuery, EloPool, EloQuery, EloRow, EloRows, EloStatus, EloTable,
-    EloTableQuery,
+    ELO_MAX, EloFit, EloLead, EloLeadQuery, EloPool, EloQuery, EloRow, EloRows, EloStatus,
+    EloTable, EloTableQuery,
 };
 use ringrift_wire::problem::{Code, Problem};
 
@@ -21,8 +21,13 @@ use crate::convert;
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
 
-/// A larger rating of an anchor would cost the others their digits.
-const ANCHOR_ELO_MAX: f64 = 100_000.0;
+/// A large fit uses a second thread. If that cannot start, the fit calls the second part itself.
+const TWO_THREADS: Threads = Threads(|first, second| {
+    std::thread::scope(|scope| {
+        let _ends_with_scope = std::thread::Builder::new().spawn_scoped(scope, second);
+        first();
+    });
+});
 
 fn summary(name: &RunId, pool: &RatingPool) -> EloPool {
     EloPool {
@@ -115,10 +120,10 @@ pub(crate) async fn table(
     if anchor_elo.is_some() && anchor.is_none() {
         return Err(Failure::invalid("anchor_elo", "needs `anchor`, the name of a player"));
     }
-    if !(-ANCHOR_ELO_MAX..=ANCHOR_ELO_MAX).contains(&elo) {
+    if !(-ELO_MAX..=ELO_MAX).contains(&elo) {
         return Err(Failure::invalid(
             "anchor_elo",
-            format!("must be within ±{ANCHOR_ELO_MAX}, but is {elo}"),
+            format!("must be within ±{ELO_MAX}, but is {elo}"),
         ));
     }
     let _may_be_older = requests.replica()?.barrier().await;
@@ -141,7 +146,7 @@ pub(super) async fn read_fit<T: Send + 'static>(
     let (name, pool) = find(requests, pool)?;
     let found = aside(move || {
         let earlier = last.take().filter(|(of, _)| *of == name).map(|(_, fit)| fit);
-        let fit = PoolFit::of(&pool, earlier)
+        let fit = PoolFit::of(&pool, earlier, TWO_THREADS)
             .map_err(|error| Failure::invalid("pool", format!("has no ratings: {error}")))?;
         let found = read(&name, &pool, &fit);
         *last = Some((name, fit));

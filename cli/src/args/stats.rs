@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum, value_parser};
 use ringrift_core::id::RunId;
+use ringrift_wire::elo::ELO_MAX;
 
 /// Rate all players of runs and files together.
 #[derive(Debug, Args)]
@@ -133,8 +134,8 @@ pub(crate) enum Schedule {
 }
 
 fn elo(text: &str) -> Result<f64, String> {
-    let elo = text.parse().ok().filter(|elo: &f64| elo.abs() <= 100_000.0);
-    elo.ok_or_else(|| format!("{text:?} must be a number from -100000 to 100000"))
+    let elo = text.parse().ok().filter(|elo: &f64| elo.abs() <= ELO_MAX);
+    elo.ok_or_else(|| format!("{text:?} must be a number from -{ELO_MAX} to {ELO_MAX}"))
 }
 
 fn part(text: &str) -> Result<f64, String> {

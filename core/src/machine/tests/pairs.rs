@@ -6,7 +6,7 @@ use crate::event::EventKind;
 use crate::id::{RunId, Token, WorkId};
 use crate::plan::next_command;
 use crate::queue::item::{Origin, Status};
-use crate::ratings::{Counted, PoolFit, RatingsChange};
+use crate::ratings::{Counted, PoolFit, RatingsChange, Threads};
 use crate::run::{Limit, Openings, Play, RunSpec, TournamentSpec};
 use crate::time::{Moment, Span};
 
@@ -161,7 +161,11 @@ fn a_fit_follows_imports_and_not_a_pool_that_was_made_anew() {
             .apply(Command::ChangeRatings { pool: pool.clone(), change })
             .map_err(|it| it.to_string())?;
         Ok::<_, String>(
-            bench.machine.ratings().get(&pool).map(|it| PoolFit::of(it, earlier).unwrap()),
+            bench
+                .machine
+                .ratings()
+                .get(&pool)
+                .map(|it| PoolFit::of(it, earlier, Threads::ONE).unwrap()),
         )
     };
     let rows = |names: [&str; 2], counts| RatingsChange::Import {

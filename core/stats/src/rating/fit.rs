@@ -12,11 +12,12 @@ use libm::{fabs, log, sqrt};
 
 use super::ELO_SCALE;
 use super::covariance::{Covariance, SQUARES_MIN, Scatter};
-use super::newton::{Link, Strengths, logistic, maximize};
+use super::newton::{Strengths, logistic, maximize};
 use super::pool::{Meeting, Pool, PoolError, Results, is_open};
 use crate::counts::Counts;
 use crate::normal::{self, Z95};
 use crate::root::crossing;
+use crate::threads::Threads;
 
 /// A meeting's own variance is used from this many units on, times the root of the degrees of freedom. With fewer units, the
 /// errors of all these variances together would look like a cycle.
@@ -102,19 +103,20 @@ impl Pool {
     /// # Errors
     /// [`PoolError::Diverges`] if anchors are so far apart that no arithmetic holds their expected scores.
     pub fn fit(&self, anchors: &[(usize, f64)], fits_advantage: bool) -> Result<Fit, PoolError> {
-        self.solve(anchors, fits_advantage).map(|solution| solution.fit)
+        self.solve(anchors, fits_advantage, Threads::ONE).map(|solution| solution.fit)
     }
 
     pub(super) fn solve(
         &self,
         anchors: &[(usize, f64)],
         fits_advantage: bool,
+        threads: Threads,
     ) -> Result<Solution, PoolError> {
         let fits_advantage = fits_advantage && self.shows_advantage();
-        match self.solve_once(anchors, fits_advantage) {
+        match self.solve_once(anchors, fits_advantage, threads) {
             // The advantage is as one-sided as a sweep. Without it, the test would take it for a cycle.
             Err(_) if fits_advantage => {
-                let mut solution = self.solve_once(anchors, false)?;
+                let mut solution = self.solve_once(anchors, false, threads)?;
                 solution.fit.transitivity = None;
                 Ok(solution)
             }
@@ -126,6 +128,7 @@ impl Pool {
         &self,
         anchors: &[(usize, f64)],
         fits_advantage: bool,
+        threads: Threads,
     ) -> Result<Solution, PoolError> {
         let players = self.members.len();
         let place = |(player, elo): &(usize, f64)| {
@@ -134,7 +137,12 @@ impl Pool {
         let anchors: Vec<(usize, f64)> = anchors.iter().filter_map(place).collect();
         let is_centred = anchors.is_empty();
         let anchors = if is_centred { vec![(0, 0.0)] } else { anchors };
-        let records = self.records();
+        let ((mut totals, records), (links, tiers)) = threads.both(
+            self.meetings.len(),
+            || self.totals_and_records(),
+            || (Vec::from_iter(self.meetings.iter().map(Meeting::link)), self.tiers()),
+        );
+        self.add_virtual_draws(&tiers, &mut totals);
         // Each player begins at the odds of its score. That saves half of the steps if most players have met.
         let odds =
             |(games, points): &(u64, f64)| log((points + 0.5) / (*games as f64 - points + 0.5));
@@ -147,10 +155,7 @@ impl Pool {
         unknowns.push(0.0);
         is_free.push(fits_advantage);
 
-        let (links, tiers): (Vec<Link>, _) =
-            (self.meetings.iter().map(Meeting::link).collect(), self.tiers());
-        let totals = self.totals(&tiers);
-        maximize(&links, &mut unknowns, &is_free, move |at, link, strengths| {
+        maximize(&links, &mut unknowns, &is_free, threads, move |at, link, strengths| {
             logistic(totals[at][0], totals[at][1], strengths.odds(link))
         })
         .filter(|()| fabs(unknowns[players]) * ELO_SCALE < ADVANTAGE_MAX)
@@ -162,43 +167,32 @@ impl Pool {
         let scores: Vec<f64> = links.iter().map(|link| strengths.expected(link)).collect();
         let scatters =
             self.meetings.iter().zip(&scores).map(|(it, score)| scatter(&it.results, *score));
-        let covariance =
-            Covariance::new(&links, scatters, &is_free, is_centred).ok_or(PoolError::Diverges)?;
         let swept = self.meetings.iter().filter(|it| is_open(&tiers, it.players));
-        let fit = Fit {
-            ratings: self.table(&records, &unknowns, &covariance, is_centred),
-            advantage: is_free[players].then(|| unknowns[players] * ELO_SCALE),
-            draw_rate: self.draw_rate(&scores),
-            sweeps: swept
-                .map(|it| self.better_first(it, it.results.games_and_points().1))
-                .collect(),
-            transitivity: self
-                .transitivity(&scores, is_free.iter().filter(|is_free| **is_free).count()),
-        };
+        let swept = swept.map(|it| self.better_first(it, it.results.games_and_points().1));
+        let free = is_free.iter().filter(|is_free| **is_free).count();
+        let (covariance, (draw_rate, sweeps, transitivity)) = threads.both(
+            links.len(),
+            || Covariance::new(&links, scatters.clone(), &is_free, is_centred, threads),
+            || (self.draw_rate(&scores), swept.clone().collect(), self.transitivity(&scores, free)),
+        );
+        let covariance = covariance.ok_or(PoolError::Diverges)?;
+        let ratings = self.table(&records, &unknowns, &covariance, is_centred);
+        let advantage = is_free[players].then(|| unknowns[players] * ELO_SCALE);
+        let fit = Fit { ratings, advantage, draw_rate, sweeps, transitivity };
         Ok(Solution { fit, unknowns, covariance, tiers })
     }
 
-    /// The points and the games of each meeting, with its virtual draws.
-    fn totals(&self, tiers: &[usize]) -> Vec<[f64; 2]> {
-        let virtual_draws = self.virtual_draws(tiers);
-        let total = |meeting: &Meeting| {
-            let ((games, points), draws) =
-                (meeting.results.games_and_points(), virtual_draws(meeting));
-            [points + draws / 2.0, games as f64 + draws]
-        };
-        self.meetings.iter().map(total).collect()
-    }
-
-    /// The games and the points of each member.
-    fn records(&self) -> Vec<(u64, f64)> {
-        let mut totals = vec![(0, 0.0); self.members.len()];
-        for Meeting { players: [one, other], results } in &self.meetings {
+    /// The points and the games of each meeting, and the games and the points of each member.
+    fn totals_and_records(&self) -> (Vec<[f64; 2]>, Vec<(u64, f64)>) {
+        let mut records = vec![(0, 0.0); self.members.len()];
+        let total = |Meeting { players: [one, other], results }: &Meeting| {
             let (games, points) = results.games_and_points();
             for (at, points) in [(*one, points), (*other, games as f64 - points)] {
-                totals[at] = (totals[at].0 + games, totals[at].1 + points);
+                records[at] = (records[at].0 + games, records[at].1 + points);
             }
-        }
-        totals
+            [points, games as f64]
+        };
+        (self.meetings.iter().map(total).collect(), records)
     }
 
     fn table(
@@ -293,13 +287,18 @@ pub(super) fn above(difference: f64, variance: f64) -> Option<f64> {
 
 #[inline]
 fn scatter(results: &Results, score: f64) -> Scatter {
-    let ((games, points), (units, variance)) =
-        (results.games_and_points(), results.units_and_variance());
-    let distance = points / games as f64 - score;
-    Scatter {
-        games_per_unit: games as f64 / units,
-        squares: units * (variance + distance * distance),
-        squares_max: units * score * (1.0 - score),
+    fn of<const K: usize>(counts: &Counts<K>, score: f64) -> Scatter {
+        let weights = counts.weights(0.0);
+        let square = |(count, own): (&f64, f64)| count * (own - score) * (own - score);
+        Scatter {
+            games_per_unit: Counts::<K>::games_per_unit(),
+            squares: weights.iter().zip(Counts::<K>::scores()).map(square).sum(),
+            squares_max: weights.iter().sum::<f64>() * score * (1.0 - score),
+        }
+    }
+    match results {
+        Results::Games(counts) => of(counts, score),
+        Results::Pairs(counts) => of(counts, score),
     }
 }
 

@@ -10,6 +10,7 @@ use core::array::from_fn;
 use libm::{exp, fabs, log1p};
 
 use crate::matrix::{Matrix, add, dot};
+use crate::threads::Threads;
 
 /// Steps of Newton's method. Pools from practice need fewer than 20.
 const STEPS_MAX: usize = 500;
@@ -90,39 +91,70 @@ impl<'a> Strengths<'a> {
     }
 }
 
-/// Consecutive links that differ only in their second player.
-type Row<'a> = &'a [Link];
+/// Consecutive links that differ only in their second player, and the index of the first one.
+type Row<'a> = (usize, &'a [Link]);
 
-fn rows(links: &[Link]) -> Vec<Row<'_>> {
-    let head = |link: &Link| (link.ends[0], link.has_advantage);
-    links.chunk_by(|one, next| head(one) == head(next)).collect()
+/// All links in two halves, and their curvatures.
+struct Terms<'a> {
+    halves: [Vec<Row<'a>>; 2],
+    curvatures: Vec<f64>,
+    threads: Threads,
 }
 
-/// For each unknown, the sum of the values of its links. The second player of a link gets each value times its sign.
-#[inline]
-fn sums<const K: usize>(
+impl<'a> Terms<'a> {
+    fn new(links: &'a [Link], threads: Threads) -> Self {
+        let (mut halves, mut start) = ([Vec::new(), Vec::new()], 0);
+        let head = |link: &Link| (link.ends[0], link.has_advantage);
+        for row in links.chunk_by(|one, next| head(one) == head(next)) {
+            halves[2 * start / links.len()].push((start, row));
+            start += row.len();
+        }
+        Self { halves, curvatures: vec![0.0; links.len()], threads }
+    }
+
+    /// For each unknown, the sums of the values of its links. `values` gets the index of a link, the link, and its curvature.
+    /// The second player of a link gets the first value with the other sign.
+    fn sums<const K: usize>(
+        &mut self,
+        size: usize,
+        values: impl Fn(usize, &Link, &mut f64) -> [f64; K] + Sync,
+    ) -> [Vec<f64>; K] {
+        let ([first, second], links) = (&self.halves, self.curvatures.len());
+        let middle = second.first().map_or(links, |(start, _)| *start);
+        let (of_first, of_second) = self.curvatures.split_at_mut(middle);
+        let (mut sums, mut other) = (vec![[0.0; K]; size], vec![[0.0; K]; size]);
+        self.threads.both(
+            links,
+            || add_rows(&mut sums, first, of_first, &values),
+            || add_rows(&mut other, second, of_second, &values),
+        );
+        from_fn(|at| sums.iter().zip(&other).map(|(one, other)| one[at] + other[at]).collect())
+    }
+}
+
+/// As a function of its own, it shows the compiler that its arguments do not overlap.
+#[inline(never)]
+fn add_rows<const K: usize>(
+    sums: &mut [[f64; K]],
     rows: &[Row<'_>],
-    size: usize,
-    signs: [f64; K],
-    mut values: impl FnMut(usize, &Link) -> [f64; K],
-) -> [Vec<f64>; K] {
-    let (mut sums, mut start) = (vec![[0.0; K]; size], 0);
-    for row in rows {
+    curvatures: &mut [f64],
+    values: &impl Fn(usize, &Link, &mut f64) -> [f64; K],
+) {
+    for &(start, row) in rows {
         let (head, mut of_row) = (row[0], [0.0; K]);
-        for (index, link) in (start..start + row.len()).zip(*row) {
+        let curvatures = &mut curvatures[start - rows[0].0..][..row.len()];
+        for ((index, link), curvature) in (start..start + row.len()).zip(row).zip(curvatures) {
             // This copy shows the compiler that the first player stays the same.
             let link = Link { ends: [head.ends[0], link.ends[1]], ..head };
-            let (values, of_second) = (values(index, &link), &mut sums[link.ends()[1]]);
+            let (values, of_second) = (values(index, &link, curvature), &mut sums[link.ends()[1]]);
             for at in 0..K {
-                of_second[at] += signs[at] * values[at];
+                of_second[at] += if at == 0 { -values[at] } else { values[at] };
                 of_row[at] += values[at];
             }
         }
         add(&mut sums[head.ends()[0]], 1.0, &of_row);
-        add(&mut sums[size - 1], f64::from(head.has_advantage), &of_row);
-        start += row.len();
+        add(&mut sums[sums.len() - 1], f64::from(head.has_advantage), &of_row);
     }
-    from_fn(|at| sums.iter().map(|sum| sum[at]).collect())
 }
 
 /// The first derivative of a term, and its second one with the sign changed.
@@ -146,25 +178,29 @@ pub(super) fn maximize(
     links: &[Link],
     unknowns: &mut [f64],
     is_free: &[bool],
-    term: impl Fn(usize, &Link, &Strengths<'_>) -> Slope,
+    threads: Threads,
+    term: impl Fn(usize, &Link, &Strengths<'_>) -> Slope + Sync,
 ) -> Option<()> {
-    let (rows, mut curvatures) = (rows(links), vec![0.0; links.len()]);
+    let mut terms = Terms::new(links, threads);
     for _ in 0..STEPS_MAX {
         let strengths = Strengths::new(unknowns);
-        let [gradient, diagonal] = sums(&rows, unknowns.len(), [-1.0, 1.0], |index, link| {
+        let [gradient, diagonal] = terms.sums(unknowns.len(), |index, link, kept| {
             let Slope { gradient, curvature } = term(index, link, &strengths);
-            curvatures[index] = curvature;
+            *kept = curvature;
             [gradient, curvature]
         });
-        let step = solve(&rows, &curvatures, &diagonal, gradient, is_free);
+        let step = solve(&mut terms, &diagonal, gradient, is_free);
         if !step.iter().all(|value| value.is_finite()) {
             return None;
         }
-        let change = links.iter().map(|link| fabs(link.difference(&step))).fold(0.0, f64::max);
-        if change < CHANGE_MIN {
+        let changes = || links.iter().map(|link| fabs(link.difference(&step)));
+        if changes().all(|change| change < CHANGE_MIN) {
             add(unknowns, 1.0, &step);
             return Some(());
         }
+        // A difference has at most three unknowns, so a small step needs no pass over the links.
+        let is_small = step.iter().all(|value| 3.0 * fabs(*value) <= WHOLE_STEP_MAX);
+        let change = if is_small { 0.0 } else { changes().fold(0.0, f64::max) };
         // A curvature changes at most e-fold in one unit of its difference, so a step of either length always gains (F. Bach,
         // "Self-concordant analysis for logistic regression").
         add(unknowns, if change <= WHOLE_STEP_MAX { 1.0 } else { log1p(change) / change }, &step);
@@ -174,8 +210,7 @@ pub(super) fn maximize(
 
 /// The step of Newton's method, by conjugate gradients that are scaled with the diagonal.
 fn solve(
-    rows: &[Row<'_>],
-    curvatures: &[f64],
+    terms: &mut Terms<'_>,
     diagonal: &[f64],
     mut residual: Vec<f64>,
     is_free: &[bool],
@@ -197,9 +232,8 @@ fn solve(
         if square <= enough {
             break;
         }
-        let [image] = sums(rows, size, [-1.0], |index, link| {
-            [curvatures[index] * link.difference(&direction)]
-        });
+        let [image] =
+            terms.sums(size, |_, link, curvature| [*curvature * link.difference(&direction)]);
         let length = square / dot(&direction, &image);
         add(&mut step, length, &direction);
         if !length.is_finite() {

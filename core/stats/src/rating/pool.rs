@@ -136,23 +136,22 @@ impl Pool {
         groups(self.members.len(), took_points.flatten())
     }
 
-    /// The drawn games to add to a meeting, so that all ratings are finite. It needs the [`Self::tiers`].
+    /// Adds draws to the points and games of some meetings, so that all ratings are finite. It needs the [`Self::tiers`].
     ///
     /// A player that won all of its 40 games has no most likely rating: each higher one is likelier. It gets one draw, spread over
     /// its opponents, and so stands 760 Elo above them. The same holds for a group that never lost a point to the others.
-    pub(super) fn virtual_draws(&self, tiers: &[usize]) -> impl Fn(&Meeting) -> f64 {
-        let across = |meeting: &Meeting| {
-            let ends = meeting.players.map(|player| tiers[player]);
-            is_open(tiers, meeting.players)
-                .then(|| (ends, meeting.results.games_and_points().0 as f64))
-        };
-        let mut totals = vec![0.0; tiers.len()];
-        for (ends, games) in self.meetings.iter().filter_map(across) {
-            ends.iter().for_each(|group| totals[*group] += games);
+    pub(super) fn add_virtual_draws(&self, tiers: &[usize], totals: &mut [[f64; 2]]) {
+        let open = Vec::from_iter(
+            self.meetings.iter().enumerate().filter(|(_, it)| is_open(tiers, it.players)),
+        );
+        let mut across = vec![0.0; tiers.len()];
+        for (at, meeting) in &open {
+            meeting.players.iter().for_each(|player| across[tiers[*player]] += totals[*at][1]);
         }
-        move |meeting| {
-            across(meeting)
-                .map_or(0.0, |([one, other], games)| games / f64::min(totals[one], totals[other]))
+        for (at, Meeting { players: [one, other], .. }) in open {
+            let [points, games] = totals[at];
+            let draws = games / f64::min(across[tiers[*one]], across[tiers[*other]]);
+            totals[at] = [points + draws / 2.0, games + draws];
         }
     }
 
