@@ -12,6 +12,8 @@ use crate::run::{Contestant, Limit, RunSpec};
 
 /// The [`Origin::replay`] of a copy. No other item has it.
 pub(crate) const REPLAY: u16 = u16::MAX;
+/// A match-up has at most one copy of a slow pair, and one to compare.
+pub(crate) const OF_MATCHUP_MAX: u64 = 2;
 /// One in so many pairs is compared.
 pub(crate) const PAIRS_PER_COMPARISON: u32 = 50;
 

@@ -11,7 +11,7 @@ use crate::machine::{Machine, invalid};
 use crate::plan::pair_item;
 use crate::queue::item::{Item, Origin};
 use crate::queue::pool;
-use crate::run::copies::{PAIRS_PER_COMPARISON, PairCopies, REPLAY};
+use crate::run::copies::{OF_MATCHUP_MAX, PAIRS_PER_COMPARISON, PairCopies, REPLAY};
 use crate::run::{Ending, GameResult, Run};
 use crate::time::{Moment, Span};
 use crate::{limits, preference};
@@ -40,7 +40,8 @@ impl Machine {
         }
         let may_have_some = |run: &&Run| {
             // The planner must find room for all its own items beside the copies.
-            let items = run.spec.matchups() as u64 * (u64::from(run.spec.parallelism()) + 2);
+            let items =
+                run.spec.matchups() as u64 * (u64::from(run.spec.parallelism()) + OF_MATCHUP_MAX);
             self.facts.format >= FORMAT_WITH_REACTIONS
                 && (1..=u64::from(limits::RUN_OUTSTANDING_MAX) / 2).contains(&items)
                 && nodes.get(&run.spec.pool()) >= Some(&2)

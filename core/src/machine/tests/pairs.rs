@@ -7,7 +7,7 @@ use crate::id::{RunId, Token, WorkId};
 use crate::plan::next_command;
 use crate::queue::item::{Origin, Status};
 use crate::ratings::{Counted, PoolFit, RatingsChange, Threads};
-use crate::run::{Limit, Openings, Play, RunSpec, TournamentSpec};
+use crate::run::{Contestant, Limit, Openings, Play, RunSpec, TournamentSpec};
 use crate::time::{Moment, Span};
 
 fn tournament(pairs: u32, seed: u64) -> TournamentSpec {
@@ -60,6 +60,49 @@ impl Bench {
             self.complete_with(held, Some(games(&origin))).unwrap();
         }
     }
+}
+
+#[test]
+fn new_pairs_come_together_while_many_wait_for_a_node() {
+    let (mut bench, mut spec) = (Bench::with_nodes(&["a"]), tournament(100, 1));
+    spec.play.window = 32;
+    let run = bench.begin("r", spec);
+    let (trial, _) = bench.take("a").unwrap();
+    bench.complete(trial).unwrap();
+    let mut outstanding = Vec::new();
+    for _ in 0..16 {
+        let (machine, run_now) = (&bench.machine, bench.machine.run(&run).unwrap());
+        let step = next_command(run_now, machine.room_for_step(run_now, 0), machine.format());
+        step.into_iter().for_each(|step| drop(bench.apply(step).unwrap()));
+        outstanding.push(bench.machine.run_items(&run).outstanding);
+        let held = bench.claim_as(claimer("a")).pop().unwrap();
+        let games = games_of(bench.machine.item(held.0).unwrap().origin().unwrap());
+        bench.complete_with(held, Some(games)).unwrap();
+    }
+    assert_eq!([0, 1, 13, 14, 15].map(|at| outstanding[at]), [32, 31, 19, 32, 31]);
+    let room = |bench: &Bench| bench.machine.room_for_step(bench.machine.run(&run).unwrap(), 0);
+    assert_eq!(room(&bench), 0);
+    for _ in 0..12 {
+        let (work_id, token) = bench.claim_as(claimer("a")).pop().unwrap();
+        bench.apply(Command::Release { work_id, token, delay: Span::seconds(60) }).unwrap();
+    }
+    assert!(room(&bench) > 0, "no node can claim a delayed pair");
+}
+
+#[test]
+fn all_match_ups_of_a_large_tournament_get_their_whole_window() {
+    let (mut bench, mut spec) = (Bench::with_nodes(&["a"]), tournament(100, 1));
+    let named = |at| Contestant { name: format!("p{at}"), ..spec.contestants[0].clone() };
+    (spec.contestants, spec.play.window) = ((0..24).map(named).collect(), 12);
+    let run = bench.begin("r", spec);
+    let (trial, _) = bench.take("a").unwrap();
+    bench.complete(trial).unwrap();
+    for _ in 0..4 {
+        let (machine, run) = (&bench.machine, bench.machine.run(&run).unwrap());
+        let step = next_command(run, machine.room_for_step(run, 0), machine.format());
+        bench.apply(step.unwrap()).unwrap();
+    }
+    assert_eq!(bench.machine.run_items(&run).outstanding, 276 * 12);
 }
 
 #[test]
