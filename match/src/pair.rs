@@ -55,14 +55,22 @@ pub fn play(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> 
     }
 }
 
-/// Tries one engine after the other, and returns the fault of the first that does not get ready. A fault of the machine says
-/// nothing about an engine.
+/// Tries the engines, and returns the fault of the first that does not get ready. A fault of the machine says nothing about an
+/// engine.
+///
+/// The two engines of the pair start together. Further ones start alone: together they could need more memory than any game.
 fn first_unready(spec: &PairSpec, further: &[Contestant]) -> Option<End> {
-    spec.contestants.iter().chain(further).find_map(|contestant| {
+    [spec.contestants.as_slice()].into_iter().chain(further.chunks(1)).find_map(|contestants| {
         let group = Group::open(niceness(spec)).ok()?;
-        let fault = begin(&group, spec, contestant).err()?;
-        let is_of_engine = !matches!(fault, Fault::Killed { .. } | Fault::Starved { .. });
-        is_of_engine.then(|| End { at_fault: None, ..End::not_ready(0, &fault, 0) })
+        let engines = Vec::from_iter(contestants.iter().map(|it| start(&group, spec, it)));
+        let fault = engines
+            .into_iter()
+            .zip(contestants)
+            .filter_map(|(engine, contestant)| {
+                engine.and_then(|it| get_ready(it, contestant)).err()
+            })
+            .find(|fault| !matches!(fault, Fault::Killed { .. } | Fault::Starved { .. }))?;
+        Some(End { at_fault: None, ..End::not_ready(0, &fault, 0) })
     })
 }
 
@@ -160,8 +168,14 @@ fn can_play(spec: &PairSpec, player: u8) -> bool {
 
 /// Starts a contestant's engine and makes it ready for a game.
 fn begin(group: &Group, spec: &PairSpec, contestant: &Contestant) -> Result<Engine, Fault> {
-    let mut engine =
-        Engine::start(group, contestant, Duration::from_millis(spec.reply_timeout_ms))?;
+    get_ready(start(group, spec, contestant)?, contestant)
+}
+
+fn start(group: &Group, spec: &PairSpec, contestant: &Contestant) -> Result<Engine, Fault> {
+    Engine::start(group, contestant, Duration::from_millis(spec.reply_timeout_ms))
+}
+
+fn get_ready(mut engine: Engine, contestant: &Contestant) -> Result<Engine, Fault> {
     engine.shake_hands(&contestant.options)?;
     engine.new_game()?;
     Ok(engine)
@@ -191,14 +205,11 @@ impl<'a> Players<'a> {
             at_fault: None,
             detail: Some(format!("cannot start a process for the engines: {error}")),
         })?;
-        let patience = Duration::from_millis(spec.reply_timeout_ms);
         let [first, second] = &spec.contestants;
         // Both engines load at the same time, since loading takes most of the time.
         let engines = [
-            Engine::start(&group, first, patience)
-                .map_err(|fault| End::not_ready(0, &fault, number))?,
-            Engine::start(&group, second, patience)
-                .map_err(|fault| End::not_ready(1, &fault, number))?,
+            start(&group, spec, first).map_err(|fault| End::not_ready(0, &fault, number))?,
+            start(&group, spec, second).map_err(|fault| End::not_ready(1, &fault, number))?,
         ];
         let mut players = Self::new(spec, engines, group);
         for player in 0..2 {
