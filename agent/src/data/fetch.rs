@@ -96,6 +96,15 @@ impl Data {
     /// The other holders that are alive, in an order of chance, and whether the record has room for one more.
     async fn holders(&self, id: BlobId) -> Result<(Vec<Member>, bool), DataError> {
         let Ways { requests, own_client, .. } = &self.0.ways;
+        // A replica spares the leader a request. If its copy is out of date, the fetch fails, and a later try has a newer copy.
+        let own = requests.replica().ok().and_then(|replica| {
+            replica.read(|machine| Some(machine.catalog().blobs().get(&id)?.holders.clone()))
+        });
+        let own = Vec::from_iter(own.iter().flatten().map(ToString::to_string));
+        let holders = self.others_alive(&own);
+        if !holders.is_empty() {
+            return Ok((holders, own.len() < limits::HOLDERS_MAX));
+        }
         let names = match own_client.get::<BlobStatus>(&format!("/data/{id}")).await {
             Err(error) if error.problem().is_some_and(|it| it.code == Code::NotFound) => {
                 return Err(DataError::Unknown(id));
@@ -106,6 +115,11 @@ impl Data {
         if names == [requests.node_id.as_str()] {
             return self.report(vec![id]).await.and(Err(DataError::Lost(id)));
         }
+        Ok((self.others_alive(&names), names.len() < limits::HOLDERS_MAX))
+    }
+
+    fn others_alive(&self, names: &[String]) -> Vec<Member> {
+        let requests = &self.0.ways.requests;
         let mut holders = requests.gossip.members();
         holders.retain(|it| {
             it.state != State::Failed
@@ -113,7 +127,7 @@ impl Data {
                 && names.iter().any(|name| name == it.node_id.as_str())
         });
         holders.sort_by_cached_key(|it| (it.state != State::Alive, getrandom::u32().ok()));
-        Ok((holders, names.len() < limits::HOLDERS_MAX))
+        holders
     }
 
     /// Waits until so many more bytes keep to the rate of this node.

@@ -10,12 +10,16 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use futures::future::BoxFuture;
+use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_core::data::{BlobId, DataWord};
 use ringrift_leash::TaskUser;
 use rustix::fs::OFlags;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::fs::File;
+
+/// Inputs of one task that are fetched at once, such as a model and the list of its games.
+const INPUTS_AT_ONCE_MAX: usize = 2;
 
 /// The blobs of this node.
 pub trait TaskData: Debug + Send + Sync {
@@ -69,20 +73,24 @@ pub(super) async fn fill(
     (folder, user): (PathBuf, Option<&TaskUser>),
 ) -> Result<Option<Outputs>, InputError> {
     let data = data.ok_or_else(|| InputError::Wrong("this worker keeps no data".to_owned()))?;
-    let (mut found, mut names) = (Vec::new(), BTreeSet::new());
+    let (mut found, mut names, mut fetches) = (Vec::new(), BTreeSet::new(), Vec::new());
     words(config, &mut found);
     for text in found {
         let path = match DataWord::read(text).transpose().map_err(InputError::Wrong)? {
-            Some(DataWord::Input(blob)) => data.input(blob).await?,
-            Some(DataWord::List(blob)) => data.list(blob).await?,
+            Some(DataWord::Input(blob)) => data.input(blob),
+            Some(DataWord::List(blob)) => data.list(blob),
             Some(DataWord::Output(name)) => {
                 names.insert(name.clone());
-                folder.join(name)
+                Box::pin(std::future::ready(Ok(folder.join(name))))
             }
             None => continue,
         };
-        *text = path.to_string_lossy().into_owned();
+        fetches.push(async move {
+            *text = path.await?.to_string_lossy().into_owned();
+            Ok::<_, InputError>(())
+        });
     }
+    futures::stream::iter(fetches).buffer_unordered(INPUTS_AT_ONCE_MAX).try_collect::<()>().await?;
     if names.is_empty() {
         return Ok(None);
     }
