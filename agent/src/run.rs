@@ -3,7 +3,6 @@
 mod tasks;
 pub(crate) mod work;
 
-use std::future::Future;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -326,7 +325,7 @@ impl Agent {
         Box::pin(async move {
             loop {
                 let (clock, settings) = (self.doors.requests.clock, self.settings_of_a_client());
-                match self.serve(shutdown.cancelled()).await? {
+                match self.serve(&shutdown).await? {
                     Entered::Settled => return Ok(()),
                     // A client asks for no part, so this happens once.
                     Entered::AsClient => self = start_again(settings, clock).await?,
@@ -346,7 +345,7 @@ impl Agent {
     }
 
     /// Serves until it is to stop, or to go on as a client.
-    async fn serve(self, shutdown: impl Future<Output = ()>) -> Result<Entered, RunError> {
+    async fn serve(self, shutdown: &CancellationToken) -> Result<Entered, RunError> {
         let Self {
             doors,
             config,
@@ -405,7 +404,7 @@ impl Agent {
             tasks.spawn(Part::Watching, tasks::watch_consensus(consensus, stops.duties.clone()));
         }
         let outcome = tokio::select! {
-            () = shutdown => Ok(Entered::Settled),
+            () = shutdown.cancelled() => Ok(Entered::Settled),
             () = as_client.cancelled() => Ok(Entered::AsClient),
             error = tasks.first_failure() => Err(error),
         };
