@@ -83,6 +83,7 @@ pub const ROUTES: &[Route] = &[
     settling("POST", "/work/complete_batch", Repeat::Harmless),
     settling("POST", "/work/fail", Repeat::InSession),
     settling("POST", "/work/release", Repeat::InSession),
+    settling("POST", "/work/release_batch", Repeat::Harmless),
     settling("POST", "/work/cancel", Repeat::Harmless),
     settling("POST", "/work/cancel_array", Repeat::Harmless),
     route("POST", "/work/redrive", Repeat::InSession),

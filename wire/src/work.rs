@@ -420,6 +420,21 @@ pub struct Release {
     pub delay_seconds: f64,
 }
 
+/// Body of `POST /work/release_batch`: gives claims back, so that other nodes can claim their items at once.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReleaseBatch {
+    /// The claims, 1 to 1,000.
+    pub claims: Vec<HeldClaim>,
+}
+
+/// Reply of `POST /work/release_batch`. The caller holds none of the claims any more.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ReleasedBatch {
+    /// The number of items that wait again. The other claims had ended before.
+    pub released: usize,
+}
+
 /// Body of `POST /work/redrive`: makes a failed item pending again, with all its attempts.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

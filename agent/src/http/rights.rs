@@ -121,6 +121,7 @@ const WORK: &[&str] = &[
     "POST /work/complete_batch",
     "POST /work/fail",
     "POST /work/release",
+    "POST /work/release_batch",
     "GET /nodes/{node_id}/stops",
 ];
 /// A node uses those with `{node_id}` for itself only.

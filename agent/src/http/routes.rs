@@ -79,6 +79,7 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.guarded(t.leader(routes!(work::cancel))))
         .routes(t.guarded(t.leader(routes!(work::add_array))))
         .routes(t.guarded(t.leader(routes!(work::release))))
+        .routes(t.guarded(t.leader(routes!(work::release_batch))))
         .routes(t.guarded(t.leader(routes!(work::cancel_array))))
         .routes(t.guarded(t.leader(routes!(work::redrive))))
         .routes(t.guarded(t.leader(routes!(work::redrive_dead))))

@@ -9,11 +9,12 @@ use ringrift_core::id::{QueueName, WorkId};
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::item::{Item, NewItem, Status};
+use ringrift_core::time::Span;
 use ringrift_wire::problem::Problem;
 use ringrift_wire::work::{
     Add, AddArray, AddBatch, AddOutcome, Added, AddedArray, AddedBatch, Cancel, CancelArray,
-    Change, Changed, Complete, CompleteBatch, Completed, CompletedBatch, Fail, Redrive,
-    RedriveDead, RedrivenDead, Release, Start,
+    Change, Changed, Complete, CompleteBatch, Completed, CompletedBatch, Fail, HeldClaim, Redrive,
+    RedriveDead, RedrivenDead, Release, ReleaseBatch, ReleasedBatch, Start,
 };
 
 use super::body::JsonBody;
@@ -167,11 +168,7 @@ pub(crate) async fn complete_batch(
     State(requests): State<Arc<Requests>>,
     JsonBody(CompleteBatch { items }): JsonBody<CompleteBatch>,
 ) -> Answer<CompletedBatch> {
-    if !(1..=limits::BATCH_ITEMS_MAX).contains(&items.len()) {
-        let most = limits::BATCH_ITEMS_MAX;
-        let problem = format!("must hold 1 to {most} completions, not {}", items.len());
-        return Err(Failure::invalid("items", problem));
-    }
+    check_count("items", "completions", items.len())?;
     let (mut commands, mut refused) = (Vec::with_capacity(items.len()), Vec::new());
     for item in items {
         match completion(&requests, item).await {
@@ -193,6 +190,14 @@ pub(crate) async fn complete_batch(
         });
     }
     Ok(Json(CompletedBatch { refused }))
+}
+
+fn check_count(field: &'static str, things: &str, count: usize) -> Result<(), Failure> {
+    let most = limits::BATCH_ITEMS_MAX;
+    if (1..=most).contains(&count) {
+        return Ok(());
+    }
+    Err(Failure::invalid(field, format!("must hold 1 to {most} {things}, not {count}")))
 }
 
 async fn completion(requests: &Requests, body: Complete) -> Result<Command, Failure> {
@@ -222,6 +227,29 @@ pub(crate) async fn release(
         delay: convert::span("delay_seconds", delay_seconds)?,
     };
     done(&requests, retry, command, work_id, Change::Released).await
+}
+
+/// Gives several claims back with one request.
+#[utoipa::path(
+    post, path = "/work/release_batch", operation_id = "work_release_batch", tag = "work",
+    request_body = ReleaseBatch,
+    responses((status = 200, body = ReleasedBatch), (status = "default", body = Problem))
+)]
+pub(crate) async fn release_batch(
+    State(requests): State<Arc<Requests>>,
+    JsonBody(ReleaseBatch { claims }): JsonBody<ReleaseBatch>,
+) -> Answer<ReleasedBatch> {
+    check_count("claims", "claims", claims.len())?;
+    let mut commands = Vec::with_capacity(claims.len());
+    for (at, HeldClaim { work_id, token }) in claims.iter().enumerate() {
+        commands.push(Command::Release {
+            work_id: convert::id(&format!("claims[{at}].work_id"), work_id)?,
+            token: convert::id(&format!("claims[{at}].token"), token)?,
+            delay: Span::default(),
+        });
+    }
+    let replies = requests.commit_each(commands).await?;
+    Ok(Json(ReleasedBatch { released: replies.iter().flatten().count() }))
 }
 
 /// Returns the item's pair index; `None` if the item is not a pair. It never changes, so any replica that has the

@@ -143,6 +143,31 @@ async fn what_was_acknowledged_survives_a_restart() {
 }
 
 #[tokio::test]
+async fn several_claims_go_back_together_also_if_one_has_ended() {
+    let agent = start("--slots 0").await;
+    let mut claims = Vec::new();
+    for _ in 0..3 {
+        add(&agent, json!({})).await;
+        let (work_id, token) = claim(&agent, "a").await;
+        claims.push(json!({ "work_id": work_id, "token": token }));
+    }
+    agent.post("/work/cancel", &json!({ "work_id": claims[1]["work_id"] })).await.ok();
+    let odd = json!([claims[0], { "work_id": "w1", "token": "?" }]);
+    for (claims, field) in [(json!([]), "claims"), (odd, "claims[1].token")] {
+        let refused =
+            agent.post("/work/release_batch", &json!({ "claims": claims })).await.problem();
+        assert_eq!((refused.0, refused.2.as_deref()), (400, Some(field)));
+    }
+    for released in [2, 0] {
+        let reply = agent.post("/work/release_batch", &json!({ "claims": claims })).await;
+        assert_eq!(reply.ok()["released"], released);
+    }
+    assert_eq!(agent.get("/work/status").await.ok()["by_status"]["pending"], 2);
+    assert_eq!(agent.get("/nodes/a/stops").await.ok()["claims"], json!([]));
+    agent.stop().await;
+}
+
+#[tokio::test]
 async fn a_claim_may_be_given_back_for_later() {
     let agent = start("--slots 0").await;
     add(&agent, json!({})).await;

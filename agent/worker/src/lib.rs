@@ -24,6 +24,7 @@ mod lease;
 pub mod logs;
 mod note;
 pub mod process;
+mod releases;
 mod reply;
 mod report;
 mod secrets;
