@@ -101,9 +101,9 @@ impl Data {
             replica.read(|machine| Some(machine.catalog().blobs().get(&id)?.holders.clone()))
         });
         let own = Vec::from_iter(own.iter().flatten().map(ToString::to_string));
-        let holders = self.others_alive(&own);
+        let (holders, has_room) = self.holders_among(&own);
         if !holders.is_empty() {
-            return Ok((holders, own.len() < limits::HOLDERS_MAX));
+            return Ok((holders, has_room));
         }
         let names = match own_client.get::<BlobStatus>(&format!("/data/{id}")).await {
             Err(error) if error.problem().is_some_and(|it| it.code == Code::NotFound) => {
@@ -115,10 +115,11 @@ impl Data {
         if names == [requests.node_id.as_str()] {
             return self.report(vec![id]).await.and(Err(DataError::Lost(id)));
         }
-        Ok((self.others_alive(&names), names.len() < limits::HOLDERS_MAX))
+        Ok(self.holders_among(&names))
     }
 
-    fn others_alive(&self, names: &[String]) -> Vec<Member> {
+    /// The result of [`Self::holders`] for a record with these names.
+    fn holders_among(&self, names: &[String]) -> (Vec<Member>, bool) {
         let requests = &self.0.ways.requests;
         let mut holders = requests.gossip.members();
         holders.retain(|it| {
@@ -127,7 +128,7 @@ impl Data {
                 && names.iter().any(|name| name == it.node_id.as_str())
         });
         holders.sort_by_cached_key(|it| (it.state != State::Alive, getrandom::u32().ok()));
-        holders
+        (holders, names.len() < limits::HOLDERS_MAX)
     }
 
     /// Waits until so many more bytes keep to the rate of this node.

@@ -242,9 +242,10 @@ pub(crate) async fn release_batch(
     check_count("claims", "claims", claims.len())?;
     let mut commands = Vec::with_capacity(claims.len());
     for (at, HeldClaim { work_id, token }) in claims.iter().enumerate() {
+        let inside = |failure: Failure| failure.rename(|field| format!("claims[{at}].{field}"));
         commands.push(Command::Release {
-            work_id: convert::id(&format!("claims[{at}].work_id"), work_id)?,
-            token: convert::id(&format!("claims[{at}].token"), token)?,
+            work_id: convert::id("work_id", work_id).map_err(inside)?,
+            token: convert::id("token", token).map_err(inside)?,
             delay: Span::default(),
         });
     }
