@@ -263,7 +263,7 @@ pub(crate) async fn carry_out(
         Command::Submit(submit) => submit::run(connection, *submit, json).await,
         Command::Apply(args) => apply::run(connection, &args, json).await,
         Command::Checkpoint => checkpoint::run(json),
-        Command::Ls(ls) => ls::run(connection, ls.all, json).await,
+        Command::Ls(ls) => ls::run(connection, ls, json).await,
         Command::Top => top::run(connection, json).await,
         Command::Ui(ui) => ui::run(connection, &ui, json).await,
         Command::Report(asked) => report::run(connection, &asked).await,

@@ -566,6 +566,10 @@ pub struct RunsQuery {
     /// Whether to leave out ended runs.
     #[serde(default)]
     pub active: bool,
+    /// Whether to list each Training and Optimization once, in place of its runs. It has no effect
+    /// for a token of one queue.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub loops: bool,
 }
 
 const fn hundred() -> u32 {

@@ -8,22 +8,39 @@ use ringrift_wire::run::{RunList, RunStatus};
 use crate::output::{self, Failure};
 
 /// List runs, newest first.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub(crate) struct Ls {
     /// List ended runs too.
     #[arg(short, long)]
-    pub(crate) all: bool,
+    all: bool,
+    /// List the runs of each Training and Optimization in its place, as --json does.
+    #[arg(long)]
+    children: bool,
 }
 
-pub(crate) async fn run(client: &Client, all: bool, json: bool) -> Result<ExitCode, Failure> {
-    let path = if all { "/runs" } else { "/runs?active=true" };
-    let list: RunList = client.get(path).await?;
+async fn fetch(client: &Client, query: &str, is_folded: bool) -> Result<RunList, Failure> {
+    if is_folded {
+        match client.get(&format!("/runs?{query}&loops=true")).await {
+            // An older agent does not know the parameter.
+            Err(error) if error.problem().is_some_and(|it| it.status == 400) => {}
+            list => return Ok(list?),
+        }
+    }
+    Ok(client.get(&format!("/runs?{query}")).await?)
+}
+
+pub(crate) async fn run(
+    client: &Client,
+    Ls { all, children }: Ls,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let list = fetch(client, &format!("active={}", !all), !children && !json).await?;
     if json {
         output::json(&list)?;
         return Ok(ExitCode::SUCCESS);
     }
     if list.runs.is_empty() {
-        let last: RunList = client.get("/runs?limit=1").await?;
+        let last = fetch(client, "active=false", !children).await?;
         output::line(&match last.runs.first() {
             Some(RunStatus { run_id, phase, message, .. }) => {
                 format!(

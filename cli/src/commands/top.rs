@@ -63,7 +63,7 @@ struct Screen {
 /// Shows the cluster until a key ends it. Without a terminal it prints one list.
 pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure> {
     if json || !output::is_terminal() {
-        return ls::run(client, false, json).await;
+        return ls::run(client, ls::Ls::default(), json).await;
     }
     let mut terminal = ratatui::init();
     let mut keys = keys();

@@ -14,7 +14,7 @@ use ringrift_wire::event::Event as WireEvent;
 use ringrift_wire::status::{RaftStats, WorkStats};
 use ringrift_wire::tenancy::Nodes;
 
-use super::{Shown, recent_runs, shown};
+use super::{Shown, of_runs, shown};
 use crate::Doors;
 use crate::middleware::forward;
 use crate::v1::{elo, queue, raft, status, tenancy};
@@ -53,7 +53,7 @@ pub(crate) async fn dashboard(
     };
     let (runs, nodes, events) = doors.requests.view_own(|machine| {
         (
-            recent_runs(&doors.requests, machine, |_| true),
+            of_runs::listed(&doors.requests, machine, ""),
             tenancy::capacities(machine),
             newest(machine, u64::MAX, LATELY_SHOWN, matters),
         )

@@ -1,14 +1,12 @@
 //! The pages of runs, tasks and pairs.
 
-use std::collections::BTreeSet;
-
 use axum::Extension;
 use axum::body::to_bytes;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderValue, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use ringrift_core::command::Refusal;
-use ringrift_core::id::{QueueName, RunId, WorkId};
+use ringrift_core::id::{RunId, WorkId};
 use ringrift_core::machine::Machine;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
@@ -71,31 +69,16 @@ pub(crate) async fn list(
     ))
 }
 
-/// The recent runs. A Training or an Optimization stands for its runs that ended without failing; a search finds those too.
-fn listed(requests: &Requests, machine: &Machine, search: &str) -> Vec<RunStatus> {
-    let is_found =
-        |id: &RunId, queue: &QueueName| id.as_str().contains(search) || queue.as_str() == search;
-    let (trainings, optimizations) =
-        (machine.trainings().values(), machine.optimizations().values());
-    let children = trainings
-        .clone()
-        .flat_map(|it| machine.runs_of(it))
-        .chain(optimizations.clone().filter_map(|it| machine.run_of(it)));
-    let folded: BTreeSet<&RunId> = children
-        .filter(|run| search.is_empty() && run.ended.is_some() && !has_failed(run))
-        .map(|run| &run.id)
-        .collect();
+/// The recent runs. A Training or an Optimization stands for its runs, unless they have failed; a search finds them all.
+pub(super) fn listed(requests: &Requests, machine: &Machine, search: &str) -> Vec<RunStatus> {
+    let is_found = |id: &str, queue: &str| id.contains(search) || queue == search;
+    let children = runs::children_of_loops(machine);
     let mut all = recent_runs(requests, machine, |run| {
-        is_found(&run.id, &run.queue) && !folded.contains(&run.id)
+        let is_folded = search.is_empty() && children.contains(&run.id) && !has_failed(run);
+        is_found(run.id.as_str(), run.queue.as_str()) && !is_folded
     });
-    let loops =
-        trainings.map(|it| (&it.id, &it.queue)).chain(optimizations.map(|it| (&it.id, &it.queue)));
-    // Their active runs have rows of their own, which say why they wait.
-    all.extend(
-        loops.filter(|(id, queue)| is_found(id, queue)).filter_map(|(id, _)| {
-            convert::loops::status(machine, id, machine.now(), |_| Vec::new())
-        }),
-    );
+    let loops = runs::loop_statuses(requests, machine);
+    all.extend(loops.into_iter().filter(|it| is_found(&it.run_id, &it.queue)));
     let time = |run: &RunStatus| run.ended_at.unwrap_or(run.submitted_at);
     all.sort_by(|a, b| time(b).total_cmp(&time(a)));
     all

@@ -1,5 +1,6 @@
 //! Runs: submitting, watching and cancelling them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -156,17 +157,40 @@ fn accepted(requests: &Requests, run_id: String, reply: Reply) -> Answer<Submitt
 )]
 pub(crate) async fn list(
     State(requests): State<Arc<Requests>>,
-    UrlQuery(RunsQuery { limit, active }): UrlQuery<RunsQuery>,
+    UrlQuery(RunsQuery { limit, active, loops }): UrlQuery<RunsQuery>,
 ) -> Answer<RunList> {
     let lines = convert::page("limit", limit, LIST_MAX)?;
     let queue = caller::current().and_then(|caller| caller.queue);
     let runs = requests.view(|machine| {
         let wanted = machine.runs().filter(|run| !active || run.ended.is_none());
         let wanted = wanted.filter(|run| queue.as_ref().is_none_or(|queue| run.queue == *queue));
-        statuses(&requests, machine, wanted.take(lines))
+        if !loops || queue.is_some() {
+            return statuses(&requests, machine, wanted.take(lines));
+        }
+        let children = children_of_loops(machine);
+        let others = wanted.filter(|run| !children.contains(&run.id));
+        let mut all = loop_statuses(&requests, machine);
+        all.retain(|it| !active || it.ended_at.is_none());
+        all.extend(statuses(&requests, machine, others.take(lines)));
+        all.sort_by(|a, b| b.submitted_at.total_cmp(&a.submitted_at));
+        all.truncate(lines);
+        all
     });
     let runs = runs.await?;
     Ok(Json(RunList { count: runs.len(), runs }))
+}
+
+/// The runs that Trainings and Optimizations have submitted.
+pub(crate) fn children_of_loops(machine: &Machine) -> BTreeSet<&RunId> {
+    let of_trainings = machine.trainings().values().flat_map(|it| machine.runs_of(it));
+    let of_optimizations = machine.optimizations().values().filter_map(|it| machine.run_of(it));
+    of_trainings.chain(of_optimizations).map(|run| &run.id).collect()
+}
+
+/// All Trainings and Optimizations as runs.
+pub(crate) fn loop_statuses(requests: &Requests, machine: &Machine) -> Vec<RunStatus> {
+    let ids = machine.trainings().keys().chain(machine.optimizations().keys());
+    ids.filter_map(|id| status(requests, machine, id).ok()).collect()
 }
 
 /// Runs as callers see them, the first ones with the reason for which they wait.
