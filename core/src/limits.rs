@@ -123,6 +123,8 @@ pub const RUN_OUTSTANDING_MAX: u32 = 20_000;
 pub const JOB_WAITING_FEW: u64 = 64;
 /// Contestants of one run: a round robin of 64 has 2,016 match-ups.
 pub const CONTESTANTS_MAX: usize = 64;
+/// Players in one game. With more, a lone player rarely wins, and a pair says little.
+pub const GAME_PLAYERS_MAX: u8 = 8;
 /// Bytes of the results and errors that Jobs keep, and of the specs of runs in pools, all together. Ended runs go first, and
 /// a result that still finds no room fails its task. A million results of 200 bytes fit, also into the three
 /// quarters that one namespace may fill.

@@ -154,6 +154,10 @@ pub struct Play {
     /// A custom game runner, for any game. The default plays chess between UCI engines.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub runner: Option<GameRunner>,
+    /// Players in one game of the runner. If given, each request to the runner has `seats`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 2, max = 8))]
+    pub players: Option<i32>,
 }
 
 /// A program of the image that reads pairs as lines of JSON, and replies with their games.
@@ -186,6 +190,7 @@ impl Default for Play {
             workspace: Workspace::default(),
             env: Vec::new(),
             runner: None,
+            players: None,
         }
     }
 }

@@ -27,7 +27,7 @@ const fn openings_default() -> u32 {
     OPENINGS_DEFAULT
 }
 
-/// One pair to play: two games from one opening. The first contestant has the first side in the first game.
+/// One pair to play: two games from one opening. Of two players, the first contestant has the first side in the first game.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunnerPair {
     /// Index of the pair in its match-up.
@@ -36,6 +36,9 @@ pub struct RunnerPair {
     pub opening: u64,
     /// The two contestants. Only the runner knows what their `argv` means: a program, or the file of a model.
     pub contestants: [Contestant; 2],
+    /// For each game, the position in `contestants` of the player in each seat. Absent if the run has no `players`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seats: Option<[Vec<u8>; 2]>,
     /// A game that reaches this number of plies should be a draw.
     pub plies_max: u16,
     /// Milliseconds after which a silent contestant should lose.

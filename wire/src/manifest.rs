@@ -80,6 +80,7 @@ const PLAY: &[Field] = &[
     ("play.setup", "play.setup", Ok),
     ("play.output", "play.output", Ok),
     ("play.env", "play.env", environment),
+    ("play.players", "play.players", Ok),
     ("play.runner.command", "play.runner.argv", Ok),
     ("play.runner.openings", "play.runner.openings", Ok),
 ];

@@ -48,6 +48,10 @@ pub(crate) struct PlayFlags {
     openings: Openings,
     #[command(flatten)]
     runner: RunnerFlags,
+    /// Players in one game of the runner, 2 to 8. One contestant takes one seat and the other takes the rest;
+    /// then they swap [default: 2].
+    #[arg(long, value_name = "COUNT")]
+    players: Option<u8>,
     /// End a game after this number of plies [default: 400].
     #[arg(long, value_name = "PLIES")]
     plies_max: Option<u16>,
@@ -64,6 +68,7 @@ impl PlayFlags {
     /// Lets the flags override the settings of a run with so many pairs in each match-up.
     pub(crate) fn put_into(self, play: &mut Play, run_id: &str, pairs: u32) -> Result<(), Failure> {
         play.runner = self.runner.over(play.runner.take());
+        play.players = self.players.or(play.players);
         play.plies_max = self.plies_max.unwrap_or(play.plies_max);
         play.reply_timeout_seconds = self.reply_timeout.unwrap_or(play.reply_timeout_seconds);
         play.seed = self.seed.or(play.seed);

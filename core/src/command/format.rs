@@ -221,7 +221,11 @@ fn run_needs_format_10(spec: &RunSpec) -> bool {
 }
 
 fn play_needs_format_10(play: &Play) -> bool {
-    play.workspace.transfers_files() || !play.env.is_empty() || !play.labels.is_empty()
+    play.workspace.transfers_files()
+        || !play.env.is_empty()
+        || !play.labels.is_empty()
+        || play.players.is_some()
+        || play.counts_repeats_once
 }
 
 /// The capacity without the fields that agents of the first format cannot read.

@@ -18,6 +18,7 @@ use crate::ratings::{
     Counted, POOLS_MAX, RECORDS_MAX, ROWS_MAX, RatingPool, RatingsChange, fingerprint, pool_of,
 };
 use crate::run::Run;
+use crate::run::repeats::RepeatFilter;
 
 impl Machine {
     /// All pools by name.
@@ -152,7 +153,8 @@ fn count(pool: &mut RatingPool, run: &Run) -> Option<()> {
         }
         if first != second && !new.is_empty() {
             let mut counts = Pentanomial::from([0; 5]);
-            new.filter_map(|index| pairs.get(&index)?.scores())
+            let mut repeats = RepeatFilter::new(run);
+            new.filter_map(|index| pairs.get(&index).filter(|pair| repeats.admits(pair))?.scores())
                 .for_each(|scores| counts.add(scores));
             pool.add([first, second], Counted::Pairs(counts.into()));
         }

@@ -26,6 +26,7 @@ use alloc::format;
 use ringrift_stats::{Pentanomial, Status, Test};
 
 use super::pairs::{Step, repeated_games};
+use crate::run::repeats::RepeatFilter;
 use crate::run::{
     Advance, Decision, DecisionKind, Faults, GauntletSpec, Hypotheses, Run, RunOutcome, Sprt, Stop,
     Verdict,
@@ -144,11 +145,19 @@ fn read_prefix(
 ) -> Option<Decision> {
     let first = u32::try_from(counts.total()).unwrap_or(u32::MAX);
     let accepted = run.ledger.pairs.get(matchup);
+    let mut repeats = RepeatFilter::new(run);
+    // `counts` includes the repeats, since its total is the position in the ledger.
+    let mut evidence =
+        if run.counts_repeats_once() { repeats.read(run, matchup, first) } else { *counts };
     for index in first..stop.pairs_max {
         let pair = accepted?.get(&index)?;
         counts.add(pair.scores()?);
-        if let Some(decision) = judge(counts, stop, test) {
-            return Some(decision);
+        if repeats.admits(pair) {
+            evidence.add(pair.scores()?);
+        }
+        let kind = judge(&evidence, stop, test).map(|decision| decision.kind);
+        if let Some(kind) = kind.or(repeats.is_exhausted().then_some(DecisionKind::Inconclusive)) {
+            return Some(Decision { kind, pairs: index + 1 });
         }
     }
     Some(Decision { kind: DecisionKind::Inconclusive, pairs: first.max(stop.pairs_max) })

@@ -264,7 +264,7 @@ impl<'a> Step<'a> {
 /// The failure of a run whose own runner has played the same games again and again. They would count as new evidence. `used`
 /// has the number of pairs of each match-up that the result rests on.
 pub(super) fn repeated_games(run: &Run, used: impl Iterator<Item = u32>) -> Option<RunOutcome> {
-    if !run.spec.has_own_runner() {
+    if !run.spec.has_own_runner() || run.counts_repeats_once() {
         return None;
     }
     run.ledger.pairs.iter().zip(used).find_map(|(accepted, used)| {

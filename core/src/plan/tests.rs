@@ -1,7 +1,9 @@
 //! Planners held against a sequential reader of the same results, under any order of arrival.
 
 mod order;
+mod repeats;
 mod rounds;
+mod seats;
 mod table;
 pub(crate) mod world;
 
@@ -43,6 +45,8 @@ pub(crate) fn play(window: u32) -> Play {
         labels: [].into(),
         capabilities: [].into(),
         runner: Vec::new(),
+        players: None,
+        counts_repeats_once: false,
     }
 }
 

@@ -200,6 +200,12 @@ pub struct Play {
     /// The user's own game runner: program and arguments. If it is empty, the pairs are chess.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub runner: Vec<String>,
+    /// Players in one game of that runner. With `None` there are two, and it is told no [seats](Self::seats).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub players: Option<u8>,
+    /// Whether pairs with the moves of an earlier pair are left out, instead of failing the run.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub counts_repeats_once: bool,
 }
 
 /// The openings of a run. No two of them are the same position.

@@ -157,9 +157,16 @@ fn play(play: &Play) -> Checked {
         labels: _,
         capabilities,
         runner: argv,
+        players,
+        counts_repeats_once: _,
     } = play;
     book(openings)?;
     runner(argv, openings)?;
+    let players = players.unwrap_or(2);
+    within("play.players", players, 2..=limits::GAME_PLAYERS_MAX)?;
+    refuse_if(players > 2 && argv.is_empty(), "play.players", || {
+        format!("is {players}, which needs play.runner: chess has two players")
+    })?;
     pair::lengths("play.", openings.plies(), *plies_max)?;
     pair::reply_timeout("play.reply_timeout_seconds", *reply_timeout)?;
     pair::time_margin("play.time_margin_ms", *time_margin)?;

@@ -32,6 +32,8 @@ pub(crate) fn submission(words: &mut Words<'_>) -> Result<Command, String> {
         labels: [].into(),
         capabilities: [].into(),
         runner: Vec::new(),
+        players: None,
+        counts_repeats_once: false,
     };
     let (model, elo0_milli, elo1_milli) = (SprtModel::Normalized, 0, 200_000);
     let sprt = Sprt { model, elo0_milli, elo1_milli, alpha_ppm: 200_000, beta_ppm: 200_000 };

@@ -122,6 +122,8 @@ fn fresh() -> Run {
                 labels: [].into(),
                 capabilities: [].into(),
                 runner: Vec::new(),
+                players: None,
+                counts_repeats_once: false,
             },
             stop: Stop {
                 pairs_min: 20,

@@ -70,6 +70,8 @@ pub(super) fn gauntlet() -> RunSpec {
             labels: [].into(),
             capabilities: [].into(),
             runner: Vec::new(),
+            players: None,
+            counts_repeats_once: false,
         },
         stop: Stop {
             pairs_min: 2,

@@ -229,6 +229,8 @@ fn gauntlet(chance: &mut Chance) -> RunSpec {
             labels: [].into(),
             capabilities: [].into(),
             runner: Vec::new(),
+            players: None,
+            counts_repeats_once: false,
         },
         stop: Stop {
             pairs_min: 2,

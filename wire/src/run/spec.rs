@@ -293,6 +293,9 @@ pub struct Play {
     /// Your own program for the pairs, in any game. Without it they are chess between UCI engines.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub runner: Option<GameRunner>,
+    /// Players in one game of the runner, 2 to 8. If given, each request to the runner has `seats`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub players: Option<u8>,
 }
 
 impl Default for Play {
@@ -313,6 +316,7 @@ impl Default for Play {
             env: BTreeMap::new(),
             labels: BTreeMap::new(),
             runner: None,
+            players: None,
         }
     }
 }

@@ -480,6 +480,8 @@ fn play(openings: Openings) -> Play {
         labels: [].into(),
         capabilities: [].into(),
         runner: Vec::new(),
+        players: None,
+        counts_repeats_once: false,
     }
 }
 

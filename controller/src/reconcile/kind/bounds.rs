@@ -77,6 +77,7 @@ fn games_have_the_bounds_of_the_agents() {
             ("play/openingPlies", "maximum", u64::from(limits::OPENING_PLIES_MAX)),
             ("play/openings", "maxItems", limits::OPENINGS_MAX as u64),
             ("play/runner/openings", "default", ringrift_wire::any_game::OPENINGS_DEFAULT.into()),
+            ("play/players", "maximum", u64::from(limits::GAME_PLAYERS_MAX)),
             ("play/pliesMax", "maximum", u64::from(limits::PLIES_MAX)),
             ("play/replyTimeoutSeconds", "maximum", limits::REPLY_TIMEOUT_MAX.0 / 1_000),
             ("play/timeMarginMilliseconds", "maximum", limits::TIME_MARGIN_MAX.0),

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 pub use ringrift_stats::Forecast;
 use ringrift_stats::{Estimate, Pentanomial};
 
+use crate::run::repeats::RepeatFilter;
 use crate::run::{Run, RunSpec};
 
 /// Points of a course. A plot is about a thousand pixels wide, and each point costs two searches for a root.
@@ -46,8 +47,11 @@ impl Course {
         let (used, mut counts, mut points) =
             (report.pairs_used, Pentanomial::default(), Vec::new());
         let accepted = run.ledger.pairs.get(usize::from(matchup)).into_iter().flatten();
+        let mut repeats = RepeatFilter::new(run);
         for (pairs, (_, pair)) in (1..=used).zip(accepted) {
-            counts.add(pair.scores()?);
+            if repeats.admits(pair) {
+                counts.add(pair.scores()?);
+            }
             if (used - pairs).is_multiple_of(used.div_ceil(POINTS_MAX)) {
                 let elo =
                     Estimate::live(&counts).map_or([None; 3], |it| [it.elo, it.lower, it.upper]);

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use ringrift_stats::{Estimate, Pentanomial};
 
 use super::{MatchupReport, Standing};
+use crate::run::repeats::RepeatFilter;
 use crate::run::{Run, RunSpec, Score};
 
 /// Every match-up of a run; none of a Job.
@@ -24,7 +25,7 @@ pub(super) fn matchup(run: &Run, number: u16) -> Option<MatchupReport> {
     let decision = run.plan.decided.get(slot).copied().flatten();
     let tally = Tally::of_prefix(run, slot, decision.map(|decision| decision.pairs));
     let counts = tally.pairs;
-    let pairs_used = u32::try_from(counts.total()).unwrap_or(u32::MAX);
+    let pairs_used = tally.length;
     let pairs_done = run.ledger.pairs.get(slot).map_or(0, |pairs| pairs.len());
     let pairs_max = run.spec.pairs_max();
     // A test that ended at its first look was no different from one whose length was fixed.
@@ -60,6 +61,8 @@ pub(super) fn matchup(run: &Run, number: u16) -> Option<MatchupReport> {
 /// Results of a match-up's prefix.
 #[derive(Default)]
 struct Tally {
+    /// Its pairs, with the repeats that the other fields leave out.
+    length: u32,
     pairs: Pentanomial,
     wins: u32,
     draws: u32,
@@ -69,12 +72,16 @@ struct Tally {
 impl Tally {
     /// The contiguous prefix from pair 0, or its first `pairs` pairs.
     fn of_prefix(run: &Run, matchup: usize, pairs: Option<u32>) -> Self {
-        let mut tally = Self::default();
+        let (mut tally, mut repeats) = (Self::default(), RepeatFilter::new(run));
         let accepted = run.ledger.pairs.get(matchup).into_iter().flatten();
         for (index, (found, pair)) in (0..pairs.unwrap_or(u32::MAX)).zip(accepted) {
             let Some(scores) = pair.scores().filter(|_| found == index) else {
                 break;
             };
+            tally.length += 1;
+            if !repeats.admits(pair) {
+                continue;
+            }
             tally.pairs.add(scores);
             for score in scores {
                 match score {

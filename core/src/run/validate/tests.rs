@@ -129,6 +129,8 @@ fn a_gauntlet_must_be_able_to_decide() {
         (gauntlet_with(|g| g.play.openings = Openings::Quiet(19)), "play.opening_plies"),
         (gauntlet_with(|g| g.play.openings = Openings::Numbered(1 << 30)), "play.runner.argv"),
         (gauntlet_with(|g| g.play.runner = ["hexzero".into()].into()), "play.openings"),
+        (gauntlet_with(|g| g.play.players = Some(1)), "play.players"),
+        (gauntlet_with(|g| g.play.players = Some(3)), "play.players"),
         (gauntlet_with(|g| g.play.reply_timeout = Span(0)), "play.reply_timeout_seconds"),
         (gauntlet_with(|g| g.play.window = 0), "play.window"),
         (gauntlet_with(|g| g.play.demand.gpu_milli = 2_001), "resources.gpus"),

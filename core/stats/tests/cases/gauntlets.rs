@@ -174,6 +174,8 @@ fn gauntlet(sprt: Sprt, [pairs_min, pairs_max]: [u32; 2], pairs: Vec<CowMap<u32,
             labels: [].into(),
             capabilities: [].into(),
             runner: Vec::new(),
+            players: None,
+            counts_repeats_once: false,
         },
         stop: Stop { pairs_min, pairs_max, sprt, baselines: BTreeMap::new() },
     });

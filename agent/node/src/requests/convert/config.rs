@@ -204,6 +204,7 @@ fn for_own_runner(run: &Run, origin: &Origin) -> Option<ProcessSpec> {
             play.openings.available(),
         ),
         contestants: run.spec.contestants(origin.matchup)?.map(|one| one.clone().into()),
+        seats: play.seats(run.spec.opening_of(origin.matchup, origin.index)),
         plies_max: play.plies_max,
         reply_timeout_ms: play.reply_timeout.0,
         time_margin_ms: play.time_margin.0,
@@ -232,6 +233,8 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         labels: _,
         capabilities: _,
         runner: _,
+        players: _,
+        counts_repeats_once: _,
     } = play;
     PairSpec {
         contestants: contestants.map(|one| one.clone().into()),

@@ -230,6 +230,7 @@ pub(super) fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<co
         env,
         labels,
         runner,
+        players,
     } = play;
     Ok(core::Play {
         seed: seed.unwrap_or_else(|| opening::seed_of(id)),
@@ -249,6 +250,8 @@ pub(super) fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<co
         labels,
         capabilities: [].into(),
         runner: runner.map(|runner| runner.argv).unwrap_or_default(),
+        players,
+        counts_repeats_once: false,
     })
 }
 

@@ -251,6 +251,8 @@ impl OldPlay {
             labels: [].into(),
             capabilities: BTreeSet::new(),
             runner: Vec::new(),
+            players: None,
+            counts_repeats_once: false,
         }
     }
 }
