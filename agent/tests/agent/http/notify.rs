@@ -133,7 +133,7 @@ async fn each_kind_gets_its_form_and_names_wake_nobody() {
     let (trial, address) = Trial::start().await;
     let flags = format!(
         "--slots 0 --slack-webhook-url {address}/slack --discord-webhook-url {address}/discord --webhook-url {address}/404 \
-         --webhook-secret whsec_a2V5 --pages-url https://pages"
+         --webhook-secret whsec_a2V5 --pages-url https://pages.invalid"
     );
     let agent = start(&flags).await;
     let test = agent.post("/webhook/test?receiver=webhook", &json!({})).await;
@@ -185,7 +185,7 @@ async fn each_kind_gets_its_form_and_names_wake_nobody() {
     let fields = json!([{ "name": "elo", "value": "15.3", "inline": true }, { "name": "empty", "value": "-", "inline": true }]);
     assert_eq!(
         discord["embeds"][0],
-        json!({ "color": 0x12_57_a0, "title": "<!channel>", "url": "https://pages/ui/events#0", "fields": fields })
+        json!({ "color": 0x12_57_a0, "title": "<!channel>", "url": "https://pages.invalid/ui/events#0", "fields": fields })
     );
     assert_eq!(own["data"]["counts"], json!({ "item_died": 12, "note": 2 }));
     assert!(headers["webhook-signature"].to_str().unwrap().starts_with("v1,"));

@@ -249,7 +249,7 @@ impl Message {
                     "color": card.colour(),
                     "title": card.title,
                     // Discord shows only one of the cards that have the same address.
-                    "url": link(card).map(|url| format!("{url}#{at}")),
+                    "url": link(card).filter(|url| suits_discord(url)).map(|url| format!("{url}#{at}")),
                     "description": Some(for_discord(&card.text)).filter(|text| !text.trim().is_empty()),
                     "fields": Vec::from_iter(card.fields.iter().map(|(name, value)| json!({ "name": name, "value": if value.trim().is_empty() { "-".to_owned() } else { for_discord(value) }, "inline": true }))),
                 }))),
@@ -299,4 +299,22 @@ fn for_slack(text: &str) -> String {
 /// Without this, the error of a task could be a link that hides its address.
 fn for_discord(text: &str) -> String {
     text.replace("](", "]（")
+}
+
+/// Discord refuses the whole message if the host of a link has no dot.
+fn suits_discord(link: &str) -> bool {
+    reqwest::Url::parse(link)
+        .is_ok_and(|url| url.host_str().is_some_and(|host| host.trim_matches('.').contains('.')))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn discord_gets_links_only_to_hosts_with_a_dot() {
+        let hosts = ["gpu-1:8770", "localhost", "[::1]", "gpu-1.lab.invalid", "10.0.0.1:8770"];
+        let suits = hosts.map(|host| suits_discord(&format!("http://{host}/ui/runs/a.g1")));
+        assert_eq!(suits, [false, false, false, true, true]);
+    }
 }

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::redirect::Policy;
-use reqwest::{Client, Response};
+use reqwest::{Client, Response, Url};
 use ring::hmac;
 use ringrift_core::time::{Moment, Span};
 use tokio::sync::OnceCell;
@@ -66,8 +66,7 @@ impl Poster {
         let (mut url, body, seconds) =
             (receiver.url.clone(), message.body(receiver, wall).to_string(), wall.0 / 1_000);
         if receiver.kind == ReceiverKind::Discord {
-            // Without it, Discord also confirms a message that it does not keep.
-            url.query_pairs_mut().append_pair("wait", "true");
+            adapt_for_discord(&mut url);
         }
         let form = if receiver.kind == ReceiverKind::Cloudevents {
             "application/cloudevents+json"
@@ -97,6 +96,17 @@ impl Poster {
             }
         }
     }
+}
+
+fn adapt_for_discord(url: &mut Url) {
+    // Before version 8, and without a version, `Retry-After` is in milliseconds.
+    let old = ["/api/webhooks/", "/api/v6/webhooks/", "/api/v7/webhooks/"];
+    if let Some(rest) = old.iter().find_map(|prefix| url.path().strip_prefix(prefix)) {
+        let path = format!("/api/v10/webhooks/{rest}");
+        url.set_path(&path);
+    }
+    // Without it, Discord also confirms a message that it does not keep.
+    url.query_pairs_mut().append_pair("wait", "true");
 }
 
 fn signatures(keys: &[Vec<u8>], text: &str) -> String {
@@ -140,5 +150,16 @@ mod tests {
         let key = BASE64_STANDARD.decode("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
         let text = r#"msg_p5jXN8AQM9LWM0D4loKWxJek.1614265330.{"test": 2432232314}"#;
         assert_eq!(signatures(&[key], text), "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+    }
+
+    #[test]
+    fn discord_is_asked_by_a_version_that_counts_in_seconds() {
+        for version in ["", "/v6", "/v10"] {
+            let given = format!("https://discord.invalid/api{version}/webhooks/1/a?thread_id=2");
+            let mut url = given.parse().unwrap();
+            adapt_for_discord(&mut url);
+            let expected = "https://discord.invalid/api/v10/webhooks/1/a?thread_id=2&wait=true";
+            assert_eq!(url.as_str(), expected);
+        }
     }
 }
