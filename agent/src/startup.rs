@@ -20,7 +20,7 @@ use ringrift_node::cluster::clones::{self, ClonedDirectory};
 use ringrift_node::cluster::identity::{IdentityError, OwnIdentity};
 use ringrift_node::cluster::join::{JoinError, Joiner};
 use ringrift_node::cluster::restore;
-use ringrift_node::net::gossip::{Gossip, GossipConfig, GossipError};
+use ringrift_node::net::gossip::{Gossip, GossipConfig, GossipError, Mode};
 use ringrift_node::net::peers::Peers;
 use ringrift_node::requests::Requests;
 use ringrift_node::requests::admission::{
@@ -460,7 +460,11 @@ async fn start_gossip(
     let cluster = consensus.map(|it| it.read(|machine| machine.cluster_id().to_owned()));
     let mut profile = config.membership;
     if let Some(mode) = consensus.and_then(|it| it.mode().borrow().membership()) {
-        profile.mode = mode.into();
+        profile.mode = match Mode::from(mode) {
+            // The settings can do without SWIM, so its port must not stop the start. The logged mode follows afterwards.
+            Mode::Swim if profile.mode != Mode::Swim => Mode::Hybrid,
+            logged => logged,
+        };
     }
     let swim_port = config.advertise.swim_port.unwrap_or(config.swim_port);
     let gossip = GossipConfig {

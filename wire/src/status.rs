@@ -131,7 +131,7 @@ pub struct SwimRaft {
     pub membership_mode: MembershipMode,
     /// `bully`, `raft` or `hybrid`.
     pub consensus_mode: ConsensusMode,
-    /// The phase of the cluster, 1 to 5; null for another combination of the modes.
+    /// The phase that this agent runs, 1 to 5; null for another combination of the modes.
     #[serde(default)]
     pub phase: Option<u8>,
     /// Agents whose settings ask for other modes than the cluster's.

@@ -30,6 +30,7 @@ mod members;
 mod network;
 mod own_word;
 mod plausible;
+mod port;
 mod presence;
 mod promise;
 mod propose;

@@ -28,7 +28,7 @@ use crate::timing::Timing;
 use crate::transport::{Listener, Tls, Transport};
 use crate::watchdog::{self, Flushes};
 use crate::{Consensus, ConsensusConfig, ConsensusError, Inner, Member, ProtocolStatus};
-use crate::{bully, compaction, hint, identity, restore, runtime, server, status, switch, ticks};
+use crate::{bully, compaction, hint, identity, port, restore, runtime, server, status, switch, ticks};
 
 impl Consensus {
     /// Opens the log and the snapshots, starts the Raft core and serves the Raft port. If the disk has lost
@@ -97,7 +97,8 @@ impl Consensus {
         let Storage { raft_id, protocol, log, snapshots, shared } = disk;
         let flushes = Flushes::new(clock);
         let log = LogStore::new(log, flushes.clone());
-        let (listener, listen) = bind(&*transport, config.listen).await?;
+        let needs_port = config.needs_raft_port(&shared);
+        let (listener, listen) = port::open(&transport, config.listen, needs_port).await?;
         let this = config.member(listen);
         let ConsensusConfig { node_id, zone, timing, voters, data_dir, format, modes, .. } = config;
 
@@ -165,6 +166,12 @@ impl Consensus {
 }
 
 impl ConsensusConfig {
+    /// Whether Bully may never stand in, by this agent's settings and by its log.
+    fn needs_raft_port(&self, shared: &Shared) -> bool {
+        let logged = shared.mode().borrow().modes.consensus;
+        self.modes.bully.patience(self.modes.wish.consensus, logged).is_none()
+    }
+
     /// This agent as other members see it, when it listens at this address.
     fn member(&self, listen: SocketAddr) -> Member {
         Member {
@@ -281,16 +288,6 @@ async fn raft_core(
     runtime::instant::expect_look_every(heartbeat * 3 / 2);
     let started = Raft::new(raft_id, settings, network, log, machine).await;
     started.map_err(|fatal| ConsensusError::Start { cause: fatal.to_string() })
-}
-
-async fn bind(
-    transport: &dyn Transport,
-    address: SocketAddr,
-) -> Result<(Box<dyn Listener>, SocketAddr), ConsensusError> {
-    let failed = |source| ConsensusError::Listen { address, source };
-    let listener = transport.listen(address).await.map_err(failed)?;
-    let address = listener.address().map_err(failed)?;
-    Ok((listener, address))
 }
 
 /// Fills in the port that a listener on port 0 got.

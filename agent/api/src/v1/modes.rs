@@ -5,9 +5,10 @@ use axum::extract::State;
 use ringrift_cluster::membership::Mode;
 use ringrift_core::command::Command;
 use ringrift_core::machine::Machine;
-use ringrift_core::mode::{MembershipMode, ModeChange, ModeState, Protocol};
+use ringrift_core::mode::{ConsensusMode, MembershipMode, ModeChange, ModeState, Protocol};
 use ringrift_node::cluster::modes::ask_all;
 use ringrift_node::net::gossip::State as MemberState;
+use ringrift_node::requests::Requests;
 use ringrift_node::requests::convert::mode as convert;
 use ringrift_node::requests::failure::Failure;
 use ringrift_wire::mode::{AgentModes, ClusterModes, ModePlan, ModeRequest};
@@ -62,6 +63,24 @@ pub(crate) async fn show(State(doors): State<Doors>) -> Answer<ClusterModes> {
         replicas: replies.into_iter().flatten().collect(),
         differing: differing(&doors).await,
     }))
+}
+
+/// The modes as this agent runs them. In an emergency they are ahead of those in the log.
+pub(crate) fn running(requests: &Requests) -> ModeState {
+    let mut state = requests.mode();
+    state.modes.membership = match requests.gossip.profile().mode {
+        Mode::Swim => MembershipMode::Swim,
+        Mode::Hybrid => MembershipMode::Hybrid,
+        Mode::Http => MembershipMode::Http,
+        Mode::BehindNat => state.modes.membership,
+    };
+    if requests.consensus.as_ref().is_some_and(|it| it.protocol().calls == Protocol::Bully) {
+        state.is_fallback = state.modes.consensus != ConsensusMode::Bully;
+        if state.modes.consensus == ConsensusMode::Raft {
+            state.modes.consensus = ConsensusMode::Bully;
+        }
+    }
+    state
 }
 
 /// The living agents whose facts say that their settings ask for other modes.

@@ -41,7 +41,7 @@ pub(crate) async fn status(State(requests): State<Arc<Requests>>) -> Answer<Raft
     let replica = requests.replica()?;
     let (status, outlook) = (replica.status(), replica.outlook());
     let readiness = readiness(replica, &status);
-    let mode = requests.mode().modes.consensus;
+    let mode = super::modes::running(&requests).modes.consensus;
     let health = match (status.initialized, &status.stopped, readiness.is_ready) {
         (false, _, _) => ClusterHealth::Disabled,
         (true, Some(_), _) | (true, None, false) => ClusterHealth::Unavailable,

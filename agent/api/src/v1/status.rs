@@ -50,7 +50,7 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
     let voters_alive = count(picture.voters.iter().filter(is_alive).count());
     let quorum = count(picture.voters.len() / 2 + 1);
     let (profile, health) = (doors.requests.gossip.profile(), doors.requests.gossip.health());
-    let mode = doors.requests.mode();
+    let mode = modes::running(&doors.requests);
     Json(Status {
         node_id: doors.requests.node_id.to_string(),
         role: picture.role,

@@ -1,5 +1,5 @@
 //! This agent's part in the modes of the cluster. It runs the membership that the log names, and as the leader it grants the
-//! wish that all voters have. Consensus follows the log by itself.
+//! wish that all living voters have. Consensus follows the log by itself.
 
 use std::time::Duration;
 
@@ -78,15 +78,25 @@ async fn follow_replicas(requests: &Requests, peers: &Peers) {
     }
 }
 
-/// All voters include the leader, so it asks the others only while the log lacks its own wish.
+/// Whether a majority of all voters has this agent's wish, and the others are dead.
+async fn is_agreed(requests: &Requests, peers: &Peers, voters: &[Member]) -> bool {
+    let (own, replies) = (convert::mode::wish(requests.wish), ask_all(peers, voters).await);
+    let alive = requests.replicas_alive();
+    replies.iter().flatten().count() > voters.len() / 2
+        && voters.iter().zip(&replies).all(|(voter, reply)| match reply {
+            Some(reply) => reply.wish == own,
+            None => alive.iter().all(|member| member.node_id != voter.node_id),
+        })
+}
+
+/// The living voters include the leader, so it asks the others only while the log lacks its own wish.
 async fn grant_wishes(requests: &Requests, consensus: &Consensus, peers: &Peers) {
     let (mut leadership, mut mode) = (consensus.leadership(), consensus.mode());
-    let (own, mut told) = (convert::mode::wish(requests.wish), None);
+    let mut told = None;
     while mode.wait_for(|state| state.wished != requests.wish).await.is_ok()
         && leadership.wait_for(|leadership| leadership.is_leader).await.is_ok()
     {
-        let voters = ask_all(peers, &consensus.status().voters).await;
-        if voters.iter().all(|voter| voter.as_ref().is_some_and(|voter| voter.wish == own)) {
+        if is_agreed(requests, peers, &consensus.status().voters).await {
             let change = ModeChange::Wish(requests.wish);
             let now = requests.mode();
             match consensus.closed_port(now.protocol(), now.after(change).protocol()).await {

@@ -316,7 +316,7 @@ pub struct NotifyArgs {
 #[derive(Debug, Clone, clap::Args)]
 pub struct ConsensusArgs {
     /// raft: on the Raft port. bully: on the HTTP port, with the log in SQLite. hybrid: Raft, and
-    /// Bully while its port is closed. The cluster switches when all voters ask for the same
+    /// Bully while its port is closed. The cluster switches when all living voters ask for the same
     /// [default: the cluster's current mode; raft in a new one]
     #[arg(long, env = "RINGRIFT_CONSENSUS_MODE", value_name = "MODE", value_parser = ["raft", "bully", "hybrid"])]
     pub consensus_mode: Option<String>,
@@ -350,7 +350,7 @@ pub struct ConsensusArgs {
 #[derive(Debug, Clone, clap::Args)]
 pub struct MembershipArgs {
     /// swim: probes by UDP, which detect a failure within seconds. http: heartbeats to the voters.
-    /// hybrid: both. The cluster switches when all voters ask for the same [default: the cluster's
+    /// hybrid: both. The cluster switches when all living voters ask for the same [default: the cluster's
     /// current mode; swim in a new one]
     #[arg(long, env = "RINGRIFT_MEMBERSHIP_MODE", value_name = "MODE", value_parser = ["swim", "http", "hybrid"])]
     pub membership_mode: Option<String>,

@@ -75,8 +75,8 @@ async fn a_client_follows_a_switch() {
 async fn the_cluster_switches_when_the_last_voter_wishes_it() {
     let mut agents = three("").await;
     for turn in 0..3 {
-        let phase = agents[1].get("/status").await.ok()["swim_raft"]["phase"].clone();
-        assert_eq!(phase, 5, "{turn} voters wish phase 1");
+        let logged = agents[1].get("/cluster/mode/own").await.ok()["cluster"].clone();
+        assert_eq!(logged["modes"]["phase"], 5, "{turn} voters wish phase 1");
         let old = agents.remove(0);
         let (name, join) = (old.node_id.clone(), agents[0].address.clone());
         let flags = format!(
@@ -174,6 +174,7 @@ async fn a_switch_of_consensus_alone_leaves_each_agent_its_membership() {
         start(&format!("--node-id b --slots 0 --membership-mode http --join {}", a.address)).await;
     a.put("/cluster/mode", &json!({ "consensus": "bully" })).await.ok();
     assert_eq!(in_phase(&b, 3).await["membership"], "http");
+    assert_eq!(b.get("/status").await.ok()["swim_raft"]["phase"], 1, "the phase that b runs");
     let set = a.put("/cluster/mode", &json!({ "membership": "swim" })).await.ok();
     assert_eq!(set["cluster"]["epoch"], 2);
     until("b runs SWIM", || async {
@@ -181,4 +182,52 @@ async fn a_switch_of_consensus_alone_leaves_each_agent_its_membership() {
     })
     .await;
     stop(vec![a, b]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rollback_needs_neither_a_dead_voter_nor_the_ports_of_raft_and_swim() {
+    let flags = |number: u8, modes: &str| {
+        let join = if number == 1 { "" } else { "--join 127.0.8.11:17771" };
+        format!(
+            "--node-id n{number} --slots 0 --listen 127.0.8.1{number}:17771 --raft-port 17772 --swim-port 17773 {join} {modes}"
+        )
+    };
+    let mut agents = Vec::new();
+    for number in 1..=3 {
+        agents.push(start(&flags(number, "")).await);
+    }
+    until("there are three voters", || async {
+        (agents[0].get("/status").await.ok()["voters_alive"] == 3).then_some(())
+    })
+    .await;
+    agents[0].put("/cluster/mode", &json!({ "phase": 5 })).await.ok();
+    agents[0].post("/work/add", &json!({})).await.ok();
+    let mut directories = Vec::new();
+    for agent in agents.into_iter().rev() {
+        directories.insert(0, agent.stop().await);
+    }
+
+    let (mut agents, mut taken) = (Vec::new(), Vec::new());
+    for (number, directory) in (1..=2).zip(directories) {
+        let host = std::net::Ipv4Addr::new(127, 0, 8, 10 + number);
+        let take = || async {
+            let raft = std::net::TcpListener::bind((host, 17772)).ok()?;
+            Some((raft, std::net::UdpSocket::bind((host, 17773)).ok()?))
+        };
+        taken.push(until("the ports are free", take).await);
+        agents.push(launch(&flags(number, "--swim-enabled false --raft-enabled false"), directory).await);
+    }
+    for agent in &agents {
+        in_phase(agent, 1).await;
+        let status = agent.get("/status").await.ok()["swim_raft"].clone();
+        assert_eq!((&status["phase"], &status["raft"]["work_queue_size"]), (&json!(1), &json!(1)));
+    }
+
+    drop(taken);
+    until("the Raft port serves again", || async {
+        (agents[0].put("/cluster/mode", &json!({ "phase": 5 })).await.status == 200).then_some(())
+    })
+    .await;
+    in_phase(&agents[1], 5).await;
+    stop(agents).await;
 }
