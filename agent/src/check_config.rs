@@ -3,14 +3,15 @@
 use std::fs::File;
 use std::io::{self, Write as _};
 
+use clap::Arg;
 use clap::parser::ValueSource;
-use clap::{Arg, CommandFactory as _};
 use ringrift_core::mode::Modes;
 use ringrift_guard::SecretSource;
 use ringrift_node::requests::convert;
 use ringrift_node::settings::args::Args;
 use ringrift_node::settings::cluster_file::ParsedArgs;
 use ringrift_node::settings::config::{Config, ConfigError};
+use ringrift_node::settings::environment;
 
 /// Prints each setting of this process with its source, and the values that follow from them.
 ///
@@ -18,8 +19,13 @@ use ringrift_node::settings::config::{Config, ConfigError};
 /// The first setting that is wrong or contradicts another.
 pub fn print(parsed: ParsedArgs) -> Result<(), ConfigError> {
     let print = |line: String| drop(writeln!(io::stdout(), "{line}"));
-    Args::command().get_arguments().filter_map(|setting| line(setting, &parsed)).for_each(print);
-    let Args { membership, consensus, .. } = &parsed.args;
+    parsed.command.get_arguments().filter_map(|setting| line(setting, &parsed)).for_each(print);
+    let Args { membership, consensus, ignored_variables, .. } = &parsed.args;
+    for variable in ignored_variables {
+        print(format!(
+            "warning: {variable} has no effect: it is unknown, or another setting overrides it"
+        ));
+    }
     for (flag, is_on, mode, without) in [
         ("swim", membership.swim_enabled, &membership.membership_mode, "http"),
         ("raft", consensus.raft_enabled, &consensus.consensus_mode, "bully"),
@@ -57,12 +63,15 @@ pub fn print(parsed: ParsedArgs) -> Result<(), ConfigError> {
 }
 
 fn line(setting: &Arg, parsed: &ParsedArgs) -> Option<String> {
-    let ParsedArgs { args: _, matches: given, from_file } = parsed;
+    let ParsedArgs { args: _, command: _, matches: given, from_file } = parsed;
     let (id, flag) = (setting.get_id().as_str(), setting.get_long()?);
-    let variable = setting.get_env().filter(|_| !setting.is_hide_set())?;
+    if setting.is_hide_set() || id == "check_config" {
+        return None;
+    }
+    let variables = environment::sources(setting, given);
     let source = match given.value_source(id) {
         Some(ValueSource::CommandLine) => "flag".into(),
-        Some(ValueSource::EnvVariable) => variable.to_string_lossy(),
+        _ if !variables.is_empty() => variables.join(", "),
         _ if from_file.iter().any(|named| named == flag) => "cluster file".into(),
         _ => "default".into(),
     };

@@ -65,6 +65,13 @@ fn start(args: Args, hidden: io::Result<()>) -> Result<ExitCode, RunError> {
     if let Err(error) = hidden {
         tracing::warn!(%error, "tasks can read the token in /proc; give it with --token-file");
     }
+    if !args.ignored_variables.is_empty() {
+        let variables = args.ignored_variables.join(", ");
+        tracing::warn!(
+            variables,
+            "environment variables have no effect: they are unknown or overridden; see --check-config"
+        );
+    }
     let (left, is_tethered) = (ExitCode::from(args.leave_exit_code), args.upstream.is_some());
     let mut config = Config::from_args(args)?;
     // Also after another version was installed, this is the one that runs.

@@ -26,7 +26,11 @@ pub(super) async fn open(
         Err(error) if is_required || address.port() == 0 => return Err(failed(error)),
         Err(error) => {
             tracing::warn!(%address, %error, "cannot listen for raft; using the http port until this one is free");
-            Box::new(LateListener { transport: Arc::clone(transport), address, open: OnceCell::new() })
+            Box::new(LateListener {
+                transport: Arc::clone(transport),
+                address,
+                open: OnceCell::new(),
+            })
         }
     };
     let address = listener.address().map_err(failed)?;

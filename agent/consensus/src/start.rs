@@ -28,7 +28,9 @@ use crate::timing::Timing;
 use crate::transport::{Listener, Tls, Transport};
 use crate::watchdog::{self, Flushes};
 use crate::{Consensus, ConsensusConfig, ConsensusError, Inner, Member, ProtocolStatus};
-use crate::{bully, compaction, hint, identity, port, restore, runtime, server, status, switch, ticks};
+use crate::{
+    bully, compaction, hint, identity, port, restore, runtime, server, status, switch, ticks,
+};
 
 impl Consensus {
     /// Opens the log and the snapshots, starts the Raft core and serves the Raft port. If the disk has lost

@@ -3,5 +3,6 @@
 pub mod args;
 pub mod cluster_file;
 pub mod config;
+pub mod environment;
 pub mod hidden_token;
 pub mod tethered;

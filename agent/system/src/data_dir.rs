@@ -11,7 +11,8 @@ use ringrift_trust::secret::{PEERS_FILE, TOKEN_FILE};
 
 /// Held for as long as the agent runs; the operating system frees it when the process ends.
 const LOCK_FILE: &str = "lock";
-const NODE_ID_FILE: &str = "node-id";
+/// The file with the name of the agent.
+pub const NODE_ID_FILE: &str = "node-id";
 /// Describes the machine on which the agent got its identity.
 const MACHINE_FILE: &str = "machine";
 /// The entries that belong to one agent. Secrets and blobs serve a clone as well.

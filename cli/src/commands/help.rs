@@ -60,7 +60,17 @@ const EXAMPLES: &[&str] = &[
 pub(crate) fn command() -> Command {
     let command = Args::command().mut_subcommands(|it| with_examples(it, "ringrift "));
     let template = template(&command);
-    command.help_template(template)
+    without_empty_variables(command).help_template(template)
+}
+
+/// Templates write an empty variable for a missing value.
+fn without_empty_variables(command: Command) -> Command {
+    command.mut_subcommands(without_empty_variables).mut_args(|flag| {
+        match flag.get_env().and_then(std::env::var_os) {
+            Some(value) if value.is_empty() => flag.env(None::<&str>),
+            Some(_) | None => flag,
+        }
+    })
 }
 
 fn with_examples(command: Command, parent: &str) -> Command {

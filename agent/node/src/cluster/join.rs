@@ -186,7 +186,10 @@ impl Joiner {
                     let now = self.clock.monotonic();
                     if !self.is_member() && now.saturating_sub(said_at) >= REMINDER_PAUSE {
                         said_at = now;
-                        tracing::warn!(reason, "still not part of a cluster; is --join right?");
+                        tracing::warn!(
+                            reason,
+                            "still not part of a cluster; is --join right? In a new cluster, one agent needs --bootstrap"
+                        );
                     } else if !self.is_member() && self.joining.borrow().as_ref() != Some(&reason) {
                         tracing::info!(reason, "not part of a cluster yet");
                     }

@@ -9,7 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use ringrift_consensus::restore::{self, RestoreError, Restored};
 use ringrift_core::id::NodeId;
 use ringrift_store::Bucket;
@@ -135,7 +135,9 @@ struct Begun {
 /// Runs the subcommand with the words that follow it.
 pub fn main(words: impl Iterator<Item = OsString>) -> ExitCode {
     let name = OsString::from("ringrift-agent restore");
-    let args = RestoreArgs::parse_from(std::iter::once(name).chain(words));
+    let command = crate::settings::environment::adapt(RestoreArgs::command());
+    let given = command.get_matches_from(std::iter::once(name).chain(words));
+    let args = RestoreArgs::from_arg_matches(&given).unwrap_or_else(|error| error.exit());
     let json = args.json;
     let outcome = if args.list { list(&args) } else { run(args).map(|begun| report(&begun, json)) };
     match outcome {

@@ -216,6 +216,10 @@ pub struct Args {
     #[arg(skip)]
     pub upstream: Option<String>,
 
+    /// Environment variables that are set and not read
+    #[arg(skip)]
+    pub ignored_variables: Vec<String>,
+
     // These are not paths, because clap refuses an empty path, while an empty variable should count as not
     // set.
     #[arg(long, env = "XDG_STATE_HOME", hide = true)]

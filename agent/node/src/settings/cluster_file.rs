@@ -25,6 +25,7 @@ use serde_json::Value;
 
 use super::args::Args;
 use super::config::host_and_port;
+use super::environment;
 
 /// Ten thousand hosts with a few settings each.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -45,6 +46,7 @@ struct ClusterFile {
 pub struct ParsedArgs {
     /// The values.
     pub args: Args,
+    pub command: Command,
     pub matches: ArgMatches,
     /// The flags to which the cluster file gave a value.
     pub from_file: Vec<String>,
@@ -64,7 +66,8 @@ impl ParsedArgs {
 /// When a flag or the file is wrong, or help is asked for.
 pub fn parse(words: &[OsString]) -> Result<ParsedArgs, clap::Error> {
     let mut command = Args::command();
-    let first = command.clone().ignore_errors(true).try_get_matches_from(words)?;
+    let first =
+        environment::adapt(command.clone()).ignore_errors(true).try_get_matches_from(words)?;
     let mut from_file = Vec::new();
     if let Some(path) = first.get_one::<PathBuf>("cluster_file") {
         let machine = || rustix::system::uname().nodename().to_string_lossy().into_owned();
@@ -81,8 +84,11 @@ pub fn parse(words: &[OsString]) -> Result<ParsedArgs, clap::Error> {
         }
         from_file = settings.into_keys().collect();
     }
-    let matches = command.try_get_matches_from(words)?;
-    Ok(ParsedArgs { args: Args::from_arg_matches(&matches)?, matches, from_file })
+    let command = environment::adapt(command);
+    let matches = command.clone().try_get_matches_from(words)?;
+    let mut args = Args::from_arg_matches(&matches)?;
+    args.ignored_variables = environment::ignored(&command, &matches);
+    Ok(ParsedArgs { args, command, matches, from_file })
 }
 
 fn read(path: &Path) -> Result<ClusterFile, String> {

@@ -12,7 +12,7 @@ const HIDDEN_TOKEN_BYTES_MAX: usize = 4 * 1024;
 const TOKEN_FLAG: &str = "--token";
 const TOKEN_VARIABLE: &str = "RINGRIFT_CLUSTER_AUTH_TOKEN";
 /// Set when this program was started by itself, with the token on its standard input.
-const HIDDEN_VARIABLE: &str = "RINGRIFT_TOKEN_ON_STANDARD_INPUT";
+pub(super) const HIDDEN_VARIABLE: &str = "RINGRIFT_TOKEN_ON_STANDARD_INPUT";
 
 /// Takes the token out of the arguments and the environment of this process, which others can read in
 /// `/proc` for as long as it lives. No process can change these, so this program starts itself again,

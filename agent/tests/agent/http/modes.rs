@@ -215,7 +215,9 @@ async fn the_rollback_needs_neither_a_dead_voter_nor_the_ports_of_raft_and_swim(
             Some((raft, std::net::UdpSocket::bind((host, 17773)).ok()?))
         };
         taken.push(until("the ports are free", take).await);
-        agents.push(launch(&flags(number, "--swim-enabled false --raft-enabled false"), directory).await);
+        agents.push(
+            launch(&flags(number, "--swim-enabled false --raft-enabled false"), directory).await,
+        );
     }
     for agent in &agents {
         in_phase(agent, 1).await;
