@@ -152,9 +152,14 @@ pub const SAME_ERROR_PLAYS_MAX: u64 = 4;
 pub const PAIR_ATTEMPTS_MAX: u32 = 3;
 /// The shortest time limit of a whole game. Machines are slow at times.
 pub const GAME_TIME_MIN: Span = Span::seconds(60);
-/// The longest time limit of a whole game, whatever its rules allow. The player that used more time
+/// The longest time limit of a whole game, on top of the time on its clocks. The player that used more time
 /// loses.
 pub const GAME_TIME_MAX: Span = Span::seconds(3 * 3_600);
+/// The time that a clock may give one player in a game. A classical time control gives about half of it in 200 moves.
+pub const CLOCK_TIME_MAX: Span = Span::seconds(24 * 3_600);
+/// The largest factor by which a node stretches or shortens time limits. Machines differ less, so a larger one comes from
+/// a wrong reference speed.
+pub const CLOCK_SCALE_MAX: u32 = 10;
 /// The shortest time that an engine has to start. It may read a hundred megabytes from a cold disk,
 /// however fast it must reply later.
 pub const HANDSHAKE_TIMEOUT_MIN: Span = Span::seconds(5);

@@ -15,6 +15,7 @@ pub use ringrift_stats::rating::{Fit, Lead, PoolError, Rating, Transitivity};
 use ringrift_stats::rating::{LiveFit, Meeting, PLAYERS_MAX, Pool, Results};
 use serde::{Deserialize, Serialize};
 
+use crate::run::rules::Variant;
 use crate::cow_map::CowMap;
 use crate::fnv::Fnv;
 use crate::id::RunId;
@@ -111,14 +112,19 @@ pub fn fingerprint(value: &impl Serialize) -> u64 {
 
 /// The name and the conditions of the pool for games with these rules. Each namespace of Kubernetes has pools of its own.
 pub(crate) fn pool_of(play: &Play, namespace: Option<&str>) -> Option<(RunId, String)> {
-    let program = play.runner.first().and_then(|path| path.rsplit('/').next()).unwrap_or("chess");
+    let chess = match play.rules.variant {
+        Variant::Standard => "chess",
+        Variant::Chess960 => "chess960",
+    };
+    let program = play.runner.first().and_then(|path| path.rsplit('/').next()).unwrap_or(chess);
     let stem: String = program.chars().filter(char::is_ascii_alphanumeric).take(24).collect();
     let conditions = fingerprint(&(&play.runner, &play.openings, play.plies_max)) >> 32;
     let prefix = namespace.map(|name| format!("{name}:")).unwrap_or_default();
     let name = format!("{prefix}{}-{conditions:08x}", if stem.is_empty() { "game" } else { &stem });
     let rules = match &play.openings {
-        Openings::Quiet(plies) => format!("chess after {plies} random plies"),
-        Openings::Book(positions) => format!("chess from a book of {} positions", positions.len()),
+        Openings::Quiet(plies) => format!("{chess} after {plies} random plies"),
+        Openings::Book(positions) => format!("{chess} from a book of {} positions", positions.len()),
+        Openings::Stored(book) => format!("{chess} from a book of {} positions", book.count),
         Openings::Numbered(_) => format!("the games of `{:.200}`", play.runner.join(" ")),
     };
     Some((name.parse().ok()?, format!("{rules}, up to {} plies", play.plies_max)))

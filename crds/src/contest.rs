@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::control::NAME;
 use crate::program::{EnvVar, Workspace};
+use crate::rules::{DrawRule, EngineOption, ResignRule, Variant};
 
 /// A pool has its own image.
 pub(crate) const ONE_IMAGE: &str = "!has(self.image) || !has(self.runnerPoolName)";
@@ -78,6 +79,10 @@ pub struct Contestant {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "options")]
     pub options: BTreeMap<String, String>,
+    /// Options that are sent after `options`, in this order. A name may repeat.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), extend("x-kubernetes-list-type" = "atomic"))]
+    pub ordered_options: Vec<EngineOption>,
     /// Search limit for each move.
     pub limit: Limit,
 }
@@ -89,8 +94,8 @@ pub struct Contestant {
 #[x_kube(validation = Rule::new(
     "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
 ).message("exactly one of nodes, depth, moveTimeMilliseconds, clock must be set"))]
-#[x_kube(validation = Rule::new("!has(self.clock) || double(self.clock.split('+')[0]) > 0.0 && double(self.clock.split('+')[0]) <= 5400.0")
-    .field_path(".clock").message("clock must begin with more than 0 and at most 5400 seconds"))]
+#[x_kube(validation = Rule::new("!has(self.clock) || self.clock.matches('[1-9][^/]*$')")
+    .field_path(".clock").message("clock must have a time or an increment above 0"))]
 pub struct Limit {
     /// Nodes searched for each move. Games can be repeated exactly, and machines of different speed play
     /// equally well.
@@ -105,12 +110,14 @@ pub struct Limit {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 3_600_000))]
     pub move_time_milliseconds: Option<i64>,
-    /// A clock for the whole game, in seconds: `10+0.1` begins with 10, and each move adds 0.1. Games cannot be repeated
-    /// exactly.
+    /// A clock as `[MOVES/][MINUTES:]SECONDS[+INCREMENT]`: `10+0.1` begins with 10 seconds, and each move adds 0.1. Games
+    /// cannot be repeated exactly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
-        length(max = 20),
-        regex(pattern = r"^[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$")
+        length(max = 32),
+        regex(
+            pattern = r"^([0-9]{1,3}/)?([0-9]{1,3}:)?[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$"
+        )
     )]
     pub clock: Option<String>,
 }
@@ -143,6 +150,23 @@ pub struct Play {
     /// Milliseconds by which an engine may exceed its move time. Beyond that it loses the game.
     #[schemars(range(min = 0, max = 10_000))]
     pub time_margin_milliseconds: i64,
+    /// The kind of chess. The default is `Standard`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub variant: Option<Variant>,
+    /// Ends a game as a draw when both engines score it near zero.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub draw: Option<DrawRule>,
+    /// Ends a game when an engine scores it as lost.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resign: Option<ResignRule>,
+    /// Nodes per second of the second engine on the machine that the time limits are meant for. Each node scales the limits
+    /// to its own speed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub scale_nps: Option<i64>,
+    /// Whether each line to and from the engines goes to the pair's log.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub log_dialogue: Option<bool>,
     /// The directory of the programs.
     #[serde(flatten)]
     pub workspace: Workspace,
@@ -187,6 +211,11 @@ impl Default for Play {
             plies_max: 400,
             reply_timeout_seconds: 10,
             time_margin_milliseconds: 10,
+            variant: None,
+            draw: None,
+            resign: None,
+            scale_nps: None,
+            log_dialogue: None,
             workspace: Workspace::default(),
             env: Vec::new(),
             runner: None,

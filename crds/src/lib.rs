@@ -23,6 +23,7 @@ pub mod pool;
 pub mod program;
 pub mod queue;
 pub mod resources;
+pub mod rules;
 pub mod status;
 pub mod tournament;
 pub mod training;

@@ -11,6 +11,7 @@ use crate::control::{Control, IMAGE};
 use crate::gauntlet::Test;
 use crate::program::{ONE_DIRECTORY, ONE_DIRECTORY_MESSAGE};
 use crate::resources::{Amount, amount};
+use crate::rules::EngineOption;
 use crate::status::Status;
 
 /// The search for the strongest values of an engine's parameters.
@@ -108,6 +109,10 @@ pub struct Tuned {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "options")]
     pub options: BTreeMap<String, String>,
+    /// Options that are sent after `options`, in this order. A name may repeat.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), extend("x-kubernetes-list-type" = "atomic"))]
+    pub ordered_options: Vec<EngineOption>,
     /// Search limit for each move.
     pub limit: Limit,
 }

@@ -11,6 +11,7 @@ use crate::control::{Control, IMAGE, LABEL};
 use crate::gauntlet::Test;
 use crate::program::{EnvVar, Interruption, ONE_DIRECTORY, ONE_DIRECTORY_MESSAGE, Workspace};
 use crate::resources::{Amount, Resources, amount};
+use crate::rules::EngineOption;
 use crate::status::Status;
 
 /// The largest window of the agents.
@@ -263,6 +264,10 @@ pub struct Gate {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "options")]
     pub options: BTreeMap<String, String>,
+    /// Options that are sent after `options`, in this order. A name may repeat.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), extend("x-kubernetes-list-type" = "atomic"))]
+    pub ordered_options: Vec<EngineOption>,
     /// A contestant's search limit for each move.
     pub limit: Limit,
     /// How games are played. The Training sets the seed.

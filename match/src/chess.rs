@@ -2,9 +2,12 @@
 
 use std::fmt;
 
-use cozy_chess::util::{display_san_move, display_uci_move, parse_uci_move};
+use cozy_chess::util::{display_san_move, display_uci_move, parse_san_move, parse_uci_move};
 use cozy_chess::{BitBoard, Board, Color, Move, Piece};
 use ringrift_wire::pair::Ending;
+use ringrift_wire::rules::Variant;
+
+mod fen;
 
 /// Plies without a capture or a pawn move after which the game is drawn: fifty by each side.
 const FIFTY_MOVES_PLIES: u8 = 100;
@@ -35,6 +38,7 @@ pub struct NoPosition {
 #[derive(Debug, Clone, Default)]
 pub struct Game {
     board: Board,
+    variant: Variant,
     /// Its start position as FEN; `None` for the usual one.
     start: Option<String>,
     /// Positions since the last move that cannot be taken back, the present one excluded: only
@@ -46,30 +50,40 @@ pub struct Game {
 /// One move in the two notations that leave the runner.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Played {
-    /// As engines write it: `e1g1`.
+    /// As engines write it: `e1g1`, or in Chess960 `e1h1`.
     pub uci: String,
     /// As people write it: `O-O`.
     pub san: String,
 }
 
 impl Game {
-    /// A game that begins in a position: the first four fields of a FEN. What follows them is passed over,
-    /// as EPD has it.
+    /// A game from the usual position.
+    #[must_use]
+    pub fn new(variant: Variant) -> Self {
+        let start = (variant == Variant::Chess960).then(|| fen::write(&Board::default(), variant));
+        Self { variant, start, ..Self::default() }
+    }
+
+    /// [`Self::from_fen`] for standard chess.
     ///
     /// # Errors
-    /// The text is no legal position, or the game is over there.
+    /// As there.
     pub fn from_position(text: &str) -> Result<Self, NoPosition> {
+        Self::from_fen(text, Variant::Standard)
+    }
+
+    /// A game that begins in the position of a FEN or of a line of EPD, with its move counters.
+    ///
+    /// # Errors
+    /// The text is no legal position of the variant, or the game is over there.
+    pub fn from_fen(text: &str, variant: Variant) -> Result<Self, NoPosition> {
         let refused = |problem: &str| NoPosition {
             text: text.chars().take(POSITION_TEXT_SHOWN).collect(),
             problem: problem.to_owned(),
         };
-        let fields: Vec<&str> = text.split_ascii_whitespace().take(4).collect();
-        let [pieces, side, castling, en_passant] = fields[..] else {
-            return Err(refused("it has fewer than four fields"));
-        };
-        let fen = format!("{pieces} {side} {castling} {en_passant} 0 1");
-        let board = Board::from_fen(&fen, false).map_err(|error| refused(&error.to_string()))?;
-        let game = Self { start: Some(board.to_string()), board, ..Self::default() };
+        let board = fen::read(text, variant).map_err(|problem| refused(&problem))?;
+        let game =
+            Self { start: Some(fen::write(&board, variant)), board, variant, ..Self::default() };
         match game.ending() {
             None => Ok(game),
             Some(ending) => Err(refused(&format!("the game is over, by {ending:?}"))),
@@ -79,15 +93,27 @@ impl Game {
     /// The position to move in, as the first four fields of its FEN. Equal positions have equal texts.
     #[must_use]
     pub fn position(&self) -> String {
-        let fen = self.board.to_string();
+        let fen = self.fen();
         let fields: Vec<&str> = fen.split(' ').take(4).collect();
         let text = fields.join(" ");
         // An en passant square on which no pawn can capture does not make another position.
         let plain = format!("{} -", fields[..3].join(" "));
-        match Board::from_fen(&format!("{plain} 0 1"), false) {
+        match Board::from_fen(&format!("{plain} 0 1"), self.variant == Variant::Chess960) {
             Ok(board) if board.same_position(&self.board) => plain,
             Ok(_) | Err(_) => text,
         }
+    }
+
+    /// The position to move in, as FEN with its counters.
+    #[must_use]
+    pub fn fen(&self) -> String {
+        fen::write(&self.board, self.variant)
+    }
+
+    /// Its kind of chess.
+    #[must_use]
+    pub fn variant(&self) -> Variant {
+        self.variant
     }
 
     /// The start position of the game as FEN; `None` for the usual one.
@@ -119,37 +145,71 @@ impl Game {
     pub fn legal_moves(&self) -> Vec<String> {
         let mut moves = Vec::new();
         self.board.generate_moves(|of_piece| {
-            moves.extend(of_piece.into_iter().map(|m| uci(&self.board, m)));
+            moves.extend(of_piece.into_iter().map(|m| self.uci(m)));
             false
         });
         moves.sort_unstable();
         moves
     }
 
-    /// Plays a move given in standard UCI notation; castling is the king's move.
+    /// Plays a move in UCI notation. Castling is the king's move, and in Chess960 its move onto the rook.
     ///
     /// # Errors
     /// The text is not exactly a legal move; the game is as it was.
     pub fn play(&mut self, text: &str) -> Result<(), NotLegal> {
-        let refused = || NotLegal {
-            // An engine may write a text of any length.
-            text: text.chars().take(MOVE_TEXT_SHOWN).collect(),
-            position: self.board.to_string(),
-        };
-        let Ok(parsed) = parse_uci_move(&self.board, text) else {
-            return Err(refused());
-        };
-        // The library reads leniently (it takes king-takes-rook, and ignores a tail): compare.
-        if !self.board.is_legal(parsed) || uci(&self.board, parsed) != text {
-            return Err(refused());
-        }
-        self.push(parsed);
+        let legal = self.read_coordinates(text).filter(|it| self.uci(*it) == text);
+        self.push(legal.ok_or_else(|| self.refusal(text))?);
         Ok(())
+    }
+
+    /// Plays a move in any common notation: `g1f3`, `Nf3`, `Ng1-f3!`, `0-0`, `e1h1`, `e8Q`.
+    ///
+    /// # Errors
+    /// The text names no legal move, or several; the game is as it was.
+    pub fn play_lenient(&mut self, text: &str) -> Result<(), NotLegal> {
+        let bare = text.trim_end_matches(['+', '#', '!', '?']).trim_end_matches("e.p.");
+        let mut bare = bare.replace(['-', 'x', ':', '='], "");
+        let legal = match bare.as_str() {
+            "OO" | "oo" | "00" if text.contains('-') => parse_san_move(&self.board, "O-O").ok(),
+            "OOO" | "ooo" | "000" if text.contains('-') => {
+                parse_san_move(&self.board, "O-O-O").ok()
+            }
+            _ => {
+                // Only the piece of a promotion can be a letter at the end.
+                let last = bare.pop();
+                bare.extend(last.map(|letter| letter.to_ascii_uppercase()));
+                let of_san = parse_san_move(&self.board, &bare).ok();
+                of_san.or_else(|| self.read_coordinates(&bare.to_ascii_lowercase()))
+            }
+        };
+        self.push(legal.ok_or_else(|| self.refusal(text))?);
+        Ok(())
+    }
+
+    /// A legal move by its squares, with castling in either form.
+    fn read_coordinates(&self, text: &str) -> Option<Move> {
+        // The library ignores a tail.
+        let plain = text.parse::<Move>().ok().filter(|it| it.to_string() == text)?;
+        [plain, parse_uci_move(&self.board, text).ok()?]
+            .into_iter()
+            .find(|it| self.board.is_legal(*it))
+    }
+
+    fn refusal(&self, text: &str) -> NotLegal {
+        // An engine may write a text of any length.
+        NotLegal { text: text.chars().take(MOVE_TEXT_SHOWN).collect(), position: self.fen() }
+    }
+
+    fn uci(&self, legal: Move) -> String {
+        match self.variant {
+            Variant::Standard => uci(&self.board, legal),
+            Variant::Chess960 => legal.to_string(),
+        }
     }
 
     fn push(&mut self, legal: Move) {
         let san = display_san_move(&self.board, legal).to_string();
-        self.played.push(Played { uci: uci(&self.board, legal), san });
+        self.played.push(Played { uci: self.uci(legal), san });
         let before = self.board.clone();
         self.board.play_unchecked(legal);
         if self.board.halfmove_clock() == 0 {

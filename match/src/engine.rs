@@ -2,14 +2,13 @@
 //!
 //! Every kind of failure has its own [`Fault`], which tells whether the engine or its machine is at fault.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cozy_chess::Color;
 pub use fault::Fault;
 use pipes::Pipes;
 use ringrift_core::run::runner_option::{is_for_the_runner, is_xboard};
-use ringrift_wire::pair::{Contestant, Limit};
+use ringrift_wire::pair::{Contestant, EngineOptions, Limit};
 use xboard::XBoard;
 
 use crate::chess::Game;
@@ -87,13 +86,13 @@ impl Engine {
     ///
     /// # Errors
     /// Any [`Fault`].
-    pub fn shake_hands(&mut self, options: &BTreeMap<String, String>) -> Result<(), Fault> {
+    pub fn shake_hands(&mut self, options: &EngineOptions) -> Result<(), Fault> {
         if self.is_ready {
             return Ok(());
         }
-        let mut options = options.clone();
-        options.retain(|name, value| !is_for_the_runner(name, value));
-        let options = &options;
+        let own = options.iter().filter(|(name, value)| !is_for_the_runner(name, value));
+        let options =
+            &EngineOptions::from_iter(own.map(|(name, value)| (name.clone(), value.clone())));
         match &mut self.xboard {
             None => uci::shake_hands(&mut self.pipes, options)?,
             Some(xboard) => xboard.shake_hands(&mut self.pipes, options, self.limit)?,

@@ -160,7 +160,7 @@ impl Board<'_> {
         };
         let score =
             loser.map_or(Score::Draw, |loser| if loser == 0 { Score::Loss } else { Score::Win });
-        Ok(RunnerGame { score, moves: self.moves, fault, detail })
+        Ok(RunnerGame { score, moves: self.moves, fault, detail, sgf: None })
     }
 
     /// Plays until both have passed, or the game has its longest length.

@@ -50,6 +50,7 @@ pub fn play(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> 
         position: opening.start().map(ToOwned::to_owned),
         opening: opening.played().iter().map(|played| played.uci.clone()).collect(),
         games,
+        warnings: Vec::new(),
         wall_ms: u64::try_from(now().saturating_duration_since(started).as_millis())
             .unwrap_or(u64::MAX),
     }
@@ -349,7 +350,7 @@ fn first_clock(spec: &PairSpec, player: usize) -> Clock {
 
 fn begin_of_clock(contestant: &Contestant) -> Clock {
     match contestant.limit {
-        Limit::Clock { base_ms, increment_ms } => Clock {
+        Limit::Clock { base_ms, increment_ms, moves: _ } => Clock {
             left: Duration::from_millis(base_ms),
             increment: Duration::from_millis(increment_ms),
         },

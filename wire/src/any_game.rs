@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::pair::{Contestant, Ending, Score};
+use crate::pair::{Contestant, Ending, EngineOptions, Score};
 
 /// The number of openings of a runner that names none. Such a runner takes the number of an opening as a seed.
 pub const OPENINGS_DEFAULT: u32 = 1_000_000_000;
@@ -45,6 +45,12 @@ pub struct RunnerPair {
     pub reply_timeout_ms: u64,
     /// Milliseconds by which a contestant may exceed its time.
     pub time_margin_ms: u64,
+    /// The options of both contestants with their order and repeats, if the maps in `contestants` cannot hold them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ordered_options: Option<[EngineOptions; 2]>,
+    /// Whether the runner should write its dialogue with the contestants to standard error.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub log_dialogue: bool,
 }
 
 /// The result of a pair. Further fields are kept with the games, and mean nothing to the cluster.
@@ -68,6 +74,9 @@ pub struct RunnerGame {
     /// The fault in words, for people.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
+    /// The whole game as SGF.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sgf: Option<String>,
 }
 
 /// A fault of a contestant, which is its loss.

@@ -28,6 +28,7 @@ pub mod problem;
 pub mod process;
 pub mod routes;
 pub mod rows;
+pub mod rules;
 pub mod run;
 pub mod spreadsheet;
 pub mod status;

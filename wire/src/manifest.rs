@@ -15,6 +15,7 @@ use serde_json::{Map, Value, json};
 pub use self::deprecated::DeprecatedField;
 pub use self::object::{API_VERSION, job_object};
 pub use self::spelling::Spelling;
+use crate::pair::Limit;
 use crate::run::{RunSpec, default_queue};
 
 /// The fields that only the controller carries out. It removes them before it calls [`run`].
@@ -75,6 +76,15 @@ const PLAY: &[Field] = &[
     ("play.pliesMax", "play.plies_max", Ok),
     ("play.replyTimeoutSeconds", "play.reply_timeout_seconds", Ok),
     ("play.timeMarginMilliseconds", "play.time_margin_ms", Ok),
+    ("play.variant", "play.rules.variant", lower_case),
+    ("play.draw.moveNumber", "play.rules.draw.move_number", Ok),
+    ("play.draw.moveCount", "play.rules.draw.move_count", Ok),
+    ("play.draw.score", "play.rules.draw.score", Ok),
+    ("play.resign.moveCount", "play.rules.resign.move_count", Ok),
+    ("play.resign.score", "play.rules.resign.score", Ok),
+    ("play.resign.twoSided", "play.rules.resign.two_sided", Ok),
+    ("play.scaleNps", "play.rules.scale_nps", Ok),
+    ("play.logDialogue", "play.rules.log_dialogue", Ok),
     ("play.workingDir", "play.cwd", Ok),
     ("play.upload", "play.upload", Ok),
     ("play.setup", "play.setup", Ok),
@@ -153,6 +163,11 @@ pub fn run(kind: &str, mut spec: Value) -> Result<(String, RunSpec), ManifestErr
     if spec["suspend"] == false {
         take(&mut spec, "suspend");
     }
+    for field in ["gate", "engine"] {
+        if let Some(engine) = spec.get_mut(field) {
+            join_options(engine).map_err(|error| error.inside(field).inside("spec"))?;
+        }
+    }
     let mut spec = convert(spec, &fields).map_err(|error| error.inside("spec"))?;
     if kind == "Training" {
         loops::share_resources(&mut spec);
@@ -224,7 +239,20 @@ fn refused(problem: impl Into<String>) -> ManifestError {
     ManifestError::new("", problem)
 }
 
-fn contestant(given: Value) -> Converted {
+/// A field of a resource cannot be either a map or a list, so `orderedOptions` is a field of its own. It follows `options`.
+fn join_options(engine: &mut Value) -> Result<(), ManifestError> {
+    let Some(ordered) = take(engine, "orderedOptions") else { return Ok(()) };
+    let by_name = take(engine, "options").unwrap_or_else(|| json!({}));
+    let (Value::Object(by_name), Value::Array(ordered)) = (by_name, ordered) else {
+        return Err(ManifestError::new("orderedOptions", "must be a list, and options a map"));
+    };
+    let first = by_name.into_iter().map(|(name, value)| json!({ "name": name, "value": value }));
+    engine["options"] = first.chain(ordered).collect();
+    Ok(())
+}
+
+fn contestant(mut given: Value) -> Converted {
+    join_options(&mut given)?;
     let converted = convert(given, CONTESTANT)?;
     let has_one_limit = converted["limit"].as_object().is_some_and(|limits| limits.len() == 1);
     if has_one_limit { Ok(converted) } else { Err(ManifestError::new("limit", ONE_LIMIT)) }
@@ -297,12 +325,8 @@ fn millionths(given: Value) -> Converted {
 }
 
 fn clock(given: Value) -> Converted {
-    let text = number::text(&given);
-    let (base, increment) = text.split_once('+').unwrap_or((&text, "0"));
-    let times = number::scaled(base, 3).zip(number::scaled(increment, 3));
-    let (base, increment) =
-        times.ok_or_else(|| refused(format!("is {given}, not seconds such as 10+0.1")))?;
-    Ok(json!({ "base_ms": base, "increment_ms": increment }))
+    let mut limit = json!(Limit::from_time_control(&number::text(&given)).map_err(refused)?);
+    Ok(limit["clock"].take())
 }
 
 #[cfg(test)]

@@ -2,16 +2,19 @@
 //! and sides swapped.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use ringrift_core::data::BlobId;
 use ringrift_core::queue::process;
 use ringrift_core::queue::workspace::Workspace;
+pub use ringrift_core::run::EngineOptions;
 use ringrift_core::run::validate::{self, SpecError};
 use ringrift_core::run::{self, Openings};
 use ringrift_core::time::Span;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::rules::Rules;
 use crate::texts;
 
 /// The field with the [`PairReport`] in the result of `ringrift-match pairs`. By it a worker knows this runner from a user's.
@@ -30,9 +33,12 @@ pub struct PairSpec {
     /// Plies of the random opening; both sides move only pawns and knights.
     #[serde(default = "opening_plies")]
     pub opening_plies: u16,
-    /// Start position instead of a random opening: the first four fields of a FEN.
+    /// Start position instead of a random opening, as FEN.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<String>,
+    /// Moves of the opening from there, or from the usual position, in UCI notation. Engines get them as history.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub moves: Vec<String>,
     /// A game that reaches this number of plies is a draw.
     #[serde(default = "plies_max")]
     pub plies_max: u16,
@@ -42,6 +48,12 @@ pub struct PairSpec {
     /// Milliseconds by which an engine may exceed its move time. Beyond that it loses the game.
     #[serde(default = "time_margin_ms")]
     pub time_margin_ms: u64,
+    /// Variant, adjudication and clock scaling.
+    #[serde(default, skip_serializing_if = "Rules::is_default")]
+    pub rules: Rules,
+    /// The engine whose speed is compared with `rules.scale_nps`, if it is not the second contestant.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub speed_reference: Option<Contestant>,
     /// Absolute path of the directory that the node starts the game runner in, and with it the engines.
     /// Without it, they get an empty directory, which is deleted when the pair ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -88,9 +100,12 @@ impl PairSpec {
             index,
             opening_plies,
             position,
+            moves,
             plies_max,
             reply_timeout_ms,
             time_margin_ms,
+            rules,
+            speed_reference,
             cwd: _,
             upload: _,
             setup: _,
@@ -101,19 +116,23 @@ impl PairSpec {
         let openings = match position {
             // Only the runner knows the rules of chess, so it checks the position itself.
             Some(position) => Openings::Book([position.clone()].into()),
+            None if !moves.is_empty() => Openings::Quiet(0),
             None => Openings::Quiet(*opening_plies),
         };
         validate::pair::lengths("", openings.plies(), *plies_max)?;
-        if position.is_none() && u64::from(*index) >= openings.available() {
+        if position.is_none() && moves.is_empty() && u64::from(*index) >= openings.available() {
             let problem = format!("must be below {}, the number of openings", openings.available());
             return Err(SpecError { field: "index".to_owned(), problem });
         }
         let reply_timeout = Span(*reply_timeout_ms);
         validate::pair::reply_timeout("reply_timeout_ms", reply_timeout)?;
         validate::pair::time_margin("time_margin_ms", Span(*time_margin_ms))?;
+        validate::pair::rules("", &(*rules).into())?;
         self.workspace().check("")?;
         process::environment("env", env)?;
-        for (at, one) in contestants.iter().chain(trial.iter().flatten()).enumerate() {
+        for (at, one) in
+            contestants.iter().chain(trial.iter().flatten()).chain(speed_reference).enumerate()
+        {
             let path = format!("contestants[{at}]");
             validate::pair::contestant(&path, &one.clone().into(), reply_timeout, *plies_max)?;
         }
@@ -130,8 +149,9 @@ pub struct Contestant {
     /// Program and arguments; `["own"]` is the runner's own small engine.
     pub argv: Vec<String>,
     /// Engine options.
-    #[serde(default, deserialize_with = "texts::read")]
-    pub options: BTreeMap<String, String>,
+    #[serde(default, deserialize_with = "texts::options")]
+    #[schema(schema_with = texts::options_schema)]
+    pub options: EngineOptions,
     /// Limit of each search.
     pub limit: Limit,
 }
@@ -153,20 +173,61 @@ pub enum Limit {
         /// Milliseconds that each move adds.
         #[serde(default)]
         increment_ms: u64,
+        /// Moves after which `base_ms` is added again; 0 or absent for never.
+        #[serde(default, skip_serializing_if = "is_never")]
+        moves: u16,
     },
+}
+
+const fn is_never(moves: &u16) -> bool {
+    *moves == 0
+}
+
+impl Limit {
+    /// Reads a clock as cutechess writes it: `[MOVES/][MINUTES:]SECONDS[+INCREMENT]`.
+    ///
+    /// # Errors
+    /// The text has another form, or gives no time.
+    pub fn from_time_control(text: &str) -> Result<Self, String> {
+        let millis = |seconds: &str| {
+            let seconds = seconds.strip_suffix('s').unwrap_or(seconds).parse().ok()?;
+            u64::try_from(Duration::try_from_secs_f64(seconds).ok()?.as_millis()).ok()
+        };
+        let read = || {
+            let (moves, rest) = text.split_once('/').unwrap_or(("0", text));
+            let (base, increment) = rest.split_once('+').unwrap_or((rest, "0"));
+            let (minutes, seconds) = base.split_once(':').unwrap_or(("0", base));
+            let base_ms = millis(minutes)?.checked_mul(60)?.checked_add(millis(seconds)?)?;
+            let (increment_ms, moves) = (millis(increment)?, moves.parse().ok()?);
+            (base_ms > 0 || increment_ms > 0).then_some(Self::Clock {
+                base_ms,
+                increment_ms,
+                moves,
+            })
+        };
+        read().ok_or_else(|| {
+            format!("{text:?} is not a time control such as 10+0.1, 1:30+1 or 40/60+0.6")
+        })
+    }
+}
+
+impl From<Limit> for run::Limit {
+    fn from(limit: Limit) -> Self {
+        match limit {
+            Limit::Nodes(nodes) => Self::Nodes(nodes),
+            Limit::Depth(plies) => Self::Depth(plies),
+            Limit::MovetimeMs(millis) => Self::MoveTime(Span(millis)),
+            Limit::Clock { base_ms, increment_ms, moves } => {
+                Self::Clock { base: Span(base_ms), increment: Span(increment_ms), moves }
+            }
+        }
+    }
 }
 
 impl From<Contestant> for run::Contestant {
     fn from(contestant: Contestant) -> Self {
         let Contestant { name, argv, options, limit } = contestant;
-        let limit = match limit {
-            Limit::Nodes(nodes) => run::Limit::Nodes(nodes),
-            Limit::Depth(plies) => run::Limit::Depth(plies),
-            Limit::MovetimeMs(millis) => run::Limit::MoveTime(Span(millis)),
-            Limit::Clock { base_ms, increment_ms } => {
-                run::Limit::Clock { base: Span(base_ms), increment: Span(increment_ms) }
-            }
-        };
+        let limit = limit.into();
         Self { name, argv, options, limit }
     }
 }
@@ -178,8 +239,8 @@ impl From<run::Contestant> for Contestant {
             run::Limit::Nodes(nodes) => Limit::Nodes(nodes),
             run::Limit::Depth(plies) => Limit::Depth(plies),
             run::Limit::MoveTime(span) => Limit::MovetimeMs(span.0),
-            run::Limit::Clock { base, increment } => {
-                Limit::Clock { base_ms: base.0, increment_ms: increment.0 }
+            run::Limit::Clock { base, increment, moves } => {
+                Limit::Clock { base_ms: base.0, increment_ms: increment.0, moves }
             }
         };
         Self { name, argv, options, limit }
@@ -200,6 +261,9 @@ pub struct PairReport {
     pub games: Vec<GameReport>,
     /// Wall-clock time of the pair in milliseconds.
     pub wall_ms: u64,
+    /// Problems that cost no game, such as a limit that an engine ignores.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// One game.
@@ -212,7 +276,7 @@ pub struct GameReport {
     /// Index of the contestant at fault, 0 or 1; absent if neither is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_fault: Option<u8>,
-    /// Details of the fault.
+    /// Details of the fault or the adjudication.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
     /// Plies played after the opening.
@@ -263,7 +327,7 @@ pub enum Ending {
     /// The game was not finished for a reason outside of the engines: one could not be started, or the
     /// machine gave it no CPU time. The pair is played again.
     Infrastructure,
-    /// A rule ended it that has no value here: a resignation, or a rule of another game than chess.
+    /// A rule ended it that has no value here: a resignation, an adjudication by score, or a rule of another game than chess.
     Rules,
 }
 

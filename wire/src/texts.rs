@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use ringrift_core::run::EngineOptions;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
+use utoipa::openapi::schema::{ArrayBuilder, Object, ObjectBuilder, OneOfBuilder, Schema, Type};
 
 use crate::exact::{ExactJson, Fields};
 
@@ -11,15 +13,46 @@ use crate::exact::{ExactJson, Fields};
 pub(crate) fn read<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<BTreeMap<String, String>, D::Error> {
-    let text = |(name, value): (String, ExactJson)| {
-        if value.is_null() || value.json().starts_with(['[', '{']) {
-            return Err(D::Error::custom(format!(
-                "{name} must be a text or a number, but is {value}"
-            )));
-        }
-        Ok((name, value.text()))
+    Fields::deserialize(deserializer)?.into_iter().map(text::<D::Error>).collect()
+}
+
+fn text<E: Error>((name, value): (String, ExactJson)) -> Result<(String, String), E> {
+    if value.is_null() || value.json().starts_with(['[', '{']) {
+        return Err(E::custom(format!("{name} must be a text or a number, but is {value}")));
+    }
+    Ok((name, value.text()))
+}
+
+/// Reads engine options: texts by name, or a list of names and values.
+pub(crate) fn options<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<EngineOptions, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct ListedOption {
+        name: String,
+        value: ExactJson,
+    }
+    let given = ExactJson::deserialize(deserializer)?;
+    // In YAML, `options:` without entries is null.
+    if given.is_object() || given.is_null() {
+        return given.fields().into_iter().map(text::<D::Error>).collect();
+    }
+    let Ok(list) = serde_json::from_str::<Vec<ListedOption>>(given.json()) else {
+        return Err(D::Error::custom("must be a map, or a list of objects with name and value"));
     };
-    Fields::deserialize(deserializer)?.into_iter().map(text).collect()
+    list.into_iter().map(|it| text::<D::Error>((it.name, it.value))).collect()
+}
+
+pub(crate) fn options_schema() -> Schema {
+    let string = || ObjectBuilder::new().schema_type(Type::String);
+    let map: Object = ObjectBuilder::new().additional_properties(Some(string())).build();
+    let entry = ObjectBuilder::new().property("name", string()).property("value", string());
+    let list = ArrayBuilder::new().items(entry.required("name").required("value")).build();
+    let description = "Engine options: a map, which is sent in the order of its names, or a list of \
+                       `{name, value}`, which is sent as given and may repeat a name.";
+    let either = OneOfBuilder::new().item(Schema::Object(map)).item(Schema::Array(list));
+    Schema::OneOf(either.description(Some(description)).build())
 }
 
 /// Reads rows of parameters, each as its [`ExactJson::text`].
@@ -43,7 +76,9 @@ mod tests {
         };
         let quoted = contestant(r#"{"Hash":"16","Ponder":"false"}"#).unwrap();
         assert_eq!(contestant(r#"{"Hash":16,"Ponder":false}"#).unwrap(), quoted);
-        assert_eq!(contestant(r#"{"Net":3.10}"#).unwrap()["Net"], "3.10");
+        assert_eq!(contestant(r#"{"Net":3.10}"#).unwrap().get("Net").unwrap(), "3.10");
+        let list = contestant(r#"[{"name":"b","value":3.10},{"name":"a","value":"x"}]"#).unwrap();
+        assert_eq!(Vec::from_iter(list.values()), ["3.10", "x"]);
         let refused = contestant(r#"{"Hash":[16]}"#).unwrap_err().to_string();
         assert!(refused.starts_with("Hash must be a text or a number, but is [16]"), "{refused}");
     }

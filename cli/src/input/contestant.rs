@@ -1,17 +1,15 @@
 //! A contestant on the command line: `NAME=COMMAND@nodes=N`.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use ringrift_wire::pair::{Contestant, EngineOptions, Limit};
 
-use ringrift_wire::pair::{Contestant, Limit};
-
+use super::command;
 use crate::output::Failure;
 
-/// Reads `NAME=COMMAND@nodes=N`, `@depth=N`, `@movetime=MS` or `@tc=SECONDS+INCREMENT`. The command is split at blanks.
+/// Reads `NAME=COMMAND@nodes=N`, `@depth=N`, `@movetime=MS` or `@tc=TIME_CONTROL`.
 pub(crate) fn parse(text: &str) -> Result<Contestant, String> {
     let form = || {
         format!(
-            "{text:?} must be NAME=COMMAND@nodes=N, @depth=N, @movetime=MS or @tc=SECONDS+INCREMENT"
+            "{text:?} must be NAME=COMMAND@nodes=N, @depth=N, @movetime=MS or @tc=[MOVES/][MINUTES:]SECONDS[+INCREMENT]"
         )
     };
     let (rest, limit) = text.rsplit_once('@').ok_or_else(form)?;
@@ -23,32 +21,29 @@ pub(crate) fn parse(text: &str) -> Result<Contestant, String> {
         "nodes" => Limit::Nodes(number(value)?),
         "depth" => Limit::Depth(u32::try_from(number(value)?).ok().ok_or_else(form)?),
         "movetime" => Limit::MovetimeMs(number(value)?),
-        "tc" => {
-            let (base, increment) = value.split_once('+').unwrap_or((value, "0"));
-            let base_ms = millis(base).filter(|base| *base > 0).ok_or_else(form)?;
-            Limit::Clock { base_ms, increment_ms: millis(increment).ok_or_else(form)? }
-        }
+        "tc" => Limit::from_time_control(value).ok().ok_or_else(form)?,
         _ => return Err(form()),
     };
-    let argv: Vec<String> = command.split_whitespace().map(str::to_owned).collect();
+    let argv = command::split(command)?;
     if name.is_empty() || argv.is_empty() {
         return Err(form());
     }
-    Ok(Contestant { name: name.to_owned(), argv, options: BTreeMap::new(), limit })
+    Ok(Contestant { name: name.to_owned(), argv, options: EngineOptions::default(), limit })
 }
 
-/// Reads seconds such as `0.1`.
-fn millis(seconds: &str) -> Option<u64> {
-    let time = Duration::try_from_secs_f64(seconds.parse().ok()?).ok()?;
-    u64::try_from(time.as_millis()).ok()
-}
-
-/// Gives each option, such as `new:Skill Level=10`, to the contestant that it names.
+/// Gives each option, such as `new:Skill Level=10`, to the contestant that it names, or to all if it names none.
 pub(crate) fn set_options(
     options: &[String],
     contestants: &mut [&mut Contestant],
 ) -> Result<(), Failure> {
     for text in options {
+        if let Some((option, value)) = text.split_once('=').filter(|(name, _)| !name.contains(':'))
+        {
+            contestants
+                .iter_mut()
+                .for_each(|it| it.options.push(option.to_owned(), value.to_owned()));
+            continue;
+        }
         let named = contestants.iter_mut().filter_map(|contestant| {
             let option = text.strip_prefix(&contestant.name)?.strip_prefix(':')?;
             let (option, value) = option.split_once('=')?;
@@ -59,11 +54,11 @@ pub(crate) fn set_options(
         let Some((contestant, option, value)) = named else {
             let names: Vec<&str> = contestants.iter().map(|one| one.name.as_str()).collect();
             return Err(Failure::usage(format!(
-                "--option {text:?} must be CONTESTANT:OPTION=VALUE, where the contestant is one of: {}",
+                "--option {text:?} must be [CONTESTANT:]OPTION=VALUE, where the contestant is one of: {}",
                 names.join(", ")
             )));
         };
-        contestant.options.insert(option.to_owned(), value.to_owned());
+        contestant.options.push(option.to_owned(), value.to_owned());
     }
     Ok(())
 }
@@ -78,13 +73,16 @@ mod tests {
         let expected = Contestant {
             name: "sf".to_owned(),
             argv: vec!["/usr/games/stockfish".to_owned(), "bench=1".to_owned()],
-            options: BTreeMap::new(),
+            options: EngineOptions::default(),
             limit: Limit::Nodes(1_000),
         };
         assert_eq!(contestant, Ok(expected));
         assert_eq!(parse("a=own@depth=3").map(|c| c.limit), Ok(Limit::Depth(3)));
         assert_eq!(parse("a=own@movetime=50").map(|c| c.limit), Ok(Limit::MovetimeMs(50)));
-        let clock = |base_ms, increment_ms| Ok(Limit::Clock { base_ms, increment_ms });
+        let clock = |base_ms, increment_ms| Ok(Limit::Clock { base_ms, increment_ms, moves: 0 });
+        assert_eq!(parse("a=own@tc=0+1").map(|c| c.limit), clock(0, 1_000));
+        let periods = Limit::Clock { base_ms: 90_000, increment_ms: 600, moves: 40 };
+        assert_eq!(parse("a=own@tc=40/1:30+0.6").map(|c| c.limit), Ok(periods));
         assert_eq!(parse("a=own@tc=10+0.1").map(|c| c.limit), clock(10_000, 100));
         assert_eq!(parse("a=own@tc=1.5").map(|c| c.limit), clock(1_500, 0));
     }
@@ -98,11 +96,9 @@ mod tests {
         let refused = set("od:Hash=16").unwrap_err().message;
         assert!(refused.ends_with("is one of: new, new:2"), "{refused}");
         assert!(set("new:Hash").is_err());
-        assert_eq!(
-            (new.options["Skill Level"].as_str(), new.options["UCI_Opponent"].as_str()),
-            ("10", "a=b")
-        );
-        assert!(old.options.is_empty());
+        assert!(set("Book=a:b").is_ok() && set("new:Book=c").is_ok());
+        assert_eq!(Vec::from_iter(new.options.values()), ["10", "a=b", "a:b", "c"]);
+        assert_eq!(Vec::from_iter(old.options.values()), ["a:b"]);
     }
 
     #[test]

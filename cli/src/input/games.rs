@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use ringrift_wire::rules::{DrawRule, ResignRule, Variant};
 use ringrift_wire::run::Play;
 
 use super::game_runner::RunnerFlags;
@@ -16,8 +17,9 @@ use crate::output::Failure;
 pub(crate) struct GamesRun {
     #[command(flatten)]
     pub(crate) play: PlayFlags,
-    /// Option of an engine, such as `new:Hash=64`. Can be repeated.
-    #[arg(long = "option", value_name = "CONTESTANT:OPTION=VALUE")]
+    /// Option of an engine, such as `new:Hash=64`, or of all engines, such as `Hash=64`. Can be repeated; options
+    /// are sent in this order.
+    #[arg(long = "option", value_name = "[CONTESTANT:]OPTION=VALUE")]
     pub(crate) options: Vec<String>,
     /// Id of the run [default: made from the current time]. If the id exists, that run is watched and no
     /// new one is started.
@@ -55,9 +57,29 @@ pub(crate) struct PlayFlags {
     /// End a game after this number of plies [default: 400].
     #[arg(long, value_name = "PLIES")]
     plies_max: Option<u16>,
-    /// Engine response timeout. An engine that exceeds it loses the game [default: 10].
+    /// Engine response timeout. An engine that is silent for longer loses the game [default: 10].
     #[arg(long, value_name = "SECONDS")]
     reply_timeout: Option<u64>,
+    /// Time by which an engine may exceed its clock or move time [default: 10].
+    #[arg(long, value_name = "MILLISECONDS")]
+    time_margin: Option<u64>,
+    /// Kind of chess: standard or chess960 [default: standard].
+    #[arg(long, conflicts_with = "runner")]
+    variant: Option<Variant>,
+    /// Adjudicate draws by score in centipawns, such as `movenumber=34,movecount=8,score=20`.
+    #[arg(long, value_name = "SETTINGS", conflicts_with = "runner")]
+    draw: Option<DrawRule>,
+    /// Adjudicate losses by score in centipawns, such as `movecount=3,score=600`. With `twosided=true`, the opponent
+    /// must score the game as decided too.
+    #[arg(long, value_name = "SETTINGS", conflicts_with = "runner")]
+    resign: Option<ResignRule>,
+    /// Scale time limits to each node's speed. They are meant for a machine on which the first baseline, or a
+    /// tournament's second contestant, searches this many nodes per second.
+    #[arg(long, value_name = "NPS", conflicts_with = "runner")]
+    scale_nps: Option<u64>,
+    /// Log each line to and from the engines, for `ringrift logs`.
+    #[arg(long)]
+    log_dialogue: bool,
     /// Seed that shuffles the openings. Give the seed of an earlier run to play its openings again
     /// [default: each run has its own].
     #[arg(long)]
@@ -67,7 +89,13 @@ pub(crate) struct PlayFlags {
 impl PlayFlags {
     /// Lets the flags override the settings of a run with so many pairs in each match-up.
     pub(crate) fn put_into(self, play: &mut Play, run_id: &str, pairs: u32) -> Result<(), Failure> {
-        play.runner = self.runner.over(play.runner.take());
+        play.runner = self.runner.over(play.runner.take()).map_err(Failure::usage)?;
+        play.time_margin_ms = self.time_margin.unwrap_or(play.time_margin_ms);
+        play.rules.variant = self.variant.unwrap_or(play.rules.variant);
+        play.rules.draw = self.draw.or(play.rules.draw);
+        play.rules.resign = self.resign.or(play.rules.resign);
+        play.rules.scale_nps = self.scale_nps.or(play.rules.scale_nps);
+        play.rules.log_dialogue |= self.log_dialogue;
         play.players = self.players.or(play.players);
         play.plies_max = self.plies_max.unwrap_or(play.plies_max);
         play.reply_timeout_seconds = self.reply_timeout.unwrap_or(play.reply_timeout_seconds);

@@ -65,7 +65,7 @@ impl Within {
     fn field(self, name: &str) -> Self {
         match (self, name) {
             (Self::Spec, "argv" | "command" | "env" | "upload" | "setup" | "output") => Self::Texts,
-            (Self::Spec, "options") => Self::Options,
+            (Self::Spec, "options" | "orderedOptions") => Self::Options,
             (Self::Spec, "each") => Self::Rows,
             (Self::Rows, _) => Self::Cell,
             (same, _) => same,

@@ -221,5 +221,5 @@ fn take_sourced(env: &mut Vec<EnvVar>) -> Vec<EnvVar> {
 }
 
 fn lighten(contestant: &mut Contestant) {
-    (contestant.command, contestant.options) = Default::default();
+    (contestant.command, contestant.options, contestant.ordered_options) = Default::default();
 }

@@ -10,6 +10,7 @@ use crate::queue::item::{NewItem, Payload};
 use crate::queue::pool;
 use crate::queue::resources::{Capacity, Demand, Gpu};
 use crate::queue::work_type::PROCESS;
+use crate::run::matchup::game_time;
 use crate::run::runner_option::is_xboard;
 use crate::run::{Contestant, Ending, Limit, Play, RunSpec};
 use crate::training::{Reactions, TrainingChange};
@@ -161,7 +162,9 @@ impl Command {
                 spec.patterns().iter().any(|(_, run)| run_needs_format_10(run))
             }
             Self::ChangeOptimization { change: OptimizationChange::Start { spec, .. }, .. } => {
-                !spec.braces.is_plain() || play_needs_format_10(&spec.play)
+                !spec.braces.is_plain()
+                    || play_needs_format_10(&spec.play)
+                    || engine_needs_format_10(&spec.engine, &spec.play)
             }
             _ => false,
         }
@@ -210,7 +213,18 @@ impl Command {
     }
 }
 
+fn engine_needs_format_10(engine: &Contestant, play: &Play) -> bool {
+    // The game runner of an older agent refuses a longer clock.
+    let longest = game_time(play.plies_max, play.reply_timeout).0 / 2;
+    !engine.options.is_map()
+        || matches!(engine.limit, Limit::Clock { base, moves, .. }
+            if moves > 0 || base.0 == 0 || engine.limit.thinking_time(play.plies_max).0 > longest)
+}
+
 fn run_needs_format_10(spec: &RunSpec) -> bool {
+    if spec.play().is_some_and(|play| spec.players().any(|it| engine_needs_format_10(it, play))) {
+        return true;
+    }
     let RunSpec::Job(job) = spec else { return spec.play().is_some_and(play_needs_format_10) };
     let task = &job.task;
     !task.each.braces.is_plain()
@@ -224,6 +238,7 @@ fn play_needs_format_10(play: &Play) -> bool {
     play.workspace.transfers_files()
         || !play.env.is_empty()
         || !play.labels.is_empty()
+        || !play.rules.is_default()
         || play.players.is_some()
         || play.counts_repeats_once
 }

@@ -129,12 +129,15 @@ fn count(pool: &mut RatingPool, run: &Run) -> Option<()> {
     let (mut numbers, play) = (pool.numbers(), run.spec.play()?);
     let mut entered = BTreeMap::new();
     for player in run.spec.players() {
+        // The order of its options does not make another player.
+        let mut sorted = player.clone();
+        sorted.options.sort();
         // Stored pools know their players by the shorter fingerprint.
         let workspace = &play.workspace;
         let identity = Some(if workspace.upload.is_none() && play.env.is_empty() {
-            fingerprint(&(player, &workspace.cwd))
+            fingerprint(&(&sorted, &workspace.cwd))
         } else {
-            fingerprint(&(player, &workspace.cwd, workspace.upload, &workspace.setup, &play.env))
+            fingerprint(&(&sorted, &workspace.cwd, workspace.upload, &workspace.setup, &play.env))
         });
         entered.insert(&player.name, pool.enter(&mut numbers, &player.name, identity)?);
     }

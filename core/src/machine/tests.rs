@@ -80,7 +80,7 @@ pub(super) fn gauntlet() -> RunSpec {
     let contestant = |name: &str| Contestant {
         name: name.into(),
         argv: vec!["own".into()],
-        options: BTreeMap::new(),
+        options: [].into(),
         limit: Limit::Nodes(100),
     };
     RunSpec::Gauntlet(GauntletSpec {
@@ -92,6 +92,7 @@ pub(super) fn gauntlet() -> RunSpec {
             plies_max: 200,
             reply_timeout: Span::seconds(10),
             time_margin: Span(10),
+            rules: Default::default(),
             window: 8,
             priority: 50,
             demand: Demand::default(),

@@ -252,7 +252,7 @@ impl OptimizationSpec {
         // The engine is copied for each contestant, so its size comes first.
         pair::contestant("engine", &self.engine, self.play.reply_timeout, self.play.plies_max)?;
         within("parameters", self.parameters.len(), 1..=limits::ENGINE_OPTIONS_MAX)?;
-        let mut names = BTreeSet::from_iter(self.engine.options.keys());
+        let mut names = BTreeSet::from_iter(self.engine.options.iter().map(|(name, _)| name));
         for (at, parameter) in self.parameters.iter().enumerate() {
             let checked = parameter.validate().and_then(|()| {
                 refuse_if(!names.insert(&parameter.name), "name", || {

@@ -16,7 +16,7 @@ use super::job::key;
 use crate::limits;
 use crate::queue::item::{NewItem, Origin, Payload};
 use crate::queue::work_type;
-use crate::run::matchup::game_time;
+use crate::run::matchup::{clock_time, game_time};
 use crate::run::{Advance, Play, Run, RunOutcome, copies, trial};
 use crate::time::Span;
 
@@ -226,6 +226,9 @@ impl<'a> Step<'a> {
     }
 
     fn item(&self, origin: Origin) -> NewItem {
+        let clocks = self.run.spec.contestants(origin.matchup).map_or(Span(0), |both| {
+            clock_time(both.map(|it| it.limit), self.play.plies_max, &self.play.rules)
+        });
         NewItem {
             key: Some(key(self.run, &origin)),
             queue: self.run.queue.clone(),
@@ -239,7 +242,7 @@ impl<'a> Step<'a> {
             } else {
                 limits::PAIR_ATTEMPTS_MAX
             },
-            attempt_timeout: attempt_timeout(self.play),
+            attempt_timeout: attempt_timeout(self.play, clocks),
             pending_timeout: None,
             total_timeout: None,
             delay: Span(0),
@@ -291,12 +294,13 @@ fn cause(error: &str) -> &str {
 
 /// Time limit of one attempt. It is longer than the game runner needs with its own deadlines, so that the
 /// runner can report which engine was at fault. If the limit is exceeded, the runner itself hangs.
-fn attempt_timeout(play: &Play) -> Span {
-    let games = game_time(play.plies_max, play.reply_timeout).0.saturating_mul(2);
+fn attempt_timeout(play: &Play, clocks: Span) -> Span {
+    let games =
+        game_time(play.plies_max, play.reply_timeout).0.saturating_add(clocks.0).saturating_mul(2);
     // Two starts, four new games and twelve restarts of killed engines make about a hundred questions, each
     // with its own reply timeout.
     let questions = play.reply_timeout.0.max(limits::HANDSHAKE_TIMEOUT_MIN.0).saturating_mul(100);
-    Span(games.saturating_add(questions))
+    Span(games.saturating_add(questions)).min(limits::ATTEMPT_TIMEOUT_MAX)
 }
 
 /// The end of a run whose engines cannot play.

@@ -25,7 +25,7 @@ pub(crate) fn contestant(name: &str) -> Contestant {
     Contestant {
         name: name.into(),
         argv: vec!["own".into()],
-        options: BTreeMap::new(),
+        options: [].into(),
         limit: Limit::Nodes(100),
     }
 }
@@ -37,6 +37,7 @@ pub(crate) fn play(window: u32) -> Play {
         plies_max: 400,
         reply_timeout: Span::seconds(10),
         time_margin: Span(10),
+        rules: Default::default(),
         window,
         priority: 50,
         demand: Demand::default(),

@@ -45,7 +45,7 @@ impl RunSpec {
     /// Whether they also search on one thread. Otherwise two plays of a pair differ, and the quicker one is more often a win.
     pub(crate) fn is_repeatable(&self, matchup: u16) -> bool {
         let mut options =
-            self.contestants(matchup).into_iter().flatten().flat_map(|it| &it.options);
+            self.contestants(matchup).into_iter().flatten().flat_map(|it| it.options.iter());
         self.has_fixed_effort(matchup)
             && !options.any(|(name, value)| name.eq_ignore_ascii_case("threads") && value != "1")
     }

@@ -1,12 +1,12 @@
 //! Match-ups: the pairings of a run, their largest number of pairs, and the needs of their items.
 
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 
 use crate::limits;
 use crate::queue::item::Needs;
 use crate::queue::pool;
 use crate::queue::work_type;
+use crate::run::rules::Rules;
 use crate::run::runner_option::is_for_the_runner;
 use crate::run::spec::{
     Contestant, GauntletSpec, JobSpec, Limit, Openings, Play, RunSpec, TournamentSpec,
@@ -112,8 +112,8 @@ impl RunSpec {
         fn of<'a>(texts: impl IntoIterator<Item = &'a String>) -> u64 {
             texts.into_iter().map(|text| HEAD_BYTES + text.len() as u64).sum()
         }
-        let of_command = |argv: &[String], settings: &BTreeMap<String, String>| {
-            of(argv) + of(settings.keys()) + of(settings.values())
+        let of_player = |it: &Contestant| {
+            of(&it.argv) + of(it.options.iter().flat_map(|(name, value)| [name, value]))
         };
         let own = match self {
             Self::Job(JobSpec { task, .. }) => {
@@ -131,10 +131,12 @@ impl RunSpec {
             },
         };
         let program = self.program();
-        own + of_command(program.argv, program.env)
+        own + of(program.argv)
+            + of(program.env.keys())
+            + of(program.env.values())
             + of(&program.workspace.setup)
             + of(&program.workspace.output)
-            + self.players().map(|player| of_command(&player.argv, &player.options)).sum::<u64>()
+            + self.players().map(of_player).sum::<u64>()
     }
 
     /// All contestants; none for a Job.
@@ -174,6 +176,16 @@ impl RunSpec {
             && self.contestants(matchup).is_some_and(|both| both.into_iter().all(may_stay))
     }
 
+    /// Applies [`Play::reserve_threads`] to the contestant with the most threads.
+    pub fn reserve_threads(&mut self) {
+        let threads = self.players().filter_map(|it| it.options.threads()).max();
+        match self {
+            Self::Job(_) => {}
+            Self::Gauntlet(spec) => spec.play.reserve_threads(threads),
+            Self::Tournament(spec) => spec.play.reserve_threads(threads),
+        }
+    }
+
     /// The work type of its items.
     #[must_use]
     pub const fn work_type(&self) -> &'static str {
@@ -197,6 +209,16 @@ impl TournamentSpec {
 }
 
 impl Play {
+    /// Reserves a CPU for each thread of a chess engine, unless the run names its CPUs. The engines of a pair think in turn.
+    pub fn reserve_threads(&mut self, threads: Option<u32>) {
+        if let Some(threads @ 2..) = threads
+            && self.demand.cpu_milli == 0
+            && self.runner.is_empty()
+        {
+            self.demand.cpu_milli = threads.saturating_mul(1_000);
+        }
+    }
+
     /// The needs of a pair.
     #[must_use]
     pub fn needs(&self) -> Needs {
@@ -206,12 +228,20 @@ impl Play {
     }
 }
 
-/// The time of one game at most: each ply as late as the reply timeout allows, from
+/// The time of one game at most, without its [`clock_time`]: each ply as late as the reply timeout allows, from
 /// [`limits::GAME_TIME_MIN`] to [`limits::GAME_TIME_MAX`].
 #[must_use]
 pub fn game_time(plies_max: u16, reply_timeout: Span) -> Span {
     let longest = u64::from(plies_max).saturating_mul(reply_timeout.0);
     Span(longest.clamp(limits::GAME_TIME_MIN.0, limits::GAME_TIME_MAX.0))
+}
+
+/// The time that the limits of both players allow in one game, on the slowest node.
+#[must_use]
+pub fn clock_time(both: [Limit; 2], plies_max: u16, rules: &Rules) -> Span {
+    let [first, second] = both.map(|limit| limit.thinking_time(plies_max).0);
+    let factor = if rules.scale_nps.is_some() { limits::CLOCK_SCALE_MAX } else { 1 };
+    Span(first.saturating_add(second).saturating_mul(factor.into()))
 }
 
 /// Returns the players of match-up `matchup`, in the order (0,1), (0,2), ..., (0,n-1), (1,2), ...; `None`

@@ -1,7 +1,6 @@
 //! The options of a contestant that are meant for the game runner.
 
-use alloc::collections::BTreeMap;
-use alloc::string::String;
+use crate::run::options::EngineOptions;
 
 /// The option by which a contestant speaks the protocol of XBoard.
 const XBOARD_OPTION: [&str; 2] = ["Protocol", "xboard"];
@@ -18,7 +17,7 @@ pub fn is_for_the_runner(name: &str, value: &str) -> bool {
 
 /// Whether a contestant with these options speaks the protocol of XBoard.
 #[must_use]
-pub fn is_xboard(options: &BTreeMap<String, String>) -> bool {
+pub fn is_xboard(options: &EngineOptions) -> bool {
     let [name, set] = XBOARD_OPTION;
     options.get(name).is_some_and(|value| value.eq_ignore_ascii_case(set))
 }

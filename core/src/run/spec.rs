@@ -16,7 +16,9 @@ use crate::queue::process::OnDisconnect;
 use crate::queue::resources::Demand;
 use crate::queue::workspace::Workspace;
 use crate::run::opening::{self, quiet};
+use crate::run::options::EngineOptions;
 use crate::run::parameters::Parameters;
+use crate::run::rules::Rules;
 use crate::time::Span;
 
 /// The spec of a run.
@@ -124,7 +126,7 @@ pub struct Contestant {
     /// Program and arguments; `own` alone names the runner's own small engine.
     pub argv: Vec<String>,
     /// Engine options.
-    pub options: BTreeMap<String, String>,
+    pub options: EngineOptions,
     /// How long it thinks for a move.
     pub limit: Limit,
 }
@@ -144,7 +146,30 @@ pub enum Limit {
         base: Span,
         /// The time that each move adds.
         increment: Span,
+        /// The moves after which `base` is added again; 0 for never.
+        #[serde(default, skip_serializing_if = "is_never")]
+        moves: u16,
     },
+}
+
+const fn is_never(moves: &u16) -> bool {
+    *moves == 0
+}
+
+impl Limit {
+    /// The longest time that it allows for all moves of one player; 0 if it does not limit time.
+    #[must_use]
+    pub fn thinking_time(self, plies_max: u16) -> Span {
+        let played = u64::from(plies_max / 2);
+        Span(match self {
+            Self::Nodes(_) | Self::Depth(_) => 0,
+            Self::MoveTime(time) => time.0.saturating_mul(played),
+            Self::Clock { base, increment, moves } => {
+                let periods = 1 + played.checked_div(moves.into()).unwrap_or(0);
+                base.0.saturating_mul(periods).saturating_add(increment.0.saturating_mul(played))
+            }
+        })
+    }
 }
 
 /// As the command line spells it: `nodes=2000`, `tc=10+0.1`.
@@ -158,7 +183,10 @@ impl fmt::Display for Limit {
             Self::Nodes(nodes) => write!(f, "nodes={nodes}"),
             Self::Depth(plies) => write!(f, "depth={plies}"),
             Self::MoveTime(time) => write!(f, "movetime={}", time.0),
-            Self::Clock { base, increment } => {
+            Self::Clock { base, increment, moves: moves @ 1.. } => {
+                write!(f, "tc={moves}/{}+{}", seconds(base), seconds(increment))
+            }
+            Self::Clock { base, increment, moves: 0 } => {
                 write!(f, "tc={}+{}", seconds(base), seconds(increment))
             }
         }
@@ -179,6 +207,9 @@ pub struct Play {
     pub reply_timeout: Span,
     /// An engine that exceeds its move time by more loses the game.
     pub time_margin: Span,
+    /// Variant, adjudication and clock scaling.
+    #[serde(default, skip_serializing_if = "Rules::is_default")]
+    pub rules: Rules,
     /// Pairs of one match-up that may be outstanding at once.
     pub window: u32,
     /// 0 to 100, larger first.

@@ -1,6 +1,6 @@
 //! Checks whether a spec can be run. It is checked once, where it enters; all later code relies on it.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 
@@ -11,6 +11,7 @@ use crate::limits;
 use crate::queue::item::Needs;
 use crate::queue::process;
 use crate::queue::resources::{DEVICE_MILLI, Demand};
+use crate::run::rules::Rules;
 use crate::run::spec::{
     Contestant, GauntletSpec, Hypotheses, JobSpec, Openings, Play, RunSpec, Stop, Task,
 };
@@ -135,7 +136,7 @@ fn contestants<'a>(all: impl Iterator<Item = (String, &'a Contestant)>, play: &P
         refuse_if(taken, &format!("{field}.name"), || {
             format!("must be unique, but {} is taken", quoted(&one.name))
         })?;
-        bytes += one.name.len() + words_bytes(&one.argv) + entries_bytes(&one.options);
+        bytes += one.name.len() + words_bytes(&one.argv) + entries_bytes(one.options.iter());
         let noun = "bytes with the contestants before it";
         at_most(&field, noun, bytes, limits::PAYLOAD_BYTES_MAX)?;
     }
@@ -149,6 +150,7 @@ fn play(play: &Play) -> Checked {
         plies_max,
         reply_timeout,
         time_margin,
+        rules,
         window,
         priority,
         demand: asked,
@@ -170,6 +172,11 @@ fn play(play: &Play) -> Checked {
     pair::lengths("play.", openings.plies(), *plies_max)?;
     pair::reply_timeout("play.reply_timeout_seconds", *reply_timeout)?;
     pair::time_margin("play.time_margin_ms", *time_margin)?;
+    pair::rules("play.", rules)?;
+    let is_for_chess = !Rules { log_dialogue: false, ..*rules }.is_default();
+    refuse_if(is_for_chess && !argv.is_empty(), "play.rules", || {
+        "must have no variant, adjudication or clock scaling with play.runner, since they are for chess".into()
+    })?;
     within("play.window", *window, 1..=limits::RUN_OUTSTANDING_MAX)?;
     within("play.priority", *priority, 0..=limits::PRIORITY_MAX)?;
     play.program().check("play.")?;
@@ -266,6 +273,6 @@ fn words_bytes(words: &[String]) -> usize {
     words.iter().map(String::len).sum()
 }
 
-fn entries_bytes(entries: &BTreeMap<String, String>) -> usize {
-    entries.iter().map(|(name, value)| name.len() + value.len()).sum()
+fn entries_bytes<'a>(entries: impl IntoIterator<Item = (&'a String, &'a String)>) -> usize {
+    entries.into_iter().map(|(name, value)| name.len() + value.len()).sum()
 }

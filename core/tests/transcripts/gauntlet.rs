@@ -14,7 +14,7 @@ use super::words::Words;
 
 /// A gauntlet that asks for 200 Elo and may be wrong in one case of five: a few pairs are enough.
 pub(crate) fn submission(words: &mut Words<'_>) -> Result<Command, String> {
-    let (argv, options, limit) = (vec!["own".into()], BTreeMap::new(), Limit::Nodes(100));
+    let (argv, options, limit) = (vec!["own".into()], [].into(), Limit::Nodes(100));
     let candidate = Contestant { name: "candidate".into(), argv, options, limit };
     let baseline = |name| Contestant { name, ..candidate.clone() };
     let baselines = words.list("baselines")?.into_iter().map(baseline).collect();
@@ -24,6 +24,7 @@ pub(crate) fn submission(words: &mut Words<'_>) -> Result<Command, String> {
         plies_max: 200,
         reply_timeout: Span::seconds(10),
         time_margin: Span(10),
+        rules: Default::default(),
         window: words.get("window")?.unwrap_or(2),
         priority: 50,
         demand: Demand::default(),

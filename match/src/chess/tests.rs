@@ -142,3 +142,46 @@ fn too_little_material_is_a_draw() {
         assert_eq!(from(fen).ending(), None, "{fen}");
     }
 }
+
+#[test]
+fn counters_are_kept() {
+    for (tail, counters) in
+        [(" 96 120", "96 120"), ("; hmvc 7; fmvn 9;", "7 9"), (" ce 35;", "0 1"), (" 0 0", "0 1")]
+    {
+        let game = Game::from_position(&format!("7k/8/8/8/8/8/R7/K7 w - -{tail}")).unwrap();
+        assert_eq!(game.fen(), format!("7k/8/8/8/8/8/R7/K7 w - - {counters}"));
+    }
+}
+
+#[test]
+fn chess960_castles_onto_the_rook() {
+    for rights in ["KQkq", "GAga"] {
+        let fen = format!("rk4r1/pppppppp/8/8/8/8/PPPPPPPP/RK4R1 w {rights} -");
+        assert!(Game::from_position(&fen).unwrap_err().problem.contains("Chess960"));
+        let mut game = Game::from_fen(&fen, Variant::Chess960).unwrap();
+        game.play_lenient("O-O-O").unwrap();
+        game.play("b8c8").unwrap();
+        assert_eq!(game.to_string(), "b1a1 b8c8");
+        assert_eq!(game.position(), "r1k3r1/pppppppp/8/8/8/8/PPPPPPPP/2KR2R1 w - -");
+    }
+}
+
+#[test]
+fn common_notations_are_read() {
+    let read = |text| {
+        let mut game = from("1n5k/P7/8/8/8/2p5/1P1B4/R3K1N1 w Q - 0 1");
+        game.play_lenient(text).ok().map(|()| game.to_string())
+    };
+    for (uci, texts) in [
+        ("e1c1", "O-O-O 0-0-0 o-o-o+ e1c1 e1a1"),
+        ("g1f3", "Nf3!? Ng1-f3 g1-f3"),
+        ("a7b8b", "axb8=B ab8b a7b8B a7b8b"),
+        ("b2c3", "bxc3"),
+        ("d2c3", "Bxc3+ B2c3"),
+    ] {
+        texts.split(' ').for_each(|text| assert_eq!(read(text).as_deref(), Some(uci), "{text}"));
+    }
+    for text in ["", "0000", "O-O", "a8", "g1f3z", "0-1", "é"] {
+        assert_eq!(read(text), None, "{text}");
+    }
+}

@@ -1,9 +1,8 @@
 //! The Universal Chess Interface.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringrift_wire::pair::Limit;
+use ringrift_wire::pair::{EngineOptions, Limit};
 
 use super::Clock;
 use super::fault::Fault;
@@ -14,12 +13,9 @@ use crate::chess::Game;
 /// Characters of an engine's words that an error shows.
 const WORDS_SHOWN: usize = 200;
 
-pub(super) fn shake_hands(
-    pipes: &mut Pipes,
-    options: &BTreeMap<String, String>,
-) -> Result<(), Fault> {
+pub(super) fn shake_hands(pipes: &mut Pipes, options: &EngineOptions) -> Result<(), Fault> {
     let announced = await_uciok(pipes)?;
-    for (name, value) in options {
+    for (name, value) in options.iter() {
         let line = announced
             .iter()
             .find(|option| option.is_named(name))

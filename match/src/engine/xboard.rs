@@ -2,11 +2,11 @@
 //!
 //! Between its turns the engine is in the mode `force`, in which it takes the moves of both sides and does not think.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cozy_chess::Color;
-use ringrift_wire::pair::Limit;
+use ringrift_wire::pair::{EngineOptions, Limit};
 
 use super::fault::Fault;
 use super::option::ANNOUNCED_MAX;
@@ -32,7 +32,7 @@ impl XBoard {
     pub(super) fn shake_hands(
         &mut self,
         pipes: &mut Pipes,
-        options: &BTreeMap<String, String>,
+        options: &EngineOptions,
         limit: Limit,
     ) -> Result<(), Fault> {
         match limit {
@@ -55,7 +55,7 @@ impl XBoard {
         }
         // The engine gets and writes moves as in UCI, and thinks only in its turn.
         pipes.send("rejected san\neasy\nnopost")?;
-        for (name, value) in options {
+        for (name, value) in options.iter() {
             if !self.options.contains(name) {
                 let (engine, reason) =
                     (pipes.name.clone(), "it announces no such option".to_owned());
@@ -162,10 +162,10 @@ fn level(limit: Limit) -> String {
     match limit {
         Limit::Depth(depth) => format!("st {UNTIMED_SECONDS}\nsd {depth}"),
         Limit::MovetimeMs(ms) => format!("st {}", ms / 1_000),
-        Limit::Clock { base_ms, increment_ms } => {
+        Limit::Clock { base_ms, increment_ms, moves } => {
             let seconds = base_ms.div_ceil(1_000);
             format!(
-                "level 0 {}:{:02} {}",
+                "level {moves} {}:{:02} {}",
                 seconds / 60,
                 seconds % 60,
                 Duration::from_millis(increment_ms).as_secs_f64()
@@ -204,7 +204,10 @@ mod tests {
     fn a_line_is_a_move_a_resignation_a_claim_or_chatter() {
         let lines = ["move e7e8q", "0-1 {White resigns}", "1/2-1/2 {Draw}", "Move ordering : 87%"];
         assert_eq!(lines.map(move_in), [Some("e7e8q"), Some(RESIGNS), Some(CLAIMS_DRAW), None]);
-        assert_eq!(level(Limit::Clock { base_ms: 65_000, increment_ms: 100 }), "level 0 1:05 0.1");
+        assert_eq!(
+            level(Limit::Clock { base_ms: 65_000, increment_ms: 100, moves: 0 }),
+            "level 0 1:05 0.1"
+        );
     }
 
     #[test]

@@ -53,7 +53,7 @@ impl Player {
         }
         let argv: Vec<_> = argv.iter().map(|word| word.replace(LIMIT, &number)).collect();
         let mut player = Self::start(name, &argv, patience)?;
-        for (command, arguments) in options {
+        for (command, arguments) in options.iter() {
             player.demand(&format!("{command} {}", arguments.replace(LIMIT, &number)))?;
         }
         Ok(player)

@@ -114,6 +114,7 @@ fn fresh() -> Run {
                 plies_max: 400,
                 reply_timeout: Span::seconds(10),
                 time_margin: Span(10),
+                rules: Default::default(),
                 window: 32,
                 priority: 50,
                 demand: Demand::default(),

@@ -7,22 +7,11 @@ fn contestant(name: &str, limit: Limit) -> Contestant {
 }
 
 fn spec(limits: [Limit; 2], plies_max: u16) -> PairSpec {
-    PairSpec {
-        trial: None,
-        contestants: [contestant("first", limits[0]), contestant("second", limits[1])],
-        seed: 1,
-        index: 3,
-        opening_plies: 2,
-        position: None,
-        plies_max,
-        reply_timeout_ms: 1_000,
-        time_margin_ms: 10,
-        cwd: None,
-        upload: None,
-        setup: None,
-        output: Vec::new(),
-        env: [].into(),
-    }
+    let contestants = [contestant("first", limits[0]), contestant("second", limits[1])];
+    let spec = serde_json::json!({
+        "contestants": contestants, "seed": 1, "index": 3, "plies_max": plies_max, "reply_timeout_ms": 1_000,
+    });
+    serde_json::from_value(spec).unwrap()
 }
 
 fn game(moves: &str) -> Game {
@@ -122,7 +111,8 @@ fn the_longest_report_fits_into_a_result() {
     }
     let games = [0, 1].map(|n| report(&spec, n, &long, &long, End::by_rule(Ending::PlyLimit)));
     let (games, opening) = (games.into(), Vec::new());
-    let whole = PairReport { index: 0, position: None, opening, games, wall_ms: 0 };
+    let whole =
+        PairReport { index: 0, position: None, opening, games, wall_ms: 0, warnings: vec![] };
     let bytes = serde_json::to_string(&whole).unwrap().len();
     // A tenth of a move more for checks and captures still fits.
     assert!(bytes * 3 / 2 < limits::RESULT_BYTES_MAX, "{bytes}");

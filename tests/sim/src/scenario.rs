@@ -209,7 +209,7 @@ fn gauntlet(chance: &mut Chance) -> RunSpec {
     let contestant = |name: &str| Contestant {
         name: name.to_owned(),
         argv: vec!["own".to_owned()],
-        options: BTreeMap::new(),
+        options: [].into(),
         limit: Limit::Nodes(100),
     };
     RunSpec::Gauntlet(GauntletSpec {
@@ -221,6 +221,7 @@ fn gauntlet(chance: &mut Chance) -> RunSpec {
             plies_max: 200,
             reply_timeout: Span::seconds(10),
             time_margin: Span(10),
+            rules: Default::default(),
             window: [1, 4, 8][chance.below(3)],
             priority: 60,
             demand: Demand::default(),

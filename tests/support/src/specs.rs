@@ -124,10 +124,18 @@ fn limits() -> Vec<Case> {
             json!({ "limit": { "movetime_ms": 10_000 } }),
             "limit",
         ),
-        bad(
+        good(
             json!({ "limit": { "clock": "0+1" } }),
-            "clock",
             json!({ "limit": { "clock": { "base_ms": 0, "increment_ms": 1_000 } } }),
+        ),
+        good(
+            json!({ "limit": { "clock": "40/30:00+30" } }),
+            json!({ "limit": { "clock": { "base_ms": 1_800_000, "increment_ms": 30_000, "moves": 40 } } }),
+        ),
+        bad(
+            json!({ "limit": { "clock": "40/0+0" } }),
+            "clock",
+            json!({ "limit": { "clock": { "base_ms": 0, "moves": 40 } } }),
             "limit",
         ),
         good(

@@ -34,7 +34,7 @@ fn own(name: &str, nodes: u64) -> Contestant {
     Contestant {
         name: name.to_owned(),
         argv: vec!["own".to_owned()],
-        options: std::collections::BTreeMap::new(),
+        options: [].into(),
         limit: Limit::Nodes(nodes),
     }
 }

@@ -12,6 +12,9 @@ use super::{CONTESTANT, Field, GAUNTLET, ManifestError, PLAY, RESOURCES, fields_
 const ALIASES: &[Field] = &[
     ("test", "stop", Ok),
     ("priority", "play.priority", Ok),
+    ("priority", "gate.play.priority", Ok),
+    ("play", "play.rules", Ok),
+    ("gate.play", "gate.play.rules", Ok),
     ("initial", "initial.program", Ok),
     ("resources", "initial.program.resources", Ok),
     ("resources", "initial.resources", Ok),
@@ -115,7 +118,7 @@ pub(super) fn in_resource(path: &str, fields: &[Field]) -> String {
         spelled += index;
         parent = if part.is_empty() { parent } else { part };
     }
-    spelled
+    spelled.replacen(".options[", ".orderedOptions[", 1)
 }
 
 /// Rewrites the names in a message of serde, such as "missing field `argv`".

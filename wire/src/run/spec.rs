@@ -17,6 +17,7 @@ use self::training::TrainingSpec;
 use crate::any_game::GameRunner;
 use crate::pair::{self, Contestant};
 use crate::process::Disconnect;
+use crate::rules::Rules;
 use crate::texts;
 use crate::work::Resources;
 
@@ -265,6 +266,9 @@ pub struct Play {
     pub reply_timeout_seconds: u64,
     /// Milliseconds by which an engine may exceed its move time. Beyond that it loses the game.
     pub time_margin_ms: u64,
+    /// Variant, adjudication, clock scaling and logging.
+    #[serde(skip_serializing_if = "Rules::is_default")]
+    pub rules: Rules,
     /// Largest number of pairs of one match-up that wait or run at the same time.
     pub window: u32,
     /// Priority, 0 to 100; larger numbers run first.
@@ -307,6 +311,7 @@ impl Default for Play {
             plies_max: 400,
             reply_timeout_seconds: 10,
             time_margin_ms: pair::time_margin_ms(),
+            rules: Rules::default(),
             window: 32,
             priority: 50,
             cwd: None,

@@ -461,7 +461,7 @@ fn game(score: Score) -> GameResult {
 }
 
 fn contestant(name: &str, limit: Limit) -> Contestant {
-    let options = BTreeMap::from([("Hash".to_owned(), "16".to_owned())]);
+    let options = [("Hash".to_owned(), "16".to_owned())].into();
     Contestant { name: name.to_owned(), argv: vec!["own".to_owned()], options, limit }
 }
 
@@ -472,6 +472,7 @@ fn play(openings: Openings) -> Play {
         plies_max: 300,
         reply_timeout: Span(10_000),
         time_margin: Span(50),
+        rules: Default::default(),
         window: 2,
         priority: 50,
         demand: Demand { cpu_milli: 1_000, ..Demand::default() },

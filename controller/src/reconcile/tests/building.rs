@@ -10,7 +10,7 @@ fn a_gauntlet_is_told_in_the_agents_words() {
     assert_eq!(spec.candidate.limit, Limit::Nodes(1_000));
     assert_eq!(spec.baselines[0].limit, Limit::Depth(3));
     assert_eq!(spec.baselines[0].argv, ["/bin/engine", "--uci"]);
-    assert_eq!(spec.baselines[0].options["Hash"], "16");
+    assert_eq!(spec.baselines[0].options.get("Hash").unwrap().as_str(), "16");
     assert_eq!((spec.stop.pairs_min, spec.stop.pairs_max), (Some(2), 9));
     assert_eq!((spec.stop.elo0_milli, spec.stop.elo1_milli), (-5_000, 5_000));
     assert_eq!(spec.stop.model, Model::Logistic);
@@ -173,7 +173,11 @@ fn contestants_take_what_they_lack_from_their_engines() {
     let RunSpec::Tournament(spec) = submit.spec else { panic!("a tournament") };
     let first = &spec.contestants[0];
     assert_eq!(
-        (&*first.argv[0], &*first.options["Hash"], &*first.options["Threads"]),
+        (
+            &*first.argv[0],
+            first.options.get("Hash").unwrap().as_str(),
+            first.options.get("Threads").unwrap().as_str()
+        ),
         ("fish", "1", "2")
     );
     assert_eq!(pool.unwrap().spec.image, "sea");

@@ -103,6 +103,10 @@ impl Machine {
             // A run from before an upgrade keeps its rule.
             first.task.each.braces = given.task.each.braces;
         }
+        if first != *spec && self.facts.format >= crate::command::FORMAT_WITH_EXACT_VALUES {
+            // A run from before an upgrade has no CPUs for its threads.
+            first.reserve_threads();
+        }
         first == *spec
     }
 

@@ -8,7 +8,7 @@ use super::has_control;
 use crate::check::{Checked, at_most, fault, quoted, refuse_if, within};
 use crate::limits;
 use crate::queue::process;
-use crate::run::matchup::game_time;
+use crate::run::rules::Rules;
 use crate::run::spec::{Contestant, Limit};
 use crate::time::Span;
 
@@ -67,7 +67,7 @@ pub fn contestant(path: &str, one: &Contestant, reply_timeout: Span, plies_max: 
 
     let options_field = format!("{path}.options");
     within(&options_field, options.len(), 0..=limits::ENGINE_OPTIONS_MAX)?;
-    for (option, value) in options {
+    for (option, value) in options.iter() {
         // Engines are told their options line by line: a line break would be a command of its own, and
         // the word `value` ends the name.
         let unspeakable = option.split_ascii_whitespace().any(|word| word == "value");
@@ -90,7 +90,9 @@ pub fn contestant(path: &str, one: &Contestant, reply_timeout: Span, plies_max: 
 
     let field = format!("{path}.limit");
     match limit {
-        Limit::Nodes(0) | Limit::MoveTime(Span(0)) | Limit::Clock { base: Span(0), .. } => {
+        Limit::Nodes(0)
+        | Limit::MoveTime(Span(0))
+        | Limit::Clock { base: Span(0), increment: Span(0), .. } => {
             Err(fault(&field, "must be above 0".to_string()))
         }
         Limit::Nodes(_) => Ok(()),
@@ -98,16 +100,29 @@ pub fn contestant(path: &str, one: &Contestant, reply_timeout: Span, plies_max: 
         Limit::MoveTime(time) => refuse_if(*time >= reply_timeout, &field, || {
             format!("must be below the reply timeout of {reply_timeout}, but is {time}")
         }),
-        Limit::Clock { base, increment } => {
-            let moves = u64::from(plies_max / 2);
-            let longest = Span(base.0.saturating_add(increment.0.saturating_mul(moves)));
-            let half = Span(game_time(plies_max, reply_timeout).0 / 2);
-            refuse_if(longest > half, &field, || {
+        Limit::Clock { .. } => {
+            let (longest, most) = (limit.thinking_time(plies_max), limits::CLOCK_TIME_MAX);
+            refuse_if(longest > most, &field, || {
                 format!(
-                    "lets a player think for {longest}, but half of the longest game is {half}; raise the reply timeout \
-                     or the number of plies"
+                    "lets a player think for {longest} in {plies_max} plies, but the most is {most}"
                 )
             })
         }
     }
+}
+
+/// Checks the optional rules. `path` is the path of their field, such as `play.`.
+///
+/// # Errors
+/// The first fault, with its field.
+pub fn rules(path: &str, rules: &Rules) -> Checked {
+    let Rules { variant: _, draw, resign, scale_nps, log_dialogue: _ } = rules;
+    let counts = [
+        ("draw.move_count", draw.map(|it| u64::from(it.move_count))),
+        ("resign.move_count", resign.map(|it| u64::from(it.move_count))),
+        ("scale_nps", *scale_nps),
+    ];
+    counts.into_iter().try_for_each(|(field, count)| {
+        refuse_if(count == Some(0), &format!("{path}rules.{field}"), || "must be above 0".into())
+    })
 }

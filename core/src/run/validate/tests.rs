@@ -10,7 +10,7 @@ fn refused(spec: RunSpec) -> (String, String) {
 }
 
 fn clock(seconds: u64) -> Limit {
-    Limit::Clock { base: Span::seconds(seconds), increment: Span(0) }
+    Limit::Clock { base: Span::seconds(seconds), increment: Span(0), moves: 0 }
 }
 
 fn job_with(change: impl FnOnce(&mut JobSpec)) -> RunSpec {
@@ -119,7 +119,7 @@ fn a_gauntlet_must_be_able_to_decide() {
             "candidate.limit",
         ),
         (
-            gauntlet_with(|g| drop(g.candidate.options.insert("Hash".into(), "1\nquit".into()))),
+            gauntlet_with(|g| g.candidate.options.push("Hash".into(), "1\nquit".into())),
             "candidate.options",
         ),
         (gauntlet_with(|g| g.play.plies_max = 8), "play.plies_max"),
@@ -267,5 +267,24 @@ fn new_fields_of_a_program_need_format_10_and_a_snapshot_is_an_input() {
         assert_eq!(is_input, field == "upload");
         let (run, queue) = ("r".parse().unwrap(), "q".parse().unwrap());
         assert_eq!(Command::SubmitRun { run, queue, spec }.format(), format, "{field}");
+    }
+}
+
+#[test]
+fn a_long_clock_needs_no_longer_reply_timeout() {
+    let classical =
+        Limit::Clock { base: Span::seconds(7_200), increment: Span::seconds(30), moves: 40 };
+    assert!(gauntlet_with(|it| it.candidate.limit = classical).validate().is_ok());
+}
+
+#[test]
+fn threads_reserve_cpus_unless_the_run_names_its_own() {
+    for (threads, named, reserved) in [("4", 0, 4_000), ("1", 0, 0), ("4", 500, 500)] {
+        let mut spec = gauntlet_with(|it| {
+            it.baselines[0].options.push("Threads".into(), threads.into());
+            it.play.demand.cpu_milli = named;
+        });
+        spec.reserve_threads();
+        assert_eq!(spec.needs().demand.cpu_milli, reserved);
     }
 }

@@ -154,7 +154,7 @@ fn gauntlet(sprt: Sprt, [pairs_min, pairs_max]: [u32; 2], pairs: Vec<CowMap<u32,
     let contestant = |name: String| Contestant {
         name,
         argv: vec!["own".to_owned()],
-        options: BTreeMap::new(),
+        options: [].into(),
         limit: Limit::Nodes(1),
     };
     let spec = RunSpec::Gauntlet(GauntletSpec {
@@ -166,6 +166,7 @@ fn gauntlet(sprt: Sprt, [pairs_min, pairs_max]: [u32; 2], pairs: Vec<CowMap<u32,
             plies_max: 400,
             reply_timeout: Span::seconds(10),
             time_margin: Span(10),
+            rules: Default::default(),
             window: 32,
             priority: 50,
             demand: Demand::default(),

@@ -1,12 +1,10 @@
 //! The spec of an Optimization.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{Play, Stop};
-use crate::pair::Limit;
+use crate::pair::{EngineOptions, Limit};
 use crate::texts;
 use crate::word::words;
 use crate::work::Resources;
@@ -61,8 +59,9 @@ pub struct TunedEngine {
     /// Program and arguments. `{name}` becomes the value of that parameter.
     pub argv: Vec<String>,
     /// Its fixed options. Each parameter that is not in `argv` becomes a further one.
-    #[serde(default, deserialize_with = "texts::read")]
-    pub options: BTreeMap<String, String>,
+    #[serde(default, deserialize_with = "texts::options")]
+    #[schema(schema_with = texts::options_schema)]
+    pub options: EngineOptions,
     /// Limit of each search.
     pub limit: Limit,
 }

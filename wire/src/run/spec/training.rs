@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{Play, Stop};
-use crate::pair::Limit;
+use crate::pair::{EngineOptions, Limit};
 use crate::process::Disconnect;
 use crate::texts;
 use crate::work::Resources;
@@ -193,8 +193,9 @@ pub struct Gate {
     #[serde(default = "model_alone")]
     pub argv: Vec<String>,
     /// The options of each contestant. The value `{model}` becomes that file too.
-    #[serde(default, deserialize_with = "texts::read")]
-    pub options: BTreeMap<String, String>,
+    #[serde(default, deserialize_with = "texts::options")]
+    #[schema(schema_with = texts::options_schema)]
+    pub options: EngineOptions,
     /// Limit of each search.
     pub limit: Limit,
     /// How games are played. The Training sets the seed. Play has this priority; the gate and the trainer have 10 more.

@@ -111,7 +111,15 @@ fn part(run: &Run, origin: &Origin) -> Option<ExactJson> {
             } else {
                 pair_spec(contestants, spec.play()?, spec.opening_of(origin.matchup, origin.index))
             };
-            Some(ExactJson::of(&pair))
+            // All match-ups measure the same engine, so that they have the same clocks.
+            let reference = spec
+                .players()
+                .nth(1)
+                .filter(|it| pair.rules.scale_nps.is_some() && *it != contestants[1]);
+            Some(ExactJson::of(&PairSpec {
+                speed_reference: reference.cloned().map(Into::into),
+                ..pair
+            }))
         }
     }
 }
@@ -196,6 +204,8 @@ pub(crate) fn workspace_key(machine: &Machine, item: &Item) -> Option<String> {
 /// A pair as the task of a persistent program.
 fn for_own_runner(run: &Run, origin: &Origin) -> Option<ProcessSpec> {
     let play = run.spec.play()?;
+    let both = run.spec.contestants(origin.matchup)?;
+    let are_maps = both.iter().all(|one| one.options.is_map());
     let pair = RunnerPair {
         index: origin.index,
         opening: opening::place(
@@ -203,7 +213,10 @@ fn for_own_runner(run: &Run, origin: &Origin) -> Option<ProcessSpec> {
             run.spec.opening_of(origin.matchup, origin.index),
             play.openings.available(),
         ),
-        contestants: run.spec.contestants(origin.matchup)?.map(|one| one.clone().into()),
+        contestants: both
+            .map(|one| Contestant { options: one.options.to_map(), ..one.clone() }.into()),
+        ordered_options: (!are_maps).then(|| both.map(|one| one.options.clone())),
+        log_dialogue: play.rules.log_dialogue,
         seats: play.seats(run.spec.opening_of(origin.matchup, origin.index)),
         plies_max: play.plies_max,
         reply_timeout_ms: play.reply_timeout.0,
@@ -225,6 +238,7 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         plies_max,
         reply_timeout,
         time_margin,
+        rules,
         window: _,
         priority: _,
         demand: _,
@@ -242,9 +256,12 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         index,
         opening_plies: openings.plies(),
         position: openings.position(*seed, index).map(ToOwned::to_owned),
+        moves: Vec::new(),
         plies_max: *plies_max,
         reply_timeout_ms: reply_timeout.0,
         time_margin_ms: time_margin.0,
+        rules: (*rules).into(),
+        speed_reference: None,
         cwd: cwd.clone(),
         upload: *upload,
         setup: setup.clone(),

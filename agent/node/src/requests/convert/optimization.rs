@@ -61,6 +61,7 @@ pub fn spec(id: &RunId, spec: wire::OptimizationSpec) -> Result<OptimizationSpec
         braces: Braces::Plain,
     };
     spec.validate().map_err(|error| Failure::invalid(error.field, error.problem))?;
+    spec.play.reserve_threads(spec.engine.options.threads());
     spec.bind();
     Ok(spec)
 }

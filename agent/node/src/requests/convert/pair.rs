@@ -11,7 +11,8 @@ use crate::requests::failure::Failure;
 
 /// The two games of a report on pair `index`.
 pub fn result(report: &PairReport, index: u32) -> Result<PairResult, Failure> {
-    let PairReport { index: reported, position: _, opening: _, games, wall_ms: _ } = report;
+    let PairReport { index: reported, position: _, opening: _, games, wall_ms: _, warnings: _ } =
+        report;
     if *reported != index {
         let problem = format!("is {reported}, but the item is pair {index}");
         return Err(Failure::invalid("result.index", problem));
@@ -106,7 +107,14 @@ mod tests {
             pgn: String::new(),
         };
         let games = vec![game.clone(), game];
-        PairReport { index: 7, position: None, opening: vec![], games, wall_ms: 1 }
+        PairReport {
+            index: 7,
+            position: None,
+            opening: vec![],
+            games,
+            wall_ms: 1,
+            warnings: vec![],
+        }
     }
 
     #[test]

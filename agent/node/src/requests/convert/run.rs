@@ -65,6 +65,7 @@ fn validated(
     let validated = spec.and_then(|mut spec| {
         spec.validate().map_err(|error| Failure::invalid(error.field, error.problem))?;
         spec.narrow_window();
+        spec.reserve_threads();
         Ok(spec)
     });
     validated.map_err(|failure| failure.rename(|field| format!("{path}{field}")))
@@ -221,6 +222,7 @@ pub(super) fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<co
         plies_max,
         reply_timeout_seconds,
         time_margin_ms,
+        rules,
         window,
         priority,
         cwd,
@@ -242,6 +244,7 @@ pub(super) fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<co
         plies_max,
         reply_timeout: Span::seconds(reply_timeout_seconds),
         time_margin: Span(time_margin_ms),
+        rules: rules.into(),
         window,
         priority,
         demand,

@@ -111,9 +111,11 @@ fn gate_of(id: &RunId, training: &wire::TrainingSpec, priority: u8) -> Result<Ga
         (play.cwd, play.upload) = (training.cwd.clone(), training.upload.clone());
         play.setup = play.setup.or_else(|| training.setup.clone());
     }
+    let mut play = play_of(run::Play { priority, ..play }, id, demand(resources)?)?;
+    play.reserve_threads(options.threads());
     Ok(GateSpec {
         contestant: pair::Contestant { name: "model".to_owned(), argv, options, limit }.into(),
-        play: play_of(run::Play { priority, ..play }, id, demand(resources)?)?,
+        play,
         stop: stop_of(stop),
     })
 }

@@ -246,6 +246,7 @@ impl OldPlay {
             priority: self.priority,
             demand: self.demand.upgrade(),
             time_margin: TIME_MARGIN,
+            rules: Default::default(),
             workspace: Default::default(),
             env: [].into(),
             labels: [].into(),
