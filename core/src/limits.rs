@@ -181,11 +181,14 @@ pub const ENGINE_WORDS_MAX: usize = 64;
 pub const ENGINE_WORD_BYTES_MAX: usize = 4 * 1024;
 /// Plies of an opening without a book. Each side moves at most nine pieces, each of them once.
 pub const OPENING_PLIES_MAX: u16 = 18;
-/// Positions of a run's own book. A run needs one for each pair of a match-up. They are kept as long as the
-/// run, at about sixty bytes each.
+/// Positions that a spec lists itself. Each replica keeps them as long as the run, so a larger book is a blob.
 pub const OPENINGS_MAX: usize = 10_000;
-/// Bytes of the longest position: every piece alone, all castling rights and an en passant square.
-pub const POSITION_BYTES_MAX: usize = 81;
+/// Bytes of a stored book: about 15 million positions. It is prepared in memory.
+pub const BOOK_BYTES_MAX: usize = 1024 * 1024 * 1024;
+/// Words of a run's contestants that are pinned, as files or as plain text: 16 for each of 64 contestants.
+pub const PINS_MAX: usize = 1_024;
+/// Bytes of the longest position: every piece alone, all castling rights, an en passant square and both counters.
+pub const POSITION_BYTES_MAX: usize = 91;
 /// Plies of a game. No chess game between engines needs more.
 pub const PLIES_MAX: u16 = 2_000;
 /// Elo difference that a test may ask for, in thousandths. Beyond it the expected score is above

@@ -122,9 +122,9 @@ pub(crate) fn pool_of(play: &Play, namespace: Option<&str>) -> Option<(RunId, St
     let prefix = namespace.map(|name| format!("{name}:")).unwrap_or_default();
     let name = format!("{prefix}{}-{conditions:08x}", if stem.is_empty() { "game" } else { &stem });
     let rules = match &play.openings {
-        Openings::Quiet(plies) => format!("{chess} after {plies} random plies"),
-        Openings::Book(positions) => format!("{chess} from a book of {} positions", positions.len()),
-        Openings::Stored(book) => format!("{chess} from a book of {} positions", book.count),
+        Openings::Quiet(plies) => format!("chess after {plies} random plies"),
+        Openings::Book(positions) => format!("chess from a book of {} positions", positions.len()),
+        Openings::Stored(book) => format!("chess from a book of {} positions", book.count),
         Openings::Numbered(_) => format!("the games of `{:.200}`", play.runner.join(" ")),
     };
     Some((name.parse().ok()?, format!("{rules}, up to {} plies", play.plies_max)))

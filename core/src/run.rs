@@ -1,6 +1,7 @@
 //! A run: what a Job, Gauntlet or Tournament is inside the agents. A spec, the planner's state, the
 //! ledger of accepted results, an outcome.
 
+pub mod book;
 pub mod change;
 pub mod copies;
 mod data;
@@ -10,6 +11,7 @@ pub mod opening;
 pub(crate) mod options;
 pub mod packing;
 pub mod parameters;
+pub mod pins;
 mod placeholder;
 mod program;
 pub(crate) mod repeats;

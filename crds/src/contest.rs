@@ -17,12 +17,12 @@ pub(crate) const ONE_IMAGE: &str = "!has(self.image) || !has(self.runnerPoolName
 pub(crate) const PROGRAM: &str = r"self[0].matches('\\S')";
 
 /// The opening must be shorter than the game. With a book or a runner, `openingPlies` is not used.
-pub(crate) const GAME_GOES_ON: &str = "self.openingPlies < self.pliesMax || has(self.runner) \
+pub(crate) const GAME_GOES_ON: &str = "self.openingPlies < self.pliesMax || has(self.runner) || has(self.book) \
                                        || has(self.openings) && size(self.openings) > 0";
 
 /// A book has positions of chess.
 pub(crate) const NO_BOOK_WITH_RUNNER: &str =
-    "!has(self.runner) || !has(self.openings) || size(self.openings) == 0";
+    "!has(self.runner) || !has(self.book) && (!has(self.openings) || size(self.openings) == 0)";
 
 /// Number of different openings with 0, 1, 2, ... plies, if both sides move only pawns and knights.
 const OPENINGS: &str = "[1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 3118756, 5672392, 10316944, \
@@ -31,7 +31,7 @@ const OPENINGS: &str = "[1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 311875
 /// Each pair of a match-up needs its own opening. `pairs` is the field with the number of pairs.
 pub(crate) fn openings_suffice(pairs: &str) -> String {
     format!(
-        "{pairs} <= (has(self.play.runner) ? self.play.runner.openings \
+        "has(self.play.book) || {pairs} <= (has(self.play.runner) ? self.play.runner.openings \
          : has(self.play.openings) && size(self.play.openings) > 0 \
          ? size(self.play.openings) : {OPENINGS}[self.play.openingPlies])"
     )
@@ -141,6 +141,16 @@ pub struct Play {
     #[schemars(length(max = 10_000), inner(length(max = 256)))]
     #[schemars(extend("x-kubernetes-list-type" = "atomic"))]
     pub openings: Vec<String>,
+    /// A book of any size, instead of `openings`: the digest of a stored EPD or PGN file, or the address that
+    /// `ringrift data book` prints. `kubectl ringrift apply` also takes a path relative to the file, and uploads it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 82), regex(pattern = r"^blake3:[0-9a-f]{64}(:[0-9]+)?$"))]
+    pub book: Option<String>,
+    /// Files of contestants that may change during the run or differ between pods, as the contestants name them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(length(max = 256)))]
+    #[schemars(extend("x-kubernetes-list-type" = "atomic"))]
+    pub unpinned: Vec<String>,
     /// A game that reaches this number of plies is a draw.
     #[schemars(range(min = 1, max = 2_000))]
     pub plies_max: i32,
@@ -208,6 +218,8 @@ impl Default for Play {
             seed: None,
             opening_plies: 8,
             openings: Vec::new(),
+            book: None,
+            unpinned: Vec::new(),
             plies_max: 400,
             reply_timeout_seconds: 10,
             time_margin_milliseconds: 10,

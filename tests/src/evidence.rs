@@ -128,6 +128,7 @@ mod tests {
             kind: RunKind::Gauntlet,
             command: None,
             cwd: None,
+            builds: None,
             left_out: Vec::new(),
             declined: None,
             upload: None,

@@ -9,6 +9,7 @@ pub mod admin;
 pub mod any_game;
 pub mod artifact;
 pub mod backup;
+pub mod builds;
 pub mod course;
 pub mod data;
 pub mod doctor;

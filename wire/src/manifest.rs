@@ -73,6 +73,8 @@ const PLAY: &[Field] = &[
     ("play.seed", "play.seed", Ok),
     ("play.openingPlies", "play.opening_plies", Ok),
     ("play.openings", "play.openings", Ok),
+    ("play.book", "play.book", Ok),
+    ("play.unpinned", "play.unpinned", Ok),
     ("play.pliesMax", "play.plies_max", Ok),
     ("play.replyTimeoutSeconds", "play.reply_timeout_seconds", Ok),
     ("play.timeMarginMilliseconds", "play.time_margin_ms", Ok),

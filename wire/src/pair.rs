@@ -30,6 +30,9 @@ pub struct PairSpec {
     pub seed: u64,
     /// Index of the pair. Seed and index determine the opening.
     pub index: u32,
+    /// An opening of a stored book, instead of a random one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub book: Option<BookEntry>,
     /// Plies of the random opening; both sides move only pawns and knights.
     #[serde(default = "opening_plies")]
     pub opening_plies: u16,
@@ -77,6 +80,16 @@ pub struct PairSpec {
     pub trial: Option<Vec<Contestant>>,
 }
 
+/// An opening of a stored book.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct BookEntry {
+    /// A reference to the book's blob, which the worker replaces with its path.
+    pub file: String,
+    /// The number of the opening in it, from 0.
+    pub place: u64,
+}
+
 impl PairSpec {
     /// The directory that it runs in.
     #[must_use]
@@ -97,6 +110,7 @@ impl PairSpec {
         let Self {
             contestants,
             seed: _,
+            book,
             index,
             opening_plies,
             position,
@@ -120,7 +134,11 @@ impl PairSpec {
             None => Openings::Quiet(*opening_plies),
         };
         validate::pair::lengths("", openings.plies(), *plies_max)?;
-        if position.is_none() && moves.is_empty() && u64::from(*index) >= openings.available() {
+        if book.is_none()
+            && position.is_none()
+            && moves.is_empty()
+            && u64::from(*index) >= openings.available()
+        {
             let problem = format!("must be below {}, the number of openings", openings.available());
             return Err(SpecError { field: "index".to_owned(), problem });
         }

@@ -13,6 +13,7 @@ pub use self::spec::{
     Execute, GauntletSpec, Hypotheses, JobSpec, Model, Play, RunSpec, Stop, Submit, TournamentSpec,
     default_queue,
 };
+use crate::builds::Builds;
 use crate::word::words;
 use crate::work::{Pending, Resources};
 
@@ -122,6 +123,9 @@ pub struct RunStatus {
     /// options; at most 1,000 characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
+    /// The contestants of a gauntlet or tournament, with the digests of their files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub builds: Option<Box<Builds>>,
     /// The directory that its programs run in. Absent if it is an uploaded or an empty one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cwd: Option<String>,

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ringrift_core::data::BlobId;
 use ringrift_core::limits;
 use ringrift_core::queue::item::{Cause, Status};
+use ringrift_core::run::pins::FileCheck;
 use ringrift_core::time::Span;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -211,6 +212,10 @@ pub struct WorkItem {
     /// Pairs of chess with the same key may share their engines. Absent if the pair needs new ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub engines_key: Option<String>,
+    /// In the claim of a pair: the files of its contestants that the worker must check, with their digests so far.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<Object>)]
+    pub files: Vec<FileCheck>,
     /// Present if its run has `upload` or `output`. Items with the same key may share a directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workspace_key: Option<String>,

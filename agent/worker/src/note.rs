@@ -9,6 +9,7 @@ use ringrift_core::queue::failure::FailureKind;
 use serde::{Deserialize, Serialize};
 
 use crate::data::Outputs;
+use crate::pins::WatchedFiles;
 use crate::process::Interruption;
 
 /// Its leash keeps the note and gives it back. A later version may read it, so fields are only added.
@@ -37,6 +38,9 @@ pub(super) struct Note {
     /// The names of its secrets.
     #[serde(default)]
     pub(super) secrets: BTreeSet<String>,
+    /// The files of its contestants, which must not change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) files: Option<WatchedFiles>,
     /// The files that it must write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) outputs: Option<Outputs>,
@@ -65,6 +69,7 @@ mod tests {
             is_persistent: false,
             interruption: Interruption::default(),
             secrets: BTreeSet::new(),
+            files: None,
             outputs: None,
             workspaces: Vec::new(),
             retry_on: BTreeSet::new(),

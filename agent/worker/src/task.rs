@@ -1,5 +1,6 @@
 //! Handles one item: from its config to an attempt, and from the attempt's end to a report.
 
+mod builds;
 mod checkpoints;
 mod conclude;
 mod directory;
@@ -28,6 +29,7 @@ use self::conclude::conclude;
 use self::log_copies::CopyBudget;
 use self::prepare::process_spec;
 use super::data::{Outputs, TaskData};
+use super::digests::DigestCache;
 use super::folders::Folders;
 use super::games;
 use super::gpus::{self, GpuAccess, GpuTasks};
@@ -55,6 +57,7 @@ pub(super) struct Runners {
     pub(super) warm: WarmRuns,
     pub(super) workspaces: Workspaces,
     row_files: RowFiles,
+    digests: DigestCache,
     leashes: Leashes,
     match_program: Option<PathBuf>,
     environment: BTreeMap<String, String>,
@@ -95,6 +98,7 @@ impl Runners {
             warm: WarmRuns::default(),
             workspaces: Workspaces::new(&spool),
             row_files: RowFiles::default(),
+            digests: DigestCache::default(),
             leashes,
             match_program,
             environment,
@@ -205,6 +209,7 @@ impl Runners {
             interruption: Interruption { on_disconnect, grace_seconds },
             retry_on,
             secrets: secrets::names(&env),
+            files: None,
             workspaces: Vec::new(),
             outputs,
         };
@@ -340,6 +345,12 @@ async fn run_in_slot(
             Err(end) => return end,
         };
     prepared.attempt.checkpoint = checkpoint;
+    if !prepared.item.files.is_empty()
+        && let Err(end) =
+            Box::pin(builds::watch(&mut prepared, &holding, (runners, reporter))).await
+    {
+        return end;
+    }
     // An attempt of a single item counts even if it ends its node at once, so the cluster must know of it before. Those
     // of runs do not count then.
     if prepared.item.run_id.is_none() {
@@ -439,7 +450,7 @@ pub(super) async fn report(
 ) -> ItemEnd {
     large::store(&mut finished, &prepared.note, Some(&prepared.secrets), (runners, reporter)).await;
     prepared.note_end(&mut finished, runners, reporter.now());
-    let Prepared { item, attempt, note: Note { work_id, outputs, .. }, .. } = prepared;
+    let Prepared { item, attempt, note: Note { work_id, outputs, files, .. }, .. } = prepared;
     if let (Ending::NotStarted { .. }, Some(folder)) = (&finished.ending, &attempt.cwd)
         && !runners.folders.has(folder).await
     {
@@ -460,7 +471,7 @@ pub(super) async fn report(
         work_id,
         item.work_type == PAIR,
         &holding,
-        (&attempt, outputs),
+        (&attempt, outputs, files),
         finished,
         (runners, reporter),
     )
@@ -509,8 +520,15 @@ pub(super) async fn go_on(
         }
     }
     let is_pair = note.work_type == PAIR;
-    conclude(work_id, is_pair, &holding, (&attempt, note.outputs), finished, (runners, reporter))
-        .await
+    conclude(
+        work_id,
+        is_pair,
+        &holding,
+        (&attempt, note.outputs, note.files),
+        finished,
+        (runners, reporter),
+    )
+    .await
 }
 
 /// Waits until the program must end, and returns how long it may take. Meanwhile it tells the cluster of the start, if

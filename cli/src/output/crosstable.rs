@@ -1,5 +1,6 @@
 //! The final figures of a run as a table.
 
+use ringrift_wire::builds::ContestantBuild;
 use ringrift_wire::run::{Decision, MatchupStatus, RunStatus, Verdict};
 
 use crate::output;
@@ -44,6 +45,7 @@ pub(crate) fn show(status: &RunStatus) {
     if !status.matchups.is_empty() {
         output::line(LEGEND);
     }
+    show_builds(status);
     if let Some(openings) = &status.openings {
         output::line(&format!("openings: {openings}"));
     }
@@ -80,6 +82,23 @@ pub(crate) fn show(status: &RunStatus) {
         let reason = status.message.strip_prefix(verdict.as_str()).unwrap_or(&status.message);
         output::line("");
         output::line(&format!("verdict: {}{reason}", verdict.as_str().to_uppercase()));
+    }
+}
+
+/// The programs, files and settings that the figures are about.
+fn show_builds(status: &RunStatus) {
+    let Some(builds) = &status.builds else { return };
+    for ContestantBuild { name, command, limit, options, files } in &builds.contestants {
+        let comma = if options.is_empty() { "" } else { ", " };
+        output::line(&format!("contestant {name}: {command} ({limit}{comma}{options})"));
+        files.iter().for_each(|file| output::line(&format!("  {file}")));
+    }
+    if let Some(snapshot) = &status.upload {
+        let setup = status.setup.as_ref().map(|it| format!(", set up by: {it}"));
+        output::line(&format!("snapshot: {snapshot}{}", setup.unwrap_or_default()));
+    }
+    for (node, cause) in &builds.left_out {
+        output::line(&format!("left out: node {node}: {cause}"));
     }
 }
 

@@ -1,5 +1,7 @@
 //! From a run to a status, without asking anybody.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use ringrift_crds::condition::{ConditionType, Reason, State};
@@ -15,6 +17,11 @@ use ringrift_wire::work::PendingReason;
 
 use super::finding::Finding;
 use crate::summary::{Summing, condition, count, cut, is_news, whole_seconds};
+
+/// Contestants whose files are listed. `results` has at most 64 keys.
+const BUILDS_MAX: usize = 60;
+/// Bytes of one such list: about eight files.
+const FILES_BYTES_MAX: usize = 1_024;
 
 /// The sentence of an object whose `suspend` is true.
 pub(super) const SUSPENDED: &str = "no work begins while spec.suspend is true";
@@ -232,6 +239,7 @@ fn figures(run: &RunStatus) -> Status {
         resources: _,
         command: _,
         cwd: _,
+        builds: _,
         left_out: _,
         declined: _,
         upload: _,
@@ -260,16 +268,11 @@ fn figures(run: &RunStatus) -> Status {
         openings,
         failures,
         compared: _,
-        results,
+        results: _,
     } = run;
     // After its end, a run is observed only once. Workers may still hold items then, whose results are
     // ignored, and these must not stay in the status for ever.
     let running = if *phase == Phase::Active { *running } else { 0 };
-    // The controller is upgraded before the CRDs, which refuse a status with a new field but take a new key.
-    let mut results = results.clone();
-    if matches!(run.kind, RunKind::Gauntlet | RunKind::Tournament) {
-        results.extend(elo_lead(run).map(|lead| ("eloLead".to_owned(), lead)));
-    }
     Status {
         log_index: Some(count(*log_index)),
         start_time: time(*submitted_at),
@@ -281,7 +284,7 @@ fn figures(run: &RunStatus) -> Status {
         active: Some(count(running)),
         failed: Some(count(*failed)),
         verdict: verdict.as_ref().map(|verdict| word(verdict.as_str())),
-        results,
+        results: results(run),
         elo: elo_list(matchups),
         matchups: matchups.iter().take(MATCHUPS_MAX).map(matchup).collect(),
         standings: standings.iter().take(STANDINGS_MAX).map(standing).collect(),
@@ -289,6 +292,20 @@ fn figures(run: &RunStatus) -> Status {
         failures: failures.iter().take(FAILURES_MAX).map(failure).collect(),
         ..Status::default()
     }
+}
+
+/// The controller is upgraded before the CRDs, which refuse a status with a new field but take a new key.
+fn results(run: &RunStatus) -> BTreeMap<String, String> {
+    let mut results = run.results.clone();
+    if matches!(run.kind, RunKind::Gauntlet | RunKind::Tournament) {
+        results.extend(elo_lead(run).map(|lead| ("eloLead".to_owned(), lead)));
+    }
+    let contestants = run.builds.iter().flat_map(|it| &it.contestants);
+    for build in contestants.filter(|it| !it.files.is_empty()).take(BUILDS_MAX) {
+        let files = Vec::from_iter(build.files.iter().map(ToString::to_string)).join(", ");
+        results.insert(format!("files.{}", build.name), cut(&files, FILES_BYTES_MAX));
+    }
+    results
 }
 
 fn matchup(given: &MatchupStatus) -> Matchup {

@@ -69,6 +69,7 @@ fn seen(phase: Phase) -> RunStatus {
         kind: RunKind::Gauntlet,
         command: None,
         cwd: None,
+        builds: None,
         left_out: Vec::new(),
         declined: None,
         upload: None,

@@ -236,6 +236,8 @@ fn run_needs_format_10(spec: &RunSpec) -> bool {
 
 fn play_needs_format_10(play: &Play) -> bool {
     play.workspace.transfers_files()
+        || play.openings.stored().is_some()
+        || !play.unpinned.is_empty()
         || !play.env.is_empty()
         || !play.labels.is_empty()
         || !play.rules.is_default()

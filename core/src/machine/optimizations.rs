@@ -11,7 +11,7 @@ use crate::id::{Owner, QueueName, RunId};
 use crate::limits;
 use crate::optimization::{Optimization, OptimizationChange, OptimizationSpec, OptimizationStep};
 use crate::plan::optimization::{self, OptimizationPlan};
-use crate::run::Run;
+use crate::run::{Run, RunOutcome};
 use crate::time::Moment;
 
 const ID: &str = "optimization_id";
@@ -66,6 +66,11 @@ impl Machine {
             }
             OptimizationChange::Pause => self.set_paused(known?, true)?,
             OptimizationChange::Resume => {
+                // After a failed run, the user may have repaired the engine.
+                let run = known.as_ref().ok().and_then(|(it, _)| self.run_of(it));
+                if run.is_some_and(|it| matches!(it.outcome, Some(RunOutcome::Failed { .. }))) {
+                    self.facts.pins.remove(id);
+                }
                 Optimization { resumed: self.facts.now, ..self.set_paused(known?, false)? }
             }
         };
@@ -102,6 +107,7 @@ impl Machine {
         self.drop_child(run, *submitted);
         self.facts.optimizations.remove(id);
         self.facts.outputs.remove(id);
+        self.facts.pins.remove(id);
         Ok(Reply::Done)
     }
 
@@ -112,6 +118,7 @@ impl Machine {
             self.drop_child(&run, submitted);
             self.facts.optimizations.remove(id);
             self.facts.outputs.remove(id);
+            self.facts.pins.remove(id);
         }
     }
 

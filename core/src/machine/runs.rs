@@ -6,6 +6,7 @@ mod copies;
 mod declines;
 mod order;
 mod outputs;
+mod pins;
 pub(super) mod tasks;
 
 use alloc::format;
@@ -299,6 +300,7 @@ impl Machine {
             self.index.remove_run(&run);
             self.facts.changed_runs.remove(id);
             self.facts.copies.remove(id);
+            self.facts.pins.remove(id);
             self.facts.outputs.remove(id);
             self.facts.history.drop_run(id);
             self.facts.authors.runs.remove(id);
@@ -334,6 +336,9 @@ impl Machine {
         let Some(origin) = self.origin_in_active_run(id) else {
             return;
         };
+        if !self.accept_files(&origin, &lease.node, result) {
+            return;
+        }
         self.withdraw_decline(&origin.run, &lease.node);
         self.keep_outputs(&origin, &result.text);
         let at = self.facts.now;

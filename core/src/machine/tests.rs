@@ -16,6 +16,7 @@ mod members;
 mod nodes;
 mod optimizations;
 mod pairs;
+mod pins;
 mod pools;
 mod reservations;
 mod runs;
@@ -97,6 +98,7 @@ pub(super) fn gauntlet() -> RunSpec {
             priority: 50,
             demand: Demand::default(),
             workspace: Default::default(),
+            unpinned: Vec::new(),
             env: [].into(),
             labels: [].into(),
             capabilities: [].into(),

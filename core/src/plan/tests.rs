@@ -42,6 +42,7 @@ pub(crate) fn play(window: u32) -> Play {
         priority: 50,
         demand: Demand::default(),
         workspace: Default::default(),
+        unpinned: Vec::new(),
         env: [].into(),
         labels: [].into(),
         capabilities: [].into(),

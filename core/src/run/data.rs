@@ -15,7 +15,7 @@ use crate::run::{JobSpec, Run, RunSpec, Task};
 const PATTERN_BYTES_MAX: u64 = 4 << 20;
 
 impl RunSpec {
-    /// Its words for data, each once. An uploaded snapshot counts as an input. For a run from before format 10, some of
+    /// Its words for data, each once. An uploaded snapshot and a book count as inputs. For a run from before format 10, some of
     /// them may be ordinary text.
     ///
     /// # Errors
@@ -28,6 +28,8 @@ impl RunSpec {
     pub(crate) fn data_words_by(&self, placement: Placement) -> Result<BTreeSet<DataWord>, String> {
         let mut words = self.words_in_texts(placement)?;
         words.extend(self.program().workspace.upload.map(DataWord::Input));
+        let book = self.play().and_then(|play| play.openings.stored());
+        words.extend(book.map(|it| DataWord::Input(it.blob)));
         words.extend(words_in(&self.program().workspace.setup, placement)?);
         Ok(words)
     }

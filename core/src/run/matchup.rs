@@ -127,7 +127,7 @@ impl RunSpec {
             Self::Gauntlet(GauntletSpec { play, .. })
             | Self::Tournament(TournamentSpec { play, .. }) => match &play.openings {
                 Openings::Book(positions) => of(positions.iter()),
-                Openings::Quiet(_) | Openings::Numbered(_) => 0,
+                Openings::Quiet(_) | Openings::Numbered(_) | Openings::Stored(_) => 0,
             },
         };
         let program = self.program();

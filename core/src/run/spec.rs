@@ -15,6 +15,7 @@ use crate::queue::item::Needs;
 use crate::queue::process::OnDisconnect;
 use crate::queue::resources::Demand;
 use crate::queue::workspace::Workspace;
+use crate::run::book::StoredBook;
 use crate::run::opening::{self, quiet};
 use crate::run::options::EngineOptions;
 use crate::run::parameters::Parameters;
@@ -219,6 +220,9 @@ pub struct Play {
     /// The directory that the engines run in.
     #[serde(flatten)]
     pub workspace: Workspace,
+    /// Files of contestants that may change, or differ between nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unpinned: Vec<String>,
     /// Environment of the game runner and the engines.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
@@ -244,20 +248,33 @@ pub struct Play {
 pub enum Openings {
     /// All positions after this number of [quiet] plies.
     Quiet(u16),
-    /// The positions of a book, each as the first four fields of its FEN.
+    /// The positions of a book, as FEN.
     Book(Arc<[String]>),
     /// So many openings of another game. The user's runner makes each one from its number.
     Numbered(u32),
+    /// A book in a blob.
+    Stored(StoredBook),
 }
 
 impl Openings {
+    /// The book, if it is a blob.
+    #[must_use]
+    pub const fn stored(&self) -> Option<StoredBook> {
+        match self {
+            Self::Stored(book) => Some(*book),
+            Self::Quiet(_) | Self::Book(_) | Self::Numbered(_) => None,
+        }
+    }
+
     /// How many there are: a match-up has no more pairs.
     #[must_use]
     pub fn available(&self) -> u64 {
         match self {
             Self::Quiet(plies) => quiet::available(*plies),
             Self::Book(positions) => positions.len() as u64,
-            Self::Numbered(count) => u64::from(*count),
+            Self::Numbered(count) | Self::Stored(StoredBook { count, blob: _ }) => {
+                u64::from(*count)
+            }
         }
     }
 
@@ -266,15 +283,15 @@ impl Openings {
     pub const fn plies(&self) -> u16 {
         match self {
             Self::Quiet(plies) => *plies,
-            Self::Book(_) | Self::Numbered(_) => 0,
+            Self::Book(_) | Self::Numbered(_) | Self::Stored(_) => 0,
         }
     }
 
-    /// The position at which pair `index` begins; none for one that is reached by moves.
+    /// The position at which pair `index` begins; `None` unless the spec lists its positions.
     #[must_use]
     pub fn position(&self, seed: u64, index: u32) -> Option<&str> {
         match self {
-            Self::Quiet(_) | Self::Numbered(_) => None,
+            Self::Quiet(_) | Self::Numbered(_) | Self::Stored(_) => None,
             Self::Book(positions) => {
                 let place = opening::place(seed, index, positions.len() as u64);
                 positions.get(usize::try_from(place).ok()?).map(String::as_str)

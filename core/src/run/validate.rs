@@ -155,6 +155,7 @@ fn play(play: &Play) -> Checked {
         priority,
         demand: asked,
         workspace: _,
+        unpinned,
         env,
         labels: _,
         capabilities,
@@ -180,6 +181,8 @@ fn play(play: &Play) -> Checked {
     within("play.window", *window, 1..=limits::RUN_OUTSTANDING_MAX)?;
     within("play.priority", *priority, 0..=limits::PRIORITY_MAX)?;
     play.program().check("play.")?;
+    at_most("play.unpinned", "files", unpinned.len(), limits::PINS_MAX)?;
+    at_most("play.unpinned", "bytes", words_bytes(unpinned), limits::PAYLOAD_BYTES_MAX)?;
     at_most("play.env", "bytes", entries_bytes(env), limits::PAYLOAD_BYTES_MAX)?;
     within("play.capabilities", capabilities.len(), 0..=limits::NEEDS_MAX)?;
     demand(asked)
@@ -253,6 +256,7 @@ fn in_all(pairs_field: &str, spec: &RunSpec, play: &Play) -> Checked {
     let field = match &play.openings {
         Openings::Quiet(_) => "play.opening_plies",
         Openings::Book(_) => "play.openings",
+        Openings::Stored(_) => "play.book",
         Openings::Numbered(_) => "play.runner.openings",
     };
     refuse_if(u64::from(pairs) > available, field, || {

@@ -29,6 +29,7 @@ pub(crate) fn submission(words: &mut Words<'_>) -> Result<Command, String> {
         priority: 50,
         demand: Demand::default(),
         workspace: Default::default(),
+        unpinned: Vec::new(),
         env: [].into(),
         labels: [].into(),
         capabilities: [].into(),

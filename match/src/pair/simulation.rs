@@ -119,6 +119,7 @@ fn fresh() -> Run {
                 priority: 50,
                 demand: Demand::default(),
                 workspace: Default::default(),
+                unpinned: Vec::new(),
                 env: [].into(),
                 labels: [].into(),
                 capabilities: [].into(),

@@ -67,6 +67,7 @@ pub(super) fn gauntlet() -> RunSpec {
             priority: 50,
             demand: Demand::default(),
             workspace: Default::default(),
+            unpinned: Vec::new(),
             env: [].into(),
             labels: [].into(),
             capabilities: [].into(),

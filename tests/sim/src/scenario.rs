@@ -226,6 +226,7 @@ fn gauntlet(chance: &mut Chance) -> RunSpec {
             priority: 60,
             demand: Demand::default(),
             workspace: Default::default(),
+            unpinned: Vec::new(),
             env: [].into(),
             labels: [].into(),
             capabilities: [].into(),

@@ -1,6 +1,7 @@
 //! The parts that the pages of gauntlets and tournaments share.
 
 use ringrift_core::run::{Contestant, RunSpec};
+use ringrift_wire::builds::Builds;
 use ringrift_wire::run::{FailureStatus, LedgerPair, MatchupStatus, Phase, RunStatus};
 
 use super::{commands, run};
@@ -32,7 +33,7 @@ impl Lineup {
         }
     }
 
-    pub(super) fn parts(&self) -> Vec<Part> {
+    pub(super) fn parts(&self, run: &RunStatus) -> Vec<Part> {
         let quoted = |argv: &[String]| {
             let line = shlex::Quoter::new().allow_nul(true).join(argv.iter().map(String::as_str));
             shortened(&line.unwrap_or_default(), SETTING_CHARS_MAX)
@@ -50,11 +51,33 @@ impl Lineup {
         let columns = [("Name", "name"), ("Limit", "t"), ("Command and options", "")];
         let mut parts =
             Table::new(columns, self.contestants.iter().map(row)).slim().under("Contestants", "");
+        parts.extend(run.builds.as_deref().into_iter().flat_map(files));
         if !self.runner.is_empty() {
             parts.extend(Part::command("This runner plays the games:", quoted(&self.runner)));
         }
         parts
     }
+}
+
+/// The pinned files, and the nodes that were left out.
+fn files(Builds { contestants, left_out }: &Builds) -> Vec<Part> {
+    let rows = contestants.iter().flat_map(|build| {
+        build.files.iter().map(|file| {
+            let digest = Cell { is_code: true, ..Cell::of(&file.digest) };
+            [
+                Cell::of(&build.name),
+                Cell::verbatim(&file.name, SETTING_CHARS_MAX),
+                digest.more(file.architecture.clone().unwrap_or_default()),
+            ]
+        })
+    });
+    let files = Table::new([("Name", "name"), ("File", ""), ("Digest", "")], rows);
+    let mut parts = files.slim().under("Files", "pinned when the run started");
+    let rows = left_out.iter().map(|(node, cause)| [node, cause].map(Cell::of));
+    parts.extend(
+        Table::new([("Node", "m"), ("Why", "")], rows).under("Nodes that were left out", ""),
+    );
+    parts
 }
 
 /// When a run of games began and ended, and how many pairs it has played.

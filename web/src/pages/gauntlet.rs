@@ -82,7 +82,7 @@ pub fn page(
         )
         .with(opponents.under("Opponents", "the candidate must pass against each"))
         .with([Part::Note(note.to_owned())])
-        .with(lineup.parts())
+        .with(lineup.parts(run))
         .with(games::foot(run, last))
 }
 

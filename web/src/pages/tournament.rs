@@ -45,7 +45,7 @@ pub fn page(run: &RunStatus, lineup: &Lineup, last: &[LedgerPair], made: Made) -
         .with(cross.into_iter().flat_map(|it| {
             it.under("Each against each", "score of the row against the column, in %")
         }))
-        .with(lineup.parts())
+        .with(lineup.parts(run))
         .with(games::foot(run, last))
 }
 

@@ -260,6 +260,14 @@ pub struct Play {
     /// Duplicates count once.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub openings: Vec<String>,
+    /// A book of any size, instead of `openings`: the digest of a stored EPD or PGN file, or the address that
+    /// `ringrift data book` prints. In a file for `ringrift`, it may be a path relative to that file. A test ends when
+    /// its book is used up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub book: Option<String>,
+    /// Files of contestants that may change during the run or differ between nodes, as the contestants name them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unpinned: Vec<String>,
     /// A game that reaches this number of plies is a draw.
     pub plies_max: u16,
     /// Seconds that an engine may take to reply. An engine that takes longer hangs and loses the game.
@@ -308,6 +316,8 @@ impl Default for Play {
             seed: None,
             opening_plies: 8,
             openings: Vec::new(),
+            book: None,
+            unpinned: Vec::new(),
             plies_max: 400,
             reply_timeout_seconds: 10,
             time_margin_ms: pair::time_margin_ms(),

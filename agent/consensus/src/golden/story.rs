@@ -477,6 +477,7 @@ fn play(openings: Openings) -> Play {
         priority: 50,
         demand: Demand { cpu_milli: 1_000, ..Demand::default() },
         workspace: Default::default(),
+        unpinned: Vec::new(),
         env: [].into(),
         labels: [].into(),
         capabilities: [].into(),

@@ -1,6 +1,7 @@
 //! Between the wire and the core: requests are checked here once, and everything behind trusts them.
 
 pub mod access;
+mod builds;
 pub mod capacity;
 pub mod config;
 pub mod event;
@@ -284,7 +285,8 @@ pub fn claimed_items(
             config
         });
         let token = item.state.lease().map(|lease| lease.token.to_string());
-        work::WorkItem { token, embedded_data, ..with_config(machine, item, config) }
+        let files = item.origin().map(|it| machine.file_checks(it)).unwrap_or_default();
+        work::WorkItem { token, embedded_data, files, ..with_config(machine, item, config) }
     };
     items.iter().enumerate().map(convert).collect()
 }
@@ -317,15 +319,6 @@ fn with_config(machine: &Machine, item: &Item, config: ExactJson) -> work::WorkI
         | State::Dead { .. }
         | State::Cancelled { .. } => None,
     };
-    let cause = match state {
-        State::Dead { cause, .. } => Some((*cause).into()),
-        State::Delayed { .. }
-        | State::Blocked { .. }
-        | State::Ready { .. }
-        | State::Claimed(_)
-        | State::Completed(_)
-        | State::Cancelled { .. } => None,
-    };
     let gpus = lease.map(|lease| lease.share.gpus.as_slice()).unwrap_or_default();
     let capacity = lease.and_then(|lease| machine.capacity(&lease.node));
     let device = |(device, milli): &(u16, u16)| work::Device {
@@ -351,6 +344,7 @@ fn with_config(machine: &Machine, item: &Item, config: ExactJson) -> work::WorkI
         deadline: lease.map(|lease| unix_seconds(lease.deadline)),
         run_id: item.origin().map(|origin| origin.run.to_string()),
         engines_key: config::engines_key(machine, item),
+        files: Vec::new(),
         workspace_key: config::workspace_key(machine, item),
         embedded_data: false,
         row: config::row_address(machine, item),
@@ -359,11 +353,23 @@ fn with_config(machine: &Machine, item: &Item, config: ExactJson) -> work::WorkI
         devices: gpus.iter().map(device).collect(),
         cpu: lease.map_or(0.0, |lease| f64::from(lease.share.cpu_milli) / 1_000.0),
         memory_mib: lease.map_or(0, |lease| lease.share.memory_mib),
-        cause,
+        cause: cause_of_death(state),
         result,
         error: last_error.as_deref().map(str::to_owned),
         ended_at: state.ended().map(unix_seconds),
         why: Vec::new(),
+    }
+}
+
+fn cause_of_death(state: &State) -> Option<work::DeathCause> {
+    match state {
+        State::Dead { cause, .. } => Some((*cause).into()),
+        State::Delayed { .. }
+        | State::Blocked { .. }
+        | State::Ready { .. }
+        | State::Claimed(_)
+        | State::Completed(_)
+        | State::Cancelled { .. } => None,
     }
 }
 

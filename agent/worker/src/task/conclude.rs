@@ -3,10 +3,11 @@
 use ringrift_core::id::WorkId;
 use ringrift_core::queue::failure::is_retried;
 
-use super::{ItemEnd, Runners, give_up, log_copies};
+use super::{ItemEnd, Runners, builds, give_up, log_copies};
 use crate::completions::Haste;
 use crate::data::Outputs;
 use crate::lease::{Cause, Holding};
+use crate::pins::WatchedFiles;
 use crate::process::{Attempt, Ending, Finished};
 use crate::report::{Reporter, Success};
 use crate::{games, logs};
@@ -19,11 +20,24 @@ pub(super) async fn conclude(
     work_id: WorkId,
     is_pair: bool,
     holding: &Holding,
-    (attempt, outputs): (&Attempt, Option<Outputs>),
+    (attempt, outputs, files): (&Attempt, Option<Outputs>, Option<WatchedFiles>),
     finished: Finished,
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
     tracing::debug!(%work_id, ending = ?finished.ending, "attempt ended");
+    if let Some(files) = &files
+        && finished.ending.has_failed().is_some()
+        && let Some(end) = Box::pin(builds::discard_if_changed(
+            work_id,
+            (attempt, files),
+            holding,
+            (runners, reporter),
+        ))
+        .await
+    {
+        runners.clear(outputs).await;
+        return end;
+    }
     if runners.pod.is_some() && !is_pair {
         finished.log_output(work_id, &attempt.env);
     }
@@ -52,7 +66,8 @@ pub(super) async fn conclude(
         (result, _) => result,
     };
     match result {
-        Ok(result) => {
+        Ok(mut result) => {
+            files.iter().for_each(|files| files.put_into(&mut result));
             let haste = if attempt.is_awaited { Haste::Awaited } else { Haste::OfSingleTask };
             let holding = holding.clone();
             reporter.clone().complete(vec![Success { work_id, holding, result }], haste).await;

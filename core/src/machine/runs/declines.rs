@@ -24,6 +24,7 @@ impl Machine {
         let origin = self
             .origin_in_active_run(work_id)
             .ok_or_else(|| invalid("work_id", "must be part of a run"))?;
+        self.note_left_out(&origin.run, &node, error);
         let decline = Decline { work_id, error: clip(error), at: self.facts.now };
         let of_run = self.facts.declines.entry(origin.run).or_default();
         if of_run.len() >= crate::limits::NODES_MAX {

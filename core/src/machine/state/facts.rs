@@ -32,6 +32,7 @@ use crate::ratings::RatingPool;
 use crate::run::Run;
 use crate::run::change::ChangedRun;
 use crate::run::copies::PairCopies;
+use crate::run::pins::Pins;
 use crate::time::Moment;
 use crate::training::Training;
 
@@ -126,6 +127,9 @@ pub(in crate::machine) struct Facts {
     /// Ended claims whose tasks may still run, by unfinished item. Format 10 added them.
     #[serde(skip)]
     pub(in crate::machine) lapsed: CowMap<WorkId, LapsedClaim>,
+    /// The files of the contestants of kept runs and Optimizations. Format 10 added them.
+    #[serde(skip)]
+    pub(in crate::machine) pins: BTreeMap<RunId, Pins>,
     /// The nodes that cannot run an active run. Format 10 added them and the outputs.
     #[serde(skip)]
     pub(in crate::machine) declines: BTreeMap<RunId, BTreeMap<NodeId, Decline>>,

@@ -7,7 +7,7 @@
 //! Format 6 adds the catalog of blobs, the Trainings and the Optimizations. Format 7 adds the health, the ratings, and the
 //! pairs that were played twice. Format 8 adds the progress of notifications, and format 9 adds no part.
 //! Format 10 adds the reservations of nodes, lapsed claims, the parts and uploads of the catalog, the tasks that were cancelled
-//! on a node, declined runs, the history of attempts, and the outputs of pairs.
+//! on a node, declined runs, pinned files, the history of attempts, and the outputs of pairs.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -85,7 +85,13 @@ pub(in crate::machine) fn write<S: Serializer>(
         ))?;
         let runs = facts.runs.iter().map(|(id, run)| (id, &run.ledger.tasks.cancelled));
         let cancelled: BTreeMap<_, _> = runs.filter(|(_, tasks)| !tasks.is_empty()).collect();
-        parts.serialize_element(&(cancelled, &facts.lapsed, &facts.declines, &facts.outputs))?;
+        parts.serialize_element(&(
+            cancelled,
+            &facts.lapsed,
+            &facts.declines,
+            &facts.pins,
+            &facts.outputs,
+        ))?;
     }
     parts.end()
 }
@@ -150,7 +156,7 @@ impl<'de> Visitor<'de> for Parts {
             (facts.reservations, facts.history, catalog.retention, catalog.embeds_since) =
                 parts.next_element()?.ok_or_else(|| missing(12))?;
             let cancelled: BTreeMap<RunId, CowMap<u32, TaskEnd>>;
-            (cancelled, facts.lapsed, facts.declines, facts.outputs) =
+            (cancelled, facts.lapsed, facts.declines, facts.pins, facts.outputs) =
                 parts.next_element()?.ok_or_else(|| missing(13))?;
             for (id, tasks) in cancelled {
                 if let Some(run) = facts.run_mut(&id) {

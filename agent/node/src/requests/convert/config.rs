@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ringrift_core::check::SpecError;
+use ringrift_core::data::DataWord;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::capability;
 use ringrift_core::queue::item::{Item, Origin, Payload};
@@ -11,7 +12,7 @@ use ringrift_core::queue::workspace::Workspace;
 use ringrift_core::run::{Contestant, JobSpec, Parameters, Play, Run, RunSpec, Task, opening};
 use ringrift_wire::any_game::RunnerPair;
 use ringrift_wire::exact::{ExactJson, Fields};
-use ringrift_wire::pair::PairSpec;
+use ringrift_wire::pair::{BookEntry, PairSpec};
 use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::rows::{self, RowAddress};
 use ringrift_wire::task::columns;
@@ -41,7 +42,7 @@ pub fn check(work_type: &str, config: &ExactJson) -> Result<Option<String>, Fail
                 Failure::invalid(format!("config.{}", error.field), error.problem)
             };
             pair.validate().map_err(refuse)?;
-            refuse_fields_of_runs(config, &["upload", "output", "env"])?;
+            refuse_fields_of_runs(config, &["upload", "output", "env", "book"])?;
             Ok(pair.cwd.as_deref().map(capability::with_folder))
         }
         _of_the_submitter => Ok(None),
@@ -243,6 +244,7 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         priority: _,
         demand: _,
         workspace: Workspace { cwd, upload, setup, output },
+        unpinned: _,
         env,
         labels: _,
         capabilities: _,
@@ -253,6 +255,10 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
     PairSpec {
         contestants: contestants.map(|one| one.clone().into()),
         seed: *seed,
+        book: openings.stored().map(|book| BookEntry {
+            file: DataWord::Input(book.blob).to_string(),
+            place: opening::place(*seed, index, book.count.into()),
+        }),
         index,
         opening_plies: openings.plies(),
         position: openings.position(*seed, index).map(ToOwned::to_owned),

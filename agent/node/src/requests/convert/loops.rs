@@ -230,6 +230,7 @@ fn bare(
         kind,
         command: None,
         cwd: workspace.cwd.clone(),
+        builds: None,
         left_out: Vec::new(),
         declined: None,
         upload: workspace.upload.map(String::from),

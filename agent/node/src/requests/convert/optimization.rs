@@ -56,8 +56,8 @@ pub fn spec(id: &RunId, spec: wire::OptimizationSpec) -> Result<OptimizationSpec
         generations: pairs.div_ceil(duels.saturating_mul(pairs_per_duel).max(1)),
         duels,
         pairs_per_duel,
+        confirm: stop_of(confirm, &play),
         play: play_of(play, id, demand(resources)?)?,
-        confirm: stop_of(confirm),
         braces: Braces::Plain,
     };
     spec.validate().map_err(|error| Failure::invalid(error.field, error.problem))?;

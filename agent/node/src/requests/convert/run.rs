@@ -12,6 +12,7 @@ use ringrift_core::queue::pool;
 use ringrift_core::queue::resources::Demand;
 use ringrift_core::queue::why::Reason;
 use ringrift_core::queue::workspace::Workspace;
+use ringrift_core::run::book::StoredBook;
 use ringrift_core::run::copies::PairCopies;
 use ringrift_core::run::report::{self, MatchupReport, RunReport, Standing};
 use ringrift_core::run::{self as core, Fallen, Faults, Openings, Parameters, Run, Score, opening};
@@ -21,11 +22,9 @@ use ringrift_match::chess::Game;
 use ringrift_tree::Patterns;
 use ringrift_wire::run as wire;
 
-use super::{demand, resources, unix_seconds};
+use super::{builds, demand, resources, unix_seconds};
 use crate::requests::failure::Failure;
 
-/// A command may have 64 KiB, and a list has many runs.
-const COMMAND_BYTES_MAX: usize = 1_000;
 /// Pairs before a verdict. With fewer, the error of the difference is not known well.
 const PAIRS_MIN_DEFAULT: u32 = 20;
 
@@ -196,8 +195,8 @@ fn gauntlet_spec(gauntlet: wire::GauntletSpec, id: &RunId) -> Result<core::Gaunt
     Ok(core::GauntletSpec {
         candidate: candidate.into(),
         baselines: baselines.into_iter().map(Into::into).collect(),
+        stop: stop_of(stop, &play),
         play: play_of(play, id, demand(resources)?)?,
-        stop: stop_of(stop),
     })
 }
 
@@ -219,6 +218,8 @@ pub(super) fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<co
         seed,
         opening_plies,
         openings,
+        book,
+        unpinned,
         plies_max,
         reply_timeout_seconds,
         time_margin_ms,
@@ -236,10 +237,20 @@ pub(super) fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<co
     } = play;
     Ok(core::Play {
         seed: seed.unwrap_or_else(|| opening::seed_of(id)),
-        openings: match &runner {
+        unpinned,
+        openings: match (book, &runner) {
+            (Some(book), None) if openings.is_empty() => Openings::Stored(
+                book.parse().map_err(|problem: String| Failure::invalid("play.book", problem))?,
+            ),
+            (Some(_), _) => {
+                return Err(Failure::invalid(
+                    "play.book",
+                    "must be left out with play.openings or play.runner",
+                ));
+            }
             _ if !openings.is_empty() => positions(&openings)?,
-            Some(runner) => Openings::Numbered(runner.openings),
-            None => Openings::Quiet(opening_plies),
+            (None, Some(runner)) => Openings::Numbered(runner.openings),
+            (None, None) => Openings::Quiet(opening_plies),
         },
         plies_max,
         reply_timeout: Span::seconds(reply_timeout_seconds),
@@ -261,7 +272,8 @@ pub(super) fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<co
 /// The positions of a book, each of them once.
 fn positions(texts: &[String]) -> Result<Openings, Failure> {
     if texts.len() > limits::OPENINGS_MAX {
-        let problem = format!("must be at most {}, not {}", limits::OPENINGS_MAX, texts.len());
+        let problem =
+            format!("must be at most {}, not {}; use play.book", limits::OPENINGS_MAX, texts.len());
         return Err(Failure::invalid("play.openings", problem));
     }
     let position = |(at, text): (usize, &String)| {
@@ -274,7 +286,8 @@ fn positions(texts: &[String]) -> Result<Openings, Failure> {
     Ok(Openings::Book(book::distinct(positions).into()))
 }
 
-pub(super) fn stop_of(stop: wire::Stop) -> core::Stop {
+/// A test ends when a stored book is used up.
+pub(super) fn stop_of(stop: wire::Stop, play: &wire::Play) -> core::Stop {
     let wire::Stop {
         pairs_min,
         pairs_max,
@@ -289,34 +302,10 @@ pub(super) fn stop_of(stop: wire::Stop) -> core::Stop {
     let against =
         |wire::Hypotheses { elo0_milli, elo1_milli }| core::Hypotheses { elo0_milli, elo1_milli };
     let baselines = baselines.into_iter().map(|(name, own)| (name, against(own))).collect();
+    let book = play.book.as_ref().and_then(|it| it.parse::<StoredBook>().ok());
+    let pairs_max = book.map_or(pairs_max, |book| book.count.min(pairs_max));
     let pairs_min = pairs_min.unwrap_or(PAIRS_MIN_DEFAULT.min(pairs_max));
     core::Stop { pairs_min, pairs_max, sprt, baselines }
-}
-
-/// The command of a Job, or those of the contestants, as a shell would read them: `python3 train.py --lr '{lr}'`, or
-/// `new: ./engine --net 7 (nodes=2000); old: stockfish (tc=10+0.1, Hash=16)`.
-fn command(spec: &core::RunSpec) -> Option<String> {
-    let join = |argv: &[String]| {
-        let words = argv.iter().map(String::as_str);
-        shlex::Quoter::new().allow_nul(true).join(words).ok()
-    };
-    let engine = |core::Contestant { name, argv, options, limit }: &core::Contestant| {
-        let options =
-            Vec::from_iter(options.iter().map(|(name, value)| format!(", {name}={value}")));
-        Some(format!("{name}: {} ({limit}{})", join(argv)?, options.concat()))
-    };
-    let commands: Vec<String> = match spec {
-        core::RunSpec::Job(spec) => vec![join(&spec.task.argv)?],
-        core::RunSpec::Gauntlet(_) | core::RunSpec::Tournament(_) => {
-            spec.typical_players().filter_map(engine).collect()
-        }
-    };
-    let mut text = commands.join("; ");
-    if text.len() > COMMAND_BYTES_MAX {
-        text.truncate(text.floor_char_boundary(COMMAND_BYTES_MAX - '…'.len_utf8()));
-        text.push('…');
-    }
-    Some(text)
 }
 
 /// A run as callers see it, with the reasons for which the first of its waiting items waits.
@@ -335,12 +324,7 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
         matchups,
         standings,
     } = report::explained(run, items, waits.first());
-    let openings = run.spec.play().map(|play| wire::OpeningsStatus {
-        // Match-ups share their openings, so the longest one has met all that were used.
-        used: matchups.iter().map(|matchup| matchup.pairs_used).max().unwrap_or(0),
-        available: play.openings.available(),
-        seed: play.seed,
-    });
+    let openings = run.spec.play().map(|play| used_openings(play, &matchups));
     let Workspace { cwd, upload, setup, output } = run.spec.program().workspace.clone();
     wire::RunStatus {
         run_id: run.id.to_string(),
@@ -349,7 +333,8 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
         submitted_by: machine.author_of_run(&run.id).map(ToString::to_string),
         resources: resources(&run.spec.program().demand),
         kind: kind.into(),
-        command: command(&run.spec),
+        command: Some(builds::command(&run.spec)),
+        builds: builds::of(machine, run),
         cwd,
         left_out: Vec::new(),
         declined: machine.declines_in_words(&run.id),
@@ -385,6 +370,15 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
         failures: run.failures.iter().map(failure).collect(),
         compared: machine.copies_of(&run.id).and_then(compared),
         results: BTreeMap::new(),
+    }
+}
+
+fn used_openings(play: &core::Play, matchups: &[MatchupReport]) -> wire::OpeningsStatus {
+    wire::OpeningsStatus {
+        // Match-ups share their openings, so the longest one has met all that were used.
+        used: matchups.iter().map(|matchup| matchup.pairs_used).max().unwrap_or(0),
+        available: play.openings.available(),
+        seed: play.seed,
     }
 }
 

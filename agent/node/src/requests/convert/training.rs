@@ -116,7 +116,7 @@ fn gate_of(id: &RunId, training: &wire::TrainingSpec, priority: u8) -> Result<Ga
     Ok(GateSpec {
         contestant: pair::Contestant { name: "model".to_owned(), argv, options, limit }.into(),
         play,
-        stop: stop_of(stop),
+        stop: stop_of(stop, &training.gate.play),
     })
 }
 

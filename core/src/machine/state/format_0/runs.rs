@@ -248,6 +248,7 @@ impl OldPlay {
             time_margin: TIME_MARGIN,
             rules: Default::default(),
             workspace: Default::default(),
+            unpinned: Vec::new(),
             env: [].into(),
             labels: [].into(),
             capabilities: BTreeSet::new(),
