@@ -101,10 +101,11 @@ impl SharedFacts {
 
     fn partner(&self) -> Option<String> {
         let mut members = self.requests.gossip.members();
-        members.retain(|member| member.state == State::Alive);
-        if members.len() > NODES_MAX {
+        // Suspected members count, or overload would start the exchange in a large cluster.
+        if members.iter().filter(|member| member.state != State::Failed).count() > NODES_MAX {
             return None;
         }
+        members.retain(|member| member.state == State::Alive);
         members
             .retain(|member| member.link != Link::Relay && member.node_id != self.requests.node_id);
         let at = usize::try_from(getrandom::u32().ok()?).ok()?.checked_rem(members.len())?;

@@ -29,7 +29,7 @@ const TCP_PROBES_MIN: u8 = 3;
 /// The work of SWIM since it started.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SwimFigures {
-    /// 0 to 8. It grows with each sign that this member is slow, and shrinks with each good probe. Probes and suspicions
+    /// 0 to 8. It grows with each sign that this member is slow, and shrinks with each good probe. Probes, gossip and suspicions
     /// take (1 + doubt) times as long.
     pub doubt: u32,
     /// Probes that were sent.
@@ -49,6 +49,8 @@ struct Probe {
     number: u8,
     packet: Vec<u8>,
     has_reply: bool,
+    /// The wait for a direct reply is over.
+    is_late: bool,
     /// Witnesses that have not confirmed the request yet, and the number of the others.
     asked: Vec<Identity>,
     confirmed: usize,
@@ -86,6 +88,8 @@ pub(super) struct Lifeguard {
     pub(super) suspicions: BTreeMap<u64, Suspicion>,
     /// For each working member, the probes in a row that only TCP got through.
     tcp_probes: BTreeMap<u64, u8>,
+    /// Whether the last reply of any member came by UDP.
+    hears_udp: bool,
     probe: Option<Probe>,
 }
 
@@ -106,10 +110,15 @@ impl Lifeguard {
         }
     }
 
-    /// Sends the present probe by TCP, unless it has a reply.
+    /// Sends the present probe by TCP, unless it has a reply. A member that doubts itself while UDP works leaves it to the witnesses:
+    /// the TLS handshakes of a busy cluster would make more probes late.
     pub(super) fn repeat_probe(&mut self, out: &mut Effects) -> Result<(), CodecError> {
-        if let Some(probe) = self.probe.as_ref().filter(|probe| !probe.has_reply) {
+        if let Some(probe) = self.probe.as_mut().filter(|probe| !probe.has_reply) {
             self.figures.probes_repeated += 1;
+            probe.is_late = true;
+            if self.figures.doubt > 0 && self.hears_udp && !self.tcp_probes.contains_key(&probe.target.key()) {
+                return Ok(());
+            }
             out.calls
                 .push((probe.target.http_address().into(), Call::Packet(&probe.packet).encode()?));
         }
@@ -173,7 +182,7 @@ impl Runtime<'_> {
     }
 
     fn received(&mut self, Header { src, message, .. }: &Header<Identity>) {
-        let Lifeguard { figures, suspicions, tcp_probes, probe, .. } = &mut *self.guard;
+        let Lifeguard { figures, suspicions, tcp_probes, hears_udp, probe, .. } = &mut *self.guard;
         if let Some(suspicion) = suspicions.get_mut(&src.key()) {
             suspicion.was_heard = true;
         }
@@ -182,6 +191,7 @@ impl Runtime<'_> {
             suspicions.remove(&origin.key());
         }
         let Message::Ack(number) = message else { return };
+        *hears_udp = !self.is_tcp;
         if !self.is_tcp {
             tcp_probes.remove(&src.key());
         }
@@ -189,6 +199,9 @@ impl Runtime<'_> {
         probe.confirmed += probe.asked.extract_if(.., |witness| witness == src).count();
         if probe.target != *src || core::mem::replace(&mut probe.has_reply, true) {
             return;
+        }
+        if probe.is_late && !self.is_tcp {
+            return self.guard.doubt_more();
         }
         figures.doubt = figures.doubt.saturating_sub(1);
         if self.is_tcp {
@@ -215,6 +228,7 @@ impl Runtime<'_> {
                     number: *number,
                     packet: packet.clone(),
                     has_reply: false,
+is_late: false,
                     asked: Vec::new(),
                     confirmed: 0,
                     was_refused: false,
@@ -283,6 +297,7 @@ impl foca::Runtime<Identity> for Runtime<'_> {
                 self.guard.token = token;
                 self.set(event, after * slowness);
             }
+            foca::Timer::SendIndirectProbe { .. } | foca::Timer::PeriodicGossip(_) => self.set(event, after * slowness),
             _ => self.set(event, after),
         }
     }

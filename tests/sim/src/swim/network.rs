@@ -59,6 +59,8 @@ pub(crate) struct Network {
     /// The first input that a member refused. Members send no such input.
     pub(crate) fault: Option<Fault>,
     pub(crate) bytes: usize,
+    /// Calls by TCP, each of which costs a TLS handshake.
+    pub(crate) calls: usize,
     pub(crate) chance: Xoshiro256PlusPlus,
     /// The member behind each address.
     pub(crate) addresses: HashMap<std::net::IpAddr, usize>,
@@ -95,6 +97,7 @@ impl Network {
             verdicts: Vec::new(),
             fault: None,
             bytes: 0,
+calls: 0,
             chance: Xoshiro256PlusPlus::seed_from_u64(seed),
             addresses: HashMap::new(),
             loss,
@@ -198,6 +201,7 @@ impl Network {
             }
         }
         for (to, message) in calls {
+self.calls += 1;
             self.bytes += CALL_BYTES + message.len();
             let to = to.parse().ok().and_then(|to| self.number_at(to));
             if let Some(to) = to.filter(|to| (self.passes_tcp)(number, *to)) {

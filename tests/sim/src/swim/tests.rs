@@ -113,6 +113,19 @@ fn slow_members_stay_and_blame_no_others() {
 }
 
 #[test]
+fn an_overloaded_cluster_makes_few_calls_and_is_quick_again_afterwards() {
+    let mut network = Network::of(1, &[Mode::Swim; 40]);
+    network.nodes.values_mut().for_each(|node| node.slowness = Duration::from_millis(400));
+    network.calls = 0;
+    network.run(seconds(60));
+    // At the usual rate there are 6,000 probes, and nearly all of them are late.
+    assert!(network.calls < 1_200, "{} calls", network.calls);
+    assert!(network.blamed().is_empty());
+    network.nodes.values_mut().for_each(|node| node.slowness = Duration::ZERO);
+    network.within(30, |it| (0..40).all(|number| it.health(number).swim.unwrap().doubt == 0));
+}
+
+#[test]
 fn wrong_verdicts_are_counted_on_a_hopeless_network() {
     let figures = simulate(SwimArgs { nodes: 10, kills: 1, loss: 0.9, ..HUNDRED }).unwrap();
     assert!(figures.false_down_healthy > 0, "{figures:?}");
