@@ -40,6 +40,9 @@ const APPENDS_IN_FLIGHT_MAX: usize = 8;
 /// Timeout for an append. It waits for the follower's disk, which under load takes far longer than a
 /// heartbeat may.
 const APPEND_PATIENCE: Duration = Duration::from_secs(2);
+/// A heartbeat gets so many times what openraft asks, which makes three intervals. Its late reply still renews the lease, and
+/// the next one still comes before an election.
+const HEARTBEAT_PATIENCE_FACTOR: u32 = 4;
 /// Timeout for a part of a snapshot. It waits for a disk that may be busy with other writes. Meanwhile the
 /// peer gets no appends, so the timeout must not be much longer, in case the peer has lost power.
 const SNAPSHOT_PART_PATIENCE: Duration = Duration::from_secs(5);
@@ -196,10 +199,10 @@ impl Peer {
         }
     }
 
-    /// How long an append may take. Only a heartbeat must be as fast as openraft asks.
+    /// How long an append may take.
     fn append_patience(&self, option: &RPCOption) -> Duration {
         match self.purpose {
-            Purpose::Heartbeat => option.soft_ttl(),
+            Purpose::Heartbeat => option.soft_ttl() * HEARTBEAT_PATIENCE_FACTOR,
             Purpose::Log | Purpose::Snapshot | Purpose::Barrier | Purpose::Identify => {
                 option.soft_ttl().max(APPEND_PATIENCE)
             }

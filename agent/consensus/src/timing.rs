@@ -40,7 +40,7 @@ impl Profile {
 /// `election_min_ms` and `election_max_ms`. All in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
-    /// Time between two heartbeats of the leader. A heartbeat unanswered for this long counts as
+    /// Time between two heartbeats of the leader. A heartbeat unanswered for three times as long counts as
     /// lost, so it must exceed the pauses of a busy machine.
     pub heartbeat_ms: u64,
     /// Lower bound of the random part of an election timeout.

@@ -1,5 +1,6 @@
 //! Gossip, and calls to other agents.
 
+mod connect_timeout;
 pub mod gossip;
 pub mod incidents;
 pub mod peers;

@@ -220,9 +220,7 @@ impl Requests {
 
     /// The voters and learners that gossip knows to be alive: where a client sends its requests.
     pub fn replicas_alive(&self) -> Vec<Member> {
-        let mut members = self.gossip.members();
-        members.retain(|it| it.raft_address.is_some() && it.state == MemberState::Alive);
-        members
+        self.gossip.replicas(MemberState::Alive)
     }
 
     /// The HTTP address of a random living replica, else of the agent that takes the requests of this one.
@@ -243,10 +241,8 @@ impl Requests {
     pub fn missing_majority(&self) -> Option<String> {
         let status = self.consensus.as_ref()?.status();
         let voters = &status.voters;
-        let members = self.gossip.members();
         let is_alive = |name: &NodeId| {
-            let mut named = members.iter().filter(|member| member.node_id == *name);
-            *name == self.node_id || named.any(|member| member.state == MemberState::Alive)
+            *name == self.node_id || self.gossip.member(name).is_some_and(|member| member.state == MemberState::Alive)
         };
         let away = voters.iter().map(|voter| &voter.node_id).filter(|name| !is_alive(name));
         let away: Vec<&str> = away.map(NodeId::as_str).collect();

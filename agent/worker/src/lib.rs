@@ -440,7 +440,7 @@ impl Worker {
         self.note_outage();
         self.claim_failures = self.claim_failures.saturating_add(1);
         let pause = pause(self.claim_failures, CLAIM_RETRY_FIRST, CLAIM_RETRY_MAX);
-        self.claim_at = self.clock.since_boot().saturating_add(pause);
+        self.claim_at = self.clock.since_boot().saturating_add(reply::with_jitter(pause));
     }
 
     fn start(&mut self, sent: Duration, item: work::WorkItem) {

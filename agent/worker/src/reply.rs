@@ -1,5 +1,7 @@
 //! One request to the cluster, and what its reply means for a repeat.
 
+use std::time::Duration;
+
 use ringrift_client::{Client, ClientError};
 use ringrift_wire::problem::{Problem, Retry};
 use serde::Serialize;
@@ -40,4 +42,9 @@ pub(super) fn reply_to(problem: Problem) -> ClusterReply {
     } else {
         ClusterReply::Unknown(problem.to_string())
     }
+}
+
+/// Half of a pause to all of it, so that workers that failed together do not retry together.
+pub(super) fn with_jitter(pause: Duration) -> Duration {
+    pause.mul_f64(1.0 - f64::from(getrandom::u32().unwrap_or(0)) / f64::from(u32::MAX) / 2.0)
 }

@@ -17,12 +17,12 @@ use serde::Serialize;
 use super::completions::{Completions, Haste};
 use super::lease::{Holding, Timing};
 use super::process::DISCONNECTED_MAX;
-use super::reply::{ClusterReply, send};
+use super::reply::{ClusterReply, send, with_jitter};
 use super::spool::{Kept, Spool};
 
 /// First and longest pause between two tries. A new leader is there within a second.
 const RETRY_FIRST: Duration = Duration::from_millis(50);
-const RETRY_MAX: Duration = Duration::from_secs(1);
+const RETRY_MAX: Duration = Duration::from_secs(2);
 /// Time after the end of the lease for which the worker tries to report a result. Without a leader the
 /// cluster's time stands still, so the claim may be valid for longer than this clock says. If it is not,
 /// the cluster refuses its token.
@@ -237,7 +237,7 @@ impl Reporter {
             if is_over || !matches!(reply, ClusterReply::Unknown(_)) {
                 return reply;
             }
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(with_jitter(pause)).await;
             pause = pause.saturating_mul(2).min(RETRY_MAX);
         }
     }

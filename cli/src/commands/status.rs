@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use ringrift_client::Client;
+use ringrift_client::{Client, ClientError};
 use ringrift_wire::status::{
     Health, NodeFacts, Peer, PeerLink, PeerState, RaftStats, Status, WorkStats,
 };
@@ -56,12 +56,26 @@ fn print_store(store: &StoreStatus) {
     }
 }
 
+/// Longer than a client agent takes to ask a voter three times, and to give up.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Says why there is no output yet, and goes on waiting.
+async fn patiently<T>(asked: &str, request: impl Future<Output = Result<T, ClientError>>) -> Result<T, Failure> {
+    let mut request = std::pin::pin!(request);
+    if let Ok(reply) = tokio::time::timeout(REPLY_TIMEOUT, &mut request).await {
+        return Ok(reply?);
+    }
+    output::note(&format!("{asked} has not replied for {REPLY_TIMEOUT:?}, and may be overloaded; still waiting"));
+    Ok(request.await?)
+}
+
 pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure> {
-    let status = client.status().await?;
-    let work: RaftStats<WorkStats> = client.get("/raft/work").await?;
-    let store = store(client, &status).await;
+    let status = patiently("the agent", client.status()).await?;
+    let work = patiently("a voter", client.get::<RaftStats<WorkStats>>("/raft/work"));
+    let (work, store) = tokio::join!(work, store(client, &status));
+    let work = work.map(|work| work.stats);
     if json {
-        output::json(&Report { status, work: work.stats, store })?;
+        output::json(&Report { status, work: work?, store })?;
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(reason) = &status.joining {
@@ -84,7 +98,23 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
             "no majority of the voters is alive, so nothing can be submitted; `ringrift ls` says what to do",
         );
     }
-    let stats = &work.stats;
+    work.iter().for_each(|stats| print_work(stats, &status));
+    store.iter().for_each(print_store);
+    print_agents(&status);
+    status.warnings.iter().for_each(|warning| output::line(warning));
+    tell_of_other_settings(&status);
+    tell_of_clocks(&status);
+    // An agent that does not serve says why in `joining`.
+    let health = patiently("the agent", client.get::<Health>("/health")).await.ok();
+    if let Some(notice) = health.and_then(|health| health.notice)
+        && !status.warnings.contains(&notice)
+    {
+        output::line(&notice);
+    }
+    work.map(|_| ExitCode::SUCCESS)
+}
+
+fn print_work(stats: &WorkStats, status: &Status) {
     output::line(&format!(
         "work: {} pending, {} claimed, {} running, {} completed, {} failed, {} cancelled; {} active",
         stats.pending,
@@ -95,19 +125,6 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
         stats.cancelled,
         output::amount(status.swim_raft.raft.pending_jobs, "run"),
     ));
-    store.iter().for_each(print_store);
-    print_agents(&status);
-    status.warnings.iter().for_each(|warning| output::line(warning));
-    tell_of_other_settings(&status);
-    tell_of_clocks(&status);
-    // An agent that does not serve says why in `joining`.
-    let health = client.get::<Health>("/health").await.ok();
-    if let Some(notice) = health.and_then(|health| health.notice)
-        && !status.warnings.contains(&notice)
-    {
-        output::line(&notice);
-    }
-    Ok(ExitCode::SUCCESS)
 }
 
 /// A failed agent gets a row only while the log counts on it.

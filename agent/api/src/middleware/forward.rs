@@ -17,7 +17,7 @@ use axum::response::{IntoResponse as _, Response};
 use ringrift_consensus::{Consensus, Leadership};
 use ringrift_core::access::Principal;
 use ringrift_core::id::NodeId;
-use ringrift_node::net::gossip::Link;
+use ringrift_node::net::gossip::{Link, State as MemberState};
 use ringrift_node::net::peers::{ASK_PATIENCE, Lost, Peers, collect_reply};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::over_http::Untouched;
@@ -48,6 +48,8 @@ const HOPS_MAX: u16 = 2;
 const LEADER_PATIENCE: Duration = Duration::from_secs(2);
 /// Pause between two looks for a leader, when nothing says that it changed.
 const LOOK_PAUSE: Duration = Duration::from_millis(25);
+/// The pause grows to so many times its length, since thousands of requests may be looking.
+const LOOK_PAUSES_MAX: u32 = 10;
 /// Looks for a leader by one request: its patience in pauses.
 const LOOKS_MAX: u32 = 80;
 
@@ -180,7 +182,7 @@ async fn lead_to_answer(
         if doors.requests.clock.monotonic().saturating_sub(since) > LEADER_PATIENCE {
             break;
         }
-        pause(leadership.as_mut()).await;
+        pause(leadership.as_mut(), LOOK_PAUSE * look.clamp(1, LOOK_PAUSES_MAX)).await;
     }
     let obstacle = doors.requests.missing_majority().unwrap_or(obstacle);
     let seconds = LEADER_PATIENCE.as_secs();
@@ -210,13 +212,13 @@ fn unanswered(address: &str, cause: &str) -> Failure {
 
 /// Waits until leadership changes, but not for long: what is known may be right and the agent there
 /// only not yet up.
-async fn pause(leadership: Option<&mut watch::Receiver<Leadership>>) {
+async fn pause(leadership: Option<&mut watch::Receiver<Leadership>>, time: Duration) {
     let Some(leadership) = leadership else {
-        return tokio::time::sleep(LOOK_PAUSE).await;
+        return tokio::time::sleep(time).await;
     };
     // Late or gone: either way the loop looks again.
-    if let Ok(Err(_gone)) = tokio::time::timeout(LOOK_PAUSE, leadership.changed()).await {
-        tokio::time::sleep(LOOK_PAUSE).await;
+    if let Ok(Err(_gone)) = tokio::time::timeout(time, leadership.changed()).await {
+        tokio::time::sleep(time).await;
     }
 }
 
@@ -244,6 +246,10 @@ fn whereabouts(
 fn any_voter(doors: &Doors, look: u32) -> Whereabouts {
     let mut alive = doors.requests.replicas_alive();
     alive.retain(|member| member.node_id != doors.requests.node_id);
+    if alive.is_empty() {
+        // In an overloaded cluster, most suspicions are wrong.
+        alive = doors.requests.gossip.replicas(MemberState::Suspected);
+    }
     let last = doors.port.last_answerer.get();
     let preferred = alive.iter().position(|member| Some(&member.node_id) == last.as_ref());
     let turn = usize::try_from(look).unwrap_or(0) + preferred.unwrap_or(0);
@@ -365,7 +371,7 @@ pub(crate) async fn ask_node(
     caller: Option<Principal>,
 ) -> Result<Response, Failure> {
     let member =
-        doors.requests.gossip.members().into_iter().find(|member| member.node_id == *node_id);
+        doors.requests.gossip.member(node_id);
     let unreachable = |why: &str| {
         let text = format!("agent {node_id} holds what was asked for, but {why}");
         Failure::problem(Code::NodeUnreachable, text)

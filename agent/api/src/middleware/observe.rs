@@ -21,7 +21,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use crate::Doors;
 
 /// Requests in progress, those that wait among them: each may hold a body in memory.
-pub(crate) const REQUESTS_MAX: usize = 4_096;
+pub(crate) const REQUESTS_MAX: usize = 2 * WAITS_MAX;
 /// Places of these that only requests get that keep or end work: many more than are on their way at once.
 const REQUESTS_RESERVED: usize = REQUESTS_MAX / 8;
 

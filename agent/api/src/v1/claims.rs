@@ -12,6 +12,7 @@ use ringrift_node::requests::Requests;
 use ringrift_node::requests::convert::{self, Wanted};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::session::SessionSlot;
+use ringrift_node::settings::config::WAITS_MAX;
 use ringrift_wire::problem::Problem;
 use ringrift_wire::work::{
     Change, Claim, ClaimOutcome, ClaimQuery, Claimed, Heartbeat, HeldClaim, Renewed, Stops,
@@ -24,6 +25,8 @@ use crate::middleware::reply::Answer;
 /// Pause between two looks for cancelled items. Each node that runs something waits for them, so waking all of them after
 /// each of thousands of entries a second would cost more than a fifth of a second is worth.
 const STOPS_PAUSE: Duration = Duration::from_millis(200);
+/// In a large cluster the pause grows, so that all nodes together look 2,000 times a second at most.
+const STOPS_PAUSE_PER_WAIT: Duration = Duration::from_micros(500);
 
 /// Takes up to `max_items` items. With `wait_seconds` the reply comes as soon as there is work. In a session, the
 /// reply may be empty before that time is over, if other claims took the work. With `key` only that item is taken.
@@ -120,9 +123,11 @@ pub(crate) async fn stops(
         return Ok(Json(Stops { claims }));
     }
     let _place = requests.place_to_wait()?;
+    let waits = WAITS_MAX.saturating_sub(requests.waits.available_permits());
+    let pause = STOPS_PAUSE.max(STOPS_PAUSE_PER_WAIT * u32::try_from(waits).unwrap_or(0));
     let found = async {
         loop {
-            tokio::time::sleep(STOPS_PAUSE).await;
+            tokio::time::sleep(pause).await;
             let claims = look();
             if !claims.is_empty() {
                 return claims;

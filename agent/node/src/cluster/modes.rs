@@ -56,10 +56,7 @@ async fn follow_log(requests: &Requests, consensus: &Consensus) {
 /// A client has no log, so it asks. It asks earlier when it suspects a replica, whose SWIM a switch may have stopped.
 async fn follow_replicas(requests: &Requests, peers: &Peers) {
     let mut changes = requests.gossip.changes();
-    let suspects_replica = || {
-        let members = requests.gossip.members();
-        members.iter().any(|it| it.raft_address.is_some() && it.state == State::Suspected)
-    };
+    let suspects_replica = || !requests.gossip.replicas(State::Suspected).is_empty();
     loop {
         let told = match requests.any_replica() {
             Some(address) => ask(peers, &address).await,

@@ -244,6 +244,20 @@ impl Gossip {
         self.roster.borrow().to_vec()
     }
 
+    /// The voters and learners in a state. Each forwarded request asks for them, so the other members are not copied.
+    #[must_use]
+    pub fn replicas(&self, state: State) -> Vec<Member> {
+        let roster = self.roster.borrow();
+        roster.iter().filter(|it| it.raft_address.is_some() && it.state == state).cloned().collect()
+    }
+
+    /// One member.
+    #[must_use]
+    pub fn member(&self, node_id: &NodeId) -> Option<Member> {
+        let roster = self.roster.borrow();
+        roster.get(roster.binary_search_by(|it| it.node_id.cmp(node_id)).ok()?).cloned()
+    }
+
     /// The members that seem to be dead.
     #[must_use]
     pub fn failed(&self) -> BTreeSet<NodeId> {

@@ -14,6 +14,8 @@ use ringrift_guard::Guard;
 use ringrift_wire::problem::Problem;
 use serde::de::DeserializeOwned;
 
+use super::connect_timeout::ConnectTimeout;
+
 /// A machine that vanished does not refuse a connection; it stays silent. The wait for it is a tenth of the failure timeout,
 /// so that slow links need one setting, and at least this.
 const CONNECT_PATIENCE_MIN: Duration = Duration::from_millis(500);
@@ -116,8 +118,9 @@ impl Peers {
         guard: Guard,
         patience: Duration,
     ) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        let build =
-            |http: ClientBuilder| http.connect_timeout(patience).timeout(CALL_PATIENCE).build();
+        let build = |http: ClientBuilder| {
+            http.connector_layer(ConnectTimeout::new(patience, guard.clock())).timeout(CALL_PATIENCE).build()
+        };
         let http = build(ringrift_client::http(Some(guard.trust()))?)?;
         let to_any_node = build(ringrift_client::http_to_any_node(guard.trust())?)?;
         Ok(Self { http, to_any_node, guard, breakers: Arc::default() })

@@ -67,12 +67,9 @@ impl Departures {
     fn suspects(&mut self, members: &[Member], holds: impl Fn(&Member) -> bool) -> Vec<Suspect> {
         // A member that sends heartbeats comes back under the same generation.
         let failed = members.iter().filter(|member| member.state == State::Failed);
-        self.settled.retain(|node_id, _| failed.clone().any(|member| member.node_id == *node_id));
-        self.refused.retain(|(node_id, generation), _| {
-            let is_it =
-                |member: &Member| member.node_id == *node_id && member.generation == *generation;
-            failed.clone().any(is_it)
-        });
+        let lives = BTreeMap::from_iter(failed.clone().map(|it| (&it.node_id, it.generation)));
+        self.settled.retain(|node_id, _| lives.contains_key(node_id));
+        self.refused.retain(|(node_id, generation), _| lives.get(node_id) == Some(generation));
         let fresh = |member: &&Member| {
             self.settled.get(&member.node_id).is_none_or(|settled| *settled < member.generation)
         };
@@ -161,7 +158,7 @@ async fn look(consensus: &Consensus, gossip: &Gossip, departures: &mut Departure
             wait + Duration::from_millis(if has_orphans { EVICTION_GRACE.0 } else { 0 })
         });
         let may_return = departures.may_return(&suspect, check, restarts_within);
-        if may_return || !Departures::is_gone(&suspect, check, &gossip.members()) {
+        if may_return || !Departures::is_gone(&suspect, check, gossip.member(&suspect.node_id).as_slice()) {
             open = true;
             continue;
         }
