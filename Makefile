@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo demo-gauntlet check test test-full installs debug verify fix e2e e2e-long e2e-platform e2e-training static chaos bench bench-queue bench-tasks bench-games bench-training bench-pages browser receivers test-wheel soak spot kills gossip systemd bench-docs wheel release empty-root site crds image push tools sim clean-tools help
+.PHONY: demo demo-gauntlet check test test-full installs debug verify fix e2e e2e-long e2e-platform e2e-training static chaos bench bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages browser receivers test-wheel soak spot kills gossip systemd bench-docs wheel release empty-root site crds image push tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -72,7 +72,7 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 7 --voters 3 --minutes 5 --turnover 8)
 
-bench: bench-queue bench-tasks bench-games bench-training bench-pages kills ## all six of these
+bench: bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages kills ## all seven of these
 
 bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part, no page: BENCH="--only ours --part failover"
 	@tests/packages rabbitmq-server
@@ -94,6 +94,11 @@ bench-training: wheel debug ## the delays of a Training, the errors of its gate,
 	@tests/packages python3-venv
 	packaging/build-static $(MACHINE) --bins -p hexzero
 	@tests/programs/run $(TARGET)/wheel training.py docs/benchmarks/training.md $(DEBUG)/demo $(abspath $(STATIC))
+
+bench-fleet: wheel ## up to 2,000 simulated workers under faults, 400 real agents in overload, 100 beside HyperQueue, then their page
+	@tests/packages python3-venv
+	packaging/build-static $(MACHINE) --example fleet -p ringrift-agent -p ringrift-cli -p ringrift-match
+	@tests/programs/run $(TARGET)/wheel fleet.py docs/benchmarks/fleet.md $(STATIC)/examples/fleet
 
 bench-pages: test-wheel ## the time and the size of large pages, and the cost of 200 open ones, then their page
 	@tests/programs/run $(TARGET)/test-wheel pages.py docs/benchmarks/pages.md

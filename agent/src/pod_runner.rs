@@ -159,6 +159,7 @@ pub async fn serve(
     let data = RemoteData::new(client.clone(), node_id.clone(), args.data_dir.join("data"));
     let worker = WorkerConfig {
         idle_since: tokio::sync::watch::Sender::default(),
+        stand_in: None,
         node_id: node_id.clone(),
         slots: args.slots,
         capabilities: [pool::capability(&args.pool)].into(),

@@ -242,7 +242,8 @@ impl Requests {
         let status = self.consensus.as_ref()?.status();
         let voters = &status.voters;
         let is_alive = |name: &NodeId| {
-            *name == self.node_id || self.gossip.member(name).is_some_and(|member| member.state == MemberState::Alive)
+            *name == self.node_id
+                || self.gossip.member(name).is_some_and(|member| member.state == MemberState::Alive)
         };
         let away = voters.iter().map(|voter| &voter.node_id).filter(|name| !is_alive(name));
         let away: Vec<&str> = away.map(NodeId::as_str).collect();

@@ -72,6 +72,7 @@ impl Work {
             task_user: config.task_user.clone(),
             gpu_tasks,
             idle_since: watch::Sender::default(),
+            stand_in: None,
             gpu_access,
             pod: None,
             data: None,

@@ -50,6 +50,7 @@ impl Bench {
         let cancel = CancellationToken::new();
         let config = WorkerConfig {
             idle_since: tokio::sync::watch::Sender::default(),
+            stand_in: None,
             node_id: "a".parse().unwrap(),
             slots: 2,
             capabilities: BTreeSet::new(),

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ringrift_core::id::NodeId;
 use ringrift_core::time::{Moment, Span};
 use tokio::sync::{mpsc, watch};
@@ -53,6 +54,14 @@ pub struct WorkerConfig {
     pub pod: Option<PodConfig>,
     /// The blobs of this node; `None` if it keeps none.
     pub data: Option<Arc<dyn TaskData>>,
+    /// `None`, except in a benchmark.
+    pub stand_in: Option<Arc<dyn StandIn>>,
+}
+
+/// Takes the place of each task's process, so that one machine can run thousands of workers.
+pub trait StandIn: std::fmt::Debug + Send + Sync {
+    /// Completes when the task has succeeded.
+    fn run(&self) -> BoxFuture<'_, ()>;
 }
 
 /// The ways in which an agent may end.

@@ -47,7 +47,7 @@ use std::time::Duration;
 use batch::BatchEnd;
 use claim::{Claims, SentClaim, open_session, pause};
 use claimed::{ClaimedItem, id_and_token};
-pub use config::{AgentEnd, PodConfig, WorkerConfig};
+pub use config::{AgentEnd, PodConfig, StandIn, WorkerConfig};
 pub use data::{Input, InputError, TaskData};
 use folders::Folders;
 use inheritance::Inheritance;

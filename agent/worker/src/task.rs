@@ -9,6 +9,7 @@ mod log_copies;
 mod missing;
 mod prepare;
 mod rows;
+mod stand_in;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -43,7 +44,7 @@ use super::threads;
 use super::user::OtherUser;
 use super::warm::WarmRuns;
 use super::workspace::Workspaces;
-use super::{PodConfig, WorkerConfig};
+use super::{PodConfig, StandIn, WorkerConfig};
 use crate::process::{self, Attempt, Ending, Finished, Interruption, Leashes, Returned, Underway};
 
 /// Attempts of runs that take longer than this are reported as started. Shorter ones cost one request less.
@@ -69,6 +70,7 @@ pub(super) struct Runners {
     gpu_access: watch::Receiver<Option<GpuAccess>>,
     pod: Option<PodConfig>,
     data: Option<Arc<dyn TaskData>>,
+    stand_in: Option<Arc<dyn StandIn>>,
     copy_budget: CopyBudget,
 }
 
@@ -110,6 +112,7 @@ impl Runners {
             gpu_access: config.gpu_access.clone(),
             pod,
             data: config.data.clone(),
+            stand_in: config.stand_in.clone(),
             copy_budget: CopyBudget::default(),
         }
     }
@@ -333,6 +336,9 @@ async fn run_in_slot(
     runners: &Runners,
     reporter: &Reporter,
 ) -> ItemEnd {
+    if let Some(stand_in) = &runners.stand_in {
+        return stand_in::run(&**stand_in, work_id, slot, holding, reporter).await;
+    }
     gpus::await_probe(&runners.gpu_access, &item).await;
     let checkpoint = match checkpoints::restore(work_id, &item, &holding, (runners, reporter)).await
     {

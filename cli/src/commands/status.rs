@@ -60,12 +60,17 @@ fn print_store(store: &StoreStatus) {
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Says why there is no output yet, and goes on waiting.
-async fn patiently<T>(asked: &str, request: impl Future<Output = Result<T, ClientError>>) -> Result<T, Failure> {
+async fn patiently<T>(
+    asked: &str,
+    request: impl Future<Output = Result<T, ClientError>>,
+) -> Result<T, Failure> {
     let mut request = std::pin::pin!(request);
     if let Ok(reply) = tokio::time::timeout(REPLY_TIMEOUT, &mut request).await {
         return Ok(reply?);
     }
-    output::note(&format!("{asked} has not replied for {REPLY_TIMEOUT:?}, and may be overloaded; still waiting"));
+    output::note(&format!(
+        "{asked} has not replied for {REPLY_TIMEOUT:?}, and may be overloaded; still waiting"
+    ));
     Ok(request.await?)
 }
 

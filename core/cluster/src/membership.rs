@@ -79,6 +79,15 @@ pub struct Health {
     pub heartbeats_received: u64,
 }
 
+/// The heartbeat of a simulated member, which wants no list in return.
+///
+/// # Errors
+/// When it cannot be encoded.
+pub fn heartbeat_of(member: &Identity) -> Result<Vec<u8>, Fault> {
+    let members = vec![heartbeats::entry((member, State::Alive, Link::Heartbeats))];
+    Ok(Call::Heartbeat { has_list: false, members }.encode()?)
+}
+
 /// One member's view of the cluster.
 pub struct Membership {
     own: Identity,

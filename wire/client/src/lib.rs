@@ -234,6 +234,15 @@ impl Client {
         preferred.map(String::as_str).unwrap_or_default()
     }
 
+    /// Asks this one of its addresses first from now on.
+    pub fn prefer(&self, address: &str) {
+        if let Some(at) =
+            self.addresses.iter().position(|url| url.rsplit('/').next() == Some(address))
+        {
+            self.preferred.store(at, Ordering::Relaxed);
+        }
+    }
+
     /// Closes the client's session, if it opened one. Without this it ends by itself ten minutes later.
     pub async fn close(&self) {
         let Some(sessions) = &self.sessions else { return };

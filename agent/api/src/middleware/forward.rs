@@ -370,8 +370,7 @@ pub(crate) async fn ask_node(
     path: &str,
     caller: Option<Principal>,
 ) -> Result<Response, Failure> {
-    let member =
-        doors.requests.gossip.member(node_id);
+    let member = doors.requests.gossip.member(node_id);
     let unreachable = |why: &str| {
         let text = format!("agent {node_id} holds what was asked for, but {why}");
         Failure::problem(Code::NodeUnreachable, text)

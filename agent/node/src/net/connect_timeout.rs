@@ -38,7 +38,10 @@ impl ConnectTimeout {
         *self.learned.lock().unwrap_or_else(PoisonError::into_inner) = learned;
     }
 
-    async fn limit<T>(self, connecting: impl Future<Output = Result<T, BoxError>>) -> Result<T, BoxError> {
+    async fn limit<T>(
+        self,
+        connecting: impl Future<Output = Result<T, BoxError>>,
+    ) -> Result<T, BoxError> {
         let begun = self.clock.monotonic();
         let (learned, until) = *self.learned.lock().unwrap_or_else(PoisonError::into_inner);
         let timeout = if begun < until { learned.max(self.least) } else { self.least };

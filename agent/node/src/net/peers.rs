@@ -119,7 +119,9 @@ impl Peers {
         patience: Duration,
     ) -> Result<Self, Box<dyn Error + Send + Sync>> {
         let build = |http: ClientBuilder| {
-            http.connector_layer(ConnectTimeout::new(patience, guard.clock())).timeout(CALL_PATIENCE).build()
+            http.connector_layer(ConnectTimeout::new(patience, guard.clock()))
+                .timeout(CALL_PATIENCE)
+                .build()
         };
         let http = build(ringrift_client::http(Some(guard.trust()))?)?;
         let to_any_node = build(ringrift_client::http_to_any_node(guard.trust())?)?;

@@ -58,8 +58,8 @@ fn is_settled(setting: &Arg) -> bool {
 fn with_parts(listen: Arg) -> Arg {
     let default = listen.get_default_values().first().and_then(|it| it.to_str()?.rsplit_once(':'));
     let Some((default_host, default_port)) = default else { return listen };
-    let [host, port] =
-        LISTEN_PARTS.map(|name| std::env::var_os(name)?.into_string().ok().filter(|it| !it.is_empty()));
+    let [host, port] = LISTEN_PARTS
+        .map(|name| std::env::var_os(name)?.into_string().ok().filter(|it| !it.is_empty()));
     let host = host.as_deref().unwrap_or(default_host).trim_matches(['[', ']']);
     let port = port.as_deref().unwrap_or(default_port);
     // A wrong port is refused with the other settings.

@@ -116,7 +116,10 @@ impl Lifeguard {
         if let Some(probe) = self.probe.as_mut().filter(|probe| !probe.has_reply) {
             self.figures.probes_repeated += 1;
             probe.is_late = true;
-            if self.figures.doubt > 0 && self.hears_udp && !self.tcp_probes.contains_key(&probe.target.key()) {
+            if self.figures.doubt > 0
+                && self.hears_udp
+                && !self.tcp_probes.contains_key(&probe.target.key())
+            {
                 return Ok(());
             }
             out.calls
@@ -228,7 +231,7 @@ impl Runtime<'_> {
                     number: *number,
                     packet: packet.clone(),
                     has_reply: false,
-is_late: false,
+                    is_late: false,
                     asked: Vec::new(),
                     confirmed: 0,
                     was_refused: false,
@@ -297,7 +300,9 @@ impl foca::Runtime<Identity> for Runtime<'_> {
                 self.guard.token = token;
                 self.set(event, after * slowness);
             }
-            foca::Timer::SendIndirectProbe { .. } | foca::Timer::PeriodicGossip(_) => self.set(event, after * slowness),
+            foca::Timer::SendIndirectProbe { .. } | foca::Timer::PeriodicGossip(_) => {
+                self.set(event, after * slowness)
+            }
             _ => self.set(event, after),
         }
     }

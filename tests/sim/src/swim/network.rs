@@ -97,7 +97,7 @@ impl Network {
             verdicts: Vec::new(),
             fault: None,
             bytes: 0,
-calls: 0,
+            calls: 0,
             chance: Xoshiro256PlusPlus::seed_from_u64(seed),
             addresses: HashMap::new(),
             loss,
@@ -201,7 +201,7 @@ calls: 0,
             }
         }
         for (to, message) in calls {
-self.calls += 1;
+            self.calls += 1;
             self.bytes += CALL_BYTES + message.len();
             let to = to.parse().ok().and_then(|to| self.number_at(to));
             if let Some(to) = to.filter(|to| (self.passes_tcp)(number, *to)) {

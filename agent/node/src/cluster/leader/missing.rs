@@ -158,7 +158,9 @@ async fn look(consensus: &Consensus, gossip: &Gossip, departures: &mut Departure
             wait + Duration::from_millis(if has_orphans { EVICTION_GRACE.0 } else { 0 })
         });
         let may_return = departures.may_return(&suspect, check, restarts_within);
-        if may_return || !Departures::is_gone(&suspect, check, gossip.member(&suspect.node_id).as_slice()) {
+        if may_return
+            || !Departures::is_gone(&suspect, check, gossip.member(&suspect.node_id).as_slice())
+        {
             open = true;
             continue;
         }

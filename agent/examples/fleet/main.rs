@@ -1,0 +1,219 @@
+//! Many workers in one process, for `make bench-fleet`. It prints their figures as JSON lines until it is killed.
+//!
+//! Each node runs the agent's own worker and capacity reports, over TLS connections of its own. A timer stands in for each
+//! task's process, and membership heartbeats stand in for SWIM.
+
+mod timer;
+
+use std::io::Write as _;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use clap::Parser;
+use ringrift_client::Client;
+use ringrift_cluster::membership::{self, Identity, Profile};
+use ringrift_core::id::NodeId;
+use ringrift_core::limits;
+use ringrift_guard::Guard;
+use ringrift_node::local::capacity::Offer;
+use ringrift_node::local::gpus::Found;
+use ringrift_node::net::gossip::{Gossip, GossipConfig};
+use ringrift_node::net::peers::Peers;
+use ringrift_system::clock::Clock;
+use ringrift_trust::{Secrets, Trust};
+use ringrift_wire::status::ClusterMembers;
+use ringrift_wire::tenure::{TenureReply, TenureReport};
+use ringrift_worker::WorkerConfig;
+use timer::{Sample, Timer, lock};
+use tokio::sync::{mpsc, watch};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
+const SAMPLE_PERIOD: Duration = Duration::from_millis(250);
+/// As in the agent.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const TENURE_PERIOD: Duration = Duration::from_secs(3);
+/// Half of the time after which a silent member has failed.
+const HEARTBEAT_PERIOD: Duration = Duration::from_secs(30);
+/// The nodes serve no HTTP.
+const CLOSED_PORT: &str = "127.0.0.1:1";
+
+#[derive(Parser)]
+struct FleetArgs {
+    /// HTTP addresses of the voters
+    #[arg(long, value_delimiter = ',')]
+    voters: Vec<String>,
+    #[arg(long)]
+    token_file: PathBuf,
+    #[arg(long)]
+    data_dir: PathBuf,
+    /// Number of the first node
+    #[arg(long)]
+    first: u16,
+    #[arg(long)]
+    count: u16,
+    #[arg(long)]
+    slots: u32,
+    /// Length of a task
+    #[arg(long)]
+    seconds: f64,
+}
+
+struct Fleet {
+    args: FleetArgs,
+    guard: Guard,
+    sample: Arc<Mutex<Sample>>,
+}
+
+/// Spreads consecutive numbers evenly from 0 to 1.
+fn phase(number: u32) -> f64 {
+    (f64::from(number) * std::f64::consts::SQRT_2).fract()
+}
+
+impl Fleet {
+    fn client(&self) -> anyhow::Result<Client> {
+        Ok(Client::of_agent(&self.args.voters, self.guard.trust(), REQUEST_TIMEOUT)?
+            .without_sessions())
+    }
+
+    fn worker(&self, number: u32, node_id: NodeId) -> WorkerConfig {
+        let FleetArgs { slots, seconds, ref data_dir, .. } = self.args;
+        let length = Duration::from_secs_f64(seconds);
+        let first = (0..slots).map(|slot| length.mul_f64(0.1 + phase(number * slots + slot)));
+        let timer = Timer {
+            length,
+            first: Mutex::new(first.collect()),
+            freed: Mutex::default(),
+            sample: Arc::clone(&self.sample),
+            clock: self.guard.clock(),
+        };
+        WorkerConfig {
+            spool_dir: data_dir.join(node_id.as_str()),
+            node_id,
+            slots,
+            capabilities: Default::default(),
+            labels: Default::default(),
+            match_program: "ringrift-match".into(),
+            disk_limit: 100,
+            secrets_dir: data_dir.join("secrets"),
+            restarts_within: Duration::ZERO,
+            end: Default::default(),
+            lease: limits::LEASE_DEFAULT,
+            task_user: None,
+            gpu_tasks: mpsc::channel(1).0,
+            idle_since: watch::Sender::default(),
+            gpu_access: watch::channel(None).1,
+            pod: None,
+            data: None,
+            stand_in: Some(Arc::new(timer)),
+        }
+    }
+
+    /// Starts a node, and returns its client.
+    fn start(&self, number: u32, node_id: &NodeId) -> anyhow::Result<Client> {
+        let (client, clock) = (self.client()?, self.guard.clock());
+        let offer = Offer {
+            node_id: node_id.clone(),
+            works: true,
+            given: Default::default(),
+            disk_limit: 100,
+            gpus: watch::channel(Some(Found::default())).1,
+            restarts_within: Duration::ZERO,
+            data_dir: self.args.data_dir.clone(),
+            clock,
+            client: client.clone(),
+        };
+        tokio::spawn(offer.run(CancellationToken::new()));
+        let worker = self.worker(number, node_id.clone());
+        tokio::spawn(ringrift_worker::run(worker, client.clone(), clock, CancellationToken::new()));
+        let (reporter, path) = (client.clone(), format!("/nodes/{node_id}/tenure"));
+        tokio::spawn(async move {
+            sleep(TENURE_PERIOD.mul_f64(phase(number))).await;
+            loop {
+                drop(reporter.post::<_, TenureReply>(&path, &TenureReport::default()).await);
+                sleep(TENURE_PERIOD).await;
+            }
+        });
+        Ok(client)
+    }
+
+    /// Keeps the nodes in the voters' lists of members.
+    async fn send_heartbeats(&self, members: &[Identity]) -> anyhow::Result<()> {
+        let cluster: ClusterMembers = self.client()?.get("/cluster/members").await?;
+        // It never joins, and only seals the calls.
+        let config = GossipConfig {
+            node_id: "fleet".parse()?,
+            cluster: cluster.cluster_id,
+            listen: (Ipv4Addr::LOCALHOST, 0).into(),
+            advertise: None,
+            http_address: CLOSED_PORT.to_owned(),
+            raft_address: None,
+            generation: 1,
+            profile: Profile::default(),
+        };
+        let peers =
+            Peers::new(self.guard.clone(), config.profile).map_err(anyhow::Error::from_boxed)?;
+        let calls = Gossip::start(config, peers)?.calls;
+        let mut turns = tokio::time::interval(HEARTBEAT_PERIOD / u32::from(self.args.count));
+        for member in members.iter().cycle() {
+            turns.tick().await;
+            for voter in self.args.voters.clone() {
+                let (calls, heartbeat) = (calls.clone(), membership::heartbeat_of(member)?);
+                tokio::spawn(async move { calls.call(&voter, "/swim/call", &heartbeat).await });
+            }
+        }
+        Ok(())
+    }
+
+    /// A client agent sends each request to the leader that has answered the last one.
+    async fn follow_leader(&self, clients: &[Client]) -> anyhow::Result<()> {
+        let own = self.client()?;
+        loop {
+            if let Ok(cluster) = own.get::<ClusterMembers>("/cluster/members").await
+                && let Some(leader) =
+                    cluster.members.iter().find(|it| it.node_id == cluster.leader_id)
+            {
+                clients.iter().for_each(|client| client.prefer(&leader.http_address));
+            }
+            sleep(SAMPLE_PERIOD).await;
+        }
+    }
+
+    async fn print_samples(&self) -> anyhow::Result<()> {
+        loop {
+            sleep(SAMPLE_PERIOD).await;
+            let mut sample = lock(&self.sample);
+            writeln!(std::io::stdout(), "{}", serde_json::to_string(&*sample)?)?;
+            *sample = Sample { busy: sample.busy, ..Sample::default() };
+        }
+    }
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> anyhow::Result<()> {
+    ringrift_system::own_process::adapt();
+    let (args, clock) = (FleetArgs::parse(), Clock::start());
+    let trust = Trust::new(
+        Secrets::parse(&std::fs::read_to_string(&args.token_file)?)?,
+        &[Ipv4Addr::LOCALHOST.to_string()],
+    )?;
+    let fleet = Fleet { args, guard: Guard::of(trust, clock), sample: Arc::default() };
+    let (mut clients, mut members) = (Vec::new(), Vec::new());
+    for number in fleet.args.first..fleet.args.first + fleet.args.count {
+        let node_id = format!("w{number}").parse()?;
+        clients.push(fleet.start(number.into(), &node_id)?);
+        let swim = (Ipv4Addr::new(127, 0, 0, 2), number + 1).into();
+        members.push(Identity::new(node_id, clock.wall().0, swim, CLOSED_PORT.to_owned(), None)?);
+    }
+    tokio::try_join!(
+        fleet.send_heartbeats(&members),
+        fleet.follow_leader(&clients),
+        fleet.print_samples()
+    )?;
+    Ok(())
+}

@@ -1,0 +1,161 @@
+"""Three real voters and thousands of workers whose tasks are timers."""
+
+from __future__ import annotations
+
+import json
+import statistics
+import subprocess
+import threading
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from nodes import Agents, processor_seconds, wait_for
+from pages import Reader
+
+SLOTS = 4
+TASK_SECONDS = 10
+# Whole tasks, so that each slot ends equally many in a measurement.
+STEADY_SECONDS = 2 * TASK_SECONDS
+AWAY_SECONDS = 5
+# The part of the slots that counts as full work.
+FULL = 0.95
+RECOVERY_SECONDS_MAX = 90
+DRIVERS = 3
+
+METHOD = f"""## Simulated workers
+
+Each worker has {SLOTS} slots and runs the agent's own code for claims, heartbeats and reports, over TLS connections \
+of its own. {DRIVERS} processes hold them all, and a timer of {TASK_SECONDS} s replaces each task's process. **Gossip \
+is only simulated at this size**: the workers send membership heartbeats, and SWIM has [its own \
+figures](membership.md).
+
+Claim latency is the time from the end of a task to the start of the next in its slot. Steady work is measured for \
+{STEADY_SECONDS} s. Then one of the processes is killed and started again {AWAY_SECONDS} s later, and then the leader \
+is killed. Each fault is measured from the kill until {FULL:.0%} of the slots are busy, and at least for \
+{TASK_SECONDS} s after the return or the kill.
+"""
+
+
+@dataclass
+class Sample:
+    at: float
+    # Of the whole fleet.
+    busy: int
+    done: int
+    stopped: int
+    claims: list[float]
+
+
+class Fleet:
+    def __init__(self, voters: Agents, size: int, driver: Path) -> None:
+        self.voters, self.size, self.driver = voters, size, driver
+        self.busy = [0] * DRIVERS
+        self.samples: list[Sample] = []
+        self.processes = [self.start(part) for part in range(DRIVERS)]
+
+    def start(self, part: int) -> subprocess.Popen[bytes]:
+        first, end = (self.size * it // DRIVERS for it in (part, part + 1))
+        command = [str(self.driver), f"--voters={','.join(self.voters.addresses)}", f"--token-file={self.voters.token}"]
+        command += [f"--data-dir={self.voters.folder}", f"--first={first}", f"--count={end - first}"]
+        process = subprocess.Popen([*command, f"--slots={SLOTS}", f"--seconds={TASK_SECONDS}"], stdout=subprocess.PIPE)
+
+        def read() -> None:
+            for line in process.stdout or []:
+                if line.endswith(b"\n"):
+                    sample = json.loads(line)
+                    self.busy[part] = sample.pop("busy")
+                    self.samples.append(Sample(time.monotonic(), sum(self.busy), **sample))
+            self.busy[part] = 0
+
+        threading.Thread(target=read, daemon=True).start()
+        return process
+
+    def leader(self) -> int:
+        wait_for("a leader", 60, lambda: self.voters.client.status()["leader_id"] is not None)
+        return int(str(self.voters.client.status()["leader_id"])[1:])
+
+    def cpu_seconds(self) -> list[float]:
+        return [processor_seconds([it.pid]) for it in self.voters.running + self.processes]
+
+    def recovery(self) -> str:
+        begin, full = time.monotonic(), FULL * SLOTS * self.size
+        time.sleep(TASK_SECONDS)
+        while sum(self.busy) < full:
+            if time.monotonic() > begin + RECOVERY_SECONDS_MAX:
+                return f"over {RECOVERY_SECONDS_MAX} s"
+            time.sleep(0.1)
+        return f"{max([begin, *(it.at for it in self.samples if it.busy < full)]) - begin:.1f} s"
+
+
+class Window:
+    """A measurement that begins now."""
+
+    def __init__(self, fleet: Fleet) -> None:
+        self.fleet, self.begin, self.before = fleet, time.monotonic(), fleet.cpu_seconds()
+
+    def figures(self, name: str) -> dict[str, str]:
+        fleet, leader = self.fleet, self.fleet.leader()
+        seconds, used = time.monotonic() - self.begin, fleet.cpu_seconds()[leader] - self.before[leader]
+        samples = [it for it in fleet.samples if it.at > self.begin]
+        busy = sum(a.busy * (b.at - a.at) for a, b in zip(samples, samples[1:])) / (samples[-1].at - samples[0].at)
+        done = sum(it.done for it in samples)
+        claims = statistics.quantiles([1000 * s for it in samples for s in it.claims], n=100, method="inclusive")
+        peak = Path(f"/proc/{fleet.voters.running[leader].pid}/status").read_text().split("VmHWM:")[1].split()[0]
+        figures = {
+            "slots busy": f"{busy / SLOTS / fleet.size:.1%}",
+            "tasks a second": f"{done / seconds:.0f}",
+            "tasks stopped on living workers": str(sum(it.stopped for it in samples)),
+            "claim latency, median and p99": f"{claims[49]:,.0f} and {claims[98]:,.0f} ms",
+            "leader's CPUs, and time per task": f"{used / seconds:.2f}, {1000 * used / done:.2f} ms",
+            "leader's peak memory": f"{int(peak) // 1024} MiB",
+        }
+        return {f"{name}: {title}": value for title, value in figures.items()}
+
+
+def views(voters: Agents, leader: int) -> dict[str, str]:
+    figures = {}
+    for command in ["status", "nodes"]:
+        begin = time.monotonic()
+        voters.type(command).check_returncode()
+        figures[f"`ringrift {command}`"] = f"{time.monotonic() - begin:.2f} s"
+    begin = time.monotonic()
+    for path in ["/status", "/raft/work", "/runs", "/nodes"]:
+        voters.client._agents.get(path)
+    figures["The requests of one refresh of `ringrift top`"] = f"{time.monotonic() - begin:.2f} s"
+    for path in ["/metrics", "/dashboard", "/ui/nodes", "/ui/runs/fleet"]:
+        seconds, size = Reader(voters, leader, path).load()
+        figures[f"`{path}`"] = f"{seconds:.2f} s, {size // 1024:,} KiB"
+    return figures
+
+
+def measure(home: Path, size: int, driver: Path) -> dict[str, str]:
+    with Agents(home, slots=0) as voters:
+        voters.client.submit(["sleep", str(TASK_SECONDS)], count=1_000_000, run_id="fleet", scratch=True)
+        fleet = Fleet(voters, size, driver)
+        try:
+            fleet.recovery()
+            window = Window(fleet)
+            time.sleep(STEADY_SECONDS)
+            figures = window.figures("Steady")
+            all_used = sum(fleet.cpu_seconds()) - sum(window.before)
+            figures["Steady: CPUs of all voters and workers"] = f"{all_used / (time.monotonic() - window.begin):.2f}"
+            wait_for("all workers are members", 90, lambda: voters.client.status()["alive_peers"] == size + 3)
+            figures |= views(voters, fleet.leader())
+
+            window = Window(fleet)
+            fleet.processes[0].kill()
+            fleet.processes[0].wait()
+            time.sleep(AWAY_SECONDS)
+            fleet.processes[0] = fleet.start(0)
+            figures["Workers vanish: full work after their return"] = fleet.recovery()
+            figures |= window.figures("Workers vanish")
+
+            window = Window(fleet)
+            voters.running[fleet.leader()].kill()
+            figures["Leader killed: full work after"] = fleet.recovery()
+            return figures | window.figures("Leader killed")
+        finally:
+            for process in fleet.processes:
+                process.kill()
+                process.wait()
