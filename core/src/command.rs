@@ -33,6 +33,7 @@ use crate::queue::resources::{Capacity, ReportedBy};
 use crate::queue::tenant::QueueSettings;
 use crate::ratings::RatingsChange;
 use crate::run::change::RunChange;
+use crate::run::games::PackedGames;
 use crate::run::packing::PackedTask;
 use crate::run::{Advance, GameResult, RunSpec};
 use crate::time::{Moment, Span};
@@ -435,6 +436,24 @@ pub enum Command {
         /// Its stored files.
         artifact: Artifact,
     },
+    /// Replaces the oldest reports of a run's pairs with the blob that holds them.
+    PackGames {
+        /// The run.
+        run: RunId,
+        /// The reports, one after the other.
+        blob: BlobId,
+        /// Which ones they are.
+        games: PackedGames,
+    },
+    /// Gives an active or inconclusive gauntlet more pairs. A repeat changes nothing.
+    ExtendRun {
+        /// The run.
+        run: RunId,
+        /// The new limit of each match-up.
+        pairs_max: u32,
+        /// The program that must learn how it ends.
+        owner: Option<Owner>,
+    },
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -505,6 +524,7 @@ impl Command {
             | Self::ClaimItem { .. }
             | Self::Redrive { .. }
             | Self::RetryRun { .. }
+            | Self::ExtendRun { .. }
             | Self::SetQueue { .. }
             | Self::RemoveQueue { .. }
             | Self::SetCapacity { .. }
@@ -546,6 +566,7 @@ impl Command {
             // A task ends only when its output is in the catalog.
             | Self::ChangeData(_)
             | Self::PackResults { .. }
+            | Self::PackGames { .. }
             | Self::Keep { .. }
             | Self::RaiseFormat { .. } => CommandClass::Upkeep,
         }

@@ -131,6 +131,10 @@ pub const GAME_PLAYERS_MAX: u8 = 8;
 pub const TASK_ENDS_BYTES_MAX: u64 = 512 * 1024 * 1024;
 /// Bytes of the ended tasks of one Job from which the leader moves its results into blobs, many to each.
 pub const RESULTS_PACKED_FROM_BYTES: u64 = 64 * 1024 * 1024;
+/// Bytes of the report on one pair, with both games. An agent holds it in memory to pack it.
+pub const PAIR_REPORT_BYTES_MAX: u64 = 4 * 1024 * 1024;
+/// Bytes of one run's games that are not in blobs yet. If they cannot be stored, the run waits here.
+pub const UNPACKED_GAMES_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// Estimated memory of the end of one task without its text.
 pub const TASK_END_BYTES: u64 = 144;
 /// Tasks that one request looks at. A caller that wants more asks again from there.

@@ -200,6 +200,8 @@ impl Machine {
             C::StepJob { run, most } => self.step_job(run, *most),
             C::AdvanceRun { run, version, advance } => self.step_run(run, *version, advance),
             C::CancelRun { run } => self.cancel_run(run),
+            C::ExtendRun { run, pairs_max, owner } => self.extend(run, *pairs_max, owner.as_ref()),
+            C::PackGames { run, blob, games } => self.pack_games(run, *blob, *games),
             C::PackResults { run, blob, tasks } => self.pack_results(run, *blob, tasks),
             C::CancelTask { run, index } => self.cancel_task(run, *index),
             C::RetryRun { run, index } => self.retry_run(run, *index),

@@ -71,6 +71,7 @@ pub fn plan(run: &Run, room: u64) -> Option<Advance> {
     if run.outcome.is_some() {
         return None;
     }
+    let room = if run.ledger.games.is_full() { 0 } else { room };
     // One step must fit into one log entry.
     let items_max = usize::try_from(room).unwrap_or(usize::MAX).min(limits::BATCH_ITEMS_MAX);
     let advance = match &run.spec {

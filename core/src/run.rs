@@ -5,6 +5,8 @@ pub mod book;
 pub mod change;
 pub mod copies;
 mod data;
+mod extension;
+pub mod games;
 pub mod ledger;
 pub mod matchup;
 pub mod opening;
@@ -28,7 +30,7 @@ pub mod validate;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-pub use ledger::{Ending, Faults, GameResult, Ledger, Pair};
+pub use ledger::{Ending, Faults, GameResult, Ledger, Pair, Pairs, ScoredGame, Tally};
 pub use options::EngineOptions;
 pub use parameters::Parameters;
 pub use placeholder::Braces;

@@ -100,6 +100,21 @@ fn freeze(
     definition
 }
 
+fn unchanged(path: &str) -> String {
+    format!(
+        "has(self.{path}) ? has(oldSelf.{path}) && self.{path} == oldSelf.{path} : !has(oldSelf.{path})"
+    )
+}
+
+/// Any other change of a test would void its error rates.
+fn only_more_pairs(test: &JSONSchemaProps) -> String {
+    let rules = test.properties.iter().flatten().map(|(field, _)| match field.as_str() {
+        "pairsMax" => "self.test.pairsMax >= oldSelf.test.pairsMax".to_owned(),
+        _ => format!("({})", unchanged(&format!("test.{field}"))),
+    });
+    Vec::from_iter(rules).join(" && ")
+}
+
 /// Why a definition could not be written as YAML.
 #[derive(Debug, thiserror::Error)]
 #[error("the definition {name} could not be written as YAML: {cause}")]

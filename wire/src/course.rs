@@ -1,6 +1,8 @@
 //! The figures of a match-up after each of its pairs.
 
 use ringrift_core::run::report::course::{Course, CoursePoint, Forecast};
+use ringrift_core::run::report::difference;
+use ringrift_core::run::report::nodes::NodeFigures;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -40,6 +42,68 @@ pub struct MatchupPath {
     /// Absent unless a test in normalised Elo still runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outlook: Option<TestOutlook>,
+    /// The results on each node, outliers first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeResults>,
+}
+
+/// All accepted pairs that one node has played in a match-up, from the first contestant's side.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct NodeResults {
+    /// The node.
+    pub node: String,
+    /// Its pairs.
+    pub pairs: u32,
+    /// Number of pairs by their two games: lost both; lost and drew; level; won and drew; won both.
+    pub pentanomial: [u32; 5],
+    /// Pairs with a crash, a hang, an illegal move or a time loss.
+    pub faulty_pairs: u32,
+    /// The lead of the first contestant; null while one has all points.
+    pub elo: Option<f64>,
+    /// The lower bound of the anytime-valid 95 % confidence interval; null while there is none.
+    pub elo_lower: Option<f64>,
+    /// Its upper bound.
+    pub elo_upper: Option<f64>,
+    /// Whether its scores differ from those of the other nodes by more than chance.
+    pub unusual_scores: bool,
+    /// The same for its share of faulty pairs.
+    pub unusual_faults: bool,
+}
+
+impl NodeResults {
+    /// The Elo difference with its interval, such as `+13.3 (-0.9 to +26.7)`.
+    #[must_use]
+    pub fn difference(&self) -> Option<String> {
+        difference(self.elo, self.elo_lower, self.elo_upper)
+    }
+
+    /// The figures in which it differs from the other nodes, if any.
+    #[must_use]
+    pub const fn outlier(&self) -> Option<&'static str> {
+        match (self.unusual_scores, self.unusual_faults) {
+            (true, true) => Some("scores and faults"),
+            (true, false) => Some("scores"),
+            (false, true) => Some("faults"),
+            (false, false) => None,
+        }
+    }
+}
+
+impl From<NodeFigures> for NodeResults {
+    fn from(NodeFigures { node, tally, elo, unusual_scores, unusual_faults }: NodeFigures) -> Self {
+        let [elo, elo_lower, elo_upper] = elo;
+        Self {
+            node: node.into(),
+            pairs: tally.count(),
+            pentanomial: tally.pairs.into(),
+            faulty_pairs: tally.faulty_pairs,
+            elo,
+            elo_lower,
+            elo_upper,
+            unusual_scores,
+            unusual_faults,
+        }
+    }
 }
 
 /// A match-up after some pairs.
@@ -75,7 +139,7 @@ pub struct TestOutlook {
 impl MatchupPath {
     /// The course of this match-up.
     #[must_use]
-    pub fn new(matchup: u16, Course { points, forecast, pair_seconds }: Course) -> Self {
+    pub fn new(matchup: u16, Course { points, forecast, pair_seconds, nodes }: Course) -> Self {
         let point = |CoursePoint { pairs, llr, elo: [elo, elo_lower, elo_upper] }| PathPoint {
             pairs,
             llr,
@@ -89,6 +153,7 @@ impl MatchupPath {
             pairs,
             pair_seconds,
         });
-        Self { matchup, points: points.into_iter().map(point).collect(), outlook }
+        let nodes = nodes.into_iter().map(Into::into).collect();
+        Self { matchup, points: points.into_iter().map(point).collect(), outlook, nodes }
     }
 }

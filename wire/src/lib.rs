@@ -16,6 +16,7 @@ pub mod doctor;
 pub mod elo;
 pub mod event;
 pub mod exact;
+pub mod games;
 pub mod job;
 pub mod lock;
 pub mod manifest;

@@ -17,9 +17,9 @@ use crate::compat::{abtests, election, gauntlet, jobs, loop_views, tournament};
 use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
-    access, admin, artifacts, backup, claims, cluster, data, elo, events, gossip, health, locks,
-    logs, members, metrics, modes, notify, optimizations, pools, queue, raft, relay, reports, runs,
-    sessions, status, stream, swim, tasks, tenancy, trainings, uploads, work,
+    access, admin, artifacts, backup, claims, cluster, data, elo, events, games, gossip, health,
+    locks, logs, members, metrics, modes, notify, optimizations, pools, queue, raft, relay,
+    reports, runs, sessions, status, stream, swim, tasks, tenancy, trainings, uploads, work,
 };
 
 type Methods = UtoipaMethodRouter<Doors>;
@@ -116,6 +116,8 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.leader(routes!(runs::submit, runs::list)))
         .routes(t.leader(routes!(runs::get, runs::change)))
         .routes(t.leader(routes!(runs::ledger)))
+        .routes(t.leader(routes!(games::list)))
+        .routes(t.leader(routes!(games::extend)))
         .routes(t.leader(routes!(tasks::list)))
         .routes(t.leader(routes!(tasks::results)))
         .routes(t.leader(routes!(tasks::outputs)))

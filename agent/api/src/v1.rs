@@ -9,6 +9,7 @@ pub(crate) mod cluster;
 pub(crate) mod data;
 pub(crate) mod elo;
 pub(crate) mod events;
+pub(crate) mod games;
 pub(crate) mod gossip;
 pub(crate) mod health;
 pub(crate) mod locks;

@@ -339,6 +339,8 @@ fn items_of(command: &Command) -> usize {
         | Command::ChangeAccess(_)
         | Command::ChangeData(_)
         | Command::PackResults { .. }
+        | Command::PackGames { .. }
+        | Command::ExtendRun { .. }
         | Command::Keep { .. }
         | Command::ChangeTraining { .. }
         | Command::ChangeOptimization { .. }

@@ -5,4 +5,5 @@ pub mod checkout;
 pub mod data;
 pub mod doctor;
 pub mod facts;
+pub mod games;
 pub mod gpus;

@@ -18,7 +18,12 @@ pub(super) fn exceeded(
 ) -> Option<String> {
     let resumed = condition(&status.summary, ConditionType::Suspended)
         .filter(|it| it.status == "False" && !control.suspend)?;
-    let resumed = resumed.last_transition_time.0;
+    // The time of an object that is extended after its end begins anew.
+    let reopened =
+        condition(&status.summary, ConditionType::Finished).map_or(Timestamp::MIN, |it| {
+            if it.status == "True" { now } else { it.last_transition_time.0 }
+        });
+    let resumed = resumed.last_transition_time.0.max(reopened);
     let has_passed =
         |since: Timestamp, seconds: &i32| now.duration_since(since).as_secs() > i64::from(*seconds);
     let is_pending = !has_begun && status.summary.state.as_deref() != Some(State::Running.as_str());

@@ -148,6 +148,7 @@ impl Command {
             Self::RecordIncident { incident: Incident::Duty { duty, .. }, .. } => {
                 *duty == Duty::Archiver
             }
+            Self::PackGames { .. } | Self::ExtendRun { .. } => true,
             Self::PackResults { .. } | Self::Keep { .. } => true,
             Self::DrainNode { drain: Some(drain), .. } => drain.leave,
             Self::SetQueue { settings, .. } => settings.max_priority.is_some(),
@@ -163,6 +164,7 @@ impl Command {
             }
             Self::ChangeOptimization { change: OptimizationChange::Start { spec, .. }, .. } => {
                 !spec.braces.is_plain()
+                    || spec.parameters.len() + spec.engine.options.len() > OPTIONS_OF_FORMAT_9_MAX
                     || play_needs_format_10(&spec.play)
                     || engine_needs_format_10(&spec.engine, &spec.play)
             }
@@ -222,7 +224,9 @@ fn engine_needs_format_10(engine: &Contestant, play: &Play) -> bool {
 }
 
 fn run_needs_format_10(spec: &RunSpec) -> bool {
-    if spec.play().is_some_and(|play| spec.players().any(|it| engine_needs_format_10(it, play))) {
+    if spec.players().any(|it| it.options.len() > OPTIONS_OF_FORMAT_9_MAX)
+        || spec.play().is_some_and(|play| spec.players().any(|it| engine_needs_format_10(it, play)))
+    {
         return true;
     }
     let RunSpec::Job(job) = spec else { return spec.play().is_some_and(play_needs_format_10) };

@@ -117,7 +117,7 @@ kinds! {
     RunRetried = "run_retried", Info, [], "failed tasks of a Job run again",
         "{tasks} tasks of {run_id} run again",
         { run_id: Text, tasks: Number }
-    RunChanged = "run_changed", Info, [], "a run was suspended or resumed, or got another parallelism or priority",
+    RunChanged = "run_changed", Info, [], "a run was suspended, resumed or extended, or got another parallelism or priority",
         "{run_id} has other settings",
         { run_id: Text, suspended: MaybeFlag, parallelism: MaybeNumber, priority: MaybeNumber }
     ArrayCancelled = "array_cancelled", Info, [], "the unfinished items of an array were cancelled",

@@ -233,6 +233,7 @@ impl Machine {
             Command::CancelRun { run }
             | Command::CancelTask { run, .. }
             | Command::ChangeRun { run, .. }
+            | Command::ExtendRun { run, owner: None, .. }
             | Command::RetryRun { run, .. }
             | Command::ForgetRun { run } => has_run(run),
             Command::Cancel { work_id } | Command::Redrive { work_id } => {

@@ -15,12 +15,17 @@ use crate::data::{BlobId, Catalog, DataChange, DataWord, Placement};
 use crate::id::{NodeId, QueueName, RunId};
 use crate::queue::item::Item;
 use crate::run::RunSpec;
-use crate::run::packing::PackedTask;
-use crate::time::Moment;
+use crate::run::games::PackedGames;
+use crate::run::packing::{PACK_BYTES, PackedTask};
+use crate::time::{Moment, Span};
 use crate::{limits, preference};
 
 /// Each is looked up for each claim while the task waits.
 const INPUTS_PREFERRED_MAX: usize = 8;
+/// The games that all active runs together collect for their next blobs.
+const COLLECTED_BYTES_MAX: usize = 64 * PACK_BYTES;
+/// The last games of an ended run are packed after this time. The duels of an Optimization are gone by then.
+const LAST_PACK_DELAY: Span = Span::seconds(10);
 
 impl Machine {
     /// The catalog. A copy of the pointer stays as it is while the machine goes on.
@@ -115,6 +120,34 @@ impl Machine {
         Ok(Reply::Done)
     }
 
+    /// The runs whose oldest games should move into a blob. Only a run's last blob is small, unless many runs are active.
+    #[must_use]
+    pub fn games_to_pack(&self, now: Moment) -> Vec<RunId> {
+        let runs = self.facts.runs.values().filter(|run| run.ledger.games.unpacked_bytes() > 0);
+        let enough = PACK_BYTES.min(COLLECTED_BYTES_MAX / runs.clone().count().max(1)) as u64;
+        let due = runs.filter(|run| match run.ended {
+            None => run.ledger.games.unpacked_bytes() >= enough,
+            Some(ended) => ended.after(LAST_PACK_DELAY) <= now,
+        });
+        due.map(|run| run.id.clone()).collect()
+    }
+
+    pub(super) fn pack_games(
+        &mut self,
+        id: &RunId,
+        blob: BlobId,
+        games: PackedGames,
+    ) -> Result<Reply, Refusal> {
+        self.run(id).ok_or_else(|| Refusal::UnknownRun(id.clone()))?;
+        self.use_data(Ok([DataWord::Input(blob)].into()))?;
+        if let Some(run) = self.facts.run_mut(id) {
+            // The planner of a run that waits for this looks again only at a new version.
+            run.version += u64::from(run.ledger.games.is_full());
+            run.ledger.games.pack(blob, games);
+        }
+        Ok(Reply::Done)
+    }
+
     /// Refuses words for data that no node could fill in, and keeps their blobs from being cleaned up meanwhile.
     pub(super) fn use_data(
         &mut self,
@@ -141,8 +174,8 @@ impl Machine {
 }
 
 impl Frozen {
-    /// The blobs of a backup file, with their parts: named ones, models, checkpoints, and those that unfinished work needs.
-    /// The games of Trainings are large and can be played again.
+    /// The blobs of a backup file, with their parts: named ones, models, checkpoints, the games of pairs, and those that
+    /// unfinished work needs. The self-play games of Trainings are large and can be played again.
     #[must_use]
     pub fn essential_blobs(&self) -> BTreeSet<BlobId> {
         let catalog = &self.facts.catalog;
@@ -151,6 +184,7 @@ impl Frozen {
         let of_trainings = self.facts.trainings.values().flat_map(|it| it.blobs_without_games());
         let words = self.facts.optimizations.values().flat_map(|it| it.spec.data_words()).flatten();
         let needed = unfinished.flat_map(|run| run.blobs()).chain(words.filter_map(|it| it.blob()));
+        let needed = needed.chain(self.facts.runs.values().flat_map(|it| it.ledger.games.blobs()));
         let checkpoints = self.facts.history.checkpoints.values().map(|(_, it)| it.tree);
         let mut all =
             catalog.with_parts(named.chain(of_trainings).chain(needed).chain(checkpoints));

@@ -173,6 +173,12 @@ impl Machine {
         self.facts.runs.get(id).map(|run| &**run)
     }
 
+    /// The same as a pointer, which stays as it is while the machine goes on.
+    #[must_use]
+    pub fn shared_run(&self, id: &RunId) -> Option<alloc::sync::Arc<Run>> {
+        self.facts.runs.get(id).cloned()
+    }
+
     /// Runs whose owner has yet to learn how they end, by id.
     pub fn owned_runs(&self) -> impl Iterator<Item = (&RunId, &Owner)> {
         let trainings =

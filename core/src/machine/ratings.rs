@@ -157,8 +157,8 @@ fn count(pool: &mut RatingPool, run: &Run) -> Option<()> {
         if first != second && !new.is_empty() {
             let mut counts = Pentanomial::from([0; 5]);
             let mut repeats = RepeatFilter::new(run);
-            new.filter_map(|index| pairs.get(&index).filter(|pair| repeats.admits(pair))?.scores())
-                .for_each(|scores| counts.add(scores));
+            new.filter_map(|index| pairs.get(&index).filter(|pair| repeats.admits(pair)))
+                .for_each(|pair| counts.add(pair.scores()));
             pool.add([first, second], Counted::Pairs(counts.into()));
         }
     }

@@ -17,8 +17,9 @@ use alloc::vec::Vec;
 
 use super::items::admission::Source;
 use super::{Machine, clip, invalid};
-use crate::command::{FORMAT_WITH_TASKS, PairResult, Refusal, Reply, WorkResult};
-use crate::cow_map::CowMap;
+use crate::command::{
+    FORMAT_WITH_EXACT_VALUES, FORMAT_WITH_TASKS, PairResult, Refusal, Reply, WorkResult,
+};
 use crate::event::Event;
 use crate::id::{Owner, QueueName, RunId, WorkId};
 use crate::limits;
@@ -27,7 +28,9 @@ use crate::plan::plan;
 use crate::queue::item::{Lease, NewItem, Origin, Payload};
 use crate::run::report::RunKind;
 use crate::run::trial::Trial;
-use crate::run::{Advance, Fallen, Ledger, Pair, PlanState, Run, RunOutcome, RunSpec};
+use crate::run::{
+    Advance, Fallen, Ledger, Pair, Pairs, PlanState, Run, RunOutcome, RunSpec, ScoredGame,
+};
 use crate::time::Moment;
 
 impl Machine {
@@ -79,7 +82,7 @@ impl Machine {
                 decided: vec![None; planned],
                 ..PlanState::default()
             },
-            ledger: Ledger { pairs: vec![CowMap::default(); matchups], ..Ledger::default() },
+            ledger: Ledger { pairs: vec![Pairs::default(); matchups], ..Ledger::default() },
             fallen: Vec::new(),
             failures: Vec::new(),
             failures_count: 0,
@@ -299,6 +302,7 @@ impl Machine {
         if let Some(run) = self.facts.runs.remove(id) {
             self.index.remove_run(&run);
             self.facts.changed_runs.remove(id);
+            self.facts.extended_runs.remove(id);
             self.facts.copies.remove(id);
             self.facts.pins.remove(id);
             self.facts.outputs.remove(id);
@@ -341,7 +345,7 @@ impl Machine {
         }
         self.withdraw_decline(&origin.run, &lease.node);
         self.keep_outputs(&origin, &result.text);
-        let at = self.facts.now;
+        let (at, keeps_games) = (self.facts.now, self.facts.format >= FORMAT_WITH_EXACT_VALUES);
         let Some(run) = self.facts.run_mut(&origin.run) else {
             return;
         };
@@ -357,14 +361,15 @@ impl Machine {
         };
         let node = &lease.node;
         match scored(result.pair.as_ref()) {
-            Ok(result) if pairs.contains_key(&origin.index) => {
-                self.compare_copy(&origin, node, result)
+            Ok(games) if pairs.contains_key(&origin.index) => {
+                self.compare_copy(&origin, node, games)
             }
             Err(_) if pairs.contains_key(&origin.index) => {}
-            Ok(result) => {
-                let pair =
-                    Pair { work_id: id, node: node.clone(), at, games: result.games.clone() };
-                pairs.insert(origin.index, pair);
+            Ok(games) => {
+                pairs.insert(origin.index, Pair { work_id: id, node: node.clone(), at, games });
+                if keeps_games {
+                    run.ledger.games.add(origin.matchup, origin.index, id, &result.text);
+                }
                 run.version += 1;
                 self.cancel_twin(&origin);
             }
@@ -414,16 +419,15 @@ impl Machine {
 }
 
 /// The two games, if both have a score.
-fn scored(brought: Option<&PairResult>) -> Result<&PairResult, String> {
+fn scored(brought: Option<&PairResult>) -> Result<[ScoredGame; 2], String> {
     let Some(result) = brought else {
         return Err("the result holds no pair".to_string());
     };
-    for (number, game) in result.games.iter().enumerate() {
-        if let Err(error) = &game.score {
-            return Err(format!("game {}: {error}", number + 1));
-        }
-    }
-    Ok(result)
+    let [first, second] = result.games.clone().map(ScoredGame::try_from);
+    Ok([
+        first.map_err(|error| format!("game 1: {error}"))?,
+        second.map_err(|error| format!("game 2: {error}"))?,
+    ])
 }
 
 /// The bounds that the machine itself relies on. What makes sense is judged at the edge.

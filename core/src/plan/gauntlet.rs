@@ -151,9 +151,9 @@ fn read_prefix(
         if run.counts_repeats_once() { repeats.read(run, matchup, first) } else { *counts };
     for index in first..stop.pairs_max {
         let pair = accepted?.get(&index)?;
-        counts.add(pair.scores()?);
+        counts.add(pair.scores());
         if repeats.admits(pair) {
-            evidence.add(pair.scores()?);
+            evidence.add(pair.scores());
         }
         let kind = judge(&evidence, stop, test).map(|decision| decision.kind);
         if let Some(kind) = kind.or(repeats.is_exhausted().then_some(DecisionKind::Inconclusive)) {

@@ -69,7 +69,7 @@ pub fn plan(optimization: &Optimization, runs: &Runs<'_>) -> OptimizationPlan {
     let parent = Parent { command: "optimization", id, resumed: *resumed, pause, unreadable };
     let result = |run: &Run| {
         if optimization.is_searching() {
-            duels(run)
+            Some(duels(run))
         } else {
             Judgement::of(run).map(OptimizationMove::Judge)
         }
@@ -82,19 +82,13 @@ pub fn plan(optimization: &Optimization, runs: &Runs<'_>) -> OptimizationPlan {
     }
 }
 
-fn duels(run: &Run) -> Option<OptimizationMove> {
+fn duels(run: &Run) -> OptimizationMove {
     let (mut results, mut forfeits) = (Vec::new(), 0);
-    for (duel, pairs) in run.ledger.pairs.iter().enumerate() {
-        let mut counts = Pentanomial::default();
-        for (_, pair) in pairs {
-            counts.add(pair.scores()?);
-        }
-        results.push(counts);
-        for Faults { crashes, hangs, illegal_moves, time_losses } in
-            run.ledger.faults(duel, u32::MAX)
-        {
+    for tally in run.ledger.pairs.iter().map(|pairs| pairs.tally(u32::MAX)) {
+        results.push(tally.pairs);
+        for Faults { crashes, hangs, illegal_moves, time_losses } in tally.faults {
             forfeits += u64::from(crashes + hangs + illegal_moves + time_losses);
         }
     }
-    Some(OptimizationMove::Learn { results, forfeits })
+    OptimizationMove::Learn { results, forfeits }
 }

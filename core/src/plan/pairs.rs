@@ -271,10 +271,8 @@ pub(super) fn repeated_games(run: &Run, used: impl Iterator<Item = u32>) -> Opti
         return None;
     }
     run.ledger.pairs.iter().zip(used).find_map(|(accepted, used)| {
-        let pairs = accepted
-            .into_iter()
-            .take_while(|(index, _)| *index < used)
-            .map(|(_, pair)| &pair.games);
+        let pairs =
+            accepted.iter().take_while(|(index, _)| *index < used).map(|(_, pair)| &pair.games);
         let with_moves = pairs.filter(|games| games.iter().any(|game| game.plies > 0));
         let hashes: Vec<_> =
             with_moves.map(|[first, second]| (first.moves_hash, second.moves_hash)).collect();

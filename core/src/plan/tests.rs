@@ -170,7 +170,7 @@ fn match_ups_advance_together_within_their_windows() {
     assert_eq!(item.attempt_timeout, Span::seconds(9_000));
     assert_eq!(world.finish(5), RunOutcome::Standings);
     assert_eq!(
-        world.run.ledger.pairs.iter().map(crate::cow_map::CowMap::len).collect::<Vec<_>>(),
+        world.run.ledger.pairs.iter().map(crate::run::Pairs::len).collect::<Vec<_>>(),
         [5, 5, 5]
     );
 }

@@ -141,6 +141,7 @@ impl Run {
             .into_iter()
             .filter_map(|word| word.blob())
             .chain(stored.map(|result| result.blob))
+            .chain(self.ledger.games.blobs())
             .chain(results.flat_map(|(_, end)| BlobId::all_in(&end.text)))
     }
 }

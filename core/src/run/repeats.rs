@@ -1,10 +1,11 @@
 //! Pairs with the moves of an earlier pair. They are no new evidence, and small games have many of them.
 
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 
 use ringrift_stats::Pentanomial;
 
-use crate::run::{Pair, Run};
+use crate::run::{Pair, Pairs, Run, Tally};
 
 /// After so many repeats in a row, further pairs would rarely bring a new game.
 const REPEATS_IN_A_ROW_MAX: u32 = 32;
@@ -38,10 +39,10 @@ impl RepeatFilter {
     /// Reads the first pairs of a match-up, and returns those that count.
     pub(crate) fn read(&mut self, run: &Run, matchup: usize, pairs: u32) -> Pentanomial {
         let mut counts = Pentanomial::default();
-        let accepted = run.ledger.pairs.get(matchup).into_iter().flatten();
+        let accepted = run.ledger.pairs.get(matchup).into_iter().flat_map(Pairs::iter);
         for (_, pair) in accepted.take_while(|(index, _)| *index < pairs) {
-            if let Some(scores) = pair.scores().filter(|_| self.admits(pair)) {
-                counts.add(scores);
+            if self.admits(pair) {
+                counts.add(pair.scores());
             }
         }
         counts
@@ -56,6 +57,25 @@ impl Run {
     /// The results that count among the first pairs of a match-up.
     #[must_use]
     pub fn counts(&self, matchup: usize, pairs: u32) -> Pentanomial {
-        RepeatFilter::new(self).read(self, matchup, pairs)
+        self.tallies(matchup, &[pairs]).pop().unwrap_or_default().pairs
+    }
+
+    /// The results that count in prefixes of these ascending lengths. Only the search for repeats has to read all pairs.
+    pub(crate) fn tallies(&self, matchup: usize, lengths: &[u32]) -> Vec<Tally> {
+        let Some(pairs) = self.ledger.pairs.get(matchup) else { return Vec::new() };
+        if !self.counts_repeats_once() {
+            return lengths.iter().map(|length| pairs.tally(*length)).collect();
+        }
+        let (mut repeats, mut tally) = (RepeatFilter::new(self), Tally::default());
+        let mut rest = pairs.iter().peekable();
+        let up_to = |length: &u32| {
+            while let Some((_, pair)) = rest.next_if(|(index, _)| index < length) {
+                if repeats.admits(pair) {
+                    tally.add(pair);
+                }
+            }
+            tally
+        };
+        lengths.iter().map(up_to).collect()
     }
 }

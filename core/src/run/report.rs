@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 pub mod course;
 mod figures;
+pub mod nodes;
 mod sentence;
 #[cfg(test)]
 mod tests;
@@ -266,6 +267,10 @@ pub fn explained(run: &Run, items: RunItems, waits: Option<&Reason>) -> RunRepor
         standings,
     };
     report.message = sentence::of(&report, run.outcome.as_ref(), items, waits);
+    if run.outcome.is_none() && run.ledger.games.is_full() {
+        report.message +=
+            "; it waits until its games are stored: check the disks and the leader's log";
+    }
     report
 }
 

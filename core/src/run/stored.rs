@@ -53,7 +53,7 @@ impl StoredRows {
 }
 
 /// The place of a result's JSON text. The task's record has it as `"ringrift-result":"blake3:3f9c...:0:91000"`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredResult {
     /// The blob.
     pub blob: BlobId,
@@ -71,6 +71,10 @@ impl StoredResult {
     #[must_use]
     pub fn in_record(record: &str) -> Option<Self> {
         let (address, _) = record.split_once("\"ringrift-result\":\"")?.1.split_once('"')?;
+        Self::parse(address)
+    }
+
+    pub(crate) fn parse(address: &str) -> Option<Self> {
         let mut parts = address.rsplitn(3, ':');
         let (bytes, at) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
         Some(Self { blob: parts.next()?.parse().ok()?, at, bytes })

@@ -15,6 +15,7 @@ pub mod chance;
 pub mod counts;
 pub mod estimate;
 mod forecast;
+pub mod homogeneity;
 pub mod likelihood;
 mod matrix;
 mod minimum;

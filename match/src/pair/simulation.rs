@@ -1,14 +1,13 @@
 //! Whether crashes can promote a candidate: simulated pairs, judged as the runner judges games and by
 //! the planner's own rule.
 
-use ringrift_core::cow_map::CowMap;
 use ringrift_core::id::WorkId;
 use ringrift_core::plan::plan;
 use ringrift_core::queue::item::Payload;
 use ringrift_core::queue::resources::Demand;
 use ringrift_core::run::{
-    Contestant, Ending, GameResult, GauntletSpec, Ledger, Limit, Openings, Pair, PlanState, Play,
-    Run, RunOutcome, RunSpec, Score, Sprt, SprtModel, Stop, Verdict,
+    Contestant, Ending, GauntletSpec, Ledger, Limit, Openings, Pair, Pairs, PlanState, Play, Run,
+    RunOutcome, RunSpec, Score, ScoredGame, Sprt, SprtModel, Stop, Verdict,
 };
 use ringrift_core::time::{Moment, Span};
 
@@ -138,7 +137,7 @@ fn fresh() -> Run {
         submitted: Moment(0),
         ended: None,
         plan: PlanState::default(),
-        ledger: Ledger { pairs: vec![CowMap::default()], ..Ledger::default() },
+        ledger: Ledger { pairs: vec![Pairs::default()], ..Ledger::default() },
         fallen: vec![],
         failures: vec![],
         failures_count: 0,
@@ -156,8 +155,8 @@ fn is_promoted(seed: u32, of_a_crash: Option<Score>) -> bool {
         }
         for item in step.enqueue {
             let Payload::OfRun(origin) = item.payload else { panic!("a part of no run") };
-            let games = play(&mut chance, of_a_crash).map(|score| GameResult {
-                score: Ok(score),
+            let games = play(&mut chance, of_a_crash).map(|score| ScoredGame {
+                score,
                 ending: Ending::Checkmate,
                 plies: 60,
                 moves_hash: 0,

@@ -282,7 +282,7 @@ impl Model {
             C::SubmitOwnedRun { run, queue, spec, owner: _ } => {
                 self.submit(run, queue.as_str(), spec, true)
             }
-            // No history has incidents, callers, declines, data, Trainings, Optimizations, runs that wait for others, or Jobs that the machine steps itself.
+            // No history has incidents, callers, declines, extensions, data, Trainings, Optimizations, runs that wait for others, or Jobs that the machine steps itself.
             C::SubmitRunAfter { .. }
             | C::StepJob { .. }
             | C::RecordIncident { .. }
@@ -290,6 +290,8 @@ impl Model {
             | C::By { .. }
             | C::ChangeData(_)
             | C::PackResults { .. }
+            | C::PackGames { .. }
+            | C::ExtendRun { .. }
             | C::Keep { .. }
             | C::ChangeTraining { .. }
             | C::ChangeOptimization { .. }

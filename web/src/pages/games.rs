@@ -2,16 +2,19 @@
 
 use ringrift_core::run::{Contestant, RunSpec};
 use ringrift_wire::builds::Builds;
+use ringrift_wire::course::{MatchupPath, NodeResults};
 use ringrift_wire::run::{FailureStatus, LedgerPair, MatchupStatus, Phase, RunStatus};
 
 use super::{commands, run};
-use crate::figures::{amount, count, shortened};
+use crate::figures::{amount, count, interval, or_dash, shortened, signed};
 use crate::frame::Made;
 use crate::parts::table::{Cell, Table};
 use crate::parts::{Fact, Link, Part};
 
 /// Match-ups whose faults are named. A tournament may have two thousand.
 const FAULTS_MAX: usize = 20;
+/// Rows of the table of nodes. Outliers come first.
+const NODES_MAX: usize = 100;
 
 /// Characters of a contestant's command, and of its options. A tournament has up to 64 contestants.
 const SETTING_CHARS_MAX: usize = 2_000;
@@ -104,6 +107,50 @@ pub(super) fn facts(run: &RunStatus, made: Made) -> Vec<Fact> {
 
 pub(super) fn names(run: &RunStatus, matchup: u16) -> String {
     run.matchups.get(usize::from(matchup)).map(|it| it.contestants.join(" v ")).unwrap_or_default()
+}
+
+/// The results of a match-up on each node.
+pub(super) fn nodes(run: &RunStatus, path: &MatchupPath) -> Vec<Part> {
+    let row = |it: &NodeResults| {
+        let [lost_both, lost, level, won, won_both] =
+            it.pentanomial.map(|pairs| Cell::of(count(pairs.into())));
+        let lead = Cell::of(or_dash(it.elo.map(|elo| signed(elo, 0))));
+        [
+            Cell::of(&it.node),
+            Cell::of(or_dash(it.outlier().map(|figures| format!("▲ {figures}")))),
+            Cell::of(count(it.pairs.into())),
+            lead.more(interval(it.elo, it.elo_lower, it.elo_upper)),
+            Cell::of(count(it.faulty_pairs.into())),
+            lost_both,
+            lost,
+            level,
+            won,
+            won_both,
+        ]
+    };
+    let columns = [
+        ("Node", ""),
+        ("Outlier", "t"),
+        ("Pairs", "n m"),
+        ("Lead in Elo", "n"),
+        ("With a fault", "n m"),
+        ("Lost both", "n w"),
+        ("Lost one", "n w"),
+        ("Level", "n w"),
+        ("Won one", "n w"),
+        ("Won both", "n w"),
+    ];
+    let mut remark = format!("all played pairs of {}", names(run, path.matchup));
+    if path.nodes.len() > NODES_MAX {
+        remark += &format!("; {NODES_MAX} of {} nodes", path.nodes.len());
+    }
+    let mut parts =
+        Table::new(columns, path.nodes.iter().take(NODES_MAX).map(row)).under("Nodes", remark);
+    if path.nodes.iter().any(|it| it.outlier().is_some()) {
+        let note = "An outlier differs from the other nodes by more than chance. Its pairs still count, so check its load and its engines before you trust the verdict.";
+        parts.push(Part::Note(note.to_owned()));
+    }
+    parts
 }
 
 /// The result of a pair for its first contestant.

@@ -82,6 +82,7 @@ pub fn page(
         )
         .with(opponents.under("Opponents", "the candidate must pass against each"))
         .with([Part::Note(note.to_owned())])
+        .with(games::nodes(run, path))
         .with(lineup.parts(run))
         .with(games::foot(run, last))
 }

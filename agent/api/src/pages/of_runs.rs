@@ -30,9 +30,9 @@ use crate::v1::reports::jobs::JobCopy;
 use crate::v1::reports::{RunView, Selection};
 use crate::v1::stored::{self, JobBlobs};
 use crate::v1::tasks::{self, Named};
-use crate::v1::{logs, runs};
+use crate::v1::{games, logs, runs};
 
-/// The end of a pair's output that is read. Its report is the last line.
+/// The end of a pair's output that is read if its games are not stored. Its report is the last line.
 const REPORT_BYTES_MAX: u64 = 256 * 1024;
 
 /// The queries of all these pages. Other names are passed over, since chats add some to links.
@@ -255,7 +255,13 @@ pub(crate) async fn pair(
         Named { id: pair.work_id, node: Some(pair.node.clone()), attempts: None, end: None },
         choice.game.unwrap_or(0).min(1),
     );
-    let game = output(&doors, item, None, REPORT_BYTES_MAX).await;
+    let kept = requests.view_own(|machine| {
+        Some((index, machine.run(&id)?.ledger.games.report(matchup.try_into().ok()?, index)?))
+    })?;
+    let game = match games::reports(&doors, Vec::from_iter(kept)).await?.remove(&index) {
+        Some(report) => Ok(report.to_string()),
+        None => output(&doors, item, None, REPORT_BYTES_MAX).await,
+    };
     let game = game.and_then(|output| {
         game_of(&output, number).ok_or_else(|| "the output has no report".to_owned())
     });

@@ -259,7 +259,7 @@ pub(crate) async fn until_ended(
     Ok(())
 }
 
-async fn status_of(requests: &Requests, id: RunId) -> Answer<RunStatus> {
+pub(super) async fn status_of(requests: &Requests, id: RunId) -> Answer<RunStatus> {
     Ok(Json(requests.view(|machine| status(requests, machine, &id)).await??))
 }
 

@@ -308,6 +308,7 @@ impl Story {
         let pair = Some(PairResult { games: [game(Score::Win), game(Score::Draw)] });
         let result = WorkResult { text: "{}".to_owned(), pair };
         self.act(Command::Complete { work_id, token, result, then: Vec::new() });
+        self.long_test(run, owner());
 
         let run: RunId = "tournament".parse().unwrap();
         self.act(Command::SubmitRun { run: run.clone(), queue: queue(), spec: tournament() });

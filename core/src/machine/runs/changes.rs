@@ -1,4 +1,4 @@
-//! Changes of active runs: suspended or not, parallelism, priority.
+//! Changes of active runs: suspended or not, parallelism, priority, more pairs.
 //!
 //! Example: a person suspends a Job with two tasks that run and three that wait. The two go on to their end. The three
 //! wait until the person resumes the Job, and its planner adds no others.
@@ -8,8 +8,9 @@ use alloc::vec::Vec;
 use super::check_spec;
 use crate::command::{Refusal, Reply};
 use crate::event::Event;
-use crate::id::{RunId, WorkId};
+use crate::id::{Owner, RunId, WorkId};
 use crate::limits;
+use crate::machine::callers::is_kept_for;
 use crate::machine::{Machine, invalid};
 use crate::queue::item::State;
 use crate::queue::why::Reason;
@@ -63,6 +64,40 @@ impl Machine {
         Ok(Reply::Done)
     }
 
+    /// Gives a gauntlet more pairs. A repeat changes nothing.
+    pub(in crate::machine) fn extend(
+        &mut self,
+        id: &RunId,
+        pairs_max: u32,
+        owner: Option<&Owner>,
+    ) -> Result<Reply, Refusal> {
+        let before = self.shared_run(id).ok_or_else(|| Refusal::UnknownRun(id.clone()))?;
+        if before.spec.pairs_max() == pairs_max && self.facts.extended_runs.contains_key(id) {
+            return Ok(Reply::Done);
+        }
+        let mut loops = self.facts.trainings.keys().chain(self.facts.optimizations.keys());
+        if let Some(parent) = loops.find(|parent| is_kept_for(parent, id)) {
+            return Err(invalid(
+                "run_id",
+                alloc::format!("belongs to {parent}, which sets its pairs"),
+            ));
+        }
+        if let Some(other) = self.facts.owners.get(id).filter(|known| Some(*known) != owner) {
+            let problem = alloc::format!("belongs to {other}; raise test.pairsMax in its object");
+            return Err(invalid("run_id", problem));
+        }
+        self.check_room(&before.queue, 0)?;
+        let mut run = Run::clone(&before);
+        run.extend(pairs_max).map_err(|error| invalid(error.field, error.problem))?;
+        self.index.remove_run(&before);
+        self.index.insert_run(&run, owner.is_some());
+        self.facts.runs.insert(id.clone(), run.into());
+        self.facts.owners.extend(owner.map(|owner| (id.clone(), owner.clone())));
+        self.facts.extended_runs.entry(id.clone()).or_insert(before.spec.pairs_max());
+        self.record(Event::RunChanged { run: id.clone(), change: RunChange::default() });
+        Ok(Reply::Done)
+    }
+
     /// Brings the waiting items of a run in line with its settings.
     fn change_waiting(&mut self, id: &RunId, suspended: bool, priority: Option<u8>) {
         let (now, of_run) = (self.facts.now, self.index.runs.get(id));
@@ -91,6 +126,11 @@ impl Machine {
         let mut first = run.spec.clone();
         if let Some(changed) = self.facts.changed_runs.get(&run.id) {
             first.adjust(changed.first_parallelism, changed.first_priority);
+        }
+        if let RunSpec::Gauntlet(first) = &mut first
+            && self.facts.extended_runs.get(&run.id) == Some(&spec.pairs_max())
+        {
+            first.stop.pairs_max = spec.pairs_max();
         }
         if let (RunSpec::Job(first), RunSpec::Job(given)) = (&mut first, spec)
             && self.facts.format >= crate::command::FORMAT_WITH_REACTIONS

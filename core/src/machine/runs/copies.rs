@@ -3,7 +3,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use crate::command::{Command, FORMAT_WITH_REACTIONS, PairResult, Refusal, Reply};
+use crate::command::{Command, FORMAT_WITH_REACTIONS, Refusal, Reply};
 use crate::event::Event;
 use crate::id::{NodeId, RunId, WorkId};
 use crate::machine::items::admission::Source;
@@ -12,7 +12,7 @@ use crate::plan::pair_item;
 use crate::queue::item::{Item, Origin};
 use crate::queue::pool;
 use crate::run::copies::{OF_MATCHUP_MAX, PAIRS_PER_COMPARISON, PairCopies, REPLAY};
-use crate::run::{Ending, GameResult, Run};
+use crate::run::{Ending, Run, ScoredGame};
 use crate::time::{Moment, Span};
 use crate::{limits, preference};
 
@@ -162,19 +162,18 @@ impl Machine {
     }
 
     /// Compares the result of a copy with the accepted one. A fault says nothing about the moves that would have followed.
-    pub(super) fn compare_copy(&mut self, origin: &Origin, node: &NodeId, result: &PairResult) {
+    pub(super) fn compare_copy(&mut self, origin: &Origin, node: &NodeId, games: [ScoredGame; 2]) {
         let pairs =
             self.run(&origin.run).and_then(|run| run.ledger.pairs.get(usize::from(origin.matchup)));
         let Some(first) = pairs.and_then(|pairs| pairs.get(&origin.index)).cloned() else { return };
-        let is_whole = |game: &GameResult| {
+        let is_whole = |game: &ScoredGame| {
             !matches!(game.ending, Ending::Crash | Ending::Hang | Ending::TimeLoss)
         };
         let copies = self.facts.copies.get_mut(&origin.run);
-        let Some(copies) = copies.filter(|_| first.games.iter().chain(&result.games).all(is_whole))
-        else {
+        let Some(copies) = copies.filter(|_| first.games.iter().chain(&games).all(is_whole)) else {
             return;
         };
-        if first.games == result.games {
+        if first.games == games {
             // A faulty node agrees with itself.
             copies.same += u32::from(first.node != *node);
             return;

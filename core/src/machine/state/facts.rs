@@ -136,6 +136,9 @@ pub(in crate::machine) struct Facts {
     /// The newest outputs of all kinds but Jobs, each with its relative path.
     #[serde(skip)]
     pub(in crate::machine) outputs: BTreeMap<RunId, CowMap<u32, (String, BlobId)>>,
+    /// The `pairs_max` with which each extended gauntlet was submitted. Format 10 added them.
+    #[serde(skip)]
+    pub(in crate::machine) extended_runs: BTreeMap<RunId, u32>,
     /// The starts, checkpoints and logs of earlier attempts. Format 10 added them.
     #[serde(skip)]
     pub(in crate::machine) history: History,

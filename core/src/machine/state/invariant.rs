@@ -405,10 +405,7 @@ impl Machine {
             || format!("{id}: {} fallen of {}", run.fallen.len(), run.failures_count),
         );
         let mut brought = BTreeSet::new();
-        for (index, pair) in run.ledger.pairs.iter().flatten() {
-            findings.expect(pair.games.iter().all(|g| g.score.is_ok()), "pairs are scored", || {
-                format!("{id}: pair {index}")
-            });
+        for (_, pair) in run.ledger.pairs.iter().flat_map(|pairs| pairs.iter()) {
             findings.expect(brought.insert(pair.work_id), "an item brings one pair", || {
                 format!("{id}: {} twice", pair.work_id)
             });

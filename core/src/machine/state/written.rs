@@ -7,7 +7,7 @@
 //! Format 6 adds the catalog of blobs, the Trainings and the Optimizations. Format 7 adds the health, the ratings, and the
 //! pairs that were played twice. Format 8 adds the progress of notifications, and format 9 adds no part.
 //! Format 10 adds the reservations of nodes, lapsed claims, the parts and uploads of the catalog, the tasks that were cancelled
-//! on a node, declined runs, pinned files, the history of attempts, and the outputs of pairs.
+//! on a node, declined runs, pinned files, the history of attempts, the outputs and games of pairs, and extended runs.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -26,12 +26,14 @@ use crate::cow_map::CowMap;
 use crate::id::RunId;
 use crate::machine::state::facts::Facts;
 use crate::optimization::Optimization;
+use crate::run::Ledger;
+use crate::run::games::Games;
 use crate::run::tasks::{TaskEnd, Tasks};
 use crate::training::Training;
 
 /// Parts of a snapshot in each format, from format 1.
 const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, 10, 11, 12, 12, PARTS_MAX];
-const PARTS_MAX: usize = 14;
+const PARTS_MAX: usize = 15;
 
 /// A record that is written by the names of its fields, so that it can get more.
 #[derive(Serialize, Deserialize)]
@@ -92,6 +94,9 @@ pub(in crate::machine) fn write<S: Serializer>(
             &facts.pins,
             &facts.outputs,
         ))?;
+        let runs = facts.runs.iter().map(|(id, run)| (id, &run.ledger.games));
+        let games: BTreeMap<_, _> = runs.filter(|(_, games)| !games.is_empty()).collect();
+        parts.serialize_element(&(games, &facts.extended_runs))?;
     }
     parts.end()
 }
@@ -101,6 +106,15 @@ pub(in crate::machine) fn read<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Facts, D::Error> {
     deserializer.deserialize_tuple(PARTS_MAX, Parts)
+}
+
+/// Puts the parts of ledgers that are written apart back into their runs.
+fn attach<T>(facts: &mut Facts, parts: BTreeMap<RunId, T>, field: impl Fn(&mut Ledger) -> &mut T) {
+    for (id, part) in parts {
+        if let Some(run) = facts.run_mut(&id) {
+            *field(&mut run.ledger) = part;
+        }
+    }
 }
 
 struct Parts;
@@ -117,11 +131,7 @@ impl<'de> Visitor<'de> for Parts {
         let mut facts: Facts = parts.next_element()?.ok_or_else(|| missing(0))?;
         if facts.format >= FORMAT_WITH_TASKS {
             let kept: BTreeMap<RunId, Tasks> = parts.next_element()?.ok_or_else(|| missing(1))?;
-            for (id, tasks) in kept {
-                if let Some(run) = facts.run_mut(&id) {
-                    run.ledger.tasks = tasks;
-                }
-            }
+            attach(&mut facts, kept, |ledger| &mut ledger.tasks);
             facts.drains = parts.next_element()?.ok_or_else(|| missing(2))?;
             facts.changed_runs = parts.next_element()?.ok_or_else(|| missing(3))?;
             facts.awaited_runs = parts.next_element()?.ok_or_else(|| missing(4))?;
@@ -158,11 +168,10 @@ impl<'de> Visitor<'de> for Parts {
             let cancelled: BTreeMap<RunId, CowMap<u32, TaskEnd>>;
             (cancelled, facts.lapsed, facts.declines, facts.pins, facts.outputs) =
                 parts.next_element()?.ok_or_else(|| missing(13))?;
-            for (id, tasks) in cancelled {
-                if let Some(run) = facts.run_mut(&id) {
-                    run.ledger.tasks.cancelled = tasks;
-                }
-            }
+            attach(&mut facts, cancelled, |ledger| &mut ledger.tasks.cancelled);
+            let games: BTreeMap<RunId, Games>;
+            (games, facts.extended_runs) = parts.next_element()?.ok_or_else(|| missing(14))?;
+            attach(&mut facts, games, |ledger| &mut ledger.games);
         }
         Ok(facts)
     }

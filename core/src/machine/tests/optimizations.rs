@@ -209,6 +209,23 @@ fn both_methods_win_most_of_sixty_elo_in_ten_thousand_pairs() {
 }
 
 #[test]
+fn spsa_finds_the_eight_of_a_thousand_parameters_that_matter() {
+    let mut spec = spec(spsa(), &[60.0; 1_000], [39, 32, 8]);
+    for (at, parameter) in spec.parameters.iter_mut().enumerate().skip(8) {
+        parameter.name = format!("ignored_parameter_with_a_long_name_{at}");
+    }
+    let with_cma = OptimizationSpec { method: Method::Cma, ..spec.clone() };
+    assert_eq!(with_cma.validate().unwrap_err().field, "parameters");
+    let it = searched(spec);
+    let left = -elo(it.run_spec().unwrap().players().next().unwrap());
+    assert!(left < 6.0, "{left} of 60 Elo are left");
+    let covered =
+        it.slopes().unwrap()[8..].iter().filter(|[elo, error]| elo.abs() < *error).count();
+    assert!((920..=965).contains(&covered), "{covered} of 992");
+    assert!(serde_json::to_string(&it.search).unwrap().len() < 100_000);
+}
+
+#[test]
 fn spsa_does_not_swing_between_the_ends_when_a_generation_has_many_pairs() {
     let it = searched(spec(Method::Spsa { rate: 0.02.into() }, &[70.0], [10, 64, 32]));
     assert!(

@@ -7,7 +7,7 @@ use crate::id::{RunId, Token, WorkId};
 use crate::plan::next_command;
 use crate::queue::item::{Origin, Status};
 use crate::ratings::{Counted, PoolFit, RatingsChange};
-use crate::run::{Contestant, Limit, Openings, Play, RunSpec, TournamentSpec};
+use crate::run::{Contestant, Limit, Openings, Play, RunOutcome, RunSpec, TournamentSpec, Verdict};
 use crate::time::{Moment, Span};
 
 fn tournament(pairs: u32, seed: u64) -> TournamentSpec {
@@ -203,4 +203,45 @@ fn a_fit_follows_imports_and_not_a_pool_that_was_made_anew() {
     assert!(change(RatingsChange::Forget, None).unwrap().is_none());
     change(rows(["a", "b"], [0, 0, 1, 1, 0]), None).unwrap();
     assert_eq!(best(&change(rows(["a", "b"], [0, 1, 1, 2, 0]), turned).unwrap()), Some((0, 12)));
+}
+
+#[test]
+fn an_inconclusive_gauntlet_goes_on_after_a_snapshot_and_keeps_its_games() {
+    let (mut bench, id): (_, RunId) = (Bench::with_nodes(&["a"]), "r".parse().unwrap());
+    let submit =
+        Command::SubmitRun { run: id.clone(), queue: Default::default(), spec: gauntlet() };
+    let extend = |pairs_max| Command::ExtendRun { run: id.clone(), pairs_max, owner: None };
+    bench.apply(submit.clone()).unwrap();
+    bench.play_all(&["a"], games_of);
+    let first = bench.machine.shared_run(&id).unwrap();
+    assert_eq!(first.outcome, Some(RunOutcome::Verdict(Verdict::Inconclusive)));
+    assert_eq!(bench.machine.games_to_pack(Moment(bench.now + 60_000)).len(), 1);
+    for refused in [0, 10, 500_001] {
+        assert!(bench.apply(extend(refused)).is_err(), "{refused}");
+        assert_eq!(bench.machine.run(&id), Some(&*first));
+    }
+    bench.apply(extend(100)).unwrap();
+    let snapshot = postcard::to_allocvec(&bench.machine.freeze()).unwrap();
+    bench.machine = postcard::from_bytes(&snapshot).unwrap();
+    for repeated in [extend(100), submit] {
+        bench.apply(repeated).unwrap();
+    }
+    bench.play_all(&["a"], games_of);
+    let run = bench.machine.shared_run(&id).unwrap();
+    assert_eq!(run.outcome, Some(RunOutcome::Verdict(Verdict::Promote)));
+    assert!(
+        run.ledger.pairs[1].iter().all(|(index, _)| run.ledger.games.report(1, index).is_some())
+    );
+    assert!(bench.apply(extend(200)).is_err(), "a verdict is final");
+}
+
+#[test]
+fn a_run_gets_no_pairs_while_its_games_cannot_be_stored() {
+    let mut run = crate::plan::tests::world::fresh(gauntlet());
+    let report = "x".repeat(crate::limits::RESULT_BYTES_MAX);
+    (0..1_024).for_each(|index| run.ledger.games.add(0, index, WorkId(index.into()), &report));
+    assert_eq!(crate::plan::plan(&run, 8), None);
+    let (packed, _) = run.ledger.games.next_pack().unwrap();
+    run.ledger.games.pack(crate::data::BlobId([1; 32]), packed);
+    assert_eq!(crate::plan::plan(&run, 8).unwrap().enqueue.len(), 8);
 }

@@ -92,7 +92,7 @@ proptest! {
         world.queue_max = queue_max;
         let outcome = world.finish(schedule);
         prop_assert_eq!(word(&outcome), "standings");
-        let played: usize = world.run.ledger.pairs.iter().map(crate::cow_map::CowMap::len).sum();
+        let played: usize = world.run.ledger.pairs.iter().map(crate::run::Pairs::len).sum();
         prop_assert_eq!(played, spec.matchups() * pairs as usize);
     }
 }

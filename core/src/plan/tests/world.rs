@@ -51,7 +51,12 @@ pub(crate) fn game(score: Score) -> GameResult {
 
 pub(crate) fn pair(scores: [Score; 2]) -> Pair {
     let node: NodeId = "node-1".parse().unwrap();
-    Pair { work_id: WorkId(1), node, at: Moment(0), games: scores.map(game) }
+    Pair {
+        work_id: WorkId(1),
+        node,
+        at: Moment(0),
+        games: scores.map(|score| game(score).try_into().unwrap()),
+    }
 }
 
 pub(crate) fn fresh(spec: RunSpec) -> Run {
@@ -59,7 +64,7 @@ pub(crate) fn fresh(spec: RunSpec) -> Run {
         id: "test".parse().unwrap(),
         queue: "team".parse().unwrap(),
         ledger: Ledger {
-            pairs: vec![crate::cow_map::CowMap::default(); spec.matchups()],
+            pairs: vec![crate::run::Pairs::default(); spec.matchups()],
             ..Ledger::default()
         },
         spec,
@@ -171,7 +176,7 @@ impl World {
         } else {
             let scores = self.script.pair(origin.matchup, origin.index);
             let pairs = &mut self.run.ledger.pairs[usize::from(origin.matchup)];
-            assert!(pairs.insert(origin.index, pair(scores)).is_none(), "{origin:?} came twice");
+            assert!(pairs.insert(origin.index, pair(scores)), "{origin:?} came twice");
         }
     }
 

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 pub use ringrift_stats::Forecast;
 use ringrift_stats::{Estimate, Pentanomial};
 
-use crate::run::repeats::RepeatFilter;
+use super::nodes::{self, NodeFigures};
 use crate::run::{Run, RunSpec};
 
 /// Points of a course. A plot is about a thousand pixels wide, and each point costs two searches for a root.
@@ -22,6 +22,8 @@ pub struct Course {
     pub forecast: Option<Forecast>,
     /// The time between two of its last pairs, in seconds. `None` before the second one.
     pub pair_seconds: Option<f64>,
+    /// The results on each node.
+    pub nodes: Vec<NodeFigures>,
 }
 
 /// A match-up after some pairs.
@@ -44,29 +46,26 @@ impl Course {
             RunSpec::Gauntlet(spec) => (spec.test(matchup.into()), spec.stop.pairs_min),
             RunSpec::Job(_) | RunSpec::Tournament(_) => (None, 0),
         };
-        let (used, mut counts, mut points) =
-            (report.pairs_used, Pentanomial::default(), Vec::new());
-        let accepted = run.ledger.pairs.get(usize::from(matchup)).into_iter().flatten();
-        let mut repeats = RepeatFilter::new(run);
-        for (pairs, (_, pair)) in (1..=used).zip(accepted) {
-            if repeats.admits(pair) {
-                counts.add(pair.scores()?);
-            }
-            if (used - pairs).is_multiple_of(used.div_ceil(POINTS_MAX)) {
-                let elo =
-                    Estimate::live(&counts).map_or([None; 3], |it| [it.elo, it.lower, it.upper]);
-                points.push(CoursePoint { pairs, llr: test.and_then(|it| it.llr(&counts)), elo });
-            }
-        }
+        let (used, counts) = (report.pairs_used, Pentanomial::from(report.pentanomial));
+        let accepted = run.ledger.pairs.get(usize::from(matchup))?;
+        let step = used.div_ceil(POINTS_MAX).max(1);
+        let lengths = Vec::from_iter((0..used.div_ceil(step)).rev().map(|back| used - back * step));
+        let tallies = run.tallies(matchup.into(), &lengths);
+        let points = lengths.into_iter().zip(tallies).map(|(pairs, tally)| CoursePoint {
+            pairs,
+            llr: test.and_then(|it| it.llr(&tally.pairs)),
+            elo: Estimate::live(&tally.pairs).map_or([None; 3], |it| [it.elo, it.lower, it.upper]),
+        });
         let open = test.filter(|_| report.decision.is_none() && run.ended.is_none());
         let more = [pairs_min, report.pairs_max].map(|pairs| pairs.saturating_sub(used));
-        let time = |index| Some(run.ledger.pairs.get(usize::from(matchup))?.get(&index)?.at);
+        let time = |index| Some(accepted.get(&index)?.at);
         let times: Vec<_> = (used.saturating_sub(PACE_PAIRS)..used).filter_map(time).collect();
         let span = times.iter().max().zip(times.iter().min()).filter(|_| times.len() > 1);
         let pair_seconds =
             span.map(|(last, first)| last.since(*first).0 as f64 / 1e3 / (times.len() - 1) as f64);
         Some(Self {
-            points,
+            points: points.collect(),
+            nodes: nodes::figures(accepted),
             forecast: open.and_then(|test| test.forecast(&counts, more)),
             pair_seconds,
         })

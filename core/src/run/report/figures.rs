@@ -5,8 +5,7 @@ use alloc::vec::Vec;
 use ringrift_stats::{Estimate, Pentanomial};
 
 use super::{MatchupReport, Standing};
-use crate::run::repeats::RepeatFilter;
-use crate::run::{Run, RunSpec, Score};
+use crate::run::{Run, RunSpec};
 
 /// Every match-up of a run; none of a Job.
 pub(super) fn matchups(run: &Run) -> Vec<MatchupReport> {
@@ -23,9 +22,10 @@ pub(super) fn matchup(run: &Run, number: u16) -> Option<MatchupReport> {
     };
     let test = gauntlet.and_then(|spec| spec.test(slot));
     let decision = run.plan.decided.get(slot).copied().flatten();
-    let tally = Tally::of_prefix(run, slot, decision.map(|decision| decision.pairs));
+    let gapless = run.ledger.pairs.get(slot).map_or(0, |pairs| pairs.tally(u32::MAX).count());
+    let pairs_used = decision.map_or(gapless, |decision| decision.pairs.min(gapless));
+    let tally = run.tallies(slot, &[pairs_used]).pop().unwrap_or_default();
     let counts = tally.pairs;
-    let pairs_used = tally.length;
     let pairs_done = run.ledger.pairs.get(slot).map_or(0, |pairs| pairs.len());
     let pairs_max = run.spec.pairs_max();
     // A test that ended at its first look was no different from one whose length was fixed.
@@ -56,43 +56,6 @@ pub(super) fn matchup(run: &Run, number: u16) -> Option<MatchupReport> {
         llr_bounds: test.map(|test| [test.bounds().lower, test.bounds().upper]),
         decision: decision.map(|decision| decision.kind),
     })
-}
-
-/// Results of a match-up's prefix.
-#[derive(Default)]
-struct Tally {
-    /// Its pairs, with the repeats that the other fields leave out.
-    length: u32,
-    pairs: Pentanomial,
-    wins: u32,
-    draws: u32,
-    losses: u32,
-}
-
-impl Tally {
-    /// The contiguous prefix from pair 0, or its first `pairs` pairs.
-    fn of_prefix(run: &Run, matchup: usize, pairs: Option<u32>) -> Self {
-        let (mut tally, mut repeats) = (Self::default(), RepeatFilter::new(run));
-        let accepted = run.ledger.pairs.get(matchup).into_iter().flatten();
-        for (index, (found, pair)) in (0..pairs.unwrap_or(u32::MAX)).zip(accepted) {
-            let Some(scores) = pair.scores().filter(|_| found == index) else {
-                break;
-            };
-            tally.length += 1;
-            if !repeats.admits(pair) {
-                continue;
-            }
-            tally.pairs.add(scores);
-            for score in scores {
-                match score {
-                    Score::Win => tally.wins += 1,
-                    Score::Draw => tally.draws += 1,
-                    Score::Loss => tally.losses += 1,
-                }
-            }
-        }
-        tally
-    }
 }
 
 /// A tournament's table, best first; those with equal points in the order of the spec. Like all

@@ -90,7 +90,7 @@ fn a_gauntlets_sentence_says_by_how_much_the_candidate_leads() {
     accept(&mut run, 0, &(1..12).map(|index| (index, [Win, Win])).collect::<Vec<_>>());
     let said = report(&run, BUSY).message;
     assert_eq!(said, "12 of at most 400 pairs; at least +96.5 Elo");
-    run.ledger.pairs[0] = crate::cow_map::CowMap::default();
+    run.ledger.pairs[0] = crate::run::Pairs::default();
     let scores = |index| {
         if index % 3 == 0 { [Win, Draw] } else { [Win, Loss] }
     };
@@ -99,10 +99,10 @@ fn a_gauntlets_sentence_says_by_how_much_the_candidate_leads() {
     // 7/12 of the points: 400 log10(7/5).
     let said = report(&run, BUSY).message;
     assert_eq!(said, "42 of at most 400 pairs; +58.5 (-9.6 to +132.3) Elo");
-    run.ledger.pairs[0] = crate::cow_map::CowMap::default();
+    run.ledger.pairs[0] = crate::run::Pairs::default();
     accept(&mut run, 0, &[(0, [Win, Loss]), (1, [Draw, Draw])]);
     assert_eq!(report(&run, BUSY).message, "2 of at most 400 pairs; +0.0 (no bounds yet) Elo");
-    run.ledger.pairs[0] = crate::cow_map::CowMap::default();
+    run.ledger.pairs[0] = crate::run::Pairs::default();
     accept(&mut run, 0, &[(0, [Loss, Draw]), (1, [Draw, Draw])]);
     let said = report(&run, BUSY).message;
     assert_eq!(said, "2 of at most 400 pairs; -88.7 (no bounds yet) Elo");

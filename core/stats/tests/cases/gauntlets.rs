@@ -3,14 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
-use ringrift_core::cow_map::CowMap;
 use ringrift_core::id::WorkId;
 use ringrift_core::plan::plan;
 use ringrift_core::queue::resources::Demand;
 use ringrift_core::run::report::{RunItems, report};
 use ringrift_core::run::{
-    Contestant, Ending, GameResult, GauntletSpec, Ledger, Limit, Openings, Pair, PlanState, Play,
-    Run, RunOutcome, RunSpec, Score, Sprt, Stop, Verdict,
+    Contestant, Ending, GauntletSpec, Ledger, Limit, Openings, Pair, Pairs, PlanState, Play, Run,
+    RunOutcome, RunSpec, Score, ScoredGame, Sprt, Stop, Verdict,
 };
 use ringrift_core::time::{Moment, Span};
 use ringrift_stats::chance::{Chance, SELF_PLAY, law_at};
@@ -88,7 +87,7 @@ fn races(input: &Value) -> Value {
     expect_only(input, "durations", "pairs won finish 2.5 times sooner than others");
     let (test, slots, mut passed) = (test(input), field(input, "slots"), [0; 2]);
     for seed in 0..u64::from(RUNS) {
-        let mut run = gauntlet(sprt(input), [1, PAIRS_MAX], vec![CowMap::default()]);
+        let mut run = gauntlet(sprt(input), [1, PAIRS_MAX], vec![Pairs::default()]);
         for index in arrivals(seed, slots) {
             run.ledger.pairs[0].insert(index, pair(drawn(seed, index).0));
             if index % 16 == 0 && advance(&mut run) {
@@ -111,6 +110,64 @@ fn races(input: &Value) -> Value {
     json!({ "index_order_type1": by_index, "arrival_order_type1": by_arrival })
 }
 
+/// Of two users, one always extends an inconclusive test, and one only while the candidate leads.
+#[test]
+fn extending_a_test_keeps_its_error_rates() {
+    const RUNS: u32 = 2_000;
+    let model = ringrift_stats::SprtModel::Normalized;
+    let sprt =
+        Sprt { model, elo0_milli: 0, elo1_milli: 60_000, alpha_ppm: 50_000, beta_ppm: 50_000 };
+    let test = Test::new(&sprt, 1).unwrap();
+    for (nelo, is_picky, wrong) in [
+        (0.0, false, Verdict::Promote),
+        (0.0, true, Verdict::Promote),
+        (60.0, false, Verdict::Reject),
+    ] {
+        let (law, mut errors, mut extended) = (law_at(&SELF_PLAY, nelo), 0, 0);
+        for seed in 0..u64::from(RUNS) {
+            let draw = |index: u32| Chance::of_part(seed, index.into()).among(&law);
+            let mut run = gauntlet(sprt, [1, 40], vec![Pairs::default()]);
+            for end in (40..PAIRS_MAX).step_by(40) {
+                run.ledger.pairs[0].extend((end - 40..end).map(|it| (it, pair(draw(it)))));
+                assert!(advance(&mut run));
+                let tally = run.ledger.pairs[0].tally(end);
+                if is_picky && tally.wins <= tally.losses || run.extend(end + 40).is_err() {
+                    break;
+                }
+            }
+            errors += u32::from(run.outcome == Some(RunOutcome::Verdict(wrong)));
+            extended += u32::from(run.spec.pairs_max() > 40);
+            if !is_picky && seed % 10 == 0 {
+                let is_promoted = run.outcome == Some(RunOutcome::Verdict(Verdict::Promote));
+                let end = (is_promoted, u64::from(run.plan.decided[0].unwrap().pairs));
+                assert_eq!(end, decide(&test, (0..).map(draw)), "seed {seed}");
+            }
+        }
+        // 5 % and two standard errors.
+        assert!(
+            (40..=120).contains(&errors) && extended > RUNS / 3,
+            "{nelo}: {errors}, {extended}"
+        );
+    }
+}
+
+/// With work that grew with the ledger, the steps and reports of this test would read five billion pairs.
+#[test]
+fn a_million_pairs_are_planned_and_reported_as_they_arrive() {
+    const PAIRS: u32 = 1_000_000;
+    let model = ringrift_stats::SprtModel::Normalized;
+    let sprt = Sprt { model, elo0_milli: -250, elo1_milli: 250, alpha_ppm: 1, beta_ppm: 1 };
+    let mut run = gauntlet(sprt, [PAIRS - 1_000, PAIRS], vec![Pairs::default()]);
+    for end in (100..=PAIRS).step_by(100) {
+        let snapshot = run.clone();
+        run.ledger.pairs[0].extend((end - 100..end).map(|it| (it, pair(it as usize % 5))));
+        assert_eq!(advance(&mut run), end == PAIRS);
+        let shown = report(&snapshot, RunItems::default());
+        assert_eq!(shown.matchups[0].pentanomial, [(end - 100) / 5; 5]);
+    }
+    assert_eq!(run.outcome, Some(RunOutcome::Verdict(Verdict::Inconclusive)));
+}
+
 /// Lets the planner read the ledger, and returns whether the run has ended.
 fn advance(run: &mut Run) -> bool {
     while let Some(advance) = plan(run, 0) {
@@ -128,7 +185,7 @@ fn first_rejection(input: &Value) -> Value {
         let mut sprt = sprt(input);
         sprt.beta_ppm *= u32::try_from(rows.len()).unwrap();
         let played = |row: &String| {
-            let mut pairs = CowMap::default();
+            let mut pairs = Pairs::default();
             (0..).zip(row.bytes()).for_each(|(index, digit)| {
                 _ = pairs.insert(index, pair(usize::from(digit - b'0')))
             });
@@ -150,7 +207,7 @@ fn first_rejection(input: &Value) -> Value {
     })
 }
 
-fn gauntlet(sprt: Sprt, [pairs_min, pairs_max]: [u32; 2], pairs: Vec<CowMap<u32, Pair>>) -> Run {
+fn gauntlet(sprt: Sprt, [pairs_min, pairs_max]: [u32; 2], pairs: Vec<Pairs>) -> Run {
     let contestant = |name: String| Contestant {
         name,
         argv: vec!["own".to_owned()],
@@ -200,8 +257,8 @@ fn gauntlet(sprt: Sprt, [pairs_min, pairs_max]: [u32; 2], pairs: Vec<CowMap<u32,
 fn pair(half_points: usize) -> Pair {
     let scores = [half_points.div_ceil(2), half_points / 2]
         .map(|points| [Score::Loss, Score::Draw, Score::Win][points]);
-    let games = scores.map(|score| GameResult {
-        score: Ok(score),
+    let games = scores.map(|score| ScoredGame {
+        score,
         ending: Ending::Checkmate,
         plies: 40,
         moves_hash: 0,

@@ -1,8 +1,8 @@
-//! A Job whose rows and results are in blobs.
+//! Runs whose rows, results or games are in blobs.
 
 use ringrift_core::command::{Command, WorkResult};
 use ringrift_core::data::{BlobId, DataChange, DataWord};
-use ringrift_core::id::RunId;
+use ringrift_core::id::{Owner, RunId};
 use ringrift_core::run::RunSpec;
 use ringrift_core::run::packing::PackedTask;
 use ringrift_core::run::stored::StoredRows;
@@ -10,6 +10,17 @@ use ringrift_core::run::stored::StoredRows;
 use super::Story;
 
 impl Story {
+    /// Packs the games of a gauntlet, and extends it.
+    pub(super) fn long_test(&mut self, run: RunId, owner: Owner) {
+        let known = self.machine.shared_run(&run).unwrap();
+        let (node, blob) = ("node-a".parse().unwrap(), BlobId([178; 32]));
+        self.act(Command::ChangeData(DataChange::Hold { node, blobs: vec![(blob, 2)] }));
+        let (games, _) = known.ledger.games.next_pack().unwrap();
+        self.act(Command::PackGames { run: run.clone(), blob, games });
+        let pairs_max = known.spec.pairs_max() + 1;
+        self.act(Command::ExtendRun { run, pairs_max, owner: Some(owner) });
+    }
+
     pub(super) fn stored_values(&mut self, mut spec: RunSpec) {
         let (run, blob): (RunId, _) = ("large".parse().unwrap(), BlobId([77; 32]));
         let node = "node-a".parse().unwrap();

@@ -1,4 +1,4 @@
-//! Moves the results of large Jobs from the replicated state into blobs.
+//! Moves the results of large Jobs and the games of pairs from the replicated state into blobs.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -6,19 +6,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_consensus::{Consensus, aside};
-use ringrift_core::command::{Command, FORMAT_WITH_EXACT_VALUES};
+use ringrift_core::command::{Command, FORMAT_WITH_EXACT_VALUES, Refusal};
+use ringrift_core::data::BlobId;
 use ringrift_core::id::RunId;
 use ringrift_core::limits::{COPIES_MIN, RESULTS_PACKED_FROM_BYTES};
 use ringrift_core::machine::Machine;
+use ringrift_core::run::games::KeptReport;
 use ringrift_core::run::tasks::Tasks;
 
 use crate::cluster::leader::leads;
 use crate::local::data::{Data, Source};
+use crate::local::games;
 
 /// Time between two looks. The log cannot fill the room for results that fast.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 /// The pause after a failure, such as a full disk.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
+
+type PackError = Box<dyn Error + Send + Sync>;
 
 /// Returns when consensus has stopped.
 pub(super) async fn run(consensus: &Consensus, data: &Data) {
@@ -35,7 +40,20 @@ pub(super) async fn run(consensus: &Consensus, data: &Data) {
                 searched.insert(run, bytes);
             }
         }
-        tokio::time::sleep(LOOK_PERIOD).await;
+        let (now, mut pause) = (consensus.next_moment(), LOOK_PERIOD);
+        for run in consensus.read(|machine| machine.games_to_pack(now)) {
+            match pack_games(consensus, data, &run).await {
+                // More may be due.
+                Ok(()) => pause = Duration::ZERO,
+                Err(error) => {
+                    tracing::warn!(%run, %error, "cannot move games into a blob; they stay in memory");
+                    // The other runs would fail for the same cause.
+                    pause = RETRY_PAUSE;
+                    break;
+                }
+            }
+        }
+        tokio::time::sleep(pause).await;
     }
 }
 
@@ -47,11 +65,7 @@ fn large_jobs(machine: &Machine) -> Vec<(RunId, u64)> {
     large.map(|run| (run.id.clone(), run.ledger.tasks.bytes)).collect()
 }
 
-async fn pack(
-    consensus: &Consensus,
-    data: &Data,
-    run: &RunId,
-) -> Result<(), Box<dyn Error + Send + Sync>> {
+async fn pack(consensus: &Consensus, data: &Data, run: &RunId) -> Result<(), PackError> {
     let ended = consensus.read(|machine| Some(machine.run(run)?.ledger.tasks.clone()));
     let (ended, mut from): (Arc<Tasks>, _) = (Arc::new(ended.unwrap_or_default()), 0);
     // Each round begins after the tasks of the one before.
@@ -61,12 +75,36 @@ async fn pack(
             return Ok(());
         };
         from = tasks.last().map_or(u32::MAX, |task| task.index + 1);
-        let blob = data.store(content.as_bytes(), Source::Upload(None)).await?;
-        let copies = consensus
-            .read(|machine| machine.catalog().blobs().get(&blob).map_or(0, |it| it.holders.len()));
-        if copies < data.alive().len().min(COPIES_MIN) {
-            return Err("no other node has taken a copy".into());
-        }
+        let blob = store(consensus, data, content.as_bytes()).await?;
         consensus.propose(vec![Command::PackResults { run: run.clone(), blob, tasks }]).await?;
     }
+}
+
+async fn pack_games(consensus: &Consensus, data: &Data, run: &RunId) -> Result<(), PackError> {
+    let next = consensus.read(|it| it.shared_run(run)).and_then(|it| it.ledger.games.next_pack());
+    let Some((packed, reports)) = next else { return Ok(()) };
+    let lengths = Vec::from_iter(reports.iter().map(KeptReport::bytes));
+    let mut content = Vec::new();
+    for (text, bytes) in games::read(data, reports).await?.into_iter().zip(lengths) {
+        // A lost report keeps its range, so that it does not hold up those after it.
+        let bytes = usize::try_from(bytes)?;
+        content.extend(text.unwrap_or_else(|| vec![b' '; bytes]));
+    }
+    let blob = store(consensus, data, &content).await?;
+    let command = Command::PackGames { run: run.clone(), blob, games: packed };
+    match consensus.propose(vec![command]).await?.replies.pop() {
+        Some(Ok(_) | Err(Refusal::UnknownRun(_))) | None => Ok(()),
+        Some(Err(refusal)) => Err(refusal.to_string().into()),
+    }
+}
+
+/// The content leaves the replicated state afterwards, so one copy is not enough.
+async fn store(consensus: &Consensus, data: &Data, content: &[u8]) -> Result<BlobId, PackError> {
+    let blob = data.store(content, Source::Upload(None)).await?;
+    let copies = consensus
+        .read(|machine| machine.catalog().blobs().get(&blob).map_or(0, |it| it.holders.len()));
+    if copies < data.alive().len().min(COPIES_MIN) {
+        return Err("no other node has taken a copy".into());
+    }
+    Ok(blob)
 }

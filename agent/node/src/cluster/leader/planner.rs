@@ -1,6 +1,7 @@
 //! Steps the planners of active runs after each change.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -13,7 +14,7 @@ use ringrift_core::run::Run;
 
 use crate::cluster::leader::leads;
 
-/// Runs that are planned at once. Planning copies the run, so this bounds that memory too.
+/// Runs that are planned at once. A run that changes meanwhile is copied, so this bounds that memory too.
 const PLANS_AT_ONCE_MAX: usize = 4;
 /// Changes are collected for this long: a run that gets a thousand results a second is planned a hundred
 /// times a second, not a thousand times.
@@ -123,8 +124,8 @@ fn room(machine: &Machine, run: &Run, before: u32) -> u64 {
 /// Plans one run as it is now and proposes the step.
 async fn step(consensus: &Consensus, id: RunId, before: u32) -> (RunId, Planned) {
     let run = consensus.read(|machine| {
-        let run = machine.run(&id).filter(|run| run.outcome.is_none())?;
-        Some((run.clone(), room(machine, run, before), machine.format()))
+        let run = machine.shared_run(&id).filter(|run| run.outcome.is_none())?;
+        Some((Arc::clone(&run), room(machine, &run, before), machine.format()))
     });
     let planned = match run {
         None => Planned::Failed,
@@ -133,10 +134,10 @@ async fn step(consensus: &Consensus, id: RunId, before: u32) -> (RunId, Planned)
     (id, planned)
 }
 
-async fn propose_step(consensus: &Consensus, run: Run, room: u64, format: u16) -> Planned {
+async fn propose_step(consensus: &Consensus, run: Arc<Run>, room: u64, format: u16) -> Planned {
     let (version, ended) = (run.version, run.ledger.tasks_ended());
     let id = run.id.clone();
-    // A long ledger takes milliseconds to judge; the runtime's threads serve others meanwhile.
+    // Many new pairs take milliseconds to judge; the runtime's threads serve others meanwhile.
     let command = match aside(move || next_command(&run, room, format)).await {
         Ok(Some(command)) => command,
         // No step is written to the log while the queue is full.

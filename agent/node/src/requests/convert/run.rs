@@ -445,11 +445,12 @@ fn failure(fallen: &Fallen) -> wire::FailureStatus {
 
 /// One page of a run's ledger, match-up by match-up in index order.
 pub fn ledger(run: &Run, offset: u64, limit: usize) -> wire::LedgerPage {
-    let matchups = run.ledger.pairs.iter().enumerate();
-    let all =
-        matchups.flat_map(|(at, pairs)| pairs.iter().map(move |(index, pair)| (at, index, pair)));
-    let skip = usize::try_from(offset).unwrap_or(usize::MAX);
-    let mut rest = all.skip(skip);
+    let mut skip = usize::try_from(offset).unwrap_or(usize::MAX);
+    let mut rest = run.ledger.pairs.iter().enumerate().flat_map(|(at, pairs)| {
+        let skipped = skip.min(pairs.len());
+        skip -= skipped;
+        pairs.skipping(skipped).map(move |(index, pair)| (at, index, pair))
+    });
     let pairs: Vec<_> =
         rest.by_ref().take(limit).map(|(at, index, pair)| ledger_pair(at, index, pair)).collect();
     let next_offset = rest.next().map(|_| offset.saturating_add(pairs.len() as u64));
@@ -462,17 +463,16 @@ pub fn ledger_pair(matchup: usize, index: u32, pair: &core::Pair) -> wire::Ledge
         index,
         work_id: pair.work_id.to_string(),
         node: pair.node.to_string(),
-        scores: pair.games.each_ref().map(|game| points(&game.score)),
+        scores: pair.scores().map(points),
         moves_hashes: pair.games.each_ref().map(|game| hash(game.moves_hash)),
     }
 }
 
-/// Every game in the ledger has a score; without one it would not be there.
-fn points(score: &Result<Score, String>) -> f64 {
+const fn points(score: Score) -> f64 {
     match score {
-        Ok(Score::Win) => 1.0,
-        Ok(Score::Draw) => 0.5,
-        Ok(Score::Loss) | Err(_) => 0.0,
+        Score::Win => 1.0,
+        Score::Draw => 0.5,
+        Score::Loss => 0.0,
     }
 }
 
