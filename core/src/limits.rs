@@ -176,8 +176,14 @@ pub const REPLY_TIMEOUT_MAX: Span = Span::seconds(3_600);
 pub const TIME_MARGIN_MAX: Span = Span::seconds(10);
 /// Plies that an engine may be asked to search: deeper searches do not end in a lifetime.
 pub const DEPTH_MAX: u32 = 245;
-/// Options of one engine. The largest engines have fewer.
-pub const ENGINE_OPTIONS_MAX: usize = 64;
+/// Options of one engine: its tuned parameters, and 64 others.
+pub const ENGINE_OPTIONS_MAX: usize = 1_088;
+/// Bytes of the names, commands and options of a run's contestants. Two engines with 1,000 options of 48 bytes fit.
+pub const CONTESTANTS_BYTES_MAX: usize = 96 * 1024;
+/// Parameters that SPSA tunes. Each pair carries all their values twice.
+pub const SPSA_PARAMETERS_MAX: usize = 1_024;
+/// Parameters that CMA-ES tunes. Its state grows with their square.
+pub const CMA_PARAMETERS_MAX: usize = 64;
 /// Words of an engine's command; further settings are options. The API server adds up the bytes of all
 /// contestants, and refuses a rule that might have to add up more.
 pub const ENGINE_WORDS_MAX: usize = 64;
@@ -275,12 +281,12 @@ pub const GENERATIONS_AHEAD_MAX: u32 = 64;
 pub const GENERATIONS_RECENT: u32 = 16;
 /// Changes of the champion by hand in one Training. Each stays in its history.
 pub const CROWNS_BY_HAND_MAX: usize = 1_000;
-/// Optimizations that are kept. They stay until a person forgets them. Each has up to 200 KB beside its book.
+/// Optimizations that are kept. They stay until a person forgets them. Each has up to 1 MB beside its book.
 pub const OPTIMIZATIONS_MAX: usize = 100;
 /// Duels in one generation of an Optimization. They are the match-ups of one run.
 pub const DUELS_MAX: u32 = 256;
 /// Bytes of all their contestants as JSON. One log entry holds them.
-pub const DUELS_BYTES_MAX: usize = 2 << 20;
+pub const DUELS_BYTES_MAX: usize = 6 << 20;
 /// An Optimization tries a failed run again after this time. One bad node may fail any of its thousands of generations.
 pub const OPTIMIZATION_RETRY_PAUSE: Span = Span::seconds(60);
 /// A Training tries a failed run again after this time.

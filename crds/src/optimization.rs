@@ -47,8 +47,8 @@ pub struct OptimizationSpec {
     pub method: Method,
     /// The engine.
     pub engine: Tuned,
-    /// Its parameters.
-    #[schemars(length(min = 1, max = 64))]
+    /// Its parameters. CMA-ES takes at most 64.
+    #[schemars(length(min = 1, max = 1_024))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub parameters: Vec<Parameter>,
     /// The pairs of the whole search. They are rounded up to whole generations.

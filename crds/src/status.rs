@@ -101,7 +101,7 @@ pub struct Status {
     /// The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
     /// smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(extend("maxProperties" = 64))]
+    #[schemars(extend("maxProperties" = 1_024))]
     pub results: BTreeMap<String, String>,
     /// Elo difference of the first match-ups with its 95 % confidence interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]

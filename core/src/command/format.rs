@@ -54,6 +54,9 @@ pub const FORMAT_WITH_TRAINING_FIXES: u16 = 9;
 /// nodes report how long tasks outlive their agent, and queues can cap priorities.
 pub const FORMAT_WITH_EXACT_VALUES: u16 = 10;
 
+/// Older agents refuse an engine with more options.
+const OPTIONS_OF_FORMAT_9_MAX: usize = 64;
+
 impl Command {
     /// The first format that has the command. An older agent cannot read it.
     #[must_use]
@@ -164,7 +167,7 @@ impl Command {
             }
             Self::ChangeOptimization { change: OptimizationChange::Start { spec, .. }, .. } => {
                 !spec.braces.is_plain()
-                    || spec.parameters.len() + spec.engine.options.len() > OPTIONS_OF_FORMAT_9_MAX
+ || spec.parameters.len() + spec.engine.options.len() > OPTIONS_OF_FORMAT_9_MAX
                     || play_needs_format_10(&spec.play)
                     || engine_needs_format_10(&spec.engine, &spec.play)
             }
@@ -224,9 +227,7 @@ fn engine_needs_format_10(engine: &Contestant, play: &Play) -> bool {
 }
 
 fn run_needs_format_10(spec: &RunSpec) -> bool {
-    if spec.players().any(|it| it.options.len() > OPTIONS_OF_FORMAT_9_MAX)
-        || spec.play().is_some_and(|play| spec.players().any(|it| engine_needs_format_10(it, play)))
-    {
+    if spec.players().any(|it| it.options.len() > OPTIONS_OF_FORMAT_9_MAX) || spec.play().is_some_and(|play| spec.players().any(|it| engine_needs_format_10(it, play))) {
         return true;
     }
     let RunSpec::Job(job) = spec else { return spec.play().is_some_and(play_needs_format_10) };

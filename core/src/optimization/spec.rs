@@ -251,7 +251,11 @@ impl OptimizationSpec {
     pub fn validate(&self) -> Checked {
         // The engine is copied for each contestant, so its size comes first.
         pair::contestant("engine", &self.engine, self.play.reply_timeout, self.play.plies_max)?;
-        within("parameters", self.parameters.len(), 1..=limits::ENGINE_OPTIONS_MAX)?;
+        let (count, most) = (self.parameters.len(), limits::CMA_PARAMETERS_MAX);
+        within("parameters", count, 1..=limits::SPSA_PARAMETERS_MAX)?;
+        refuse_if(self.method == Method::Cma && count > most, "parameters", || {
+            format!("must be at most {most} for CMA-ES, but are {count}; use SPSA")
+        })?;
         let mut names = BTreeSet::from_iter(self.engine.options.iter().map(|(name, _)| name));
         for (at, parameter) in self.parameters.iter().enumerate() {
             let checked = parameter.validate().and_then(|()| {
@@ -285,10 +289,8 @@ impl OptimizationSpec {
         let ends = [self.each(|it| it.min), self.each(|it| it.max)];
         for values in &ends {
             self.gauntlet(values).validate().map_err(|SpecError { field, problem }| {
-                let field = field
-                    .replacen("candidate", "engine", 1)
-                    .replacen("baselines[0]", "engine", 1)
-                    .replacen("stop.", "confirm.", 1);
+                let field =
+                    field.replacen("candidate", "engine", 1).replacen("baselines[0]", "engine", 1).replacen("stop.", "confirm.", 1);
                 fault(&field, problem.replace("stop.", "confirm."))
             })?;
         }

@@ -138,7 +138,7 @@ fn contestants<'a>(all: impl Iterator<Item = (String, &'a Contestant)>, play: &P
         })?;
         bytes += one.name.len() + words_bytes(&one.argv) + entries_bytes(one.options.iter());
         let noun = "bytes with the contestants before it";
-        at_most(&field, noun, bytes, limits::PAYLOAD_BYTES_MAX)?;
+        at_most(&field, noun, bytes, limits::CONTESTANTS_BYTES_MAX)?;
     }
     Ok(())
 }

@@ -94,7 +94,7 @@ fn contestants() -> Vec<Case> {
         options(json!({ "a value b": "1" })),
         options(json!({ "Hash": "1\nquit" })),
         options(json!({ "n".repeat(129): "" })),
-        options(many(65)),
+        options(many(1_089)),
         good(json!({ "options": many(64) }), json!({ "options": many(64) })),
         good(named(128), named(128)),
     ]

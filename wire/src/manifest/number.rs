@@ -21,7 +21,8 @@ pub(super) fn text(value: &Value) -> String {
 }
 
 /// A decimal number times ten to the power of `decimals`: `-2.5` with 3 is -2,500. `None` if it has more decimals.
-pub(super) fn scaled(text: &str, decimals: usize) -> Option<i64> {
+#[must_use]
+pub fn scaled(text: &str, decimals: usize) -> Option<i64> {
     let (whole, part) = text.split_once('.').unwrap_or((text, ""));
     let is_number = whole.ends_with(|it: char| it.is_ascii_digit()) && part.len() <= decimals;
     format!("{whole}{part:0<decimals$}").parse().ok().filter(|_| is_number)

@@ -138,7 +138,8 @@ async fn faulty_runs_are_refused_by_field_and_runs_can_be_cancelled() {
 #[tokio::test]
 async fn a_run_and_a_single_pair_are_refused_for_what_the_game_runner_refuses() {
     let agent = start("--slots 0").await;
-    let options: serde_json::Map<_, _> = (0..65).map(|n| (format!("o{n}"), json!("1"))).collect();
+    let options: serde_json::Map<_, _> =
+        (0..1_089).map(|n| (format!("o{n}"), json!("1"))).collect();
     let cases = [
         ("", "opening_plies", json!(19)),
         ("", "plies_max", json!(8)),

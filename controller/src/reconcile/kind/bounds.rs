@@ -64,7 +64,8 @@ fn games_have_the_bounds_of_the_agents() {
         ("test/pairsMax", "maximum", ITEMS),
         ("test/elo1", "maximum", elo / 1_000),
         ("candidate/limit/depth", "maximum", u64::from(limits::DEPTH_MAX)),
-        ("candidate/options", "maxProperties", limits::ENGINE_OPTIONS_MAX as u64),
+        // The API server refuses a rule that might have to add up as many as the agents take.
+        ("candidate/options", "maxProperties", 64),
         ("candidate/command", "maxItems", limits::ENGINE_WORDS_MAX as u64),
         ("candidate/command/[]", "maxLength", limits::ENGINE_WORD_BYTES_MAX as u64),
     ];
@@ -102,11 +103,5 @@ fn loops_have_the_bounds_of_the_agents() {
         ("rating/pairs", "maximum", ITEMS),
     ];
     compare(&spec("Training"), &of_trainings);
-    compare(
-        &spec("Optimization"),
-        &[
-            ("confirm/pairsMax", "maximum", ITEMS),
-            ("parameters", "maxItems", limits::SPSA_PARAMETERS_MAX as u64),
-        ],
-    );
+    compare(&spec("Optimization"), &[("confirm/pairsMax", "maximum", ITEMS), ("parameters", "maxItems", limits::SPSA_PARAMETERS_MAX as u64)]);
 }

@@ -219,8 +219,7 @@ fn spsa_finds_the_eight_of_a_thousand_parameters_that_matter() {
     let it = searched(spec);
     let left = -elo(it.run_spec().unwrap().players().next().unwrap());
     assert!(left < 6.0, "{left} of 60 Elo are left");
-    let covered =
-        it.slopes().unwrap()[8..].iter().filter(|[elo, error]| elo.abs() < *error).count();
+    let covered = it.slopes().unwrap()[8..].iter().filter(|[elo, error]| elo.abs() < *error).count();
     assert!((920..=965).contains(&covered), "{covered} of 992");
     assert!(serde_json::to_string(&it.search).unwrap().len() < 100_000);
 }
@@ -406,7 +405,7 @@ fn a_bad_spec_names_its_field() {
         (|it| it.parameters[0].max = 0.0.into(), "parameters[0].max"),
         (|it| it.parameters[0].step = 0.1.into(), "parameters[0].step"),
         (|it| it.parameters[0].name = "{x}".into(), "parameters[0].name"),
-        (|it| (it.duels, it.engine.argv) = (256, vec!["\u{1}".repeat(200); 8]), "duels"),
+        (|it| (it.duels, it.engine.argv) = (256, vec!["\u{1}".repeat(600); 8]), "duels"),
         (|it| it.engine.argv.clear(), "engine.argv"),
         (|it| it.confirm.pairs_max = 0, "confirm.pairs_max"),
         (|it| (it.method, it.duels) = (Method::Cma, 3), "duels"),

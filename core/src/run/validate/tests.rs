@@ -223,7 +223,7 @@ fn all_contestants_together_fit_a_log_entry() {
         for one in &mut t.contestants {
             // Three times as much is more than an entry may have.
             one.argv[0] = "engine".into();
-            one.argv.extend(vec!["x".repeat(limits::ENGINE_WORD_BYTES_MAX); 6]);
+            one.argv.extend(vec!["x".repeat(limits::ENGINE_WORD_BYTES_MAX); 9]);
         }
     };
     assert_eq!(refused(tournament_with(large)).0, "contestants[2]");

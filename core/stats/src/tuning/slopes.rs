@@ -2,7 +2,7 @@
 //!
 //! Example: in 5,000 duels, the side with one step more of a parameter scored 51 %. So a step of it is worth 7 Elo. All parameters
 //! are fitted together by least squares, since CMA-ES moves them together. The search moves on meanwhile, so a slope is the mean
-//! along its way.
+//! along its way. SPSA changes its parameters independently, so many of them can be fitted one by one.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -18,6 +18,8 @@ const ELO_OF_SCORE: f64 = 2.0 * NELO_SCALE;
 /// With fewer duels, in all and for each parameter, the errors are too small.
 const DUELS_MIN: usize = 50;
 const DUELS_OF_PARAMETER_MIN: usize = 10;
+/// With more parameters, only the diagonals are kept: the triangles of a thousand would have a million sums.
+const JOINT_PARAMETERS_MAX: usize = 64;
 
 /// Sums over all duels. With x as the difference of the values and y as the score above one half, they are the number of duels,
 /// x y, and the lower triangles of x x' and of x x' y^2.
@@ -27,16 +29,17 @@ pub struct Slopes {
     sums: Vec<f64>,
 }
 
-/// The cells of a lower triangle.
+/// The cells of a lower triangle that are kept.
 fn cells(size: usize) -> impl Iterator<Item = (usize, usize)> {
-    (0..size).flat_map(|row| (0..=row).map(move |column| (row, column)))
+    let first = move |row| if size > JOINT_PARAMETERS_MAX { row } else { 0 };
+    (0..size).flat_map(move |row| (first(row)..=row).map(move |column| (row, column)))
 }
 
 impl Slopes {
     /// Goes on from an earlier [`Self::state`]. An empty one has no duel yet. `None` if it has another number of parameters.
     #[must_use]
     pub fn resume(parameters: usize, state: &[f64]) -> Option<Self> {
-        let length = 1 + parameters + parameters * (parameters + 1);
+        let length = 1 + parameters + 2 * cells(parameters).count();
         let sums = if state.is_empty() { vec![0.0; length] } else { state.into() };
         (sums.len() == length).then_some(Self { parameters, sums })
     }
@@ -68,6 +71,13 @@ impl Slopes {
         let (duels, rest) = self.sums.split_first()?;
         let (leads, triangles) = rest.split_at_checked(size)?;
         let (squares, noise) = triangles.split_at(triangles.len() / 2);
+        if size > JOINT_PARAMETERS_MAX {
+            let fits = leads.iter().zip(squares).zip(noise).map(|((lead, square), noise)| {
+                (*duels >= DUELS_MIN as f64 && *square > 0.0)
+                    .then(|| [*lead, Z95 * sqrt(*noise)].map(|sum| sum / square * ELO_OF_SCORE))
+            });
+            return fits.collect();
+        }
         let [squares, noise] = [squares, noise].map(|triangle| {
             let mut matrix = Matrix::zero(size);
             for ((row, column), sum) in cells(size).zip(triangle) {

@@ -18,7 +18,7 @@ pub struct OptimizationSpec {
     pub method: Option<SearchMethod>,
     /// The engine.
     pub engine: TunedEngine,
-    /// Its parameters, at most 64.
+    /// Its parameters: at most 1,024 for SPSA, and 64 for CMA-ES.
     pub parameters: Vec<TunedParameter>,
     /// The pairs of the whole search. They are rounded up to whole generations.
     pub pairs: u32,
