@@ -25,6 +25,7 @@ mod state;
 mod trainings;
 mod waits;
 mod wanted;
+mod warm;
 mod why;
 
 #[cfg(test)]

@@ -119,6 +119,9 @@ pub(crate) fn pool_of(play: &Play, namespace: Option<&str>) -> Option<(RunId, St
     let program = play.runner.first().and_then(|path| path.rsplit('/').next()).unwrap_or(chess);
     let stem: String = program.chars().filter(char::is_ascii_alphanumeric).take(24).collect();
     let conditions = fingerprint(&(&play.runner, &play.openings, play.plies_max)) >> 32;
+    let players = play.players.filter(|players| *players > 2);
+    let conditions =
+        players.map_or(conditions, |players| fingerprint(&(conditions, players)) >> 32);
     let prefix = namespace.map(|name| format!("{name}:")).unwrap_or_default();
     let name = format!("{prefix}{}-{conditions:08x}", if stem.is_empty() { "game" } else { &stem });
     let rules = match &play.openings {
@@ -127,7 +130,8 @@ pub(crate) fn pool_of(play: &Play, namespace: Option<&str>) -> Option<(RunId, St
         Openings::Stored(book) => format!("chess from a book of {} positions", book.count),
         Openings::Numbered(_) => format!("the games of `{:.200}`", play.runner.join(" ")),
     };
-    Some((name.parse().ok()?, format!("{rules}, up to {} plies", play.plies_max)))
+    let players = players.map(|players| format!(", {players} players")).unwrap_or_default();
+    Some((name.parse().ok()?, format!("{rules}{players}, up to {} plies", play.plies_max)))
 }
 
 impl RatingPool {

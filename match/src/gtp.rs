@@ -66,7 +66,12 @@ struct Seat {
 pub fn serve(rules: GoRules) -> io::Result<()> {
     let (mut tasks, mut room) = (Tasks::of_standard_input(), None);
     while let Some(payload) = tasks.next_payload()? {
-        let played = play(&rules, &serde_json::from_value(payload)?, &mut room);
+        let pair: RunnerPair = serde_json::from_value(payload)?;
+        if pair.seats.iter().flatten().any(|game| game.len() != 2) {
+            tasks.reply(Err("Go has two players; leave out --players".to_owned()))?;
+            continue;
+        }
+        let played = play(&rules, &pair, &mut room);
         if played.is_err() {
             room = None;
         }

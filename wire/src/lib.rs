@@ -41,6 +41,7 @@ pub mod tenancy;
 pub mod tenure;
 mod texts;
 pub mod training;
+pub mod warm;
 mod word;
 pub mod work;
 

@@ -32,6 +32,9 @@ pub struct PoolLoad {
     pub slots_untimed: u64,
     /// Milliseconds that one slot would need for the remaining tasks of the other runs.
     pub work_ms: u64,
+    /// Whether idle runners should stay: they keep the programs of a Training, and no pool waits for room.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_warm: bool,
     /// The runners, each with the number of items that it holds.
     pub runners: BTreeMap<String, u64>,
     /// The runners of which no GPU works, each with the first fault.

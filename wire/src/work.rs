@@ -20,6 +20,7 @@ pub use self::why::{Pending, PendingReason, Why};
 use crate::exact::ExactJson;
 use crate::problem::Problem;
 use crate::rows::RowAddress;
+use crate::warm::TrainingPart;
 use crate::word::words;
 
 /// A node writes this behind the number of bytes where it cut a long output.
@@ -219,6 +220,9 @@ pub struct WorkItem {
     /// Present if its run has `upload` or `output`. Items with the same key may share a directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workspace_key: Option<String>,
+    /// In a claim: present if its run belongs to a Training.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub training: Option<Box<TrainingPart>>,
     /// In a claim: whether the worker must also replace references to data that are only a part of a text.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub embedded_data: bool,

@@ -183,6 +183,7 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.leader(routes!(data::compare)))
         .routes(t.leader(routes!(trainings::start, trainings::list)))
         .routes(t.leader(routes!(trainings::show, trainings::forget)))
+        .routes(t.leader(routes!(claims::programs)))
         .routes(t.leader(routes!(trainings::order)))
         .routes(t.leader(routes!(trainings::play_match)))
         .routes(t.leader(routes!(optimizations::start, optimizations::list)))

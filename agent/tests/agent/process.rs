@@ -74,6 +74,7 @@ impl Bench {
             begun: since_boot(),
             note: Vec::new(),
             checkpoint: Default::default(),
+            training: None,
         }
     }
 

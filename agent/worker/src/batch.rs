@@ -136,11 +136,12 @@ async fn run(
 ) -> BatchEnd {
     let mut end = BatchEnd::default();
     fill_rows(&mut items, &runners).await;
-    let Some((_, first)) = items.first() else { return end };
+    let Some((claimed, first)) = items.first() else { return end };
     let Some(turn) = first.place.turn().await else {
         items.into_iter().for_each(|(_, held)| end.add(held, |_place| AfterBatch::WithoutSlot));
         return end;
     };
+    runners.make_way_for(&claimed.item, turn.free_beside()).await;
     let begun = reporter.now();
     // A folder or a secret may be on a slow drive. That time must not count for other tasks.
     let is_late = || reporter.now().saturating_sub(begun) > BATCH_TIME_MAX;

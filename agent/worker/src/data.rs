@@ -18,7 +18,7 @@ use ringrift_core::queue::work_type::PROCESS;
 use ringrift_core::queue::workspace::OUTPUTS_FIELD;
 use ringrift_leash::TaskUser;
 use ringrift_tree::{Patterns, Selection, Summary};
-use ringrift_wire::exact::ExactJson;
+use ringrift_wire::exact::{ExactJson, Fields};
 use ringrift_wire::task::columns;
 use ringrift_wire::work::WorkItem;
 use rustix::fs::OFlags;
@@ -29,6 +29,9 @@ use tokio::fs::File;
 const INPUTS_AT_ONCE_MAX: usize = 2;
 /// Time between two renewals of the stored outputs of a task, while others are on their way.
 const RENEWAL_PERIOD: Duration = Duration::from_secs(60);
+
+/// Files that a message about a missing output names.
+const LISTED_MAX: usize = 8;
 
 /// The blobs of this node.
 pub trait TaskData: Debug + Send + Sync {
@@ -84,6 +87,9 @@ pub enum InputError {
 pub(super) struct Outputs {
     pub(super) folder: PathBuf,
     names: BTreeSet<String>,
+    /// For each name, the variable or the field of the payload that has its path.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    variables: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) matching: Option<Matching>,
 }
@@ -97,6 +103,23 @@ pub(super) struct Matching {
     pub(super) patterns: Vec<String>,
     /// The id of the task's user, unless that is the agent's.
     pub(super) owner: Option<u32>,
+}
+
+impl Matching {
+    /// A warning for the task's log if a pattern has no match. This blocks.
+    pub(super) fn warning(self) -> Option<String> {
+        let Self { directory, is_temporary, mut patterns, owner } = self;
+        patterns.retain(|pattern| {
+            Patterns::new(std::slice::from_ref(pattern))
+                .is_ok_and(|it| it.match_nothing_in(&directory, owner))
+        });
+        let warning = format!("ringrift: no file matches the output patterns {patterns:?}");
+        // A task of another user could replace its own directory with a link to one of the agent.
+        (!patterns.is_empty()).then(|| match is_temporary || owner.is_none() {
+            true => format!("{warning}; the working directory has {}", listing(&directory)),
+            false => warning,
+        })
+    }
 }
 
 /// Whether an item reads or writes data.
@@ -117,9 +140,10 @@ pub(super) fn is_used_alone(item: &WorkItem) -> bool {
                 .is_none_or(|payload| Placement::Anywhere.is_in(payload.json())))
 }
 
-/// The rule for a field of an item's config. The payload of a task is the user's data rather than a command line.
+/// The rule for a field of an item's config. The payload of a task is the user's data rather than a command line, except in a
+/// Training, where it holds variables.
 fn placement(item: &WorkItem, field: &str) -> Placement {
-    let is_data = item.work_type == PROCESS && field == "payload";
+    let is_data = item.work_type == PROCESS && field == "payload" && item.training.is_none();
     if item.embedded_data && !is_data { Placement::Anywhere } else { Placement::Whole }
 }
 
@@ -131,6 +155,7 @@ pub(super) async fn fill(
 ) -> Result<(Option<Outputs>, Vec<Arc<()>>), InputError> {
     let data = data.ok_or_else(|| InputError::Wrong("this worker keeps no data".to_owned()))?;
     let (mut fields, mut words) = (item.config.fields(), BTreeSet::new());
+    let variables = output_variables(&fields);
     let mut directories = BTreeSet::from([folder.clone()]);
     for (field, value) in &fields {
         for text in value.strings() {
@@ -177,7 +202,35 @@ pub(super) async fn fill(
     made.map_err(|error| {
         InputError::NoRoom(format!("cannot create {}: {error}", folder.display()))
     })?;
-    Ok((Some(Outputs { folder, names, matching: None }), pins))
+    Ok((Some(Outputs { folder, names, variables, matching: None }), pins))
+}
+
+fn output_variables(config: &Fields) -> BTreeMap<String, String> {
+    let mut variables = BTreeMap::new();
+    for (field, prefix) in [("env", ""), ("payload", "payload.")] {
+        for (variable, value) in config.get(field).map(ExactJson::fields).unwrap_or_default() {
+            for (_, word) in Placement::Whole.find(&value.text()).unwrap_or_default() {
+                if let DataWord::Output(name) = word {
+                    variables.insert(name, format!("{prefix}{variable}"));
+                }
+            }
+        }
+    }
+    variables
+}
+
+/// The first entries of a directory, for a message.
+fn listing(directory: &Path) -> String {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut names: Vec<_> = entries
+        .take(LISTED_MAX + 1)
+        .map(|it| format!("{:?}", it.file_name().to_string_lossy()))
+        .collect();
+    names.sort();
+    if let Some(more) = names.get_mut(LISTED_MAX) {
+        "...".clone_into(more);
+    }
+    if names.is_empty() { "no files".to_owned() } else { names.join(", ") }
 }
 
 fn with_paths(text: &str, placement: Placement, inputs: &BTreeMap<DataWord, Input>) -> String {
@@ -192,7 +245,7 @@ fn with_paths(text: &str, placement: Placement, inputs: &BTreeMap<DataWord, Inpu
 
 impl Outputs {
     pub(super) fn unnamed(folder: PathBuf) -> Self {
-        Self { folder, names: BTreeSet::new(), matching: None }
+        Self { folder, names: BTreeSet::new(), variables: BTreeMap::new(), matching: None }
     }
 
     pub(super) fn has_own_directory(&self) -> bool {
@@ -208,6 +261,18 @@ impl Outputs {
             .chain([&self.folder])
     }
 
+    /// Libraries often add an extension to the path that they get.
+    fn missing(&self, name: &str) -> String {
+        let output = self.variables.get(name).map_or_else(
+            || name.to_owned(),
+            |variable| format!("to the exact path in {variable}, which ends in /{name}"),
+        );
+        let found = listing(&self.folder);
+        format!(
+            "the program ended well, but did not write its output {output}; that directory has {found}"
+        )
+    }
+
     /// Stores the files, and adds their digests to the result.
     pub(super) async fn store(
         &self,
@@ -218,10 +283,8 @@ impl Outputs {
         let (mut files, mut names, mut directories) = (Vec::new(), Vec::new(), Vec::new());
         for name in &self.names {
             let (file, metadata) =
-                open(&self.folder, name).await.map_err(|error| match error.kind() {
-                    io::ErrorKind::NotFound => {
-                        format!("the program ended well, but did not write its output {name}")
-                    }
+                open(&self.folder.join(name)).await.map_err(|error| match error.kind() {
+                    io::ErrorKind::NotFound => self.missing(name),
                     _ => format!("cannot read the output {name}: {error}"),
                 })?;
             if metadata.is_dir() {
@@ -281,9 +344,10 @@ async fn renewing<T>(data: &dyn TaskData, blobs: &[BlobId], mut storing: BoxFutu
 }
 
 /// A task of another user must not make the agent read a file of its own, such as the cluster's secret.
-async fn open(folder: &Path, name: &str) -> io::Result<(File, std::fs::Metadata)> {
+pub(super) async fn open(path: &Path) -> io::Result<(File, std::fs::Metadata)> {
     let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
-    let file = File::options().read(true).custom_flags(flags).open(folder.join(name)).await?;
+    let file = File::options().read(true).custom_flags(flags).open(path).await?;
+    let folder = path.parent().unwrap_or(path);
     let (facts, of_folder) = (file.metadata().await?, tokio::fs::metadata(folder).await?);
     if !(facts.is_file() || facts.is_dir()) || facts.uid() != of_folder.uid() {
         return Err(io::Error::other("it must be a plain file or a directory of the task's user"));
@@ -318,7 +382,7 @@ mod tests {
         std::os::unix::fs::symlink("plain", folder.path().join("link")).unwrap();
         std::fs::create_dir(folder.path().join("folder")).unwrap();
         for (name, is_read) in [("plain", true), ("link", false), ("folder", true)] {
-            assert_eq!(open(folder.path(), name).await.is_ok(), is_read, "{name}");
+            assert_eq!(open(&folder.path().join(name)).await.is_ok(), is_read, "{name}");
         }
     }
 }

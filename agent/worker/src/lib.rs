@@ -119,6 +119,7 @@ pub async fn run(
     let mut leashes = Leashes::new(next, usize::try_from(config.slots).unwrap_or(usize::MAX));
     leashes.is_tethered = config.end.is_tethered;
     let owner = config.task_user.as_ref().map(|user| (user.numbers.uid, user.numbers.gid));
+    opened.allow_result_files(owner).map_err(spool)?;
     let checkpoints =
         CheckpointRoot::open(opened.root().join("checkpoints"), opened.trash(), owner, outlives);
     leashes.checkpoints = Some(checkpoints.map_err(spool)?);
@@ -255,6 +256,10 @@ impl Worker {
             (Arc::clone(&self.runners), self.clock, self.config.disk_limit);
         let sweeping =
             tokio::spawn(async move { runners.workspaces.keep_bounded(clock, limit).await });
+        let (runners, client) = (Arc::clone(&self.runners), self.client.clone());
+        let tending = tokio::spawn(async move {
+            runners.warm.tend_residents(&runners.leashes, &client, clock).await
+        });
         cancel.run_until_cancelled(self.report_overflow()).await;
         while !cancel.is_cancelled() {
             if self.config.idle_since.borrow().is_some() != self.held.is_empty() {
@@ -268,6 +273,7 @@ impl Worker {
         self.shut_down().await;
         leftover.abort();
         sweeping.abort();
+        tending.abort();
         // Dropping the tasks that are left kills what they still run.
         tracing::info!(abandoned = self.held.len(), "worker stopped");
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ringrift_core::id::WorkId;
 use ringrift_core::queue::failure::FailureKind;
+use ringrift_wire::warm::TrainingPart;
 use serde::{Deserialize, Serialize};
 
 use crate::data::Outputs;
@@ -47,6 +48,11 @@ pub(super) struct Note {
     /// The names of the cached directories that it needs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) workspaces: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) training: Option<Box<TrainingPart>>,
+    /// The seats that its game runner was told.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) seats: Option<[Vec<u8>; 2]>,
 }
 
 #[cfg(test)]
@@ -72,6 +78,8 @@ mod tests {
             files: None,
             outputs: None,
             workspaces: Vec::new(),
+            training: None,
+            seats: None,
             retry_on: BTreeSet::new(),
         };
         assert_eq!(serde_json::from_str::<Note>(text).unwrap(), note);

@@ -23,9 +23,10 @@ mod checkpoint;
 mod child;
 mod deadline;
 mod ending;
+mod idle;
 mod interruption;
 mod leash;
-mod object;
+pub(crate) mod object;
 mod pod_memory;
 mod reply;
 mod successor;
@@ -48,6 +49,7 @@ use child::{Child, EarlierLeash};
 pub use deadline::Deadline;
 pub use ending::Ending;
 use futures::future::OptionFuture;
+pub use idle::OfTraining;
 pub use interruption::Interruption;
 pub(crate) use interruption::{DISCONNECTED_MAX, EVICTION_GRACE};
 pub use leash::Leashes;
@@ -123,9 +125,16 @@ pub struct Attempt {
     pub note: Vec<u8>,
     /// The checkpoint that it starts with, and the way of those that it stores.
     pub checkpoint: CheckpointLink,
+    /// `None` outside a Training.
+    pub training: Option<OfTraining>,
 }
 
 impl Attempt {
+    /// Whether it belongs to a Training whose persistent programs stay between its runs.
+    pub(crate) fn keeps_programs(&self) -> bool {
+        self.training.as_ref().is_some_and(|it| it.part.programs_key.is_some())
+    }
+
     /// When its time is over.
     fn over_at(&self) -> Duration {
         self.begun.saturating_add(self.timeout)
@@ -250,7 +259,7 @@ pub async fn run(
         && let Some(leash) = attempt.leashes.take_idle(attempt)
     {
         let order = Order::Give(attempt.task(deadline.at()).into());
-        let child = Child::new(leash);
+        let child = Child::new(leash, attempt);
         let finished = begin(attempt, child, order, deadline.clone(), stop.as_mut()).await;
         // The program may have ended before it read the task.
         if !matches!(finished.ending, Ending::NotStarted { .. }) {
@@ -298,7 +307,7 @@ pub async fn resume(
     if let Err(error) = returned.leash.open_checkpoint(&attempt.leashes) {
         tracing::warn!(%error, "an adopted task cannot store checkpoints");
     }
-    supervise(attempt, Child::new(returned.leash), deadline, stop).await
+    supervise(attempt, Child::new(returned.leash, attempt), deadline, stop).await
 }
 
 /// Removes the temporary folder.
@@ -314,14 +323,14 @@ async fn clear(attempt: &Attempt) {
 /// An error is a fault of the node, not of the item.
 async fn prepare(attempt: &Attempt) -> Result<Child, String> {
     make_folder(attempt).await?;
-    attempt.leashes.free_gpus(&attempt.env).await;
+    attempt.leashes.make_room(attempt).await;
     let leash = attempt
         .leashes
         .take()
         .map_err(|error| format!("cannot start a task supervisor: {error}"))?;
     leash
         .ready_for(attempt)
-        .map(Child::new)
+        .map(|leash| Child::new(leash, attempt))
         .map_err(|error| format!("cannot create a checkpoint directory: {error}"))
 }
 
@@ -361,6 +370,10 @@ async fn supervise(
     let mut finished = end(attempt, child, deadline, asked).await;
     if watch.as_ref().is_some_and(|watch| watch.is_kill(&finished.ending)) {
         finished.ending = Ending::PodFull;
+    }
+    if finished.ending == Ending::PodFull {
+        // The next attempt must not share the pod with idle programs.
+        attempt.leashes.yield_slots(0).await;
     }
     finished
 }
@@ -481,6 +494,14 @@ impl Finished {
             *error = new(error);
         } else if let Ending::Done { result } = &mut self.ending {
             *result = result.map_strings(new);
+        }
+    }
+
+    /// Reads a printed result with `NaN` and infinities as strings instead of null.
+    pub(crate) fn keep_non_finite(&mut self) {
+        let line = self.captured.last_line().filter(|_| self.ending == Ending::Exited { code: 0 });
+        if let Some(result) = line.and_then(|line| object::read(&object::quote_non_finite(line))) {
+            self.ending = Ending::Done { result };
         }
     }
 

@@ -281,6 +281,11 @@ impl Place {
 }
 
 impl Slot {
+    /// The number of other slots that are free.
+    pub(super) fn free_beside(&self) -> usize {
+        self.place.slots.permits.available_permits()
+    }
+
     /// Makes room for the next item, and remembers how long this one took. Returns whether no other item is
     /// here.
     pub(super) fn leave(self, took: Duration) -> bool {
@@ -291,6 +296,11 @@ impl Slot {
 }
 
 impl Turn {
+    /// The number of other slots that are free.
+    pub(super) fn free_beside(&self) -> usize {
+        self.slots.permits.available_permits()
+    }
+
     /// Remembers how long the `count` tasks of a batch took together.
     pub(super) fn note(&self, count: usize, took: Duration) {
         let count = u32::try_from(count).unwrap_or(u32::MAX);

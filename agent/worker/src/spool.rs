@@ -8,6 +8,7 @@
 //! bin/ringrift             a link to the agent, if the node lacks the CLI
 //! checkpoints/             the checkpoint directories of running tasks
 //! leashes.sock             where programs of an earlier agent find this one
+//! results/w42.0.3.1042.7.json the file in its RINGRIFT_RESULT
 //! suspect.json             the note of the largest attempt, while the memory of a pod is nearly full
 //! trash/                   such directories, until they are removed
 //! workspaces/              uploaded directories and their environments
@@ -15,7 +16,7 @@
 
 use std::fs::Permissions;
 use std::io;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -29,6 +30,9 @@ use crate::process::Trash;
 const RESULTS_MAX: usize = 10_000;
 /// Entries of a folder that are looked at.
 pub(super) const ENTRIES_MAX: usize = 100_000;
+
+/// The directory in which tasks write their results.
+pub(super) const RESULT_FILES: &str = "results";
 
 /// The directory; cheap to clone.
 #[derive(Debug, Clone)]
@@ -118,6 +122,23 @@ impl Spool {
     /// The folder for the files that an attempt must write.
     pub(super) fn output_directory(&self, work_id: WorkId, token: &str) -> PathBuf {
         self.attempt_directory(work_id, &format!("{token}+out"))
+    }
+
+    /// Creates the directory for result files, for this user and group id. Tasks share it, since most write none.
+    pub(super) fn allow_result_files(&self, owner: Option<(u32, u32)>) -> io::Result<()> {
+        let directory = self.root.join(RESULT_FILES);
+        std::fs::create_dir_all(&directory)?;
+        let own = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+        let (uid, gid) = owner.unwrap_or(own);
+        if directory.metadata()?.uid() != uid && own.0 == 0 {
+            std::os::unix::fs::chown(&directory, Some(uid), Some(gid))?;
+        }
+        Ok(())
+    }
+
+    /// The file to which an attempt may write its result.
+    pub(super) fn result_file(&self, work_id: WorkId, token: &str) -> PathBuf {
+        self.root.join(format!("{RESULT_FILES}/{work_id}.{token}.json"))
     }
 
     /// The file that names the attempt which is about to fill a pod's memory.

@@ -18,6 +18,8 @@ use tokio::task::JoinHandle;
 use crate::logs;
 use crate::spool::ENTRIES_MAX;
 
+/// A newer result file may belong to a task that has just begun, or that is about to be adopted.
+const RESULT_FILE_AGE_MAX: Duration = Duration::from_secs(3_600);
 /// Logs that are kept, and as many files of usage.
 const LOGS_MAX: usize = 2_000;
 /// Bytes of logs. A rented machine's disk is small.
@@ -59,6 +61,7 @@ impl Sweeper {
         let (root, limit, held) = (self.root.clone(), self.disk_limit, held.collect());
         let now = SystemTime::UNIX_EPOCH + Duration::from_millis(clock.wall().0);
         let sweeping = tokio::task::spawn_blocking(move || {
+            sweep_result_files(&root, now, &held);
             match sweep(&root, now, &held, bytes_max(disk::used(&root), limit)) {
                 Ok(removed) => tracing::debug!(removed, "removed old logs of attempts"),
                 Err(error) => tracing::warn!(%error, "cannot sweep the spool directory"),
@@ -118,6 +121,20 @@ fn sweep(
         }
     }
     Ok(removed)
+}
+
+/// Removes the result files of attempts that were never reported, as after a crash of the agent.
+fn sweep_result_files(root: &Path, now: SystemTime, held: &BTreeSet<WorkId>) {
+    let entries = std::fs::read_dir(root.join(crate::spool::RESULT_FILES)).into_iter().flatten();
+    for entry in entries.flatten().take(ENTRIES_MAX) {
+        let (path, modified) = (entry.path(), entry.metadata().and_then(|it| it.modified()));
+        let is_old = modified
+            .is_ok_and(|at| now.duration_since(at).is_ok_and(|age| age > RESULT_FILE_AGE_MAX));
+        if is_old && logs::item_of(&path).is_none_or(|item| !held.contains(&item)) {
+            let _next_time =
+                std::fs::remove_file(&path).or_else(|_| std::fs::remove_dir_all(&path));
+        }
+    }
 }
 
 /// The switches of a log count and go with it.

@@ -8,6 +8,8 @@ mod large;
 mod log_copies;
 mod missing;
 mod prepare;
+mod result;
+mod returns;
 mod rows;
 mod stand_in;
 
@@ -59,7 +61,7 @@ pub(super) struct Runners {
     pub(super) workspaces: Workspaces,
     row_files: RowFiles,
     digests: DigestCache,
-    leashes: Leashes,
+    pub(super) leashes: Leashes,
     match_program: Option<PathBuf>,
     environment: BTreeMap<String, String>,
     spool: Spool,
@@ -187,12 +189,7 @@ impl Runners {
         let cwd = cwd.or_else(|| self.pod.as_ref()?.folder.clone());
         // A persistent program has many items, one after the other.
         if reply.is_none() {
-            env.insert("RINGRIFT_WORK_ID".to_owned(), work_id.to_string());
-            env.insert(
-                "RINGRIFT_ATTEMPT".to_owned(),
-                item.last_start().saturating_add(1).to_string(),
-            );
-            env.insert("RINGRIFT_TOKEN".to_owned(), token.to_owned());
+            env.extend(self.variables_of_task(work_id, token, item));
         }
         self.gpu_access
             .borrow()
@@ -214,6 +211,8 @@ impl Runners {
             secrets: secrets::names(&env),
             files: None,
             workspaces: Vec::new(),
+            training: item.training.clone(),
+            seats: returns::seats(item),
             outputs,
         };
         let (memory_mib, cpu_milli) = (item.memory_mib, milli(item.cpu));
@@ -232,6 +231,31 @@ impl Runners {
             ..self.noted(&note)
         };
         Ok((attempt, note))
+    }
+
+    fn variables_of_task(
+        &self,
+        work_id: WorkId,
+        token: &str,
+        item: &work::WorkItem,
+    ) -> [(String, String); 4] {
+        [
+            ("RINGRIFT_WORK_ID", work_id.to_string()),
+            ("RINGRIFT_ATTEMPT", item.last_start().saturating_add(1).to_string()),
+            ("RINGRIFT_TOKEN", token.to_owned()),
+            (
+                result::VARIABLE,
+                self.spool.result_file(work_id, token).to_string_lossy().into_owned(),
+            ),
+        ]
+        .map(|(name, value)| (name.to_owned(), value))
+    }
+
+    /// Ends idle programs of Trainings when other work has taken their slots. `free` slots are left.
+    pub(super) async fn make_way_for(&self, item: &work::WorkItem, free: usize) {
+        if item.training.as_ref().is_none_or(|part| part.programs_key.is_none()) {
+            self.leashes.yield_slots(free).await;
+        }
     }
 
     /// The attempt that the note is about, as far as it matters after its start.
@@ -258,6 +282,10 @@ impl Runners {
             begun,
             note: self.for_successor(note),
             checkpoint: process::CheckpointLink::default(),
+            training: note
+                .training
+                .clone()
+                .map(|part| process::OfTraining { part: *part, pins: Vec::new() }),
         }
     }
 
@@ -351,6 +379,7 @@ async fn run_in_slot(
             Err(end) => return end,
         };
     prepared.attempt.checkpoint = checkpoint;
+    runners.make_way_for(&prepared.item, slot.free_beside()).await;
     if !prepared.item.files.is_empty()
         && let Err(end) =
             Box::pin(builds::watch(&mut prepared, &holding, (runners, reporter))).await
@@ -393,7 +422,10 @@ pub(super) async fn run(
     holding: Holding,
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
-    let _in_use = runners.workspaces.pin(&prepared.note.workspaces);
+    let in_use = runners.workspaces.pin(&prepared.note.workspaces);
+    if let Some(training) = &mut prepared.attempt.training {
+        training.pins.push(Arc::new((in_use.clone(), prepared.pins.clone())));
+    }
     let Prepared { item, attempt, note: Note { work_id, .. }, .. } = &mut prepared;
     tracing::debug!(%work_id, work_type = item.work_type, "attempt started");
     let deadline = holding.deadline(reporter.timing());
@@ -436,7 +468,9 @@ impl Prepared {
         now: Duration,
     ) -> Option<ExactJson> {
         let is_done = matches!(finished.ending, Ending::Exited { code: 0 } | Ending::Done { .. });
-        let is_plain = self.item.work_type == PROCESS && self.note.outputs.is_none();
+        let is_plain = self.item.work_type == PROCESS
+            && self.note.outputs.is_none()
+            && result::find_file(&self.note, runners).is_none();
         (is_done && is_plain && finished.usage().is_none()).then(|| {
             self.note_end(finished, runners, now);
             if runners.pod.is_some() {
@@ -454,7 +488,9 @@ pub(super) async fn report(
     holding: Holding,
     (runners, reporter): (&Runners, &Reporter),
 ) -> ItemEnd {
-    large::store(&mut finished, &prepared.note, Some(&prepared.secrets), (runners, reporter)).await;
+    let result_file =
+        result::read(&mut finished, &prepared.note, Some(&prepared.secrets), (runners, reporter))
+            .await;
     prepared.note_end(&mut finished, runners, reporter.now());
     let Prepared { item, attempt, note: Note { work_id, outputs, files, .. }, .. } = prepared;
     if let (Ending::NotStarted { .. }, Some(folder)) = (&finished.ending, &attempt.cwd)
@@ -473,7 +509,7 @@ pub(super) async fn report(
         runners.clear(outputs).await;
         return ItemEnd::Settled;
     }
-    conclude(
+    let end = conclude(
         work_id,
         item.work_type == PAIR,
         &holding,
@@ -481,7 +517,9 @@ pub(super) async fn report(
         finished,
         (runners, reporter),
     )
-    .await
+    .await;
+    result::remove(result_file).await;
+    end
 }
 
 /// Gives an item back whose folder or secret this node lacks.
@@ -516,7 +554,8 @@ pub(super) async fn go_on(
         finished = process::resume(&attempt, returned, deadline, stop) => finished,
         () = holding.left() => return ItemEnd::Settled,
     };
-    large::store(&mut finished, &note, secrets.as_ref().ok(), (runners, reporter)).await;
+    let result_file =
+        result::read(&mut finished, &note, secrets.as_ref().ok(), (runners, reporter)).await;
     uploads.finish(&mut attempt, &finished).await;
     match secrets {
         Ok(secrets) => secrets.hide_in(&mut finished),
@@ -526,7 +565,7 @@ pub(super) async fn go_on(
         }
     }
     let is_pair = note.work_type == PAIR;
-    conclude(
+    let end = conclude(
         work_id,
         is_pair,
         &holding,
@@ -534,7 +573,9 @@ pub(super) async fn go_on(
         finished,
         (runners, reporter),
     )
-    .await
+    .await;
+    result::remove(result_file).await;
+    end
 }
 
 /// Waits until the program must end, and returns how long it may take. Meanwhile it tells the cluster of the start, if

@@ -100,7 +100,8 @@ pub(super) struct Plan {
     pub(super) is_forsaken: bool,
 }
 
-/// A pool grows at once. Pods that have not started go at once too, and ready ones after `idleSeconds`. While the agents
+/// A pool grows at once. Pods that have not started go at once too, and ready ones after `idleSeconds` unless
+/// they keep the programs of a Training. While the agents
 /// are away, a pool keeps its size unless it is suspended.
 pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
     let (spec, PoolLoad { runs, slots, slots_untimed, work_ms, .. }) =
@@ -133,8 +134,8 @@ pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
     if *runs > 0 || sight.replicas() > 0 {
         memory.used = now;
     }
-    let lingers =
-        now.saturating_sub(memory.needed) < Duration::from_secs(whole(idle_seconds).into());
+    let lingers = sight.load.is_warm
+        || now.saturating_sub(memory.needed) < Duration::from_secs(whole(idle_seconds).into());
     let is_automatic =
         sight.pool.metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(AUTOMATIC));
     Plan {

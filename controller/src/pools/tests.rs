@@ -48,6 +48,9 @@ fn a_pool_grows_at_once_and_keeps_only_ready_pods_while_idle() {
     assert_eq!(replicas(11, sight(plain(), 10, &pods, 0)), 2);
     assert_eq!(replicas(309, sight(plain(), 2, &pods[..2], 0)), 2);
     assert_eq!(replicas(309, sight(json!({ "image": "x", "suspend": true }), 2, &pods[..2], 0)), 0);
+    let mut warm = sight(plain(), 2, &pods[..2], 0);
+    warm.load.is_warm = true;
+    assert_eq!(replicas(310, warm), 2, "they keep the programs of a Training");
     assert_eq!(replicas(310, sight(plain(), 2, &pods[..2], 0)), 0);
 }
 

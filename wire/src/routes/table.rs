@@ -26,6 +26,7 @@ pub const ROUTES: &[Route] = &[
     route("POST", "/work/log_copy", &[Runner, Peer], Harmless),
     route("GET", "/work/node/{node_id}", &[View], Harmless),
     route("GET", "/work/populator", &[Open], Harmless),
+    route("GET", "/work/programs", &[Work], Harmless),
     route("POST", "/work/redrive", &[SubmitInQueue], InSession),
     route("POST", "/work/redrive_dead", &[Submit], Never),
     settling("POST", "/work/release", &[Work], InSession),

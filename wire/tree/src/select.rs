@@ -65,6 +65,12 @@ impl Patterns {
         Ok(Self { globs, targets: BTreeSet::new(), depth })
     }
 
+    /// Whether a directory is readable and has no match. This blocks.
+    #[must_use]
+    pub fn match_nothing_in(self, root: &Path, owner: Option<u32>) -> bool {
+        Selection::Matching(self).list(root, owner).is_ok_and(|entries| entries.is_empty())
+    }
+
     fn select(&self, path: &Path) -> bool {
         let is_match = |it: &Path| self.globs.is_match(it) || self.targets.contains(it);
         path.ancestors().any(|it| !it.as_os_str().is_empty() && is_match(it))

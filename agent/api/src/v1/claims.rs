@@ -14,6 +14,7 @@ use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::session::SessionSlot;
 use ringrift_node::settings::config::WAITS_MAX;
 use ringrift_wire::problem::Problem;
+use ringrift_wire::warm::{ProgramsNeeded, ProgramsQuery};
 use ringrift_wire::work::{
     Change, Claim, ClaimOutcome, ClaimQuery, Claimed, Heartbeat, HeldClaim, Renewed, Stops,
     StopsQuery,
@@ -94,6 +95,20 @@ pub(crate) async fn heartbeat(
         }
         other => Err(Failure::unexpected(&other)),
     }
+}
+
+/// Tells a worker whether to keep the idle programs of a Training.
+#[utoipa::path(
+    get, path = "/work/programs", operation_id = "work_programs", tag = "work",
+    params(ProgramsQuery),
+    responses((status = 200, body = ProgramsNeeded), (status = "default", body = Problem))
+)]
+pub(crate) async fn programs(
+    State(requests): State<Arc<Requests>>,
+    UrlQuery(ProgramsQuery { key }): UrlQuery<ProgramsQuery>,
+) -> Answer<ProgramsNeeded> {
+    let needed = requests.view(|machine| machine.needs_programs(&key)).await?;
+    Ok(Json(ProgramsNeeded { needed }))
 }
 
 /// Names the claims of a node whose items were cancelled. With `wait_seconds` the reply comes as soon as there is one.

@@ -16,22 +16,31 @@ use ringrift_wire::problem::Problem;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
 
+/// The obstacles that the end of other pods may remove.
+const NO_ROOM: [&str; 3] = ["PodsUnschedulable", "PodsRefused", "KueueWaiting"];
+
 /// The pools that have an active run or a runner.
 #[utoipa::path(
     get, path = "/pools", operation_id = "pool_list", tag = "nodes",
     responses((status = 200, body = Pools), (status = "default", body = Problem))
 )]
 pub(crate) async fn list(State(requests): State<Arc<Requests>>) -> Answer<Pools> {
-    Ok(Json(requests.view(pools).await?))
+    let obstacles = Arc::clone(&requests.obstacles.borrow());
+    let lacks_room = |obstacle: &Obstacle| NO_ROOM.contains(&obstacle.word.as_str());
+    let is_crowded = obstacles.values().any(lacks_room);
+    Ok(Json(requests.view(|machine| pools(machine, is_crowded)).await?))
 }
 
-fn pools(machine: &Machine) -> Pools {
+fn pools(machine: &Machine, is_crowded: bool) -> Pools {
     let mut all = Pools { cluster_id: machine.cluster_id().to_owned(), ..Pools::default() };
     for (name, Backlog { runs, slots, slots_untimed, work }) in machine.backlogs() {
         all.pools.insert(
             name.to_owned(),
             PoolLoad { runs, slots, slots_untimed, work_ms: work.0, ..PoolLoad::default() },
         );
+    }
+    for name in machine.warm_pools() {
+        all.pools.entry(name.to_owned()).or_default().is_warm = !is_crowded;
     }
     for (name, node, held) in machine.runners() {
         let load = all.pools.entry(name.to_owned()).or_default();

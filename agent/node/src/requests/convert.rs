@@ -15,6 +15,7 @@ pub mod pair;
 pub mod run;
 pub mod task;
 pub mod training;
+mod warm;
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -286,7 +287,14 @@ pub fn claimed_items(
         });
         let token = item.state.lease().map(|lease| lease.token.to_string());
         let files = item.origin().map(|it| machine.file_checks(it)).unwrap_or_default();
-        work::WorkItem { token, embedded_data, files, ..with_config(machine, item, config) }
+        let training = warm::part(machine, item);
+        work::WorkItem {
+            token,
+            embedded_data,
+            training,
+            files,
+            ..with_config(machine, item, config)
+        }
     };
     items.iter().enumerate().map(convert).collect()
 }
@@ -346,6 +354,7 @@ fn with_config(machine: &Machine, item: &Item, config: ExactJson) -> work::WorkI
         engines_key: config::engines_key(machine, item),
         files: Vec::new(),
         workspace_key: config::workspace_key(machine, item),
+        training: None,
         embedded_data: false,
         row: config::row_address(machine, item),
         array_id: item.element().map(|element| element.array.to_string()),

@@ -10,6 +10,7 @@ use rustix::process::Pid;
 
 use super::captured::Captured;
 use super::child::Child;
+use super::idle::ProgramKey;
 use super::leash::Leash;
 use super::{
     Attempt, Deadline, Ending, Finished, GIVE_WAIT_MAX, clear, make_folder, reply, run, supervise,
@@ -57,7 +58,8 @@ async fn of_persistent_program(
     stop: impl Future<Output = ()> + Send,
 ) -> BatchResult {
     let Some(leash) = first.leashes.take_idle(first) else { return BatchResult::default() };
-    let alike = attempts.into_iter().take_while(|(attempt, _)| leash.keeps_program_of(attempt));
+    let command = ProgramKey::of(first);
+    let alike = attempts.into_iter().take_while(|(attempt, _)| command.is_of(attempt));
     let tasks: Vec<Task> = alike.map(|(it, mut deadline)| it.task(deadline.at())).collect();
     let until = tasks.iter().map(|task| task.until).min();
     let keep = |leash| first.leashes.keep_idle(first, leash);
@@ -179,7 +181,7 @@ impl Underway {
     ) -> Finished {
         let mut stop = pin!(stop);
         let finished =
-            supervise(attempt, Child::new(self.0), deadline.clone(), stop.as_mut()).await;
+            supervise(attempt, Child::new(self.0, attempt), deadline.clone(), stop.as_mut()).await;
         // The program may have ended before it read the task.
         if matches!(finished.ending, Ending::NotStarted { .. }) {
             return Box::pin(run(attempt, deadline, stop)).await;

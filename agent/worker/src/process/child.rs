@@ -9,7 +9,7 @@ use rustix::process::Pid;
 use super::captured::Captured;
 use super::checkpoint::CheckpointDir;
 use super::leash::Leash;
-use super::{Attempt, Deadline, Ending, reply};
+use super::{Attempt, Deadline, Ending, object, reply};
 
 /// Dropping it leaves the program to the next agent if there will be one, or kills it with all its processes.
 #[derive(Debug)]
@@ -19,11 +19,19 @@ pub(super) struct Child {
     captured: Captured,
     /// Whether it was asked to end. Then it may do so after its reply.
     is_asked: bool,
+    /// Whether `NaN` and infinities in its reply become strings instead of null.
+    keeps_non_finite: bool,
 }
 
 impl Child {
-    pub(super) fn new(leash: Leash) -> Self {
-        Self { leash, ending: None, captured: Captured::default(), is_asked: false }
+    pub(super) fn new(leash: Leash, attempt: &Attempt) -> Self {
+        Self {
+            leash,
+            ending: None,
+            captured: Captured::default(),
+            is_asked: false,
+            keeps_non_finite: attempt.training.is_some(),
+        }
     }
 
     /// Gives a program to the leash, or the next task to its persistent program. [`Child::ended`] reports what came of it.
@@ -48,6 +56,8 @@ impl Child {
                 }
                 Some(Report::Replied { line, stdout, stderr, usage }) => {
                     self.captured = Captured { stdout, stderr, usage };
+                    let line =
+                        if self.keeps_non_finite { object::quote_non_finite(&line) } else { line };
                     Some(reply::read(&line))
                 }
                 // These come before a child is made.
@@ -121,6 +131,10 @@ impl Child {
                 | Ending::LeaseEnded,
             ) if self.leash.is_own() => {
                 attempt.leashes.put_back(self.leash);
+            }
+            // An error may last, as those of CUDA do, and no later run would replace this process.
+            Some(Ending::Failed { .. }) if self.leash.is_own() && attempt.keeps_programs() => {
+                drop(self.leash.order(&Order::Kill).await);
             }
             Some(Ending::Done { .. } | Ending::Failed { .. })
                 if self.leash.is_own() && !self.is_asked =>

@@ -1,27 +1,28 @@
 //! The agent's side of the leashes.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use ringrift_carried::Carried;
 use ringrift_leash::{Inbox, Order, Report, Successor, pack};
+use ringrift_system::clock::since_boot;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::process::Child;
 
 use super::checkpoint::{CheckpointDir, CheckpointRoot};
-use super::pod_memory::PodMemory;
+use super::idle::IdlePrograms;
+use super::pod_memory::{MemoryLevel, PodMemory};
 use super::{Attempt, DISCONNECTED_MAX, Interruption, KILL_WAIT_MAX};
-use crate::gpus;
 
-/// By these variables a program sees the GPUs that it has reserved.
-const GPU_VARIABLES: [&str; 2] = [gpus::NVIDIA_VARIABLE, gpus::AMD_VARIABLE];
+/// Idle residents end when less than this part of the memory is free.
+const MEMORY_SPARE_PART: u64 = 10;
 
 /// The leashes that wait for a program, and what new ones are started from. There are as many as programs that ever
 /// ran at the same time. Cheap to clone.
@@ -34,65 +35,27 @@ pub struct Leashes {
     /// Made with the first leash: an idle agent does not need it.
     program: Arc<OnceLock<Carried>>,
     ready: Arc<Mutex<Vec<Leash>>>,
-    /// Those whose persistent program waits for its next task, the oldest first.
-    idle: Arc<Mutex<Vec<Leash>>>,
-    /// The most of them.
-    idle_max: usize,
+    idle: Arc<Mutex<IdlePrograms<Leash>>>,
     /// `None` outside a pod.
     pub(super) pod_memory: Option<PodMemory>,
     /// `None` if tasks get no checkpoint directories.
     pub(crate) checkpoints: Option<Arc<CheckpointRoot>>,
 }
 
-/// The command of a persistent program. The program gets only tasks with the same command.
-#[derive(Debug)]
-struct ProgramKey {
-    argv: Vec<String>,
-    env: Arc<BTreeMap<String, String>>,
-    cwd: Option<String>,
-    memory_mib: u32,
-    cpu_milli: u32,
-}
-
-impl ProgramKey {
-    fn of(attempt: &Attempt) -> Self {
-        Self {
-            argv: attempt.argv.clone(),
-            env: Arc::clone(&attempt.env),
-            cwd: attempt.cwd.clone(),
-            memory_mib: attempt.memory_mib,
-            cpu_milli: attempt.cpu_milli,
-        }
-    }
-
-    fn is_of(&self, attempt: &Attempt) -> bool {
-        let Self { argv, env, cwd, memory_mib, cpu_milli } = self;
-        (argv, env, cwd) == (&attempt.argv, &attempt.env, &attempt.cwd)
-            && (*memory_mib, *cpu_milli) == (attempt.memory_mib, attempt.cpu_milli)
-    }
-}
-
-/// The GPUs that a program with these variables can see.
-fn gpus_in(env: &BTreeMap<String, String>) -> impl Iterator<Item = &str> {
-    let variables = GPU_VARIABLES.iter().filter_map(|name| env.get(*name));
-    variables.flat_map(|names| names.split(',')).filter(|name| !name.is_empty())
-}
-
 impl Leashes {
     /// None yet; the first one starts with the first program. If `successor` names a folder, programs outlive this
     /// agent for that time, and look there for the [next one](super::Successor).
     ///
-    /// At most `idle_max` persistent programs are kept for their next task.
+    /// The node's `slots` bound the persistent programs that are kept for their next task.
     #[must_use]
-    pub fn new(successor: Option<(PathBuf, Duration)>, idle_max: usize) -> Self {
-        let (program, ready, idle) = <(Arc<_>, Arc<_>, Arc<_>)>::default();
+    pub fn new(successor: Option<(PathBuf, Duration)>, slots: usize) -> Self {
+        let (program, ready) = <(Arc<_>, Arc<_>)>::default();
         Self {
             successor,
             is_tethered: false,
             program,
             ready,
-            idle,
-            idle_max,
+            idle: Arc::new(Mutex::new(IdlePrograms::new(slots))),
             pod_memory: None,
             checkpoints: None,
         }
@@ -149,62 +112,89 @@ impl Leashes {
         Ok(self.program.get_or_init(|| program))
     }
 
+    fn idle(&self) -> MutexGuard<'_, IdlePrograms<Leash>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// The leash of a persistent program that has the command of this attempt and waits for a task.
     pub(super) fn take_idle(&self, attempt: &Attempt) -> Option<Leash> {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        while let Some(at) = idle.iter().rposition(|leash| leash.keeps_program_of(attempt)) {
-            let mut leash = idle.remove(at);
+        loop {
+            let mut leash = self.idle().take_for(attempt)?;
             if leash.is_ready() {
-                drop(idle);
                 return leash.ready_for(attempt).ok();
             }
             leash.tell(&Order::Kill);
         }
-        None
     }
 
     /// Ends the persistent program of an attempt that no other task will follow.
     pub(crate) async fn end_idle(&self, attempt: &Attempt) {
-        if let Some(leash) = self.take_idle(attempt) {
-            let _hangs = tokio::time::timeout(KILL_WAIT_MAX, leash.end()).await;
-        }
+        end_all(Vec::from_iter(self.take_idle(attempt))).await;
     }
 
-    /// Keeps a persistent program for its next task. Beyond the bound the oldest one ends.
-    pub(super) fn keep_idle(&self, attempt: &Attempt, mut leash: Leash) {
-        leash.program.get_or_insert_with(|| ProgramKey::of(attempt));
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        idle.push(leash);
-        if idle.len() > self.idle_max {
+    /// Keeps a persistent program for its next task. Beyond the bounds an older one ends.
+    pub(super) fn keep_idle(&self, attempt: &Attempt, leash: Leash) {
+        let displaced = self.idle().keep(attempt, leash);
+        if let Some(displaced) = displaced {
             // Without this order it would look for the next agent.
-            idle.remove(0).tell(&Order::Kill);
+            displaced.tell(&Order::Kill);
         }
     }
 
-    /// Ends the idle programs that see a GPU of a program with these variables, and waits until its memory is free.
-    pub(super) async fn free_gpus(&self, env: &BTreeMap<String, String>) {
-        let gpus: Vec<&str> = gpus_in(env).collect();
-        if gpus.is_empty() {
-            return;
+    /// Ends the idle programs that hold the GPUs or the memory which a new program needs, and waits for that.
+    pub(super) async fn make_room(&self, attempt: &Attempt) {
+        let on_gpus = self.idle().take_on_gpus_of(attempt);
+        end_all(on_gpus).await;
+        self.free_memory(u64::from(attempt.memory_mib) << 20).await;
+    }
+
+    /// Ends idle residents until so many bytes are free, and at least the spare part of the memory.
+    pub(crate) async fn free_memory(&self, bytes: u64) {
+        let is_short = || {
+            let MemoryLevel { used, limit } =
+                self.pod_memory.as_ref().map_or_else(MemoryLevel::of_machine, PodMemory::level);
+            limit.saturating_sub(used) < bytes.max(limit / MEMORY_SPARE_PART)
+        };
+        loop {
+            let Some(leash) = self.idle().take_resident_if(is_short) else { return };
+            tracing::info!("memory is short; ending an idle program of a Training");
+            end_all(vec![leash]).await;
         }
-        let mut in_the_way = Vec::new();
-        {
-            let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-            let sees = |program: &ProgramKey| gpus_in(&program.env).any(|it| gpus.contains(&it));
-            let is_in_the_way = |leash: &mut Leash| leash.program.as_ref().is_some_and(sees);
-            in_the_way.extend(idle.extract_if(.., is_in_the_way));
-        }
-        for leash in in_the_way {
-            if tokio::time::timeout(KILL_WAIT_MAX, leash.end()).await.is_err() {
-                tracing::warn!("an idle program does not end, and may still use a GPU");
-            }
-        }
+    }
+
+    /// Ends the idle residents that have no slot any more, since other work leaves only so many free.
+    pub async fn yield_slots(&self, free: usize) {
+        let displaced = self.idle().take_beyond(free);
+        end_all(displaced).await;
+    }
+
+    /// Lets the idle residents live for so long from now on, and returns the keys of their Trainings.
+    #[must_use]
+    pub fn renew_residents(&self, time: Duration) -> BTreeSet<String> {
+        let (idle, order) = (self.idle(), Order::KeepUntil(since_boot().saturating_add(time)));
+        idle.residents().for_each(|leash| leash.tell(&order));
+        idle.programs_keys()
+    }
+
+    /// Ends the idle residents of a Training.
+    pub(crate) async fn end_residents(&self, key: &str) {
+        let residents = self.idle().take_residents_of(key);
+        end_all(residents).await;
     }
 
     /// Keeps a leash for the next program. The one before has ended, with all its processes.
     pub(super) fn put_back(&self, mut leash: Leash) {
-        (leash.group, leash.program) = (None, None);
+        leash.group = None;
         self.ready.lock().unwrap_or_else(PoisonError::into_inner).push(leash);
+    }
+}
+
+async fn end_all(leashes: Vec<Leash>) {
+    leashes.iter().for_each(|leash| leash.tell(&Order::Kill));
+    for leash in leashes {
+        if tokio::time::timeout(KILL_WAIT_MAX, leash.close()).await.is_err() {
+            tracing::warn!("an idle program does not end, and may still use memory or a GPU");
+        }
     }
 }
 
@@ -218,8 +208,6 @@ pub(super) struct Leash {
     inbox: Inbox,
     /// The process group of its program, once that runs.
     pub(super) group: Option<Pid>,
-    /// The persistent program that it keeps.
-    program: Option<ProgramKey>,
     pub(super) checkpoint: Option<Arc<CheckpointDir>>,
 }
 
@@ -239,14 +227,7 @@ impl Leash {
 
     /// The leash at the other end of a socket. Without a `process` it counts as one of an earlier agent.
     pub(super) fn at(socket: UnixStream) -> Self {
-        Self {
-            process: None,
-            socket,
-            inbox: Inbox::default(),
-            group: None,
-            program: None,
-            checkpoint: None,
-        }
+        Self { process: None, socket, inbox: Inbox::default(), group: None, checkpoint: None }
     }
 
     /// Its process id, if this agent started it.
@@ -275,11 +256,6 @@ impl Leash {
     /// Whether this agent started it. Others may have another version, so they get no more programs.
     pub(super) fn is_own(&self) -> bool {
         self.process.is_some()
-    }
-
-    /// Whether its persistent program has the command of this attempt.
-    pub(super) fn keeps_program_of(&self, attempt: &Attempt) -> bool {
-        self.program.as_ref().is_some_and(|program| program.is_of(attempt))
     }
 
     /// Whether it is alive, and has nothing more to say about its last program.
@@ -326,9 +302,8 @@ impl Leash {
         }
     }
 
-    /// Kills the program, and returns when the leash has ended after it.
-    async fn end(self) {
-        self.tell(&Order::Kill);
+    /// Returns when the leash has ended after its killed program.
+    async fn close(self) {
         let Self { process, socket, .. } = self;
         drop(socket);
         if let Some(mut process) = process {

@@ -12,7 +12,7 @@ const NO_NUMBERS: [&[u8]; 3] = [b"NaN", b"-Infinity", b"Infinity"];
 /// Reads a line of JSON. `NaN` and infinite numbers become null, since a network that diverged has a result too.
 pub(super) fn parse<T: DeserializeOwned>(line: &[u8]) -> serde_json::Result<T> {
     serde_json::from_slice(line)
-        .or_else(|_strict| serde_json::from_slice(&without_no_numbers(line)))
+        .or_else(|_strict| serde_json::from_slice(&replace_non_finite(line, |_| b"null".to_vec())))
 }
 
 /// The object in a line; `None` if the line is none.
@@ -22,7 +22,7 @@ pub(super) fn read(line: &[u8]) -> Option<ExactJson> {
 }
 
 /// Whether the cluster takes a value as a result.
-pub(super) fn fits(value: &ExactJson) -> bool {
+pub(crate) fn fits(value: &ExactJson) -> bool {
     value.depth() <= limits::JSON_DEPTH_MAX && value.json().len() <= limits::RESULT_BYTES_MAX
 }
 
@@ -56,13 +56,18 @@ pub(super) fn is_likely(line: &[u8]) -> bool {
     matches!(line.trim_ascii(), [b'{', inner @ .., b'}'] if inner.trim_ascii_start().starts_with(b"\""))
 }
 
-fn without_no_numbers(mut line: &[u8]) -> Vec<u8> {
+/// Turns `NaN` and infinite numbers into strings.
+pub(crate) fn quote_non_finite(json: &[u8]) -> Vec<u8> {
+    replace_non_finite(json, |word| [&b"\""[..], word, b"\""].concat())
+}
+
+fn replace_non_finite(mut line: &[u8], new: impl Fn(&[u8]) -> Vec<u8>) -> Vec<u8> {
     let mut text = Vec::with_capacity(line.len());
     let (mut is_text, mut is_escaped) = (false, false);
     while let Some((byte, rest)) = line.split_first() {
         let word = NO_NUMBERS.iter().find(|word| !is_text && line.starts_with(word));
         if let Some(word) = word {
-            text.extend_from_slice(b"null");
+            text.extend(new(word));
             line = line.get(word.len()..).unwrap_or_default();
             continue;
         }

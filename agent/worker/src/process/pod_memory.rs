@@ -12,7 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use gauge::{MemoryGauge, MemoryLevel};
+use gauge::MemoryGauge;
+pub(super) use gauge::MemoryLevel;
 use tokio_util::sync::CancellationToken;
 
 use super::Ending;
@@ -65,6 +66,10 @@ impl PodMemory {
         let builder = thread::Builder::new().name("pod-memory".to_owned());
         let thread = builder.spawn(move || keep_watching(&weak, &suspect))?.thread().clone();
         Ok(Self { state, thread })
+    }
+
+    pub(super) fn level(&self) -> MemoryLevel {
+        self.state.gauge.level()
     }
 
     pub(super) fn watch(&self, supervisor: u32, note: &[u8]) -> MemoryWatch<'_> {

@@ -68,6 +68,9 @@ pub(super) async fn conclude(
     match result {
         Ok(mut result) => {
             files.iter().for_each(|files| files.put_into(&mut result));
+            if let Some(outputs) = outputs.as_ref().filter(|_| !is_pair) {
+                warn_of_unmatched(outputs, attempt).await;
+            }
             let haste = if attempt.is_awaited { Haste::Awaited } else { Haste::OfSingleTask };
             let holding = holding.clone();
             reporter.clone().complete(vec![Success { work_id, holding, result }], haste).await;
@@ -76,6 +79,14 @@ pub(super) async fn conclude(
     }
     runners.clear(outputs).await;
     ItemEnd::Settled
+}
+
+async fn warn_of_unmatched(outputs: &Outputs, attempt: &Attempt) {
+    if let Some(matching) = outputs.matching.clone()
+        && let Ok(Some(warning)) = tokio::task::spawn_blocking(|| matching.warning()).await
+    {
+        logs::append_line(&attempt.log, warning).await;
+    }
 }
 
 async fn settle_failure(

@@ -23,14 +23,23 @@ use crate::secrets::TaskSecrets;
 const _: () = assert!(LONG_LINE_BYTES_MAX == STORED_RESULT_BYTES_MAX);
 
 /// Replaces [`Ending::Oversized`] with the final ending. `secrets` is `None` if they are no longer known.
+/// A `result_file` takes the place of the line.
 pub(super) async fn store(
     finished: &mut Finished,
+    result_file: Option<File>,
     note: &Note,
     secrets: Option<&TaskSecrets>,
     (runners, reporter): (&Runners, &Reporter),
 ) {
     let Ending::Oversized { line } = &mut finished.ending else { return };
-    finished.ending = match Box::pin(record(line.take(), note, secrets, (runners, reporter))).await
+    finished.ending = match Box::pin(record(
+        line.take(),
+        result_file,
+        note,
+        secrets,
+        (runners, reporter),
+    ))
+    .await
     {
         Ok(result) => Ending::Done { result },
         // The last line was ordinary output.
@@ -44,6 +53,7 @@ pub(super) async fn store(
 
 async fn record(
     line: Option<Vec<u8>>,
+    result_file: Option<File>,
     note: &Note,
     secrets: Option<&TaskSecrets>,
     (runners, reporter): (&Runners, &Reporter),
@@ -53,7 +63,10 @@ async fn record(
     let (hidden, is_reply) = (secrets.lines().map(str::to_owned).collect(), note.is_persistent);
     let path =
         runners.spool.log_path(note.work_id, note.attempt).with_extension(LONG_LINE_EXTENSION);
-    let copying = tokio::task::spawn_blocking(move || copy(line, &path, hidden, is_reply));
+    let keeps_non_finite = result_file.is_some() || note.training.is_some();
+    let copying = tokio::task::spawn_blocking(move || {
+        copy(line, result_file, &path, hidden, is_reply, keeps_non_finite)
+    });
     let (file, bytes, mut fields) = copying.await.map_err(io::Error::from)??;
     // Only a Job retains the blobs of its results.
     let data = runners.data.as_ref().filter(|_| note.is_of_run && note.work_type == PROCESS);
@@ -69,12 +82,14 @@ async fn record(
 /// Writes the result in a line to a file without a name. Also returns its length and its short fields.
 fn copy(
     line: Option<Vec<u8>>,
+    result_file: Option<File>,
     path: &Path,
     hidden: Vec<String>,
     is_reply: bool,
+    keeps_non_finite: bool,
 ) -> Result<(File, u64, Fields), CopyError> {
     let spilled = File::open(path).and_then(|file| std::fs::remove_file(path).map(|()| file));
-    let source: Box<dyn Read> = match (line, spilled) {
+    let source: Box<dyn Read> = match (line, result_file.map_or(spilled, Ok)) {
         (Some(line), _) => Box::new(Cursor::new(line)),
         (None, Ok(file)) if file.metadata()?.len() <= STORED_RESULT_BYTES_MAX => Box::new(file),
         (None, Ok(_)) => return Err(CopyError::TooLong(STORED_RESULT_BYTES_MAX)),
@@ -86,7 +101,9 @@ fn copy(
     let mut file =
         File::options().read(true).write(true).create_new(true).mode(0o600).open(path)?;
     std::fs::remove_file(path)?;
-    let fields = JsonCopy::new(source, &mut file, hidden).line(is_reply)?;
+    let mut copy = JsonCopy::new(source, &mut file, hidden);
+    copy.keeps_non_finite = keeps_non_finite;
+    let fields = copy.line(is_reply)?;
     let bytes = file.stream_position()?;
     file.rewind()?;
     Ok((file, bytes, fields))

@@ -104,7 +104,9 @@ impl Machine {
         let choice = Merge::for_claim(self, claim).choose(1);
         choice.items.first().is_some_and(|(id, _share)| {
             let item = self.item(*id);
-            let run = item.and_then(Item::origin).map(|origin| origin.run.as_str());
+            let run = item.and_then(Item::origin).map(|origin| &origin.run);
+            let key = run.and_then(|run| self.programs_key_of(self.run(run)?));
+            let run = key.as_deref().or(run.map(|run| run.as_str()));
             item.is_none_or(|item| item.deliveries == 0)
                 && claim.capabilities.contains(&capability::warm(run))
         })

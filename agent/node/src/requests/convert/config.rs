@@ -17,7 +17,7 @@ use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::rows::{self, RowAddress};
 use ringrift_wire::task::columns;
 
-use super::json;
+use super::{json, warm};
 use crate::requests::failure::Failure;
 
 /// Whether agents run items of this type themselves.
@@ -70,7 +70,7 @@ pub fn render(machine: &Machine, item: &Item) -> ExactJson {
             })
         }
         Payload::OfRun(origin) => {
-            machine.run(&origin.run).and_then(|run| part(run, origin)).unwrap_or_default()
+            machine.run(&origin.run).and_then(|run| part(machine, run, origin)).unwrap_or_default()
         }
     }
 }
@@ -95,12 +95,13 @@ fn of_array(shared: &Payload, index: u32) -> ExactJson {
     ExactJson::of(&fields)
 }
 
-fn part(run: &Run, origin: &Origin) -> Option<ExactJson> {
+fn part(machine: &Machine, run: &Run, origin: &Origin) -> Option<ExactJson> {
     let spec = &run.spec;
+    let assigned = |process| ExactJson::of(&warm::assign(machine, run, origin, process));
     match spec {
-        RunSpec::Job(job) => Some(ExactJson::of(&task(run, job, origin))),
+        RunSpec::Job(job) => Some(assigned(task(job, origin))),
         RunSpec::Gauntlet(_) | RunSpec::Tournament(_) if spec.has_own_runner() => {
-            Some(ExactJson::of(&for_own_runner(run, origin)?))
+            Some(assigned(for_own_runner(run, origin)?))
         }
         RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => {
             let contestants = spec.contestants(origin.matchup)?;
@@ -125,7 +126,7 @@ fn part(run: &Run, origin: &Origin) -> Option<ExactJson> {
     }
 }
 
-fn task(run: &Run, job: &JobSpec, origin: &Origin) -> ProcessSpec {
+fn task(job: &JobSpec, origin: &Origin) -> ProcessSpec {
     let Task { each, persistent, retry_on, .. } = &job.task;
     let mut process = ProcessSpec { retry_on: retry_on.clone(), ..job.program().into() };
     process.is_template = each.stored.is_some();
@@ -139,7 +140,6 @@ fn task(run: &Run, job: &JobSpec, origin: &Origin) -> ProcessSpec {
     process.argv.iter_mut().chain(process.env.values_mut()).for_each(fill);
     process.output.iter_mut().for_each(|it| *it = each.fill(origin.index, it));
     if *persistent {
-        process.env.extend(round(run, origin));
         process.payload = Some(payload(each, origin));
     } else {
         process.env.insert("RINGRIFT_RUN".to_owned(), origin.run.to_string());
@@ -168,21 +168,13 @@ pub(crate) fn row_address(machine: &Machine, item: &Item) -> Option<Box<RowAddre
 /// The config of a task without its program; `None` unless the item `before` it has the same persistent program.
 pub(crate) fn without_program(machine: &Machine, before: &Item, item: &Item) -> Option<ExactJson> {
     let (before, origin) = (before.origin()?, item.origin()?);
-    let RunSpec::Job(JobSpec { task, .. }) = &machine.run(&origin.run)?.spec else { return None };
+    let run = machine.run(&origin.run).filter(|run| machine.training_of_run(run).is_none())?;
+    let RunSpec::Job(JobSpec { task, .. }) = &run.spec else { return None };
     // The program's variables name the run and the round, and output patterns may have parameters.
     let is_same = task.persistent
         && task.workspace.output.is_empty()
         && (&before.run, before.replay) == (&origin.run, origin.replay);
     is_same.then(|| ExactJson::of(&BTreeMap::from([("payload", payload(&task.each, origin))])))
-}
-
-/// A persistent program gets only tasks with its own variables. So a later run or a retry starts a new program, which reads its
-/// code and its model again.
-fn round(run: &Run, origin: &Origin) -> [(String, String); 2] {
-    [
-        ("RINGRIFT_RUN".to_owned(), origin.run.to_string()),
-        ("RINGRIFT_ROUND".to_owned(), format!("{}.{}", run.submitted.0, origin.replay)),
-    ]
 }
 
 /// The key of a pair whose engines may stay. A later run with the same id has another key, since its engines may be rebuilt.
@@ -195,11 +187,14 @@ pub(crate) fn engines_key(machine: &Machine, item: &Item) -> Option<String> {
 /// The key of a run that transfers files. A later run with the same id has another key, and so another directory.
 pub(crate) fn workspace_key(machine: &Machine, item: &Item) -> Option<String> {
     let run = machine.run(&item.origin()?.run)?;
-    run.spec
-        .program()
-        .workspace
-        .transfers_files()
-        .then(|| format!("{}/{}", run.id, run.submitted.0))
+    let workspace = run.spec.program().workspace;
+    workspace.transfers_files().then(|| match (machine.programs_key_of(run), workspace.upload) {
+        // A program that stays needs the same directory in all runs.
+        (Some(key), Some(upload)) if workspace.output.is_empty() => {
+            format!("{key}/{upload}/{}", workspace.setup.as_deref().unwrap_or_default())
+        }
+        _ => format!("{}/{}", run.id, run.submitted.0),
+    })
 }
 
 /// A pair as the task of a persistent program.
@@ -223,13 +218,7 @@ fn for_own_runner(run: &Run, origin: &Origin) -> Option<ProcessSpec> {
         reply_timeout_ms: play.reply_timeout.0,
         time_margin_ms: play.time_margin.0,
     };
-    let mut process = ProcessSpec { payload: Some(ExactJson::of(&pair)), ..play.program().into() };
-    process.env.extend(round(run, origin));
-    // A persistent program gets no temporary directory.
-    if !play.workspace.is_lasting() && play.workspace.output.is_empty() {
-        process.cwd = Some("/".to_owned());
-    }
-    Some(process)
+    Some(ProcessSpec { payload: Some(ExactJson::of(&pair)), ..play.program().into() })
 }
 
 fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec {

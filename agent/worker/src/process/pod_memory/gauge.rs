@@ -22,11 +22,19 @@ pub(super) enum MemoryGauge {
     Processes { limit: u64 },
 }
 
-/// Bytes of a pod.
+/// Bytes of a pod or a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct MemoryLevel {
-    pub(super) used: u64,
-    pub(super) limit: u64,
+pub(crate) struct MemoryLevel {
+    pub(crate) used: u64,
+    pub(crate) limit: u64,
+}
+
+impl MemoryLevel {
+    pub(crate) fn of_machine() -> Self {
+        let [limit, free] = ["MemTotal:", "MemAvailable:"]
+            .map(|name| sum(Path::new("/proc/meminfo"), &[name]) << 10);
+        Self { used: limit.saturating_sub(free), limit }
+    }
 }
 
 impl MemoryGauge {

@@ -11,6 +11,7 @@ use ringrift_wire::exact::Fields;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
+use crate::process::object::quote_non_finite;
 use crate::secrets::HIDDEN;
 
 /// A string is decoded in pieces of this length.
@@ -48,6 +49,8 @@ pub(super) struct JsonCopy<R, W: Write> {
     source: BufReader<R>,
     target: BufWriter<W>,
     hidden: Vec<String>,
+    /// Whether `NaN` and infinities become strings instead of null.
+    pub(super) keeps_non_finite: bool,
     /// Set in the parts of a reply around its result.
     is_muted: bool,
     /// The first bytes of the current field.
@@ -62,6 +65,7 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
             source: BufReader::with_capacity(PIECE_BYTES, source),
             target: BufWriter::with_capacity(PIECE_BYTES, target),
             hidden,
+            keeps_non_finite: false,
             is_muted: false,
             head: Vec::new(),
             short_fields: Fields::new(),
@@ -220,6 +224,9 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
             }
         }
         match &token[..] {
+            b"NaN" | b"Infinity" | b"-Infinity" if self.keeps_non_finite => {
+                self.write(&quote_non_finite(&token))
+            }
             b"NaN" | b"Infinity" | b"-Infinity" => self.write(b"null"),
             _ if serde_json::from_slice::<IgnoredAny>(&token).is_ok() => self.write(&token),
             _ => Err(CopyError::Syntax),

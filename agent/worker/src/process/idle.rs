@@ -1,0 +1,161 @@
+//! The persistent programs that wait for a task, and which of them must make room.
+//!
+//! Ordinary ones end by themselves after a minute. The *residents*, which belong to a Training, stay for as long as
+//! their deadline is renewed.
+
+use std::any::Any;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ringrift_wire::warm::TrainingPart;
+
+use super::Attempt;
+use crate::gpus;
+
+/// Idle residents for each slot: the players and judges of two Trainings.
+const RESIDENTS_OF_SLOT_MAX: usize = 4;
+/// By these variables a program sees the GPUs that it has reserved.
+const GPU_VARIABLES: [&str; 2] = [gpus::NVIDIA_VARIABLE, gpus::AMD_VARIABLE];
+
+/// The Training that an attempt belongs to.
+#[derive(Debug, Clone)]
+pub struct OfTraining {
+    /// Its part there.
+    pub part: TrainingPart,
+    /// They keep its directories in the node's caches while its program is idle.
+    pub pins: Vec<Arc<dyn Any + Send + Sync>>,
+}
+
+/// The command of a persistent program. The program gets only tasks with the same command.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct ProgramKey {
+    argv: Vec<String>,
+    env: Arc<BTreeMap<String, String>>,
+    cwd: Option<String>,
+    memory_mib: u32,
+    cpu_milli: u32,
+}
+
+impl ProgramKey {
+    pub(super) fn of(attempt: &Attempt) -> Self {
+        Self {
+            argv: attempt.argv.clone(),
+            env: Arc::clone(&attempt.env),
+            cwd: attempt.cwd.clone(),
+            memory_mib: attempt.memory_mib,
+            cpu_milli: attempt.cpu_milli,
+        }
+    }
+
+    pub(super) fn is_of(&self, attempt: &Attempt) -> bool {
+        let Self { argv, env, cwd, memory_mib, cpu_milli } = self;
+        (argv, env, cwd) == (&attempt.argv, &attempt.env, &attempt.cwd)
+            && (*memory_mib, *cpu_milli) == (attempt.memory_mib, attempt.cpu_milli)
+    }
+}
+
+/// The GPUs that a program with these variables can see.
+fn gpus_in(env: &BTreeMap<String, String>) -> impl Iterator<Item = &str> {
+    let variables = GPU_VARIABLES.iter().filter_map(|name| env.get(*name));
+    variables.flat_map(|names| names.split(',')).filter(|name| !name.is_empty())
+}
+
+#[derive(Debug)]
+struct IdleProgram<L> {
+    leash: L,
+    command: ProgramKey,
+    /// As of its last task; `None` unless it is a resident.
+    resident: Option<OfTraining>,
+}
+
+impl<L> IdleProgram<L> {
+    fn programs_key(&self) -> Option<&str> {
+        self.resident.as_ref()?.part.programs_key.as_deref()
+    }
+
+    /// Whether a slot needs only one of the two. A player with new code thus replaces the old one.
+    fn competes_with(&self, other: &Self) -> bool {
+        let [own, others] = [self, other].map(|it| it.resident.as_ref().map(|it| &it.part));
+        own == others || self.command == other.command
+    }
+}
+
+/// The idle programs of a node by their leashes, the oldest first.
+#[derive(Debug)]
+pub(super) struct IdlePrograms<L> {
+    programs: Vec<IdleProgram<L>>,
+    slots: usize,
+}
+
+impl<L> IdlePrograms<L> {
+    pub(super) const fn new(slots: usize) -> Self {
+        Self { programs: Vec::new(), slots }
+    }
+
+    /// Adds the program of an attempt. Returns the one that it displaces.
+    pub(super) fn keep(&mut self, attempt: &Attempt, leash: L) -> Option<L> {
+        let resident = attempt.training.clone().filter(|_| attempt.keeps_programs());
+        self.programs.push(IdleProgram { leash, command: ProgramKey::of(attempt), resident });
+        let new = self.programs.last()?;
+        let residents_max = self.slots.saturating_mul(RESIDENTS_OF_SLOT_MAX);
+        let at = self
+            .oldest_beyond(self.slots, |it| it.competes_with(new))
+            .or_else(|| self.oldest_beyond(residents_max, |it| it.resident.is_some()))?;
+        Some(self.programs.remove(at).leash)
+    }
+
+    /// The position of the oldest program of a kind, if there are more than `most`.
+    fn oldest_beyond(
+        &self,
+        most: usize,
+        is_of_kind: impl Fn(&IdleProgram<L>) -> bool,
+    ) -> Option<usize> {
+        self.programs.iter().filter(|it| is_of_kind(it)).nth(most)?;
+        self.programs.iter().position(is_of_kind)
+    }
+
+    /// Takes the newest program that has the command of an attempt.
+    pub(super) fn take_for(&mut self, attempt: &Attempt) -> Option<L> {
+        let at = self.programs.iter().rposition(|it| it.command.is_of(attempt))?;
+        Some(self.programs.remove(at).leash)
+    }
+
+    /// Takes the programs that see a GPU of this attempt.
+    pub(super) fn take_on_gpus_of(&mut self, attempt: &Attempt) -> Vec<L> {
+        let needed: Vec<&str> = gpus_in(&attempt.env).collect();
+        self.take_all(|it| gpus_in(&it.command.env).any(|gpu| needed.contains(&gpu)))
+    }
+
+    /// Takes the oldest residents until those that compete have one of the `free` slots each.
+    pub(super) fn take_beyond(&mut self, free: usize) -> Vec<L> {
+        let next = || {
+            let mut residents = self.programs.iter().filter(|it| it.resident.is_some());
+            let at =
+                residents.find_map(|one| self.oldest_beyond(free, |it| it.competes_with(one)))?;
+            Some(self.programs.remove(at).leash)
+        };
+        std::iter::from_fn(next).collect()
+    }
+
+    /// Takes the oldest resident, if there is one and `is_needed` then says so.
+    pub(super) fn take_resident_if(&mut self, is_needed: impl FnOnce() -> bool) -> Option<L> {
+        let at = self.programs.iter().position(|it| it.resident.is_some())?;
+        is_needed().then(|| self.programs.remove(at).leash)
+    }
+
+    pub(super) fn take_residents_of(&mut self, key: &str) -> Vec<L> {
+        self.take_all(|it| it.programs_key() == Some(key))
+    }
+
+    fn take_all(&mut self, is_meant: impl Fn(&IdleProgram<L>) -> bool) -> Vec<L> {
+        self.programs.extract_if(.., |it| is_meant(it)).map(|it| it.leash).collect()
+    }
+
+    pub(super) fn residents(&self) -> impl Iterator<Item = &L> {
+        self.programs.iter().filter(|it| it.resident.is_some()).map(|it| &it.leash)
+    }
+
+    pub(super) fn programs_keys(&self) -> BTreeSet<String> {
+        self.programs.iter().filter_map(IdleProgram::programs_key).map(str::to_owned).collect()
+    }
+}

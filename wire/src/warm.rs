@@ -1,0 +1,30 @@
+//! The programs that workers keep between the runs of a Training.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// The part that a work item has in a Training.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct TrainingPart {
+    /// `init`, `play`, `train` or `match`.
+    pub role: String,
+    /// Present if the Training's persistent programs stay between its runs. `GET /work/programs` tells for how long.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub programs_key: Option<String>,
+}
+
+/// Query of `GET /work/programs`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct ProgramsQuery {
+    /// The `training.programs_key` of a claimed item.
+    pub key: String,
+}
+
+/// Reply of `GET /work/programs`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ProgramsNeeded {
+    /// False once the Training is complete, paused or deleted.
+    pub needed: bool,
+}
