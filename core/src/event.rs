@@ -293,6 +293,13 @@ pub enum Incident {
         /// The id of the GPU.
         gpu: String,
     },
+    /// It has become the leader.
+    Elected {
+        /// Its term.
+        term: u64,
+    },
+    /// The leader sees it for the first time, or again after a failure.
+    Online,
 }
 
 /// A duty of the leader that can fail while the cluster goes on.
@@ -414,6 +421,8 @@ impl Event {
                 Incident::SyncStarted { .. } => EventKind::DataSyncStarted,
                 Incident::SyncCompleted { .. } => EventKind::DataSyncCompleted,
                 Incident::GpuIdle { .. } => EventKind::GpuIdle,
+                Incident::Elected { .. } => EventKind::LeaderElected,
+                Incident::Online => EventKind::AgentOnline,
             },
         }
     }

@@ -118,6 +118,8 @@ fn is_wanted(event: &Event, least: Severity) -> bool {
         | EventKind::ClusterHealthy => true,
         EventKind::NodeBack => EventKind::NodeGone.facts().severity >= least,
         EventKind::TermBegan
+        | EventKind::LeaderElected
+        | EventKind::AgentOnline
         | EventKind::QueueSet
         | EventKind::MembersChanged
         | EventKind::RunSubmitted => false,

@@ -138,6 +138,9 @@ kinds! {
     QueueRemoved = "queue_removed", Info, [], "a queue was removed",
         "the queue {queue} was removed",
         { queue: Text }
+    AgentOnline = "agent_online", Info, ["HOST_ONLINE"], "an agent joined or returned, with or without slots",
+        "{node_id} is online",
+        { node_id: Text }
     NodeJoined = "node_joined", Info, ["HOST_ONLINE"], "a node began to offer capacity",
         "{node_id} takes work",
         { node_id: Text }
@@ -171,6 +174,9 @@ kinds! {
     TermBegan = "term_began", Info, ["LEADER_CHANGED"], "a new term began: most likely the leader changed",
         "term {term} has begun",
         { term: Number }
+    LeaderElected = "leader_elected", Info, ["LEADER_CHANGED"], "a voter became the leader",
+        "{leader_id} leads in term {term}",
+        { leader_id: Text, term: Number }
     ElectionReset = "election_reset", Warning, [], "an operator asked the leader to resign",
         "{node_id} was asked to resign",
         { node_id: Text }

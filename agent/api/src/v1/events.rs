@@ -14,6 +14,7 @@ use axum::response::sse::{self, Sse};
 use axum::response::{IntoResponse as _, Response};
 use futures::{StreamExt as _, stream};
 use ringrift_core::event::{Event, EventKind};
+use ringrift_core::machine::Machine;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
 use ringrift_wire::event::{EventStreamQuery, Events, EventsQuery};
@@ -136,7 +137,7 @@ async fn page(requests: &Requests, query: EventsQuery) -> Result<Events, Failure
             let max = if machine.cluster_id().is_empty() { 0 } else { max };
             convert::event::page(
                 machine,
-                &machine.events_where(after, max, |event| filter.takes(event)),
+                &machine.events_where(after, max, |event| filter.takes(machine, event)),
             )
         });
         if !page.events.is_empty() || page.gap || wait.is_zero() {
@@ -186,10 +187,10 @@ impl Filter {
         Ok(filter)
     }
 
-    fn takes(&self, event: &Event) -> bool {
+    fn takes(&self, machine: &Machine, event: &Event) -> bool {
         self.kinds.is_empty() && self.originals.is_empty()
             || self.kinds.contains(&event.kind())
-            || event.original_name().is_some_and(|name| self.originals.contains(name))
+            || convert::event::original_name(machine, event).is_some_and(|name| self.originals.contains(name))
     }
 }
 

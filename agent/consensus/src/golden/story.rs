@@ -408,6 +408,8 @@ impl Story {
             Incident::CheckoutUpdateBegan { from, to },
             Incident::ElectionReset,
             Incident::LeaderForced { to: name("node-b") },
+            Incident::Elected { term: 1 },
+            Incident::Online,
         ] {
             self.act(Command::RecordIncident { node: name("node-a"), incident });
         }

@@ -6,6 +6,7 @@
 //! its run only.
 
 mod archiver;
+mod arrivals;
 mod blobs;
 pub mod declines;
 mod format;
@@ -46,6 +47,7 @@ pub async fn run(
             runners::forget_gone(&consensus, has_stream),
             voters::keep_voters(&consensus, &gossip),
             health::watch(&consensus, &gossip),
+            arrivals::announce(&consensus, &gossip),
             pairs::send(&consensus),
             format::raise_format(&consensus)
         );

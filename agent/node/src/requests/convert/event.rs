@@ -5,6 +5,7 @@ mod tests;
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use ringrift_core::command::FORMAT_WITH_EXACT_VALUES;
 use ringrift_core::event::{
     Duty, Event, EventKind, FieldType, Incident, KindFacts, Note, Recorded, Severity,
 };
@@ -49,13 +50,20 @@ pub fn one(machine: &Machine, recorded: &Recorded) -> event::Event {
         id: format!("{cluster_id}/{seq}"),
         time: unix_seconds(*at),
         kind: event.kind().to_string(),
-        original: event.original_name().map(str::to_owned),
+        original: original_name(machine, event).map(str::to_owned),
         severity: event.severity().as_str().to_owned(),
         message: message(event, &data),
         version: VERSION,
         by: machine.author_of_event(*seq).map(ToString::to_string),
         data,
     }
+}
+
+/// The legacy name of an event. From format 10 on, `leader_elected` and `agent_online` take over two of the names.
+pub fn original_name(machine: &Machine, event: &Event) -> Option<&'static str> {
+    let is_superseded = matches!(event.kind(), EventKind::TermBegan | EventKind::NodeJoined)
+        && machine.format() >= FORMAT_WITH_EXACT_VALUES;
+    event.original_name().filter(|_| !is_superseded)
 }
 
 /// The sentence of an event. For a failed item it has the task's name and the cause in words, where the data have codes.
@@ -329,7 +337,8 @@ fn on_node(node: &str, incident: &Incident) -> Value {
             json!({ "node_id": node, "blobs": blobs })
         }
         Incident::GpuIdle { gpu } => json!({ "node_id": node, "gpu": gpu }),
-        Incident::ElectionReset => json!({ "node_id": node }),
+        Incident::Elected { term } => json!({ "leader_id": node, "term": term }),
+        Incident::ElectionReset | Incident::Online => json!({ "node_id": node }),
         Incident::LeaderForced { to } => json!({ "node_id": node, "leader_id": to.to_string() }),
         Incident::CheckoutUpdateBegan { from, to } => {
             json!({ "node_id": node, "old_commit": from, "new_commit": to })
