@@ -151,7 +151,7 @@ fn has_keys(body: &[u8]) -> bool {
 /// Whether the body has the id of a run.
 fn names_run(body: &[u8]) -> bool {
     let Ok(body) = serde_json::from_slice::<serde_json::Value>(body) else { return false };
-    body["run_id"].is_string() || body["job_id"].is_string()
+    ["run_id", "job_id", "training_id", "optimization_id"].iter().any(|id| body[id].is_string())
 }
 
 #[cfg(test)]
@@ -190,7 +190,7 @@ mod tests {
             assert_eq!(rules("DELETE", path).repeat, Repeat::Never, "{path}");
         }
         for (method, path, repeat) in [
-            ("GET", "/work/claim", Repeat::Harmless),
+            ("GET", "/work/claim", Repeat::Never),
             ("POST", "/work/claim", Repeat::InOwnSession),
             ("POST", "/runs/a/cancel", Repeat::Harmless),
             ("POST", "/runs/a", Repeat::Never),

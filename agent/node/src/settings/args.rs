@@ -199,6 +199,15 @@ pub struct Args {
     #[arg(long, env = "RINGRIFT_ADMIN_CHECKOUT", value_name = "PATH")]
     pub admin_checkout: Option<PathBuf>,
 
+    /// Serve the legacy orchestrator's workers and start requests. Their claims have no fencing token and no
+    /// heartbeats. Set it on all agents
+    #[arg(long, env = "RINGRIFT_LEGACY_API", value_parser = BoolishValueParser::new())]
+    pub legacy_api: bool,
+
+    /// A YAML file that maps the players and job types in legacy requests to commands. Needs --legacy-api
+    #[arg(long, env = "RINGRIFT_LEGACY_PROGRAMS", value_name = "PATH")]
+    pub legacy_programs: Option<PathBuf>,
+
     /// Print each setting with its source, validate the configuration, and exit
     #[arg(long)]
     pub check_config: bool,

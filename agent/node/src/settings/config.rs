@@ -2,6 +2,7 @@
 //! later code reads the flags again.
 
 mod advertised;
+mod legacy;
 mod modes;
 pub mod receivers;
 mod resources;
@@ -15,6 +16,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 pub use advertised::Advertised;
+pub use legacy::LegacyPrograms;
 pub use resources::Given;
 use ring::digest::{SHA256, digest};
 use ringrift_cluster::bully::BullyTimes;
@@ -158,6 +160,8 @@ pub struct Config {
     pub modes: ModeSettings,
     /// The git checkout that callers may update.
     pub checkout: Option<PathBuf>,
+    /// Present with `--legacy-api`.
+    pub legacy: Option<Box<LegacyPrograms>>,
     /// The receivers of notifications.
     pub receivers: Vec<receivers::Receiver>,
 }
@@ -230,6 +234,7 @@ impl Config {
             membership,
             modes,
             receivers: receivers::all(args.notify)?,
+            legacy: legacy::programs(args.legacy_api, args.legacy_programs.as_deref())?,
             checkout: args.admin_checkout.map(checkout).transpose()?,
         })
     }
