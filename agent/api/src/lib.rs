@@ -32,13 +32,14 @@ use ringrift_node::net::peers::Peers;
 use ringrift_node::requests::Requests;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::relay::Relay;
-use ringrift_node::settings::config::Config;
+use ringrift_node::settings::config::{Config, LegacyPrograms};
 use ringrift_system::data_dir::DataDir;
 use ringrift_wire::problem::Code;
 use ringrift_wire::rows::RowFiles;
 use tokio::sync::{Mutex, Semaphore};
 use tower_http::catch_panic::CatchPanicLayer;
 
+pub use crate::compat::claims::renew_legacy_claims;
 use crate::middleware::{auth, forward, observe, reply};
 use crate::pages::login;
 use crate::stream::Streams;
@@ -69,6 +70,8 @@ pub struct HttpPort {
     pub facts: SharedFacts,
     /// One request at a time uses it.
     pub(crate) checkout: Option<Mutex<Checkout>>,
+    /// Present with `--legacy-api`.
+    pub(crate) legacy: Option<Box<LegacyPrograms>>,
     /// Where the output of attempts lies.
     pub spool: PathBuf,
     pub data: Data,
@@ -121,6 +124,7 @@ impl Doors {
             own_client,
             facts: SharedFacts::new(Arc::clone(&requests), peers, config, gpus),
             checkout: config.checkout.clone().map(Checkout).map(Mutex::new),
+            legacy: config.legacy.clone(),
             spool: data_dir.spool(),
             data: match data {
                 Some(data) => data.reconnect(ways),
@@ -177,11 +181,6 @@ async fn unknown_path(request: Request) -> Failure {
 
 async fn wrong_method(method: Method, request: Request) -> Failure {
     let path = request.uri().path();
-    let text = if path == "/work/claim" && method == Method::GET {
-        "a claim changes the queue, so it is a POST with a JSON body; GET never changes anything"
-            .to_owned()
-    } else {
-        format!("{path} does not answer to {method}; GET /openapi.json says to what it does")
-    };
+    let text =         format!("{path} does not answer to {method}; GET /openapi.json says to what it does");
     Failure::problem(Code::MethodNotAllowed, text)
 }

@@ -13,13 +13,13 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter, UtoipaMethodRouterE
 use utoipa_axum::routes;
 
 use crate::Doors;
-use crate::compat::{abtests, election, gauntlet, jobs, loop_views, tournament};
+use crate::compat::{self, evaluations, layer, nodes, abtests, election, gauntlet, jobs, loop_views, tournament};
 use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
     access, admin, artifacts, backup, claims, cluster, data, elo, events, games, gossip, health,
     locks, logs, members, metrics, modes, notify, optimizations, pools, queue, raft, relay,
-    reports, runs, sessions, status, stream, swim, tasks, tenancy, trainings, uploads, work,
+    reports, runs, sessions, stream, swim, tasks, tenancy, trainings, uploads, work,
 };
 
 type Methods = UtoipaMethodRouter<Doors>;
@@ -46,6 +46,19 @@ impl RouteTable {
     fn leader(&self, methods: Methods) -> Methods {
         let forward = from_fn_with_state(self.doors.clone(), forward::to_leader);
         self.local(self.confine(methods).map(|it| it.route_layer(forward)))
+    }
+
+    /// The path also serves requests of the legacy orchestrator.
+    fn legacy(&self, methods: Methods) -> Methods {
+        methods.map(|it| it.route_layer(from_fn_with_state(self.doors.clone(), layer::translate)))
+    }
+
+    /// As `leader`, for a path whose legacy callers wait for their games.
+    fn evaluation(&self, methods: Methods) -> Methods {
+        let forward = from_fn_with_state(self.doors.clone(), forward::to_leader);
+        let wait = from_fn_with_state(self.doors.clone(), evaluations::until_played);
+        let confined = self.confine(self.legacy(methods));
+        self.local(confined.map(|it| it.route_layer(forward).route_layer(wait)))
     }
 
     fn confined(&self, methods: Methods) -> Methods {
@@ -79,15 +92,16 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .merge(open_to_all(&t))
         .routes(t.leader(routes!(locks::acquire, locks::show)))
         .routes(t.leader(routes!(locks::release)))
-        .routes(t.leader(routes!(work::add)))
-        .routes(t.leader(routes!(work::add_batch)))
-        .routes(t.leader(routes!(claims::claim)))
+        .routes(t.leader(t.legacy(routes!(work::add))))
+        .routes(t.leader(t.legacy(routes!(work::add_batch))))
+        .routes(t.leader(t.legacy(routes!(claims::claim))))
+.routes(t.leader(routes!(compat::claims::by_get)))
         .routes(t.local(routes!(stream::open)))
-        .routes(t.leader(routes!(work::start)))
+        .routes(t.leader(t.legacy(routes!(work::start))))
         .routes(t.leader(routes!(claims::heartbeat)))
-        .routes(t.leader(routes!(work::complete)))
+        .routes(t.leader(t.legacy(routes!(work::complete))))
         .routes(t.leader(routes!(work::complete_batch)))
-        .routes(t.leader(routes!(work::fail)))
+        .routes(t.leader(t.legacy(routes!(work::fail))))
         .routes(t.leader(routes!(work::cancel)))
         .routes(t.leader(routes!(work::add_array)))
         .routes(t.leader(routes!(work::release)))
@@ -109,10 +123,10 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.leader(routes!(queue::why)))
         .routes(t.leader(routes!(queue::status)))
         .routes(t.leader(routes!(queue::history)))
-        .routes(t.leader(routes!(queue::of_node)))
+        .routes(t.leader(t.legacy(routes!(queue::of_node))))
         .routes(t.leader(routes!(queue::array)))
         .routes(t.leader(routes!(queue::item)))
-        .routes(t.leader(routes!(gauntlet::execute)))
+        .routes(t.evaluation(routes!(gauntlet::execute)))
         .routes(t.leader(routes!(runs::submit, runs::list)))
         .routes(t.leader(routes!(runs::get, runs::change)))
         .routes(t.leader(routes!(runs::ledger)))
@@ -150,7 +164,8 @@ fn open_to_all(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.local(routes!(health::health)))
         .routes(t.local(routes!(metrics::metrics)))
         .routes(t.local(routes!(health::openapi)))
-        .routes(t.local(routes!(status::status)))
+        .routes(t.local(routes!(nodes::agent)))
+.routes(t.local(routes!(nodes::cluster)))
         .routes(t.local(routes!(swim::status)))
         .routes(t.local(routes!(swim::members)))
         .routes(t.local(routes!(gauntlet::status)))
@@ -189,8 +204,8 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.leader(routes!(optimizations::start, optimizations::list)))
         .routes(t.leader(routes!(optimizations::show, optimizations::forget)))
         .routes(t.leader(routes!(optimizations::order)))
-        .routes(t.leader(routes!(optimizations::start_cmaes)))
-        .routes(t.leader(routes!(optimizations::of_cmaes)))
+        .routes(t.leader(t.legacy(routes!(optimizations::start_cmaes))))
+        .routes(t.leader(t.legacy(routes!(optimizations::of_cmaes))))
 }
 
 /// Each replica has the ratings. The other routes are those of the original for Trainings, matches and data.
@@ -203,10 +218,10 @@ fn ratings_and_views_of_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.replica(routes!(elo::rows)))
         .routes(t.leader(routes!(elo::upload)))
         .routes(t.leader(routes!(elo::forget)))
-        .routes(t.leader(routes!(loop_views::start_training)))
-        .routes(t.leader(routes!(loop_views::start_improvement)))
-        .routes(t.leader(routes!(loop_views::trainings)))
-        .routes(t.leader(routes!(loop_views::improvements)))
+        .routes(t.leader(t.legacy(routes!(loop_views::start_training))))
+        .routes(t.leader(t.legacy(routes!(loop_views::start_improvement))))
+        .routes(t.leader(t.legacy(routes!(loop_views::trainings))))
+        .routes(t.leader(t.legacy(routes!(loop_views::improvements))))
         .routes(t.leader(routes!(loop_views::metrics)))
         .routes(t.leader(routes!(loop_views::analytics)))
         .routes(t.leader(routes!(loop_views::sync_status)))
@@ -214,9 +229,10 @@ fn ratings_and_views_of_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.replica(routes!(loop_views::own_manifest)))
         .routes(t.local(routes!(loop_views::trigger)))
         .routes(t.local(routes!(loop_views::priority)))
-        .routes(t.leader(routes!(abtests::create)))
-        .routes(t.leader(routes!(abtests::status)))
-        .routes(t.leader(routes!(abtests::list)))
+        .routes(t.leader(t.legacy(routes!(abtests::create))))
+        .routes(t.leader(t.legacy(routes!(abtests::status))))
+        .routes(t.leader(t.legacy(routes!(abtests::list))))
+.routes(t.leader(routes!(abtests::play)))
         .routes(t.leader(routes!(abtests::cancel)))
 }
 
@@ -239,7 +255,7 @@ fn modes_and_elections(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.leader(routes!(modes::plan)))
         .routes(t.local(routes!(election::challenge)))
         .routes(t.local(routes!(election::grant)))
-        .routes(t.local(routes!(election::lease)))
+        .routes(t.local(t.legacy(routes!(election::lease))))
         .routes(t.leader(routes!(election::reset)))
         .routes(t.leader(routes!(election::force_leader)))
 }
@@ -269,7 +285,7 @@ fn between_agents(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.confined(routes!(relay::open)))
         .routes(t.replica(routes!(relay::peers)))
         .routes(t.leader(routes!(relay::status)))
-        .routes(t.leader(routes!(relay::enqueue)))
+        .routes(t.leader(t.legacy(routes!(relay::enqueue))))
         .routes(t.local(routes!(admin::status)))
         .routes(t.local(routes!(admin::update)))
         .routes(t.leader(routes!(admin::record)))
@@ -289,16 +305,16 @@ fn files_of_attempts(t: &RouteTable) -> OpenApiRouter<Doors> {
 /// Runs as jobs, tournaments and quick evaluations.
 fn views_of_runs(t: &RouteTable) -> OpenApiRouter<Doors> {
     OpenApiRouter::new()
-        .routes(t.leader(routes!(jobs::list)))
-        .routes(t.leader(routes!(jobs::submit)))
+        .routes(t.leader(t.legacy(routes!(jobs::list))))
+        .routes(t.leader(t.legacy(routes!(jobs::submit))))
         .routes(t.leader(routes!(jobs::get)))
         .routes(t.leader(routes!(jobs::cancel)))
-        .routes(t.leader(routes!(tournament::start)))
-        .routes(t.leader(routes!(tournament::status)))
-        .routes(t.leader(routes!(tournament::ssh_start)))
-        .routes(t.leader(routes!(tournament::ssh_status)))
+        .routes(t.leader(t.legacy(routes!(tournament::start))))
+        .routes(t.leader(t.legacy(routes!(tournament::status))))
+        .routes(t.leader(t.legacy(routes!(tournament::ssh_start))))
+        .routes(t.leader(t.legacy(routes!(tournament::ssh_status))))
         .routes(t.leader(routes!(tournament::ssh_cancel)))
-        .routes(t.leader(routes!(gauntlet::quick_eval)))
+        .routes(t.evaluation(routes!(gauntlet::quick_eval)))
 }
 
 /// The pages for browsers. Programs have no use for them, so they are not in the OpenAPI document. `routes` are those of

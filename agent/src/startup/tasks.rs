@@ -219,7 +219,6 @@ pub(super) async fn keep(
             }
         }
     };
-    let facts = doors.port.facts.share();
     let recoveries =
         report_recoveries(&doors.port.own_client, &doors.requests.node_id, &doors.requests.gossip);
     let modes = modes::follow(&doors.requests, &doors.port.peers);
@@ -232,10 +231,11 @@ pub(super) async fn keep(
             keep_generation,
             keep_peers,
             keep_secret,
-            facts,
+            doors.port.facts.share(),
             recoveries,
             watch_own_address(&doors.requests.gossip),
             modes,
+            ringrift_api::renew_legacy_claims(&doors),
             doors.port.notifier.run(&doors.requests),
             leader::declines::fail_declined_runs(&doors.requests),
             doors.port.data.keep_disk_and_catalog_equal(),

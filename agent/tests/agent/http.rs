@@ -21,6 +21,7 @@ mod guarantees;
 mod harness;
 mod jobs;
 mod killed;
+mod legacy;
 mod locks;
 mod membership;
 mod modes;

@@ -10,8 +10,9 @@ use ringrift_core::run::Run;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
 use ringrift_wire::problem::{Code, Problem};
-use ringrift_wire::run::{RunSpec, RunStatus, TournamentSpec};
+use ringrift_wire::run::{Phase, RunSpec, RunStatus, TournamentSpec};
 use ringrift_wire::training::views::{AbTest, AbTestId, AbTests, NewAbTest};
+use serde::Deserialize;
 
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
@@ -19,7 +20,40 @@ use crate::v1::runs;
 
 const PREFIX: &str = "abtest-";
 /// Tests of one list.
-const LIST_MAX: usize = 100;
+const LIST_MAX: u32 = 100;
+
+/// Query of `GET /abtest/list`.
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct AbTestsQuery {
+    /// Only tests that are `running` (or `active`), `completed` (or `succeeded`), `failed` or `cancelled`.
+    status: Option<String>,
+    /// Largest number of tests. A reply has at most 100.
+    limit: Option<u32>,
+}
+
+/// Body of `POST /abtest/run`.
+#[derive(Deserialize, utoipa::ToSchema)]
+pub(crate) struct RunAbTest {
+    /// The id of its run.
+    test_id: String,
+}
+
+pub(super) fn legacy_status(phase: &Phase) -> &str {
+    match phase {
+        Phase::Active => "running",
+        Phase::Succeeded => "completed",
+        Phase::Failed | Phase::Cancelled | Phase::Unknown(_) => phase.as_str(),
+    }
+}
+
+fn phase_named(word: &str) -> Result<Phase, Failure> {
+    let all = [Phase::Active, Phase::Succeeded, Phase::Failed, Phase::Cancelled];
+    all.into_iter().find(|it| word == it.as_str() || word == legacy_status(it)).ok_or_else(|| {
+        let known = "running, completed, failed, cancelled";
+        Failure::invalid("status", format!("is {word:?}, not one of {known}"))
+    })
+}
 
 fn view(machine: &Machine, run: &Run) -> Option<AbTest> {
     let run = Some(run).filter(|run| run.id.as_str().starts_with(PREFIX))?;
@@ -98,13 +132,30 @@ pub(crate) async fn status(
 /// The newest A/B tests.
 #[utoipa::path(
     get, path = "/abtest/list", operation_id = "abtest_list", tag = "tournament",
+    params(AbTestsQuery),
     responses((status = 200, body = AbTests), (status = "default", body = Problem))
 )]
-pub(crate) async fn list(State(requests): State<Arc<Requests>>) -> Answer<AbTests> {
+pub(crate) async fn list(State(requests): State<Arc<Requests>>, UrlQuery(AbTestsQuery { status, limit }): UrlQuery<AbTestsQuery>) -> Answer<AbTests> {
+    let phase = status.as_deref().filter(|it| !it.is_empty()).map(phase_named).transpose()?;
+    let most = limit.unwrap_or(LIST_MAX).min(LIST_MAX) as usize;
     let tests = requests.view(|machine| {
-        machine.runs().filter_map(|run| view(machine, run)).take(LIST_MAX).collect()
+        let all = machine.runs().filter_map(|run| view(machine, run));
+all.filter(|test| phase.as_ref().is_none_or(|it| test.status == *it)).take(most).collect()
     });
     Ok(Json(AbTests { tests: tests.await? }))
+}
+
+/// Shows an A/B test. Legacy callers start its games with this request; here they start when it is created.
+#[utoipa::path(
+    post, path = "/abtest/run", operation_id = "abtest_run", tag = "tournament",
+    request_body = RunAbTest,
+    responses((status = 200, body = AbTest), (status = "default", body = Problem))
+)]
+pub(crate) async fn play(
+    State(requests): State<Arc<Requests>>,
+    JsonBody(RunAbTest { test_id }): JsonBody<RunAbTest>,
+) -> Answer<AbTest> {
+    find(&requests, &test_id).await
 }
 
 /// Cancels an A/B test.

@@ -8,7 +8,9 @@ use axum::Json;
 use axum::extract::State;
 use ringrift_consensus::Consensus;
 use ringrift_core::command::Command;
-use ringrift_core::event::Incident;
+use ringrift_core::event::{Event, EventKind, Incident};
+use ringrift_core::machine::Machine;
+use ringrift_core::time::{Moment, Span};
 use ringrift_core::id::NodeId;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
@@ -20,6 +22,9 @@ use ringrift_wire::problem::Problem;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
 use crate::v1::cluster::not_transferred;
+
+/// Longer than the retries of agents and clients.
+const REPEATS_WITHIN: Span = Span::seconds(60);
 
 fn voter(requests: &Requests) -> Option<&Consensus> {
     requests.consensus.as_ref().filter(|it| is_voter(it, &requests.node_id))
@@ -99,7 +104,11 @@ pub(crate) async fn lease(
 pub(crate) async fn reset(State(requests): State<Arc<Requests>>) -> Answer<LeaderChange> {
     record(&requests, Incident::ElectionReset).await?;
     let replica = requests.replica()?;
-    replica.resign().await?;
+    match replica.resign().await.map_err(Failure::from) {
+        // Passing the request on would record it again, and depose the successor too.
+        Ok(()) | Err(Failure::NotLeader) => {}
+        Err(failure) => return Err(failure),
+    }
     let is_alone = replica.status().voters.len() == 1;
     Ok(Json(changed(&requests, "reset", is_alone.then_some(&requests.node_id))))
 }
@@ -119,9 +128,21 @@ pub(crate) async fn force_leader(
         let text = format!("{to} is no voter; GET /status names the voters");
         return Err(Failure::conflict(text).at("leader_id"));
     }
-    record(&requests, Incident::LeaderForced { to: to.clone() }).await?;
+    // The handover itself makes agents repeat this request at the new leader, and clients repeat one that failed.
+    let (incident, now) = (Incident::LeaderForced { to: to.clone() }, requests.replica()?.next_moment());
+    if !requests.view(|machine| is_repeat(machine, &incident, now)).await? {
+        record(&requests, incident).await?;
+    }
     let leader = requests.replica()?.transfer(Some(&to)).await.map_err(not_transferred)?;
     Ok(Json(changed(&requests, "leader_forced", Some(&leader.node_id))))
+}
+
+fn is_repeat(machine: &Machine, forced: &Incident, now: Moment) -> bool {
+    let earlier = machine.events(0, usize::MAX, &[EventKind::LeaderForced].into()).events;
+    earlier.last().is_some_and(|last| {
+        now.since(last.at) < REPEATS_WITHIN
+            && matches!(&last.event, Event::OnNode { incident, .. } if incident == forced)
+    })
 }
 
 async fn record(requests: &Requests, incident: Incident) -> Result<(), Failure> {

@@ -22,7 +22,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::call::{Call, read_reply, required};
-use super::order::LegacyOrder;
+use super::order::{LegacyOrder, native};
 use crate::Doors;
 use crate::v1::runs;
 
@@ -71,14 +71,15 @@ async fn have_ended(order: &LegacyOrder<'_>, ids: &[RunId]) -> Result<bool, Fail
     let _place = requests.place_to_wait()?;
     let deadline = requests.clock.monotonic() + WAIT;
     for id in ids {
-        runs::until_ended(requests, id, deadline.saturating_sub(requests.clock.monotonic()))
-            .await?;
+        runs::until_ended(requests, id, deadline.saturating_sub(requests.clock.monotonic())).await?;
         let state = runs::submitted(requests, id, convert::job::state)?;
         match state.job.status {
             JobStatus::Completed => {}
             JobStatus::Pending | JobStatus::Running => return Ok(false),
             JobStatus::Failed | JobStatus::Cancelled | JobStatus::Unknown(_) => {
-                return Err(Failure::conflict(format!("{id} has no result: {}", state.message)));
+                let text =
+                    format!("{id} has no result: {}; another run_id plays again", state.message);
+                return Err(Failure::conflict(text));
             }
         }
     }
@@ -134,8 +135,12 @@ pub(super) async fn execute(order: LegacyOrder<'_>) -> Result<Response, Failure>
     let (mut ids, mut specs) = (Vec::new(), Vec::new());
     for (names, games) in &pairings {
         let pairs = u32::try_from(games.len().div_ceil(2)).unwrap_or(u32::MAX);
-        specs.push(order.tournament("tasks", names, pairs)?);
-        ids.push(order.stable_id(&format!("batch-{}", ids.len()))?);
+        let spec = order.tournament("tasks", names, pairs)?;
+        let id = order.stable_id(&format!("batch-{}", ids.len()))?;
+        // A bad pairing must not leave the earlier ones playing.
+        convert::run::spec("tasks", &id, native(&json!({ "tournament": spec }))?.0)?;
+        specs.push(spec);
+        ids.push(id);
     }
     for (id, spec) in ids.iter().zip(specs) {
         order.submit(id, "tournament", spec).await?;
@@ -147,9 +152,7 @@ pub(super) async fn execute(order: LegacyOrder<'_>) -> Result<Response, Failure>
     for (id, games) in ids.iter().zip(pairings.values()) {
         runs::submitted(requests, id, |_, run| {
             let numbered = games.iter().zip(0..);
-            results.extend(
-                numbered.filter_map(|(at, game)| Some((*at, result(run, game, &tasks[*at])?))),
-            );
+            results.extend(numbered.filter_map(|(at, game)| Some((*at, result(run, game, &tasks[*at])?))));
         })?;
     }
     let reply = json!({
@@ -165,7 +168,7 @@ pub(super) async fn execute(order: LegacyOrder<'_>) -> Result<Response, Failure>
 fn result(run: &Run, number: u32, task: &GameTask) -> Option<Value> {
     let pair = run.ledger.pairs.first()?.get(&(number / 2))?;
     let game = pair.games.get(number as usize % 2)?;
-    let score = game.score;
+    let score = *game.score.as_ref().ok()?;
     Some(json!({
         "task_id": task.task_id,
         "model_id": task.model_id,

@@ -24,6 +24,8 @@ use crate::v1::trainings;
 
 /// Models of each Training whose losses are shown.
 const EPOCHS_MAX: usize = 20;
+/// New games that the legacy orchestrator needs for a training, however long it has waited.
+const LEGACY_GAMES_MIN: u64 = 1_000;
 
 /// Starts a Training, as `POST /trainings` does.
 #[utoipa::path(
@@ -142,11 +144,18 @@ pub(crate) async fn analytics(
     params(TriggerQuery),
     responses((status = 200, body = TriggerReply), (status = "default", body = Problem))
 )]
-pub(crate) async fn trigger(UrlQuery(query): UrlQuery<TriggerQuery>) -> Answer<TriggerReply> {
+pub(crate) async fn trigger(State(doors): State<Doors>, UrlQuery(query): UrlQuery<TriggerQuery>) -> Answer<TriggerReply> {
     let trigger = convert::training::trigger(query.when())?;
     let time =
         convert::span("hours_since_last_training", query.hours_since_last_training * 3_600.0)?;
     let games = query.games_available;
+    if doors.port.legacy.is_some() && query.games_min.is_none() && query.hours_max.is_none() {
+        let (hours, hours_min) = (query.hours_since_last_training, query.when().hours_min);
+        return Ok(Json(TriggerReply {
+            should_train: games >= LEGACY_GAMES_MIN && hours >= hours_min,
+            reason: format!("{games} of {LEGACY_GAMES_MIN} games, {hours} of {hours_min} hours"),
+        }));
+    }
     Ok(Json(TriggerReply {
         should_train: trigger.is_due(games, time),
         reason: trigger.figures(games, time),

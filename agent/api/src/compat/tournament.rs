@@ -1,6 +1,6 @@
 //! Tournaments in one call. Each is a run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Json;
@@ -25,6 +25,8 @@ use crate::v1::runs;
 
 /// Nodes that a reply names. A caller wants to know whether there are any, and which.
 const WORKERS_MAX: usize = 100;
+/// Tournaments of one list: each needs its ratings fitted.
+const LIST_MAX: usize = 100;
 
 /// Submits a tournament. Without an id it gets a new one.
 #[utoipa::path(
@@ -60,7 +62,7 @@ async fn begin(
     Ok(Json(state.map_err(jobs::job_field)??))
 }
 
-/// A tournament: its progress and its table.
+/// A tournament: its progress and its table. Without `job_id`, the reply has the 100 newest tournaments by id.
 #[utoipa::path(
     get, path = "/tournament/status", operation_id = "tournament_status", tag = "tournament",
     params(TournamentQuery),
@@ -76,6 +78,23 @@ pub(crate) async fn status(
         convert::job::tournament(machine, run, workers(&requests, machine, run))
     });
     Ok(Json(state.await??))
+}
+
+/// The newest tournaments, or only those that are played over SSH.
+pub(super) async fn all(
+    requests: &Requests,
+    only_ssh: bool,
+) -> Result<BTreeMap<String, TournamentState>, Failure> {
+    let is_wanted = |run: &&Run| {
+        matches!(&run.spec, core::RunSpec::Tournament(spec) if !spec.has_duels
+            && (!only_ssh || spec.play.capabilities.iter().any(|it| it.starts_with(capability::OVER_SSH))))
+    };
+    let states = requests.view(|machine| {
+        let state = |run| convert::job::tournament(machine, run, workers(requests, machine, run));
+        let newest = machine.runs().filter(is_wanted).take(LIST_MAX);
+        newest.map(|run| Ok((run.id.to_string(), state(run)?))).collect()
+    });
+    states.await?
 }
 
 /// Submits a tournament that is played on machines without an agent of their own: those of `ringrift-agent --ssh`.

@@ -32,10 +32,6 @@ struct Picture {
 }
 
 /// This agent, its peers, membership and consensus.
-#[utoipa::path(
-    get, path = "/status", operation_id = "status", tag = "status",
-    responses((status = 200, body = Status))
-)]
 pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
     let picture = match &doors.requests.consensus {
         Some(_) => of_replica(&doors),

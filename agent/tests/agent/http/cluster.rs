@@ -8,8 +8,12 @@ use serde_json::json;
 use super::harness::{Running, launch, send, start, until};
 
 async fn three() -> [Running; 3] {
-    let first = start("--slots 0 --node-id n1").await;
-    let join = |name: &str, to: &str| format!("--slots 0 --node-id {name} --join {to}");
+three_with("").await
+}
+
+pub(super) async fn three_with(flags: &str) -> [Running; 3] {
+    let first = start(&format!("--slots 0 --node-id n1 {flags}")).await;
+    let join = |name: &str, to: &str| format!("--slots 0 --node-id {name} --join {to} {flags}");
     let second = start(&join("n2", &first.address)).await;
     // Any one address is enough, also that of an agent that does not lead.
     let third = start(&join("n3", &second.address)).await;

@@ -31,10 +31,10 @@ async fn die(agent: &Running) -> String {
 #[tokio::test]
 async fn a_consumer_waits_for_events_and_goes_on_from_its_cursor() {
     let agent = start("--slots 0").await;
-    // The first leader names the cluster soon after its election.
+    // The first leader names the cluster and announces itself soon after its election.
     let first = until("the cluster has a name", || async {
         let page = events(&agent, "").await;
-        kinds(&page).contains(&"cluster_named").then_some(page)
+        kinds(&page).contains(&"agent_online").then_some(page)
     });
     let first = first.await;
     let all = first["events"].as_array().unwrap();

@@ -6,7 +6,7 @@ use super::harness::{Running, start, until};
 use super::runs::{claim_pair, contestant, won};
 
 /// Claims a pair and lets its first contestant win both games.
-async fn play_pair(agent: &Running) {
+pub(super) async fn play_pair(agent: &Running) {
     let work = claim_pair(agent).await;
     let result = won(&work["config"]["index"]);
     let done = json!({ "work_id": work["work_id"], "token": work["token"], "result": result });

@@ -44,6 +44,7 @@ async fn replies_are_as_recorded() {
             agent.get("/status").await.ok()["joining"].is_null().then_some(())
         })
         .await;
+        agent.get("/events?kinds=agent_online&wait_seconds=30").await.ok();
         let mut words = Words(Vec::new());
         let mut replayed = Vec::new();
         for part in script.trim_end().split("\n\n") {
@@ -276,7 +277,8 @@ fn kind(path: &str, field: &str) -> Option<&'static str> {
         "index" if path == "/cluster/snapshot" => "position",
         "address" | "http_address" | "leader_address" | "raft_address" | "swim_address"
         | "swim_seeds" => "address",
-        "bind_port" => "port",
+        "last_heartbeat" | "last_seen" => "time",
+"bind_port" | "port" => "port",
         "certificates" => "certificate",
         "lease_id" => "lease",
         "cluster_id" => "cluster",

@@ -54,7 +54,9 @@ pub(super) async fn announce(consensus: &Consensus, gossip: &Gossip) {
         if consensus.read(Machine::format) >= FORMAT_WITH_EXACT_VALUES {
             announced = record(consensus, gossip, announced).await;
             tokio::time::sleep(PAUSE_MIN).await;
-if announced.is_none() { continue; }
+            if announced.is_none() {
+                continue;
+            }
         }
         tokio::select! {
             Ok(()) = members.changed() => {}

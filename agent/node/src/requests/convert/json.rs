@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use crate::requests::failure::Failure;
 
 /// Reads a JSON value that is a field of a body, of a known shape.
-pub(crate) fn parse_field<T: DeserializeOwned>(
+pub fn parse_field<T: DeserializeOwned>(
     field: &str,
     value: &ExactJson,
 ) -> Result<T, Failure> {
