@@ -56,7 +56,7 @@ pub const ROUTES: &[Route] = &[
     route("DELETE", "/ca/identities/{node_id}", &[Operate], Harmless),
     route("GET", "/ca/keys", &[Peer], Harmless),
     route("POST", "/ca/renew", &[Peer], Harmless),
-    route("POST", "/ca/rotate", &[Operate], Harmless),
+    route("POST", "/ca/rotate", &[Operate], InSession),
     route("GET", "/cluster/backup", &[Operate], Harmless),
     route("POST", "/cluster/join", &[Peer], Harmless),
     route("GET", "/cluster/members", &[Open], Harmless),

@@ -9,6 +9,7 @@ use ringrift_core::limits;
 use ringrift_node::cluster::keys;
 use ringrift_node::net::gossip::State as MemberState;
 use ringrift_node::requests::failure::Failure;
+use ringrift_node::requests::session::SessionSlot;
 use ringrift_node::requests::{caller, convert};
 use ringrift_trust::identity::{NodePublicKey, digest_of_key};
 use ringrift_trust::pin::{digest_of, fixed_from_hex};
@@ -149,8 +150,8 @@ pub(crate) async fn authority(State(doors): State<Doors>) -> Answer<AuthoritySta
     post, path = "/ca/rotate", operation_id = "ca_rotate", tag = "access",
     responses((status = 200, body = AuthorityStatus), (status = "default", body = Problem))
 )]
-pub(crate) async fn rotate(State(doors): State<Doors>) -> Answer<AuthorityStatus> {
-    change(&doors, AccessChange::RotateGossipKey).await?;
+pub(crate) async fn rotate(State(doors): State<Doors>, session: SessionSlot) -> Answer<AuthorityStatus> {
+    doors.requests.commit_in(session, Command::ChangeAccess(AccessChange::RotateGossipKey)).await?;
     authority(State(doors)).await
 }
 
