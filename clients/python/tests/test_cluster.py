@@ -173,7 +173,9 @@ class Cluster(unittest.TestCase):
         self.assertIn("Each against each", status._repr_html_())
 
     def test_a_note_becomes_an_event(self) -> None:
-        names = ringrift.send_webhook_notification("training_complete", "Trained", "It took 2 h", details={"elo": 15.3})
+        only_here = mock.patch.dict(os.environ, RINGRIFT_SLACK_WEBHOOK_URL="http://127.0.0.1:1/")
+        with only_here, self.assertWarnsRegex(RuntimeWarning, "RINGRIFT_SLACK_WEBHOOK_URL"):
+            names = ringrift.send_webhook_notification("training_complete", "Trained", "It took 2 h", details={"elo": 15.3})
         [event] = self.client._agents.get("/events?kinds=note")["events"]
         self.assertEqual((names, event["message"], event["data"]["details"]), ([], "Trained", {"elo": "15.3"}))
 

@@ -22,6 +22,7 @@ def should_trigger_training(
     """Returns whether a training is due, and the figures that decide it.
 
     It is due after `games_min` new games (5,000) and `hours_min` (1), or after a quarter of them and `hours_max` (12).
+    On agents with `--legacy-api`, a call without `games_min` and `hours_max` needs 1,000 games and `hours_min`.
     """
     query = present(
         games_available=games_available,
