@@ -181,6 +181,7 @@ async fn unknown_path(request: Request) -> Failure {
 
 async fn wrong_method(method: Method, request: Request) -> Failure {
     let path = request.uri().path();
-    let text =         format!("{path} does not answer to {method}; GET /openapi.json says to what it does");
+    let text =
+        format!("{path} does not answer to {method}; GET /openapi.json says to what it does");
     Failure::problem(Code::MethodNotAllowed, text)
 }

@@ -13,7 +13,9 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter, UtoipaMethodRouterE
 use utoipa_axum::routes;
 
 use crate::Doors;
-use crate::compat::{self, evaluations, layer, nodes, abtests, election, gauntlet, jobs, loop_views, tournament};
+use crate::compat::{
+    self, abtests, election, evaluations, gauntlet, jobs, layer, loop_views, nodes, tournament,
+};
 use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
@@ -95,7 +97,7 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
         .routes(t.leader(t.legacy(routes!(work::add))))
         .routes(t.leader(t.legacy(routes!(work::add_batch))))
         .routes(t.leader(t.legacy(routes!(claims::claim))))
-.routes(t.leader(routes!(compat::claims::by_get)))
+        .routes(t.leader(routes!(compat::claims::by_get)))
         .routes(t.local(routes!(stream::open)))
         .routes(t.leader(t.legacy(routes!(work::start))))
         .routes(t.leader(routes!(claims::heartbeat)))
@@ -165,7 +167,7 @@ fn open_to_all(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.local(routes!(metrics::metrics)))
         .routes(t.local(routes!(health::openapi)))
         .routes(t.local(routes!(nodes::agent)))
-.routes(t.local(routes!(nodes::cluster)))
+        .routes(t.local(routes!(nodes::cluster)))
         .routes(t.local(routes!(swim::status)))
         .routes(t.local(routes!(swim::members)))
         .routes(t.local(routes!(gauntlet::status)))
@@ -232,7 +234,7 @@ fn ratings_and_views_of_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.leader(t.legacy(routes!(abtests::create))))
         .routes(t.leader(t.legacy(routes!(abtests::status))))
         .routes(t.leader(t.legacy(routes!(abtests::list))))
-.routes(t.leader(routes!(abtests::play)))
+        .routes(t.leader(routes!(abtests::play)))
         .routes(t.leader(routes!(abtests::cancel)))
 }
 

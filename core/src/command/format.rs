@@ -148,7 +148,9 @@ impl Command {
                 | DataChange::SetStore { .. }
                 | DataChange::SetStored { .. },
             ) => true,
-            Self::RecordIncident { incident: Incident::Elected { .. } | Incident::Online, .. } => true,
+            Self::RecordIncident {
+                incident: Incident::Elected { .. } | Incident::Online, ..
+            } => true,
             Self::RecordIncident { incident: Incident::Duty { duty, .. }, .. } => {
                 *duty == Duty::Archiver
             }

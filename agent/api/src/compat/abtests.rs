@@ -135,12 +135,15 @@ pub(crate) async fn status(
     params(AbTestsQuery),
     responses((status = 200, body = AbTests), (status = "default", body = Problem))
 )]
-pub(crate) async fn list(State(requests): State<Arc<Requests>>, UrlQuery(AbTestsQuery { status, limit }): UrlQuery<AbTestsQuery>) -> Answer<AbTests> {
+pub(crate) async fn list(
+    State(requests): State<Arc<Requests>>,
+    UrlQuery(AbTestsQuery { status, limit }): UrlQuery<AbTestsQuery>,
+) -> Answer<AbTests> {
     let phase = status.as_deref().filter(|it| !it.is_empty()).map(phase_named).transpose()?;
     let most = limit.unwrap_or(LIST_MAX).min(LIST_MAX) as usize;
     let tests = requests.view(|machine| {
         let all = machine.runs().filter_map(|run| view(machine, run));
-all.filter(|test| phase.as_ref().is_none_or(|it| test.status == *it)).take(most).collect()
+        all.filter(|test| phase.as_ref().is_none_or(|it| test.status == *it)).take(most).collect()
     });
     Ok(Json(AbTests { tests: tests.await? }))
 }

@@ -32,7 +32,16 @@ use crate::middleware::body::UrlQuery;
 pub(super) const HOLDER_PREFIX: &str = "legacy:";
 /// The work types of the legacy queue.
 pub(super) const WORK_TYPES: [&str; 10] = [
-    "cpu_cmaes", "data_merge", "data_sync", "gauntlet", "gpu_cmaes", "hyperparam_sweep", "selfplay", "tournament", "training", "validation",
+    "cpu_cmaes",
+    "data_merge",
+    "data_sync",
+    "gauntlet",
+    "gpu_cmaes",
+    "hyperparam_sweep",
+    "selfplay",
+    "tournament",
+    "training",
+    "validation",
 ];
 /// A small part of the longest lease, so that many renewals may fail.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
@@ -61,7 +70,8 @@ pub(crate) async fn by_get(
     query: Result<UrlQuery<LegacyClaimQuery>, Failure>,
 ) -> Result<Response, Failure> {
     if doors.port.legacy.is_none() || method != Method::GET {
-        let text = "a claim is a POST with a JSON body; a claim by GET needs agents with --legacy-api";
+        let text =
+            "a claim is a POST with a JSON body; a claim by GET needs agents with --legacy-api";
         let refusal = Failure::problem(Code::MethodNotAllowed, text);
         return Ok(([(header::ALLOW, "POST")], refusal).into_response());
     }
@@ -80,10 +90,13 @@ pub(crate) async fn by_get(
     Ok(Json(BTreeMap::from(reply)).into_response())
 }
 
-fn claim_of(LegacyClaimQuery { node_id, capabilities }: LegacyClaimQuery) -> Result<Claim, Failure> {
+fn claim_of(
+    LegacyClaimQuery { node_id, capabilities }: LegacyClaimQuery,
+) -> Result<Claim, Failure> {
     let node = holder(&convert::id("node_id", &node_id)?)?;
     let named = capabilities.iter().flat_map(|list| list.split(',')).map(str::trim);
-    let mut work_types: BTreeSet<_> = named.filter(|it| !it.is_empty()).map(str::to_owned).collect();
+    let mut work_types: BTreeSet<_> =
+        named.filter(|it| !it.is_empty()).map(str::to_owned).collect();
     if work_types.is_empty() {
         work_types.extend(WORK_TYPES.map(str::to_owned));
     }
@@ -176,7 +189,9 @@ fn token_of(machine: &Machine, id: WorkId, result: &str) -> Result<Token, Failur
         }
         _ => {
             let status = item.status();
-            let text = format!("{id} is {status}; a call without a token acts only on a current claim made by GET");
+            let text = format!(
+                "{id} is {status}; a call without a token acts only on a current claim made by GET"
+            );
             Err(Failure::problem(Code::Fenced, text).at("token"))
         }
     }

@@ -9,9 +9,9 @@ use axum::extract::State;
 use ringrift_consensus::Consensus;
 use ringrift_core::command::Command;
 use ringrift_core::event::{Event, EventKind, Incident};
+use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
 use ringrift_core::time::{Moment, Span};
-use ringrift_core::id::NodeId;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
 use ringrift_wire::mode::{
@@ -129,7 +129,8 @@ pub(crate) async fn force_leader(
         return Err(Failure::conflict(text).at("leader_id"));
     }
     // The handover itself makes agents repeat this request at the new leader, and clients repeat one that failed.
-    let (incident, now) = (Incident::LeaderForced { to: to.clone() }, requests.replica()?.next_moment());
+    let (incident, now) =
+        (Incident::LeaderForced { to: to.clone() }, requests.replica()?.next_moment());
     if !requests.view(|machine| is_repeat(machine, &incident, now)).await? {
         record(&requests, incident).await?;
     }

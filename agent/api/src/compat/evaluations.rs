@@ -71,7 +71,8 @@ async fn have_ended(order: &LegacyOrder<'_>, ids: &[RunId]) -> Result<bool, Fail
     let _place = requests.place_to_wait()?;
     let deadline = requests.clock.monotonic() + WAIT;
     for id in ids {
-        runs::until_ended(requests, id, deadline.saturating_sub(requests.clock.monotonic())).await?;
+        runs::until_ended(requests, id, deadline.saturating_sub(requests.clock.monotonic()))
+            .await?;
         let state = runs::submitted(requests, id, convert::job::state)?;
         match state.job.status {
             JobStatus::Completed => {}
@@ -152,7 +153,9 @@ pub(super) async fn execute(order: LegacyOrder<'_>) -> Result<Response, Failure>
     for (id, games) in ids.iter().zip(pairings.values()) {
         runs::submitted(requests, id, |_, run| {
             let numbered = games.iter().zip(0..);
-            results.extend(numbered.filter_map(|(at, game)| Some((*at, result(run, game, &tasks[*at])?))));
+            results.extend(
+                numbered.filter_map(|(at, game)| Some((*at, result(run, game, &tasks[*at])?))),
+            );
         })?;
     }
     let reply = json!({

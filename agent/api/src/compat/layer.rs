@@ -1,9 +1,9 @@
 //! Tells legacy requests from native ones on the paths that serve both.
 
+use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
-use axum::Json;
 use axum::response::{IntoResponse as _, Response};
 use ringrift_node::requests::failure::Failure;
 use ringrift_wire::exact::Fields;

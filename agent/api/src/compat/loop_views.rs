@@ -144,7 +144,10 @@ pub(crate) async fn analytics(
     params(TriggerQuery),
     responses((status = 200, body = TriggerReply), (status = "default", body = Problem))
 )]
-pub(crate) async fn trigger(State(doors): State<Doors>, UrlQuery(query): UrlQuery<TriggerQuery>) -> Answer<TriggerReply> {
+pub(crate) async fn trigger(
+    State(doors): State<Doors>,
+    UrlQuery(query): UrlQuery<TriggerQuery>,
+) -> Answer<TriggerReply> {
     let trigger = convert::training::trigger(query.when())?;
     let time =
         convert::span("hours_since_last_training", query.hours_since_last_training * 3_600.0)?;

@@ -32,9 +32,11 @@ pub(crate) async fn agent(State(doors): State<Doors>) -> Response {
         }
     }
     // Editing the text keeps the order of the fields, which people read.
-    let text = ExactJson::of(&status)
-        .json()
-        .replacen(r#""peers":{}"#, &format!(r#""peers":{peers},"self":{own}"#), 1);
+    let text = ExactJson::of(&status).json().replacen(
+        r#""peers":{}"#,
+        &format!(r#""peers":{peers},"self":{own}"#),
+        1,
+    );
     ([(header::CONTENT_TYPE, "application/json")], text).into_response()
 }
 
@@ -47,7 +49,8 @@ pub(crate) async fn cluster(State(doors): State<Doors>) -> Json<Value> {
     let Json(status) = status::status(State(doors.clone())).await;
     let nodes = status.peers.iter().map(|(id, peer)| node(&doors.requests, &status, id, peer));
     let nodes: Vec<_> = nodes.collect();
-    let (own, peers): (Vec<_>, Vec<_>) = nodes.iter().partition(|it| it["node_id"] == status.node_id);
+    let (own, peers): (Vec<_>, Vec<_>) =
+        nodes.iter().partition(|it| it["node_id"] == status.node_id);
     Json(json!({
         "success": true,
         "node_id": status.node_id,

@@ -121,7 +121,10 @@ impl<'a> LegacyOrder<'a> {
         pairs: u32,
     ) -> Result<Value, Failure> {
         if !(2..=CONTESTANTS_MAX).contains(&names.len()) {
-            return Err(Failure::invalid(field, format!("must name 2 to {CONTESTANTS_MAX} players")));
+            return Err(Failure::invalid(
+                field,
+                format!("must name 2 to {CONTESTANTS_MAX} players"),
+            ));
         }
         let players: Result<Vec<_>, _> = names.iter().map(|it| self.player(field, it)).collect();
         self.with_play(json!({ "contestants": players?, "pairs": pairs }))

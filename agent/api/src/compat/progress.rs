@@ -129,7 +129,8 @@ fn of_loop(requests: &Requests, machine: &Machine, id: &str) -> Result<Value, Fa
 
 fn abtest(test: &AbTest) -> Value {
     let games = test.model_a_wins + test.model_b_wins + test.draws;
-    let rate = |wins: u32| (f64::from(wins) + f64::from(test.draws) / 2.0) / f64::from(games.max(1));
+    let rate =
+        |wins: u32| (f64::from(wins) + f64::from(test.draws) / 2.0) / f64::from(games.max(1));
     let ahead = if test.model_a_wins > test.model_b_wins { "model_a" } else { "model_b" };
     let winner = test.likely_winner.as_ref().map(|_| ahead);
     let mut view = json!(test);

@@ -19,7 +19,8 @@ pub(super) async fn tournament(mut order: LegacyOrder<'_>) -> Result<Value, Fail
     let names: Vec<String> = required(&order.fields, "agent_ids")?;
     let mut spec = order.tournament("agent_ids", &names, order.pairs("games_per_pairing")?)?;
     spec["job_id"] = json!(order.optional::<String>("job_id")?);
-    let Json(state) = tournament::start(State(FromRef::from_ref(order.doors)), native(&spec)?).await?;
+    let Json(state) =
+        tournament::start(State(FromRef::from_ref(order.doors)), native(&spec)?).await?;
     Ok(json!(state))
 }
 
@@ -95,9 +96,10 @@ pub(super) async fn improvement(mut order: LegacyOrder<'_>) -> Result<Value, Fai
 async fn start_loop(order: &LegacyOrder<'_>, kind: &str, spec: Value) -> Result<Value, Failure> {
     let id = runs::id_or_new("job_id", order.optional("job_id")?, kind)?;
     order.submit(&id, kind, spec).await?;
-    let workers: Vec<_> = order.doors.requests.view_own(|machine| {
-        machine.capacities().map(|(node, _, _)| node.to_string()).collect()
-    })?;
+    let workers: Vec<_> = order
+        .doors
+        .requests
+        .view_own(|machine| machine.capacities().map(|(node, _, _)| node.to_string()).collect())?;
     Ok(json!({ "success": true, "job_id": id, "workers": workers, "config": order.fields }))
 }
 

@@ -150,7 +150,10 @@ pub(crate) async fn authority(State(doors): State<Doors>) -> Answer<AuthoritySta
     post, path = "/ca/rotate", operation_id = "ca_rotate", tag = "access",
     responses((status = 200, body = AuthorityStatus), (status = "default", body = Problem))
 )]
-pub(crate) async fn rotate(State(doors): State<Doors>, session: SessionSlot) -> Answer<AuthorityStatus> {
+pub(crate) async fn rotate(
+    State(doors): State<Doors>,
+    session: SessionSlot,
+) -> Answer<AuthorityStatus> {
     doors.requests.commit_in(session, Command::ChangeAccess(AccessChange::RotateGossipKey)).await?;
     authority(State(doors)).await
 }

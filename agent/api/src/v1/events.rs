@@ -190,7 +190,8 @@ impl Filter {
     fn takes(&self, machine: &Machine, event: &Event) -> bool {
         self.kinds.is_empty() && self.originals.is_empty()
             || self.kinds.contains(&event.kind())
-            || convert::event::original_name(machine, event).is_some_and(|name| self.originals.contains(name))
+            || convert::event::original_name(machine, event)
+                .is_some_and(|name| self.originals.contains(name))
     }
 }
 

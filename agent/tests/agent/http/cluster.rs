@@ -8,7 +8,7 @@ use serde_json::json;
 use super::harness::{Running, launch, send, start, until};
 
 async fn three() -> [Running; 3] {
-three_with("").await
+    three_with("").await
 }
 
 pub(super) async fn three_with(flags: &str) -> [Running; 3] {

@@ -72,7 +72,8 @@ async fn a_repeated_rotation_has_one_event() {
     let session = agent.post("/sessions", &json!({})).await.ok();
     for _ in 0..2 {
         let request = agent.request(reqwest::Method::POST, "/ca/rotate");
-        let request = request.header(ringrift_wire::SESSION_HEADER, session["session_id"].as_str().unwrap());
+        let request =
+            request.header(ringrift_wire::SESSION_HEADER, session["session_id"].as_str().unwrap());
         send(request.header(ringrift_wire::SEQ_HEADER, "1")).await.ok();
     }
     assert_eq!(recorded(&agent, "access_changed", "action").await.len(), 1);
@@ -89,7 +90,8 @@ async fn harmless_spellings_need_no_flag() {
     let wrong = agent.post("/work/add_batch", &json!({ "items": [{ "depends_on": 1 }] })).await;
     assert_eq!(wrong.problem().2.unwrap(), "items[0].depends_on");
 
-    let lease = json!({ "leader_id": "n1", "lease_id": "x", "lease_duration": 90, "lease_epoch": 3 });
+    let lease =
+        json!({ "leader_id": "n1", "lease_id": "x", "lease_duration": 90, "lease_epoch": 3 });
     assert_eq!(agent.post("/election/lease", &lease).await.ok()["granted"], true);
     let command = json!({ "node_id": "n1", "cmd_type": "health", "payload": {} });
     assert_eq!(agent.post("/relay/enqueue", &command).await.ok()["node_id"], "n1");
@@ -108,7 +110,9 @@ async fn harmless_spellings_need_no_flag() {
 async fn the_flag_chooses_the_default_rule_for_trainings() {
     for (flag, expected) in [("", [false; 3]), ("--legacy-api", [true, false, false])] {
         let agent = start(&format!("--slots 0 {flag}")).await;
-        for ((games, hours), due) in [(3_000, 6.0), (999, 48.0), (9_000, 0.5)].into_iter().zip(expected) {
+        for ((games, hours), due) in
+            [(3_000, 6.0), (999, 48.0), (9_000, 0.5)].into_iter().zip(expected)
+        {
             let query = format!("games_available={games}&hours_since_last_training={hours}");
             let reply = agent.get(&format!("/training/trigger?{query}")).await.ok();
             assert_eq!(reply["should_train"], due, "{flag} {query}");

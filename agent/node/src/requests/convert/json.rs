@@ -8,10 +8,7 @@ use serde::de::DeserializeOwned;
 use crate::requests::failure::Failure;
 
 /// Reads a JSON value that is a field of a body, of a known shape.
-pub fn parse_field<T: DeserializeOwned>(
-    field: &str,
-    value: &ExactJson,
-) -> Result<T, Failure> {
+pub fn parse_field<T: DeserializeOwned>(field: &str, value: &ExactJson) -> Result<T, Failure> {
     let mut json = serde_json::Deserializer::from_str(value.json());
     serde_path_to_error::deserialize(&mut json).map_err(|error| {
         let path = match error.path().to_string().as_str() {

@@ -21,9 +21,14 @@ async fn begin(agent: &Running, path: &str, body: Value) -> String {
 #[tokio::test]
 async fn job_types_become_their_commands() {
     let agent = agent().await;
-    let relayed = json!({ "target_node_id": "far", "type": "cleanup", "payload": { "reason": "a; b" } });
+    let relayed =
+        json!({ "target_node_id": "far", "type": "cleanup", "payload": { "reason": "a; b" } });
     for (path, body, argv) in [
-        ("/api/jobs/submit", json!({ "job_type": "selfplay", "num_players": 4 }), json!(["play", "square8", "4", "heuristic-only"])),
+        (
+            "/api/jobs/submit",
+            json!({ "job_type": "selfplay", "num_players": 4 }),
+            json!(["play", "square8", "4", "heuristic-only"]),
+        ),
         ("/training/start", json!({ "board_type": "hex8" }), json!(["fit", "hex8_2p"])),
         ("/relay/enqueue", relayed, json!(["sweep", "a; b"])),
     ] {
@@ -40,7 +45,8 @@ async fn job_types_become_their_commands() {
 #[tokio::test]
 async fn tournaments_are_played_between_the_named_players() {
     let agent = agent().await;
-    let body = json!({ "agent_ids": ["v7", "random"], "games_per_pairing": 3, "board_type": "hex8" });
+    let body =
+        json!({ "agent_ids": ["v7", "random"], "games_per_pairing": 3, "board_type": "hex8" });
     let id = begin(&agent, "/tournament/start", body).await;
     let players = &claim_pair(&agent).await["config"]["contestants"];
     assert_eq!(players[0]["argv"], json!(["net", "hex8_2p/v7.pth"]));
@@ -84,7 +90,8 @@ async fn evaluations_reply_with_their_games() {
     let task = |id, baseline| json!({ "task_id": id, "model_id": "a", "baseline_id": baseline, "game_num": 0 });
     let tasks = [task("x", "c"), task("y", "b"), task("z", "c")];
     let body = json!({ "run_id": "r", "config_key": "hex8_2p", "tasks": tasks });
-    let (reply, (), ()) = tokio::join!(agent.post("/gauntlet/execute", &body), play_pair(&agent), play_pair(&agent));
+    let (reply, (), ()) =
+        tokio::join!(agent.post("/gauntlet/execute", &body), play_pair(&agent), play_pair(&agent));
     let reply = reply.ok();
     let won = reply["results"].as_array().unwrap().iter().filter(|it| it["model_won"] == true);
     assert_eq!(Vec::from_iter(won.map(|it| &it["task_id"])), ["x", "y", "z"]);

@@ -45,7 +45,10 @@ async fn each_claim_is_an_attempt_and_the_first_report_wins() {
     let agent = start("--slots 0 --legacy-api").await;
     agent.post("/work/add", &json!({})).await.ok();
     assert_eq!(claim(&agent, "a").await["attempts"], 1);
-    assert_eq!(agent.post("/work/fail", &json!({ "work_id": "w1" })).await.ok()["status"], "failed");
+    assert_eq!(
+        agent.post("/work/fail", &json!({ "work_id": "w1" })).await.ok()["status"],
+        "failed"
+    );
     let again = until("it is retried", || async { claim(&agent, "b").await["attempts"].as_u64() });
     assert_eq!(again.await, 2);
     for (worker, status) in [("a", 200), ("b", 409)] {
