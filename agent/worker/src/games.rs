@@ -5,11 +5,10 @@ use std::path::Path;
 use ringrift_core::queue::workspace::Workspace;
 use ringrift_leash::INPUT_BYTES_MAX;
 use ringrift_wire::any_game::{REPORT_FIELD, RunnerReport};
-use ringrift_wire::exact::ExactJson;
+use ringrift_wire::exact::{ExactJson, Fields};
 use ringrift_wire::pair::{PairReport, WARM_REPORT_FIELD};
 use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work::WorkItem;
-use serde_json::json;
 
 use crate::logs;
 use crate::process::{Ending, Finished};
@@ -41,15 +40,15 @@ pub(super) fn bounded(stdin: Vec<u8>) -> Result<Vec<u8>, String> {
     Ok(stdin)
 }
 
-/// The result of a pair for the cluster. Afterwards the report is the last line of `log`, where `ringrift games` finds it.
+/// The result of a pair for the cluster. Afterwards the report is also the last line of `log`, where older releases look.
 pub(super) async fn report(finished: &Finished, log: &Path) -> Result<ExactJson, String> {
     let invalid = |error: String| format!("the game runner's report is invalid: {error}");
     let object = if let Ending::Done { result } = &finished.ending {
         let of_chess = result.get(WARM_REPORT_FIELD);
         logs::append_line(log, of_chess.as_ref().unwrap_or(result).to_string()).await;
         let Some(report) = of_chess else {
-            let report = RunnerReport::read(&result.rounded()).map_err(invalid)?;
-            return Ok(json!({ REPORT_FIELD: report }).into());
+            RunnerReport::read(&result.rounded()).map_err(invalid)?;
+            return Ok(ExactJson::of(&Fields::from([(REPORT_FIELD.to_owned(), result.clone())])));
         };
         report
     } else {
@@ -58,4 +57,20 @@ pub(super) async fn report(finished: &Finished, log: &Path) -> Result<ExactJson,
     serde_path_to_error::deserialize::<_, PairReport>(object.rounded())
         .map_err(|error| invalid(error.to_string()))?;
     Ok(object)
+}
+
+/// The fields of such a result, without the texts that the ledger does not need.
+pub(super) fn summary(result: &ExactJson) -> Result<Fields, String> {
+    let mut fields = result.fields();
+    if let Some(whole) = fields.get_mut(REPORT_FIELD) {
+        let mut report = RunnerReport::read(&whole.rounded())?;
+        report.games.iter_mut().for_each(|game| (game.sgf, game.detail) = (None, None));
+        *whole = ExactJson::of(&report);
+    } else {
+        let mut report: PairReport =
+            serde_json::from_str(result.json()).map_err(|error| error.to_string())?;
+        report.games.iter_mut().for_each(|game| game.pgn.clear());
+        fields.insert("games".to_owned(), ExactJson::of(&report.games));
+    }
+    Ok(fields)
 }

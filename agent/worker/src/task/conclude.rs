@@ -3,7 +3,7 @@
 use ringrift_core::id::WorkId;
 use ringrift_core::queue::failure::is_retried;
 
-use super::{ItemEnd, Runners, builds, give_up, log_copies};
+use super::{ItemEnd, Runners, builds, give_up, large, log_copies};
 use crate::completions::Haste;
 use crate::data::Outputs;
 use crate::lease::{Cause, Holding};
@@ -65,9 +65,15 @@ pub(super) async fn conclude(
         }
         (result, _) => result,
     };
-    match result {
-        Ok(mut result) => {
+    let result = match result {
+        Ok(mut result) if is_pair => {
             files.iter().for_each(|files| files.put_into(&mut result));
+            large::fit_pair(result, &attempt.log, (runners, reporter)).await
+        }
+        other => other,
+    };
+    match result {
+        Ok(result) => {
             if let Some(outputs) = outputs.as_ref().filter(|_| !is_pair) {
                 warn_of_unmatched(outputs, attempt).await;
             }

@@ -4,17 +4,19 @@ mod json;
 
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
-use ringrift_core::limits::{RESULT_BYTES_MAX, STORED_RESULT_BYTES_MAX};
-use ringrift_core::queue::work_type::PROCESS;
+use ringrift_core::limits::{PAIR_REPORT_BYTES_MAX, RESULT_BYTES_MAX, STORED_RESULT_BYTES_MAX};
+use ringrift_core::queue::work_type::PAIR;
 use ringrift_core::run::stored::StoredResult;
 use ringrift_leash::{LONG_LINE_BYTES_MAX, LONG_LINE_EXTENSION};
 use ringrift_wire::exact::{ExactJson, Fields};
+use ringrift_wire::pair::WARM_REPORT_FIELD;
 
 use self::json::{CopyError, JsonCopy};
 use super::Runners;
+use crate::games;
 use crate::note::Note;
 use crate::process::{Ending, Finished};
 use crate::report::Reporter;
@@ -67,16 +69,76 @@ async fn record(
     let copying = tokio::task::spawn_blocking(move || {
         copy(line, result_file, &path, hidden, is_reply, keeps_non_finite)
     });
-    let (file, bytes, mut fields) = copying.await.map_err(io::Error::from)??;
-    // Only a Job retains the blobs of its results.
-    let data = runners.data.as_ref().filter(|_| note.is_of_run && note.work_type == PROCESS);
-    let data = data.ok_or(CopyError::TooLong(RESULT_BYTES_MAX as u64))?;
+    let (file, bytes, fields) = copying.await.map_err(io::Error::from)??;
+    // Only a run retains the blobs of its results.
+    if !note.is_of_run {
+        return Err(CopyError::TooLong(RESULT_BYTES_MAX as u64));
+    }
+    if note.work_type == PAIR {
+        let reading = tokio::task::spawn_blocking(move || read_report(file, bytes, is_reply));
+        return reading.await.map_err(io::Error::from)?;
+    }
+    upload((file, bytes), fields, (runners, reporter)).await
+}
+
+/// The report on a pair, as if a persistent runner had replied with it. It is checked before [`fit_pair`] stores it.
+fn read_report(file: File, bytes: u64, is_reply: bool) -> Result<ExactJson, CopyError> {
+    if bytes > PAIR_REPORT_BYTES_MAX {
+        return Err(CopyError::TooLong(PAIR_REPORT_BYTES_MAX));
+    }
+    let report: ExactJson = io::read_to_string(file)?.parse().map_err(io::Error::other)?;
+    Ok(match is_reply {
+        true => report,
+        false => ExactJson::of(&Fields::from([(WARM_REPORT_FIELD.to_owned(), report)])),
+    })
+}
+
+/// Replaces a pair's result that is too long for the log with its scores, its moves and the address of the whole.
+pub(super) async fn fit_pair(
+    result: ExactJson,
+    log: &Path,
+    (runners, reporter): (&Runners, &Reporter),
+) -> Result<ExactJson, String> {
+    let bytes = result.json().len() as u64;
+    if bytes <= RESULT_BYTES_MAX as u64 {
+        return Ok(result);
+    }
+    if bytes > PAIR_REPORT_BYTES_MAX {
+        return Err(CopyError::TooLong(PAIR_REPORT_BYTES_MAX).to_string());
+    }
+    let (fields, path) = (games::summary(&result)?, log.with_extension(LONG_LINE_EXTENSION));
+    let writing = tokio::task::spawn_blocking(move || {
+        let file = unnamed_file(&path)?;
+        file.write_all_at(result.json().as_bytes(), 0).map(|()| file)
+    });
+    let stored = async {
+        let file = writing.await.map_err(io::Error::from)??;
+        upload((file, bytes), fields, (runners, reporter)).await
+    };
+    match Box::pin(stored).await.map_err(|error| error.to_string())? {
+        short if short.json().len() <= RESULT_BYTES_MAX => Ok(short),
+        _ => Err(format!("the moves of the pair are longer than {RESULT_BYTES_MAX} bytes")),
+    }
+}
+
+/// Stores a file as a blob, and returns the fields with its address.
+async fn upload(
+    (file, bytes): (File, u64),
+    mut fields: Fields,
+    (runners, reporter): (&Runners, &Reporter),
+) -> Result<ExactJson, CopyError> {
+    let data = runners.data.as_ref().ok_or(CopyError::TooLong(RESULT_BYTES_MAX as u64))?;
     for blob in data.outputs(vec![file.into()]).await.map_err(io::Error::other)? {
         reporter.retain(blob).await.map_err(io::Error::other)?;
         let address = StoredResult { blob, at: 0, bytes }.to_string();
         fields.insert(StoredResult::FIELD.to_owned(), ExactJson::of(&address));
     }
     Ok(ExactJson::of(&fields))
+}
+
+fn unnamed_file(path: &Path) -> io::Result<File> {
+    let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(path)?;
+    std::fs::remove_file(path).map(|()| file)
 }
 
 /// Writes the result in a line to a file without a name. Also returns its length and its short fields.
@@ -98,9 +160,7 @@ fn copy(
             return Err(io::Error::other(text).into());
         }
     };
-    let mut file =
-        File::options().read(true).write(true).create_new(true).mode(0o600).open(path)?;
-    std::fs::remove_file(path)?;
+    let mut file = unnamed_file(path)?;
     let mut copy = JsonCopy::new(source, &mut file, hidden);
     copy.keeps_non_finite = keeps_non_finite;
     let fields = copy.line(is_reply)?;
