@@ -183,7 +183,7 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Tournament(tournament::Tournament),
     /// Print the games of a gauntlet or a tournament: chess as PGN, other games as JSON.
-    Games(RunId),
+    Games(games::GamesFlags),
     /// Train a model in a loop of self-play, training and evaluation.
     #[command(subcommand)]
     Training(training::Training),
@@ -241,7 +241,9 @@ impl Command {
     pub(crate) fn id_mut(&mut self) -> Option<&mut String> {
         match self {
             Self::Get(Id { id }) | Self::Why(Id { id }) => Some(id),
-            Self::Wait(run) | Self::Games(run) => Some(&mut run.run_id),
+            Self::Wait(run) => Some(&mut run.run_id),
+            Self::Games(games) => Some(&mut games.run_id),
+            Self::Gauntlet(gauntlet::Gauntlet::Extend(more)) => Some(&mut more.run_id),
             Self::Report(report) => Some(&mut report.run_id),
             Self::Tasks(tasks) => Some(&mut tasks.run_id),
             Self::Results(results) => Some(&mut results.run_id),
@@ -292,7 +294,7 @@ pub(crate) async fn carry_out(
         Command::Drain(drain) => drain::run(connection, &drain, json).await,
         Command::Undrain(node) => drain::undo(connection, &node.node_id, json).await,
         Command::Autoscale(flags) => autoscale::run(connection, &flags).await,
-        Command::Games(run) => games::run(connection, &run.run_id, json).await,
+        Command::Games(flags) => games::run(connection, &flags, json).await,
         Command::Training(command) => training::run(connection, command, json).await,
         Command::Optimization(command) => optimization::run(connection, command, json).await,
         Command::Data(command) => data::run(connection, command, json).await,
@@ -307,9 +309,7 @@ pub(crate) async fn carry_out(
         Command::Token(token) => access::token(connection, token, json).await,
         Command::Ca(authority) => access::authority(connection, authority, json).await,
         Command::Cluster(cluster) => cluster::run(connection, cluster, json).await,
-        Command::Gauntlet(gauntlet::Gauntlet::Run(run)) => {
-            gauntlet::run(connection, *run, json).await
-        }
+        Command::Gauntlet(command) => gauntlet::carry_out(connection, command, json).await,
         Command::Tournament(tournament::Tournament::Run(run)) => {
             tournament::run(connection, *run, json).await
         }

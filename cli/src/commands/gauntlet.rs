@@ -1,20 +1,24 @@
-//! `ringrift gauntlet run`: from the submission to the verdict.
+//! `ringrift gauntlet`: from the submission to the verdict.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use ringrift_client::Client;
-use ringrift_wire::manifest::Spelling;
+use ringrift_wire::games::ExtendRun;
+use ringrift_wire::manifest::{Spelling, number};
 use ringrift_wire::pair::Contestant;
 use ringrift_wire::run::Hypotheses;
 use ringrift_wire::run::Verdict;
-use ringrift_wire::run::{GauntletSpec, Play, RunSpec, Stop, Submit, default_queue};
+use ringrift_wire::run::{
+    GauntletSpec, Model, Play, RunSpec, RunStatus, Stop, Submit, default_queue,
+};
 use ringrift_wire::work::Resources;
 
 use super::{games, submit, wait};
 use crate::input::contestant;
 use crate::input::file::{RunFile, respelled};
-use crate::input::games::GamesRun;
+use crate::input::games::{GamesRun, GamesWatch};
 use crate::input::program::SpecSource;
 use crate::input::values::verdicts;
 use crate::output::{self, Failure, crosstable, watch};
@@ -30,6 +34,25 @@ pub(crate) enum Gauntlet {
     /// Exit status: 0 if the gauntlet reached a verdict with the required number of valid pairs, 4
     /// if the run failed or was cancelled, 5 if the verdict differs from `--expect`.
     Run(Box<GauntletRun>),
+    /// Give an inconclusive or active gauntlet more pairs, and watch it.
+    ///
+    /// It keeps its pairs and its error rates. The exit status is that of `gauntlet run`.
+    Extend(GauntletExtend),
+}
+
+/// Give an inconclusive or active gauntlet more pairs, and watch it.
+#[derive(Debug, clap::Args)]
+pub(crate) struct GauntletExtend {
+    /// Id of the run.
+    pub(crate) run_id: String,
+    /// New maximum number of pairs per match-up, including those already played.
+    #[arg(long)]
+    pairs_max: u32,
+    #[command(flatten)]
+    watch: GamesWatch,
+    /// Exit with status 5 if the verdict differs.
+    #[arg(long, value_parser = verdicts())]
+    expect: Option<Verdict>,
 }
 
 /// Submit a gauntlet and watch it until its verdict.
@@ -56,16 +79,22 @@ pub(crate) struct GauntletRun {
     pub(crate) pairs_max: Option<u32>,
     /// Lower SPRT hypothesis (H0) in normalized Elo: a candidate that is at most this much better
     /// is rejected [default: 0].
-    #[arg(long, allow_negative_numbers = true)]
+    #[arg(long, allow_negative_numbers = true, value_parser = thousandths)]
     pub(crate) elo0: Option<i32>,
     /// Upper SPRT hypothesis (H1) in normalized Elo: a candidate that is at least this much better
     /// is promoted [default: 30].
-    #[arg(long, allow_negative_numbers = true)]
+    #[arg(long, allow_negative_numbers = true, value_parser = thousandths)]
     pub(crate) elo1: Option<i32>,
     /// Probability of promoting a candidate that is no better [default: 0.05]. With ten such
     /// candidates, the probability that one of them is promoted is 40 %; with 0.005 it is 5 %.
     #[arg(long, value_parser = millionths)]
     pub(crate) alpha: Option<u32>,
+    /// Probability of rejecting a candidate that is better by --elo1 [default: 0.05].
+    #[arg(long, value_parser = millionths)]
+    pub(crate) beta: Option<u32>,
+    /// Elo scale of the hypotheses [default: normalized].
+    #[arg(long, value_parser = models())]
+    pub(crate) model: Option<Model>,
     /// Other hypotheses for one baseline, as `NAME=ELO0..ELO1`. Can be repeated. With
     /// `champion=0..30` the candidate must beat `champion`; with `old=-30..0` it must only not be
     /// worse than `old`.
@@ -84,8 +113,21 @@ fn millionths(text: &str) -> Result<u32, String> {
     parsed.ok_or_else(|| format!("{text:?} must be a probability such as 0.05"))
 }
 
+/// Converts an Elo difference such as `-1.75` to thousandths.
+fn thousandths(text: &str) -> Result<i32, String> {
+    let milli = number::scaled(text, 3).and_then(|milli| milli.try_into().ok());
+    milli.ok_or_else(|| {
+        format!("{text:?} must be a number with at most three decimals, such as 2.5")
+    })
+}
+
+fn models() -> impl TypedValueParser<Value = Model> {
+    PossibleValuesParser::new(["normalized", "logistic"])
+        .map(|word| if word == "logistic" { Model::Logistic } else { Model::Normalized })
+}
+
 fn hypotheses(text: &str) -> Result<(String, Hypotheses), String> {
-    let milli = |elo: &str| elo.parse::<i32>().ok()?.checked_mul(1_000);
+    let milli = |elo: &str| thousandths(elo).ok();
     let read = || {
         let (name, range) = text.rsplit_once('=')?;
         let (elo0, elo1) = range.split_once("..")?;
@@ -93,6 +135,17 @@ fn hypotheses(text: &str) -> Result<(String, Hypotheses), String> {
         Some((name.to_owned(), own))
     };
     read().ok_or_else(|| format!("{text:?} must be NAME=ELO0..ELO1, such as champion=0..30"))
+}
+
+pub(crate) async fn carry_out(
+    client: &Client,
+    command: Gauntlet,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    match command {
+        Gauntlet::Run(args) => run(client, *args, json).await,
+        Gauntlet::Extend(args) => extend(client, args, json).await,
+    }
 }
 
 pub(crate) async fn run(
@@ -112,9 +165,9 @@ pub(crate) async fn run(
         None => (None, None, None, Spelling::default()),
     };
     let run_id = args.run.run_id.clone().or(id).unwrap_or_else(|| submit::fresh_id("gauntlet"));
-    let (detach, again, expect) = (args.run.detach, args.run.again, args.expect.clone());
+    let (detach, again, expect) = (args.run.watch.detach, args.run.again, args.expect.clone());
     let queue = args.run.queue.clone().or(queue).unwrap_or_else(default_queue);
-    let pgn = games::create(args.run.pgn.as_deref())?;
+    let recorder = games::GameRecorder::open(&args.run.watch)?;
     let (program, path) = (args.run.program.clone(), args.file.clone());
     let mut spec = spec(args, given, &run_id)?;
     let source = path.as_deref().map_or(SpecSource::Typed, SpecSource::File);
@@ -131,15 +184,38 @@ pub(crate) async fn run(
         }
         return Ok(ExitCode::SUCCESS);
     }
-    let status = watch::to_the_end(client, &run_id, json).await?;
+    recorder.during(client, &run_id, verdict(client, &run_id, expect, json)).await
+}
+
+async fn extend(client: &Client, args: GauntletExtend, json: bool) -> Result<ExitCode, Failure> {
+    let GauntletExtend { run_id, pairs_max, watch, expect } = args;
+    let recorder = games::GameRecorder::open(&watch)?;
+    let (path, body) = (format!("/runs/{run_id}/extend"), ExtendRun { pairs_max, owner: None });
+    let status: RunStatus = client.post(&path, &body).await?;
+    if !watch.detach {
+        return recorder.during(client, &run_id, verdict(client, &run_id, expect, json)).await;
+    }
     if json {
         output::json(&status)?;
     } else {
-        crosstable::show(&status);
-        games::tell_a_fault(client, &status).await;
+        output::line(&format!("run {run_id} extended: {}", status.message));
     }
-    if let Some(file) = pgn {
-        games::save(client, &run_id, file).await?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Watches a gauntlet to its end, and prints its figures.
+async fn verdict(
+    client: &Client,
+    run_id: &str,
+    expect: Option<Verdict>,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let status = watch::to_the_end(client, run_id, json).await?;
+    if json {
+        output::json(&status)?;
+    } else {
+        crosstable::show(client, &status).await;
+        games::tell_a_fault(client, &status).await;
     }
     match &status.verdict {
         Some(verdict) => {
@@ -173,14 +249,13 @@ fn spec(
     let mut contestants: Vec<_> =
         std::iter::once(&mut spec.candidate).chain(&mut spec.baselines).collect();
     contestant::set_options(&args.run.options, &mut contestants)?;
-    let milli = |elo: i32| {
-        elo.checked_mul(1_000).ok_or_else(|| Failure::usage(format!("{elo} Elo is out of range")))
-    };
     spec.resources = args.run.resources.over(spec.resources);
     spec.stop.pairs_max = args.pairs_max.unwrap_or(spec.stop.pairs_max);
     spec.stop.pairs_min = args.pairs_min.or(spec.stop.pairs_min);
-    spec.stop.elo0_milli = args.elo0.map_or(Ok(spec.stop.elo0_milli), milli)?;
-    spec.stop.elo1_milli = args.elo1.map_or(Ok(spec.stop.elo1_milli), milli)?;
+    spec.stop.elo0_milli = args.elo0.unwrap_or(spec.stop.elo0_milli);
+    spec.stop.elo1_milli = args.elo1.unwrap_or(spec.stop.elo1_milli);
+    spec.stop.model = args.model.unwrap_or(spec.stop.model);
+    spec.stop.beta_ppm = args.beta.unwrap_or(spec.stop.beta_ppm);
     spec.stop.alpha_ppm = args.alpha.unwrap_or(spec.stop.alpha_ppm);
     args.run.play.put_into(&mut spec.play, run_id, spec.stop.pairs_max)?;
     spec.stop.baselines.extend(args.against);

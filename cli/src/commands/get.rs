@@ -47,7 +47,7 @@ pub(crate) async fn run(client: &Client, id: &str, json: bool) -> Result<ExitCod
     if json {
         output::json(&status)?;
     } else {
-        show_run(&status);
+        show_run(client, &status).await;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -185,7 +185,7 @@ fn needs(resources: Resources) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-fn show_run(status: &RunStatus) {
+async fn show_run(client: &Client, status: &RunStatus) {
     output::line(&format!("run      {} ({})", status.run_id, status.kind));
     for (title, text) in [
         ("command", &status.command),
@@ -225,7 +225,7 @@ fn show_run(status: &RunStatus) {
     }
     if !status.matchups.is_empty() {
         output::line("");
-        crosstable::show(status);
+        crosstable::show(client, status).await;
     }
 }
 

@@ -280,7 +280,7 @@ pub(crate) async fn send(
     report(client, submit, &submitted, wait, json).await
 }
 
-async fn report(
+pub(super) async fn report(
     client: &Client,
     submit: &Submit,
     submitted: &Submitted,

@@ -40,9 +40,8 @@ pub(crate) async fn run(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let TournamentRun { mut contestants, pairs, run } = args;
-    let GamesRun { play: flags, options, run_id, again, queue, program, resources, detach, pgn } =
-        run;
-    let pgn = games::create(pgn.as_deref())?;
+    let GamesRun { play: flags, options, run_id, again, queue, program, resources, watch } = run;
+    let recorder = games::GameRecorder::open(&watch)?;
     contestant::set_options(&options, &mut contestants.iter_mut().collect::<Vec<_>>())?;
     let run_id = run_id.unwrap_or_else(|| submit::fresh_id("tournament"));
     let mut play = Play::default();
@@ -51,10 +50,7 @@ pub(crate) async fn run(
     let resources = resources.over(work::Resources::default());
     let spec = RunSpec::Tournament(TournamentSpec { contestants, play, pairs, resources });
     let submit = Submit::new(run_id, queue.unwrap_or_else(default_queue), spec);
-    let run_id = submit.run_id.clone();
-    let code = submit::send(client, &submit, again, !detach, json).await?;
-    if let Some(file) = pgn {
-        games::save(client, &run_id, file).await?;
-    }
-    Ok(code)
+    let submitted = submit::register(client, &submit, again).await?;
+    let watching = submit::report(client, &submit, &submitted, !watch.detach, json);
+    recorder.during(client, &submit.run_id, watching).await
 }

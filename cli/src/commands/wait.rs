@@ -21,7 +21,7 @@ pub(crate) async fn run(client: &Client, run_id: &str, json: bool) -> Result<Exi
         return Ok(exit_code(&status));
     }
     if status.kind.has_games() {
-        crosstable::show(&status);
+        crosstable::show(client, &status).await;
         games::tell_a_fault(client, &status).await;
     }
     let sentence = format!("run {} {}: {}", status.run_id, status.phase, status.message);

@@ -35,12 +35,23 @@ pub(crate) struct GamesRun {
     pub(crate) program: ProgramFlags,
     #[command(flatten)]
     pub(crate) resources: Resources,
+    #[command(flatten)]
+    pub(crate) watch: GamesWatch,
+}
+
+/// How games are watched and saved.
+#[derive(Debug, Args)]
+pub(crate) struct GamesWatch {
     /// Submit the run and return without watching it.
     #[arg(long)]
     pub(crate) detach: bool,
-    /// Append the games to this file at the end: as PGN, or with `--runner` as lines of JSON.
+    /// Append the games to this file as they end: as PGN, or with `--runner` as lines of JSON. Games that
+    /// it already has are skipped.
     #[arg(long, value_name = "FILE", conflicts_with = "detach")]
     pub(crate) pgn: Option<PathBuf>,
+    /// The same for games of Go, as an SGF collection.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["detach", "pgn"])]
+    pub(crate) sgf: Option<PathBuf>,
 }
 
 /// How games are played.
@@ -54,6 +65,9 @@ pub(crate) struct PlayFlags {
     /// then they swap [default: 2].
     #[arg(long, value_name = "COUNT")]
     players: Option<u8>,
+    /// Maximum number of concurrent pairs per match-up [default: 32].
+    #[arg(long, value_name = "PAIRS")]
+    parallelism: Option<u32>,
     /// End a game after this number of plies [default: 400].
     #[arg(long, value_name = "PLIES")]
     plies_max: Option<u16>,
@@ -97,6 +111,7 @@ impl PlayFlags {
         play.rules.scale_nps = self.scale_nps.or(play.rules.scale_nps);
         play.rules.log_dialogue |= self.log_dialogue;
         play.players = self.players.or(play.players);
+        play.window = self.parallelism.unwrap_or(play.window);
         play.plies_max = self.plies_max.unwrap_or(play.plies_max);
         play.reply_timeout_seconds = self.reply_timeout.unwrap_or(play.reply_timeout_seconds);
         play.seed = self.seed.or(play.seed);

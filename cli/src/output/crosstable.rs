@@ -1,7 +1,9 @@
 //! The final figures of a run as a table.
 
+use ringrift_client::Client;
 use ringrift_wire::builds::ContestantBuild;
-use ringrift_wire::run::{Decision, MatchupStatus, RunStatus, Verdict};
+use ringrift_wire::course::MatchupPath;
+use ringrift_wire::run::{Decision, MatchupStatus, RunKind, RunStatus, Verdict};
 
 use crate::output;
 
@@ -12,7 +14,7 @@ LOS: probability that the first is the stronger one. LL LD LEVEL WD WW: pentanom
 LLR: log-likelihood ratio of the SPRT, which decides at a bound. --json has all figures.";
 
 /// Prints the crosstable, and the verdict or the standings.
-pub(crate) fn show(status: &RunStatus) {
+pub(crate) async fn show(client: &Client, status: &RunStatus) {
     let mut table = output::table(&[
         "match-up",
         "pairs",
@@ -30,6 +32,7 @@ pub(crate) fn show(status: &RunStatus) {
         table.add_row(row(matchup));
     }
     output::print_table(&table);
+    show_nodes(client, status).await;
     for matchup in &status.matchups {
         if let Some(faults) = matchup.faults_in_words() {
             output::line(&format!("faults: {faults}"));
@@ -40,7 +43,10 @@ pub(crate) fn show(status: &RunStatus) {
     }
     if let (Some(Verdict::Inconclusive), Some(matchup)) = (&status.verdict, status.matchups.first())
     {
-        output::line(&format!("stopped at --pairs-max {}", matchup.pairs_max));
+        output::line(&format!(
+            "stopped at --pairs-max {}; to continue: ringrift gauntlet extend {} --pairs-max N",
+            matchup.pairs_max, status.run_id
+        ));
     }
     if !status.matchups.is_empty() {
         output::line(LEGEND);
@@ -53,30 +59,7 @@ pub(crate) fn show(status: &RunStatus) {
         output::line(&format!("played twice: {compared}"));
     }
     if !status.standings.is_empty() {
-        output::line("");
-        let mut table = output::table(&[
-            "",
-            "contestant",
-            "points",
-            "games",
-            "won",
-            "drawn",
-            "lost",
-            "elo against the others (95 %)",
-        ]);
-        for (place, line) in status.standings.iter().enumerate() {
-            table.add_row([
-                (place + 1).to_string(),
-                line.name.clone(),
-                format!("{:.1}", line.points),
-                line.games.to_string(),
-                line.wins.to_string(),
-                line.draws.to_string(),
-                line.losses.to_string(),
-                line.difference().unwrap_or_else(|| "-".to_owned()),
-            ]);
-        }
-        output::print_table(&table);
+        show_standings(status);
     }
     if let Some(verdict) = &status.verdict {
         let reason = status.message.strip_prefix(verdict.as_str()).unwrap_or(&status.message);
@@ -99,6 +82,77 @@ fn show_builds(status: &RunStatus) {
     }
     for (node, cause) in &builds.left_out {
         output::line(&format!("left out: node {node}: {cause}"));
+    }
+}
+
+fn show_standings(status: &RunStatus) {
+    output::line("");
+    let mut table = output::table(&[
+        "",
+        "contestant",
+        "points",
+        "games",
+        "won",
+        "drawn",
+        "lost",
+        "elo against the others (95 %)",
+    ]);
+    for (place, line) in status.standings.iter().enumerate() {
+        table.add_row([
+            (place + 1).to_string(),
+            line.name.clone(),
+            format!("{:.1}", line.points),
+            line.games.to_string(),
+            line.wins.to_string(),
+            line.draws.to_string(),
+            line.losses.to_string(),
+            line.difference().unwrap_or_else(|| "-".to_owned()),
+        ]);
+    }
+    output::print_table(&table);
+}
+
+/// Prints the results on each node, for the match-ups that more than one has played. A round robin has too many match-ups.
+async fn show_nodes(client: &Client, status: &RunStatus) {
+    if status.kind != RunKind::Gauntlet && status.matchups.len() > 1 {
+        return;
+    }
+    let mut table = output::table(&[
+        "node",
+        "against",
+        "played",
+        "elo (95 %)",
+        "ll ld level wd ww",
+        "with a fault",
+        "outlier",
+    ]);
+    let mut has_outlier = false;
+    for (at, matchup) in status.matchups.iter().enumerate() {
+        let path = format!("/runs/{}/path?matchup={at}", status.run_id);
+        // The verdict must be shown even if the agents have just gone.
+        let Ok(MatchupPath { nodes, .. }) = client.get(&path).await else { break };
+        for it in nodes.iter().filter(|_| nodes.len() > 1) {
+            has_outlier |= it.outlier().is_some();
+            table.add_row([
+                it.node.clone(),
+                matchup.contestants[1].clone(),
+                it.pairs.to_string(),
+                it.difference().unwrap_or_else(|| "-".to_owned()),
+                it.pentanomial.map(|count| count.to_string()).join(" "),
+                it.faulty_pairs.to_string(),
+                it.outlier().unwrap_or("-").to_uppercase(),
+            ]);
+        }
+    }
+    if !table.is_empty() {
+        output::line("");
+        output::print_table(&table);
+        output::line("");
+    }
+    if has_outlier {
+        output::line(
+            "An outlier differs from the other nodes by more than chance. Its pairs still count: check its load and its engines.",
+        );
     }
 }
 

@@ -17,6 +17,7 @@ use ringrift_wire::status::Status;
 use ringrift_wire::status::{PeerLink, PeerState};
 
 use super::log::{self, Followed, FreshOutput};
+use super::warnings::EngineWarnings;
 use crate::output::{self, Failure, crosstable};
 use crate::patience::may_pass;
 
@@ -34,7 +35,7 @@ const SILENT_LOOKS_MAX: u32 = 240;
 const FAILURES_TOLD_MAX: usize = 5;
 
 /// Ctrl-C ended the command, as shells say it.
-const EXIT_INTERRUPTED: u8 = 130;
+pub(crate) const EXIT_INTERRUPTED: u8 = 130;
 
 /// The view, and what it has seen of the cluster.
 struct View {
@@ -78,12 +79,15 @@ async fn follow(client: &Client, run_id: &str, quiet: bool) -> Result<RunStatus,
     let mut client = client.clone();
     let mut view = View::open(quiet);
     let mut output = Followed::as_if_local(run_id);
-    let mut silent = 0;
+    let (mut silent, mut warnings) = (0, EngineWarnings::default());
     loop {
         match client.run(run_id).await {
             Ok(status) => {
                 silent = 0;
                 view.show(&status);
+                for warning in warnings.look(&client, &status).await {
+                    view.complain(&warning);
+                }
                 if !quiet && !status.kind.has_games() && status.total == 1 {
                     view.print(&output.look(&client).await);
                 }
@@ -98,13 +102,16 @@ async fn follow(client: &Client, run_id: &str, quiet: bool) -> Result<RunStatus,
         }
         if let Ok(status) = client.status().await {
             view.notice(&status);
-            // If the agent that replies now dies, the others can still be asked.
-            let peers = status.peers.values().filter(|peer| peer.link != Some(PeerLink::Relay));
-            let peers: Vec<String> = peers.map(|peer| peer.http_address.clone()).collect();
-            client = client.knowing(&peers);
+            client = with_peers(&client, &status);
         }
         tokio::time::sleep(POLL).await;
     }
+}
+
+/// A client that can still ask the other agents if the one that replies now dies.
+pub(crate) fn with_peers(client: &Client, status: &Status) -> Client {
+    let peers = status.peers.values().filter(|peer| peer.link != Some(PeerLink::Relay));
+    client.knowing(&Vec::from_iter(peers.map(|peer| peer.http_address.clone())))
 }
 
 /// The state of one match-up: `v net-0411 +13.3 (-15.1 to +40.2), about 440 pairs to go`. A tournament has many, so the

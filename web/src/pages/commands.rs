@@ -1,6 +1,6 @@
 //! Commands that a reader of a run's page may type next.
 
-use ringrift_wire::run::{Phase, RunStatus};
+use ringrift_wire::run::{Phase, RunStatus, Verdict};
 
 use crate::parts::Part;
 use crate::parts::table::{Cell, Table};
@@ -27,6 +27,11 @@ pub(super) fn of_run(run: &RunStatus) -> Vec<Part> {
             !is_job && run.done > 0,
             format!("ringrift games {id} > games.pgn"),
             "writes the games to a file",
+        ),
+        (
+            !is_job && run.verdict == Some(Verdict::Inconclusive),
+            format!("ringrift gauntlet extend {id} --pairs-max N"),
+            "continues the test",
         ),
         (is_active, format!("ringrift wait {id}"), "watches it until it ends"),
         (is_active, format!("ringrift cancel {id}"), "ends it"),

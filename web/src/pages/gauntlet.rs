@@ -46,9 +46,12 @@ pub fn page(
     made: Made,
 ) -> Page {
     let shown = run.matchups.get(usize::from(path.matchup));
-    let lead = shown
+    let mut lead = shown
         .filter(|it| it.elo.is_some() && run.phase != Phase::Failed)
         .map_or_else(|| format!("{}.", run.message), lead);
+    if path.nodes.iter().any(|node| node.outlier().is_some()) {
+        lead += " The results differ between nodes; see below.";
+    }
     let mut facts = path.outlook.map(|it| outlook(run, it)).unwrap_or_default();
     facts.extend(question.map(|Question { leads: [low, high], is_normalised }| {
         let unit = if is_normalised {

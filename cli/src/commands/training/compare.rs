@@ -86,7 +86,7 @@ pub(super) async fn run(
         )?;
         return Ok(ExitCode::SUCCESS);
     }
-    crosstable::show(&run);
+    crosstable::show(client, &run).await;
     output::line(&match stronger {
         Some(id) => format!(
             "verdict: the model of {id} is stronger (95 %). Two seeds of one spec can differ too, so compare those before you credit a setting"

@@ -1,4 +1,4 @@
-//! A Training, blobs and tokens, which each version takes over from the other. The released command line makes all requests.
+//! A Training, blobs and tokens, which each version takes over from the other. The released command line makes the requests.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -34,6 +34,8 @@ impl Stored {
         let agents = cluster.addresses().join(",");
         let mut stored =
             Self { cli: released.cli(), agents, dir: dir.to_owned(), rounds: Vec::new() };
+        let players = "--contestant a=own@nodes=9 --contestant b=own@nodes=5";
+        stored.ok(&format!("tournament run --run-id old --pairs 2 --plies-max 20 {players}")).await;
         stored.start_training("carried").await;
         stored.check_and_add().await;
         stored
@@ -66,11 +68,13 @@ impl Stored {
         self.models("carried", number).await;
     }
 
-    /// The Training has the models of one that no upgrade disturbed.
-    pub(super) async fn finish(self) {
+    /// The Training has the models of one that no upgrade disturbed. The current command line finds the release's games in the logs.
+    pub(super) async fn finish(mut self) {
         self.start_training("undisturbed").await;
         let carried = self.models("carried", GENERATIONS).await;
         assert_eq!(carried, self.models("undisturbed", GENERATIONS).await);
+        self.cli = Binaries::locate(None).unwrap().cli();
+        assert_eq!(self.ok("games old").await.matches("[Result ").count(), 4);
     }
 
     async fn start_training(&self, id: &str) {

@@ -1,0 +1,129 @@
+//! Appends games to a file, unless it has them: a repeated command must not make them count twice in ratings.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::hash::{DefaultHasher, Hasher as _};
+use std::io::{self, BufRead, BufReader, Seek as _, SeekFrom, Write as _};
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+
+pub(super) struct GameFile {
+    file: File,
+    /// The length up to which this command has read or written the file.
+    known: u64,
+    /// How often others have written each record, less those that were skipped for it. Two games of a run may be equal.
+    present: BTreeMap<u64, u32>,
+    pub(super) skipped: u64,
+}
+
+impl GameFile {
+    pub(super) fn open(path: &Path) -> io::Result<Self> {
+        let file = File::options().read(true).append(true).create(true).open(path)?;
+        Ok(Self { file, known: 0, present: BTreeMap::new(), skipped: 0 })
+    }
+
+    pub(super) fn append(&mut self, games: &[String]) -> io::Result<()> {
+        // Other commands may share the file. Not every file system has locks.
+        let _unsupported = self.file.lock();
+        let appended = self.append_locked(games);
+        let _unsupported = self.file.unlock();
+        appended
+    }
+
+    fn append_locked(&mut self, games: &[String]) -> io::Result<()> {
+        let length = self.file.metadata()?.len();
+        if length > self.known {
+            self.file.seek(SeekFrom::Start(self.known))?;
+            for record in hashes(BufReader::new(&self.file))? {
+                *self.present.entry(record).or_default() += 1;
+            }
+        }
+        let mut text = String::new();
+        for game in games {
+            if !self.skips(game)? {
+                text += game;
+            }
+        }
+        text.insert_str(0, &self.separator(length, &text)?);
+        if let Err(error) = self.file.write_all(text.as_bytes()) {
+            // A full disk must not leave half a game.
+            let _is_no_regular_file = self.file.set_len(length);
+            (self.known, self.present) = Default::default();
+            return Err(error);
+        }
+        self.known = length + text.len() as u64;
+        Ok(())
+    }
+
+    fn skips(&mut self, game: &str) -> io::Result<bool> {
+        let records = hashes(game.as_bytes())?;
+        let is_present = records.iter().all(|record| self.present.get(record) > Some(&0));
+        if is_present {
+            self.skipped += 1;
+            for record in records {
+                self.present.entry(record).and_modify(|count| *count = count.saturating_sub(1));
+            }
+        }
+        Ok(is_present)
+    }
+
+    /// PGN needs a blank line between games, and JSON lines a line end.
+    fn separator(&self, length: u64, text: &str) -> io::Result<String> {
+        if length == 0 {
+            return Ok(String::new());
+        }
+        let line_ends = |text: &[u8]| text.iter().rev().take_while(|byte| **byte == b'\n').count();
+        let needed = line_ends(text.as_bytes());
+        let mut end = vec![0; needed.min(usize::try_from(length).unwrap_or(usize::MAX))];
+        self.file.read_exact_at(&mut end, length.saturating_sub(needed as u64))?;
+        Ok("\n".repeat(needed - line_ends(&end)))
+    }
+}
+
+/// A hash of each record: a line of JSON, or a paragraph with the PGN tags before it.
+fn hashes(text: impl BufRead) -> io::Result<Vec<u64>> {
+    let (mut all, mut open, mut follows_tag) = (Vec::new(), None::<DefaultHasher>, false);
+    for line in text.split(b'\n') {
+        let line = line?;
+        let line = line.trim_ascii();
+        let begins = line.starts_with(b"{\"") || line.starts_with(b"[Event ");
+        if begins || line.is_empty() && !follows_tag {
+            all.extend(open.take().map(|record| record.finish()));
+        }
+        if !line.is_empty() {
+            open.get_or_insert_default().write(line);
+            follows_tag = line.starts_with(b"[") && line.ends_with(b"]");
+        }
+    }
+    all.extend(open.map(|record| record.finish()));
+    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_commands_that_save_one_run_write_each_game_once() {
+        for (pattern, gap) in [
+            ("[Event \"x\"]\n[Round \"#\"]\n\n1. e4 1-0\n\n", "\n\n"),
+            ("[Event \"x\"]\n\n1. e4\ne5 {#} 1-0\n\n", "\n\n"),
+            ("(;FF[4]\n;B[#])\n\n", "\n\n"),
+            ("{\"index\":#}\n", "\n"),
+        ] {
+            let games = ["1", "2", "2", "3"].map(|number| pattern.replace('#', number));
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, "x").unwrap();
+            let [mut one, mut other] = [(); 2].map(|()| GameFile::open(file.path()).unwrap());
+            one.append(&games[..2]).unwrap();
+            other.append(&games[..3]).unwrap();
+            one.append(&games[2..]).unwrap();
+            other.append(&games[3..]).unwrap();
+            assert_eq!(
+                std::fs::read_to_string(&file).unwrap(),
+                format!("x{gap}{}", games.concat())
+            );
+            assert_eq!([one.skipped, other.skipped], [1, 3]);
+        }
+    }
+}
