@@ -12,6 +12,7 @@ mod files;
 mod kubectl;
 mod large;
 mod leaving;
+mod long_tests;
 mod output;
 mod programs;
 mod specs;

@@ -116,3 +116,17 @@ fn a_busy_node_shows_its_load_and_slots() {
     );
     assert_says(&sound(&page, MADE), &[">1.9<", ">2 <small>2 slots<"]);
 }
+
+#[test]
+fn a_node_with_unusual_results_is_marked() {
+    let run = run_of("gauntlet", json!({ "matchups": [matchup(json!({}))] }));
+    for is_unusual in [false, true] {
+        let mut path = path(Value::Null);
+        path.nodes = read(json!([{
+            "node": "hot-1", "pairs": 9, "pentanomial": [9, 0, 0, 0, 0], "faulty_pairs": 9,
+            "unusual_scores": false, "unusual_faults": is_unusual,
+        }]));
+        let page = sound(&gauntlet::page(&run, &path, None, &Lineup::default(), &[], MADE), MADE);
+        assert_eq!((page.contains("hot-1"), page.contains("▲ faults")), (true, is_unusual));
+    }
+}

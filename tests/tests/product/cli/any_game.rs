@@ -15,7 +15,7 @@ pub(super) async fn typed(agent: &str, words: &str) -> Output {
 }
 
 /// A runner that counts its starts in the file `starts`, and gives the same reply to each pair.
-fn fixed_runner(dir: &Path, reply: &str) -> String {
+pub(super) fn fixed_runner(dir: &Path, reply: &str) -> String {
     let script = format!(
         "import json, sys\nprint(file=open('{}/starts', 'a'))\nfor line in sys.stdin:\n    task = json.loads(line)\n    \
          print('thinking')\n    print(json.dumps({{'id': task['id'], {reply}}}), flush=True)\n",
