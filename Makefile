@@ -86,7 +86,7 @@ bench-tasks: wheel ## programs, functions and transfers beside HyperQueue, Ray a
 	packaging/build-static $(MACHINE) --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
 	@tests/programs/run $(TARGET)/wheel peers.py docs/benchmarks/tasks.md $(STATIC)/examples/programs
 
-bench-games: wheel ## short games of Stockfish through three agents, beside the game runner alone and FASTCHESS=PATH, then their page
+bench-games: wheel ## one-second games of Stockfish through three agents, beside the game runner alone and FASTCHESS=PATH, then their page
 	@tests/packages python3-venv stockfish
 	@tests/programs/run $(TARGET)/wheel games.py docs/benchmarks/games.md
 

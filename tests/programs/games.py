@@ -1,4 +1,4 @@
-"""Short games of Stockfish through three agents, beside the game runner alone.
+"""Games of Stockfish that take a second or more, through three agents, beside the game runner alone.
 
 `make bench-games` installs what this needs, and writes a page. All setups must play the same games. They play as many pairs
 at a time as there are processors: with more, one slot would hide the waiting of another.
@@ -22,14 +22,13 @@ from typing import Callable, Dict, Iterator, List, Set, Tuple
 
 from nodes import NODES, SLOTS, Agents, stolen_seconds
 
-TURNS = 5
-PAIRS = 120
-# With new engines each pair costs the same, so fewer pairs show the rate.
-RESTARTED_PAIRS = 30
+TURNS = 2
 SEED = 1
 STOCKFISH = "/usr/games/stockfish"
-PLAYERS = {"strong": 1_000, "weak": 500}
+PLAYERS = {"strong": 8_000, "weak": 4_000}
 AT_ONCE = min(SLOTS, NODES)
+PAIRS = 12 * AT_ONCE
+GOAL = 0.97
 ALONE = "the game runner alone"
 FASTCHESS = os.environ.get("FASTCHESS")
 
@@ -40,7 +39,7 @@ Played = Tuple[float, str]
 def feed_runner(indices: Iterator[int]) -> List[str]:
     """Gives pairs to one runner after the other, and returns the games."""
     contestants = [{"name": name, "argv": [STOCKFISH], "limit": {"nodes": nodes}} for name, nodes in PLAYERS.items()]
-    command = [str(Path(sys.executable).parent / "ringrift-match"), "pairs"]
+    command = [str(Path(os.environ.get("RINGRIFT_PROGRAMS") or Path(sys.executable).parent, "ringrift-match")), "pairs"]
     games: List[str] = []
     index = next(indices, None)
     while index is not None:
@@ -71,14 +70,14 @@ def alone(pairs: int) -> Played:
     return time.perf_counter() - begin, "\n".join(games)
 
 
-def tournament(pairs: int, *flags: str) -> Played:
+def tournament(pairs: int) -> Played:
     players = [f"--contestant={name}={STOCKFISH}@nodes={nodes}" for name, nodes in PLAYERS.items()]
     with tempfile.TemporaryDirectory(prefix="bench") as folder, Agents(Path(folder), slots=1) as agents:
         # The first agent leads. If it plays no pair, all claims and results cross the network.
         for number in range(NODES - AT_ONCE):
             agents.type("drain", f"n{number}").check_returncode()
         begin = time.perf_counter()
-        command = ["tournament", "run", "--run-id=bench", f"--pairs={pairs}", f"--seed={SEED}", *players, *flags]
+        command = ["tournament", "run", "--run-id=bench", f"--pairs={pairs}", f"--seed={SEED}", *players]
         agents.type(*command).check_returncode()
         return time.perf_counter() - begin, agents.type("games", "bench").stdout.decode()
 
@@ -96,15 +95,15 @@ def fastchess(program: str, pairs: int, games: str) -> Played:
 
 
 def moves(pgn: str) -> Set[str]:
-    """The moves of each game, without the tags."""
+    """The moves of each game, without tags, comments and numbers."""
     games = (game.split("\n\n", 1)[1] for game in pgn.split("[Event ")[1:])
-    return {" ".join(game.split()) for game in games}
+    return {" ".join(re.sub(r"\{.*?\}|\d+\.+", "", game, flags=re.S).split()) for game in games}
 
 
 def page(rates: Dict[str, List[float]], stolen: float) -> str:
     def row(title: str) -> str:
         turns = [own / other for own, other in zip(rates[title], rates[ALONE])]
-        figures = " | ".join(f"{pick(rates[title]):.1f}" for pick in (statistics.median, min, max))
+        figures = " | ".join(f"{pick(rates[title]):.2f}" for pick in (statistics.median, min, max))
         return f"| {title} | {figures} | {statistics.median(turns):.2f} ({min(turns):.2f} to {max(turns):.2f}) |"
 
     said = subprocess.run([STOCKFISH], input="quit\n", capture_output=True, text=True, check=True).stdout
@@ -116,6 +115,8 @@ def page(rates: Dict[str, List[float]], stolen: float) -> str:
 {said.split(" by ")[0]} with {PLAYERS["strong"]:,} nodes a move against {PLAYERS["weak"]:,}: {PAIRS} pairs, {AT_ONCE} at a time, \
 in {TURNS} rounds on one machine with {SLOTS} CPUs. CPU steal time was {stolen:.0%}. All setups played the \
 same games. The tournaments ran on {NODES} agents. They are timed from the start of the command to its end, including the engine check.
+
+A game took {AT_ONCE / statistics.median(rates[ALONE]):.1f} s. With games of a second or more, the goal is {GOAL} of the runner alone.
 
 |  | games/s: median | min | max | relative to the runner alone (range) |
 |---|---|---|---|---|
@@ -129,11 +130,6 @@ def main() -> None:
     ways: List[Tuple[str, int, Callable[[int], Played]]] = [
         (ALONE, PAIRS, alone),
         ("a tournament", PAIRS, tournament),
-        (
-            f"the first {RESTARTED_PAIRS} pairs of it with `Restart=true`",
-            RESTARTED_PAIRS,
-            lambda pairs: tournament(pairs, "--option=weak:Restart=true"),
-        ),
     ]
     rates: Dict[str, List[float]] = {}
     first = ""
@@ -145,9 +141,7 @@ def main() -> None:
         for title, pairs, play in reversed(ways) if turn % 2 else ways:
             seconds, pgn = play(pairs)
             first = first or pgn
-            # The comment of a game names its ending. Only fastchess writes none.
-            expected = moves(re.sub(r"\{.*?\}", "", first, flags=re.S) if title.startswith("fastchess") else first)
-            assert moves(pgn) <= expected and len(moves(pgn)) == 2 * pairs, f"{title} played other games"
+            assert moves(pgn) == moves(first) and len(moves(pgn)) == 2 * pairs, f"{title} played other games"
             rates.setdefault(title, []).append(2 * pairs / seconds)
         print(f"turn {turn + 1} of {TURNS} done", flush=True)
     text = page(rates, (stolen_seconds() - stolen_before) / SLOTS / (time.monotonic() - begin))
