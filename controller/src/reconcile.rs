@@ -20,6 +20,7 @@ mod deadline;
 mod dereference;
 mod digest;
 mod events;
+mod extension;
 mod finding;
 mod kind;
 mod news;

@@ -120,7 +120,7 @@ pub struct Test {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_000_000))]
     pub pairs_min: Option<i32>,
-    /// After this number of pairs the match-up is inconclusive.
+    /// After this number of pairs the match-up is inconclusive. In a Gauntlet it may be raised, also after an inconclusive end.
     #[schemars(range(min = 1, max = 1_000_000))]
     pub pairs_max: i32,
     /// The Elo scale of the two hypotheses.

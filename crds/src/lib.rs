@@ -32,7 +32,7 @@ pub use engine::Engine;
 pub use gauntlet::{Gauntlet, GauntletSpec};
 pub use job::{Job, JobSpec};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
-    CustomResourceDefinition, ValidationRule,
+    CustomResourceDefinition, JSONSchemaProps, ValidationRule,
 };
 use kube::CustomResourceExt as _;
 pub use optimization::Optimization;
@@ -83,27 +83,27 @@ fn freeze(
         .iter_mut()
         .filter_map(|it| it.schema.as_mut()?.open_api_v3_schema.as_mut());
     for spec in schemas.filter_map(|schema| schema.properties.as_mut()?.get_mut("spec")) {
-        let frozen = spec
-            .properties
-            .iter()
-            .flatten()
-            .map(|(field, _)| field)
-            .filter(|field| is_frozen(field));
-        spec.x_kubernetes_validations.get_or_insert_default().extend(frozen.map(|field| ValidationRule {
-            rule: format!("has(self.{field}) ? has(oldSelf.{field}) && self.{field} == oldSelf.{field} : !has(oldSelf.{field})"),
-            message: Some(format!("{field} must not change: create a new {kind}")),
-            reason: Some("FieldValueForbidden".to_owned()),
-            field_path: Some(format!(".{field}")),
-            ..ValidationRule::default()
-        }));
+        let frozen = spec.properties.iter().flatten().filter(|(field, _)| is_frozen(field));
+        let rules = frozen.map(|(field, schema)| {
+            let (rule, exception) = match (kind.as_str(), field.as_str()) {
+                ("Gauntlet", "test") => (only_more_pairs(schema), ", except for a larger pairsMax"),
+                _ => (unchanged(field), ""),
+            };
+            ValidationRule {
+                rule,
+                message: Some(format!("{field} must not change{exception}: create a new {kind}")),
+                reason: Some("FieldValueForbidden".to_owned()),
+                field_path: Some(format!(".{field}")),
+                ..ValidationRule::default()
+            }
+        });
+        spec.x_kubernetes_validations.get_or_insert_default().extend(rules);
     }
     definition
 }
 
 fn unchanged(path: &str) -> String {
-    format!(
-        "has(self.{path}) ? has(oldSelf.{path}) && self.{path} == oldSelf.{path} : !has(oldSelf.{path})"
-    )
+    format!("has(self.{path}) ? has(oldSelf.{path}) && self.{path} == oldSelf.{path} : !has(oldSelf.{path})")
 }
 
 /// Any other change of a test would void its error rates.

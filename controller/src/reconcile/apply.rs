@@ -15,7 +15,7 @@ use super::build::{Built, build};
 use super::cached::Reader;
 use super::claim::Ours;
 use super::dereference::dereference;
-use super::{Kind, StageError, digest, run_id};
+use super::{Kind, StageError, digest, extension, run_id};
 use crate::context::Context;
 use crate::server::{ServerError, in_time, name_of, namespace_of};
 
@@ -145,6 +145,7 @@ async fn adjust<K: Kind>(
     run: RunStatus,
     context: &Context,
 ) -> Result<RunStatus, StageError> {
+    let run = extension::extend(object, run, context).await?;
     if run.phase != Phase::Active {
         return Ok(run);
     }

@@ -35,6 +35,11 @@ pub(crate) trait Kind:
         None
     }
 
+    /// The limit of a Gauntlet, which may grow.
+    fn pairs_max(&self) -> Option<u32> {
+        None
+    }
+
     fn image(&self) -> Option<&String>;
 
     /// The contestants, to be completed from their Engines.
@@ -93,6 +98,10 @@ impl Kind for Job {
 
 impl Kind for Gauntlet {
     const NAME: &'static str = "gauntlet";
+
+    fn pairs_max(&self) -> Option<u32> {
+        self.spec.test.pairs_max.try_into().ok()
+    }
 
     fn control(&self) -> &Control {
         &self.spec.control

@@ -62,6 +62,7 @@ tests! { with_controller =>
     lifecycle::the_examples_of_the_first_release_run,
     control::a_job_is_suspended_scaled_and_deleted_after_its_time,
     control::a_failure_passes_to_the_job_after_it_and_a_deadline_ends_a_job,
+    control::an_inconclusive_gauntlet_goes_on_with_a_larger_pairs_max,
     control::a_work_queue_admits_only_its_namespaces,
     control::the_work_queue_default_guards_every_installation,
     loops::loops_keep_their_results_until_they_are_deleted,
