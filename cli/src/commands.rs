@@ -14,6 +14,7 @@ pub(crate) mod doctor;
 mod drain;
 mod elo;
 mod events;
+mod fastchess;
 mod forget;
 mod games;
 mod gauntlet;
@@ -179,6 +180,10 @@ pub(crate) enum Command {
     /// Test a candidate against baselines with an SPRT.
     #[command(subcommand)]
     Gauntlet(gauntlet::Gauntlet),
+    /// Run a command line of fastchess or cutechess-cli on the cluster.
+    ///
+    /// With -sprt it becomes a gauntlet, and otherwise a tournament. A flag that cannot be honoured is refused.
+    Fastchess(fastchess::Fastchess),
     /// Play a round-robin tournament.
     #[command(subcommand)]
     Tournament(tournament::Tournament),
@@ -298,6 +303,7 @@ pub(crate) async fn carry_out(
         Command::Training(command) => training::run(connection, command, json).await,
         Command::Optimization(command) => optimization::run(connection, command, json).await,
         Command::Data(command) => data::run(connection, command, json).await,
+        Command::Fastchess(args) => fastchess::run(connection, args, json).await,
         Command::Elo(elo) => elo::run(connection, elo, json).await,
         Command::Stats(stats) => stats::run(stats, json),
         Command::Man { folder } => completions::write_manual(&folder),
