@@ -16,6 +16,8 @@
 pub mod args;
 pub mod spec;
 
+pub mod reader;
+
 pub mod book;
 pub mod chess;
 pub mod opening;

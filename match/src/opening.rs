@@ -1,8 +1,12 @@
 //! The opening of a pair. Both games start from it.
 
-use ringrift_core::run::opening::{place, quiet};
-use ringrift_wire::pair::PairSpec;
+use std::fs::File;
+use std::io;
 
+use ringrift_core::run::opening::{place, quiet};
+use ringrift_wire::pair::{BookEntry, PairSpec};
+
+use crate::book::IndexedBook;
 use crate::chess::{Game, NotLegal};
 use crate::spec::SpecError;
 
@@ -11,11 +15,25 @@ use crate::spec::SpecError;
 /// # Errors
 /// The pair names a position in which no game can begin.
 pub fn of(spec: &PairSpec) -> Result<Game, SpecError> {
+    if let Some(entry) = &spec.book {
+        return of_book(entry, spec).map_err(|error| SpecError::Shape {
+            path: "book".to_owned(),
+            reason: error.to_string(),
+        });
+    }
     let refused = |reason: String| SpecError::Shape { path: "position".to_owned(), reason };
     if let Some(position) = &spec.position {
         return Game::from_position(position).map_err(|error| refused(error.to_string()));
     }
     draw(spec.seed, spec.index, spec.opening_plies).map_err(|error| refused(error.to_string()))
+}
+
+fn of_book(BookEntry { file, place }: &BookEntry, spec: &PairSpec) -> io::Result<Game> {
+    let game = IndexedBook::open(File::open(file)?)?.opening(*place, spec.rules.variant)?;
+    if game.plies() >= usize::from(spec.plies_max) {
+        return Err(io::Error::other("its openings must be shorter than plies_max"));
+    }
+    Ok(game)
 }
 
 /// Returns the opening of a pair with this number of quiet plies, as determined by the seed.

@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod admin;
 pub(crate) mod artifacts;
 pub(crate) mod backup;
+pub(crate) mod books;
 pub(crate) mod claims;
 pub(crate) mod cluster;
 pub(crate) mod data;

@@ -2,16 +2,18 @@
 //!
 //! kubectl creates the objects, so the user's own rights and the namespace's policies hold.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use ringrift_client::Client;
 use ringrift_wire::rows::{Row, RowWriter};
+use ringrift_wire::run::Play;
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::wait;
+use crate::input::openings::Openings;
 use crate::input::{file, program};
 use crate::kubernetes::Kubectl;
 use crate::large;
@@ -26,7 +28,7 @@ const LOOK_PAUSE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Apply {
-    /// YAML or JSON file, as for `kubectl apply`. Each `upload` may be a path relative to the file.
+    /// YAML or JSON file, as for `kubectl apply`. Each `upload` and `book` may be a path relative to the file.
     /// `-` reads standard input.
     #[arg(short, long, value_name = "FILE")]
     file: PathBuf,
@@ -55,6 +57,7 @@ pub(crate) async fn run(client: &Client, args: &Apply, json: bool) -> Result<Exi
                         program::snapshot(client, &program::beside(&args.file, upload)).await?;
                 }
             }
+            store_book(client, &mut object, &args.file).await?;
             move_table(client, &mut object).await?;
             text = object.to_string();
         }
@@ -62,6 +65,21 @@ pub(crate) async fn run(client: &Client, args: &Apply, json: bool) -> Result<Exi
     }
     output::task_output(send(kubectl, "apply", &documents, json)?.as_bytes());
     Ok(ExitCode::SUCCESS)
+}
+
+/// Replaces the path of a book with its address.
+async fn store_book(client: &Client, object: &mut Value, file: &Path) -> Result<(), Failure> {
+    for pointer in ["/spec/play", "/spec/gate/play"] {
+        let Some(given) = object.pointer_mut(pointer) else { continue };
+        let Some(book) = given["book"].as_str() else { continue };
+        // The API server and the agents check the other fields.
+        let mut play = Play { book: Some(book.to_owned()), plies_max: u16::MAX, ..Play::default() };
+        play.rules.variant =
+            given["variant"].as_str().and_then(|it| it.parse().ok()).unwrap_or_default();
+        Openings::default().apply(client, &mut play, Some(file)).await?;
+        given["book"] = play.book.into();
+    }
+    Ok(())
 }
 
 /// Moves a table that is too large for an object into blobs.

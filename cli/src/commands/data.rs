@@ -10,12 +10,14 @@ use indicatif::HumanBytes;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::{NodeId, QueueName};
+use ringrift_match::book::BookSettings;
 use ringrift_tree::Selection;
 use ringrift_wire::data::{
     BlobName, BlobPage, BlobStatus, Digests, QueueUploads, Synced, UploadQuota,
 };
+use ringrift_wire::rules::Variant;
 
-use crate::input::file;
+use crate::input::{file, openings};
 use crate::output::{self, Failure};
 use crate::transfer;
 
@@ -42,6 +44,17 @@ pub(crate) enum Data {
         /// Store a directory as `--upload` does: without ignored files, and only while a run needs it, or for ten minutes.
         #[arg(long, conflicts_with_all = ["name", "expect"])]
         snapshot: bool,
+    },
+    /// Store an opening book, and print its address for `--openings` and `play.book`.
+    Book {
+        /// EPD or PGN file, also as gzip or zip. `-` reads standard input.
+        file: PathBuf,
+        /// Number of plies to take from each game of a PGN file.
+        #[arg(long)]
+        plies: Option<usize>,
+        /// Kind of chess: standard or chess960.
+        #[arg(long, default_value = "standard")]
+        variant: Variant,
     },
     /// Write a blob into a file or a directory.
     Get {
@@ -105,6 +118,15 @@ pub(crate) async fn run(client: &Client, command: Data, json: bool) -> Result<Ex
             }
             (blob.clone(), blob.digest)
         }
+        Data::Book { file, plies, variant } => {
+            return book(
+                client,
+                &file,
+                BookSettings { variant, plies, text_bytes_max: None },
+                json,
+            )
+            .await;
+        }
         Data::Get { digest, file } => {
             transfer::get(client, digest, &file).await?;
             (client.get(&format!("/data/{digest}")).await?, format!("wrote {}", file.display()))
@@ -142,6 +164,26 @@ pub(crate) async fn run(client: &Client, command: Data, json: bool) -> Result<Ex
     Ok(ExitCode::SUCCESS)
 }
 
+/// Other letters would have a meaning in a query.
+fn plain(text: &str) -> String {
+    text.replace(|it: char| !it.is_ascii_alphanumeric() && !"-_.:".contains(it), "_")
+}
+
+/// The book gets the name of its file, so it stays until `ringrift data rm`.
+async fn book(
+    client: &Client,
+    file: &Path,
+    settings: BookSettings,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let stored = openings::store(client, openings::read(file, settings)?).await?;
+    let name = file.file_name().map(|it| plain(&it.to_string_lossy()));
+    let _named: BlobStatus =
+        client.put(&format!("/data/{}/name", stored.blob), &BlobName { name }).await?;
+    let reply = serde_json::json!({ "address": stored.to_string(), "digest": stored.blob, "openings": stored.count });
+    output::print(json, &reply, |_| output::line(&stored.to_string()))
+}
+
 async fn put(
     client: &Client,
     path: &Path,
@@ -154,10 +196,6 @@ async fn put(
         return Err(file::unreadable(path, "it is not a regular file or a directory"));
     }
     File::open(path).map_err(unreadable)?;
-    // Other letters would have a meaning in the query.
-    let plain = |text: &str| {
-        text.replace(|it: char| !it.is_ascii_alphanumeric() && !"-_.:".contains(it), "_")
-    };
     let canonical = path.canonicalize().unwrap_or_default();
     let own_name = path.file_name().or(canonical.file_name()).unwrap_or_default();
     let name = plain(&name.unwrap_or_else(|| own_name.to_string_lossy().into_owned()));

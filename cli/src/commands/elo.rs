@@ -3,7 +3,7 @@
 mod cluster;
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use ringrift_client::Client;
@@ -28,7 +28,7 @@ pub(crate) struct Elo {
     /// Tournaments and gauntlets. A name must mean the same player in all of them.
     #[arg(value_name = "RUN")]
     pub(crate) runs: Vec<String>,
-    /// A file with games: PGN, CSV or JSON lines. `-` reads standard input. Can be repeated.
+    /// A file with games: PGN, CSV or JSON lines, also as gzip or zip. `-` reads standard input. Can be repeated.
     #[arg(short, long = "file", value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
     /// A rating pool of the cluster. Without any run, file or pool, the pools are listed.
@@ -137,7 +137,10 @@ pub(crate) fn pools(meetings: Vec<Meeting>) -> Result<Vec<Pool>, Failure> {
 }
 
 async fn add_run(client: &Client, run_id: &str, tally: &mut Tally) -> Result<(), Failure> {
-    let status = client.run(run_id).await?;
+    let status = client.run(run_id).await.map_err(|error| match Path::new(run_id).is_file() {
+        true => Failure::usage(format!("{run_id} is a file; rate its games with --file {run_id}")),
+        false => error.into(),
+    })?;
     if !status.kind.has_games() {
         return Err(Failure::failed(format!("{run_id} is a Job without games")));
     }

@@ -25,7 +25,12 @@ pub(crate) struct Fastchess {
     dry_run: bool,
     /// The flags of fastchess or cutechess-cli. Flags with two dashes, such as --upload or --run-id, are passed on to
     /// `ringrift gauntlet run` or `ringrift tournament run`.
-    #[arg(value_name = "ARGS", required = true, allow_hyphen_values = true, trailing_var_arg = true)]
+    #[arg(
+        value_name = "ARGS",
+        required = true,
+        allow_hyphen_values = true,
+        trailing_var_arg = true
+    )]
     words: Vec<String>,
 }
 
@@ -46,11 +51,16 @@ impl Fastchess {
     }
 }
 
-pub(crate) async fn run(client: &Client, mut args: Fastchess, json: bool) -> Result<ExitCode, Failure> {
+pub(crate) async fn run(
+    client: &Client,
+    mut args: Fastchess,
+    json: bool,
+) -> Result<ExitCode, Failure> {
     let json = args.take("--json") || json;
     let is_dry = args.take("--dry-run") || args.dry_run;
     let is_cutechess = args.take("--cutechess") || args.cutechess;
-    let Translation { command, flags, notes } = translate::line(&args.words, is_cutechess).map_err(Failure::usage)?;
+    let Translation { command, flags, notes } =
+        translate::line(&args.words, is_cutechess).map_err(Failure::usage)?;
     notes.iter().for_each(|note| output::note(note));
     let words = ["ringrift", command].into_iter().chain(flags.iter().map(String::as_str));
     match Translated::try_parse_from(words).unwrap_or_else(|error| error.exit()) {

@@ -16,11 +16,10 @@ use ringrift_wire::run::{
 use ringrift_wire::work::Resources;
 
 use super::{games, submit, wait};
-use crate::input::contestant;
 use crate::input::file::{RunFile, respelled};
 use crate::input::games::{GamesRun, GamesWatch};
-use crate::input::program::SpecSource;
 use crate::input::values::verdicts;
+use crate::input::{contestant, openings};
 use crate::output::{self, Failure, crosstable, watch};
 
 /// Test a candidate against baselines.
@@ -168,10 +167,16 @@ pub(crate) async fn run(
     let (detach, again, expect) = (args.run.watch.detach, args.run.again, args.expect.clone());
     let queue = args.run.queue.clone().or(queue).unwrap_or_else(default_queue);
     let recorder = games::GameRecorder::open(&args.run.watch)?;
-    let (program, path) = (args.run.program.clone(), args.file.clone());
-    let mut spec = spec(args, given, &run_id)?;
-    let source = path.as_deref().map_or(SpecSource::Typed, SpecSource::File);
-    program.apply(client, (&mut spec.play).into(), source).await?;
+    let (files, path) = (args.run.files.clone(), args.file.clone());
+    let mut spec = spec(args, given)?;
+    let contestants = std::iter::once(&mut spec.candidate).chain(&mut spec.baselines).collect();
+    files.apply(client, &mut spec.play, contestants, path.as_deref()).await?;
+    if let Some(count) = openings::fewer_than(spec.stop.pairs_max, &spec.play) {
+        output::note(&format!(
+            "the book limits the test to {}",
+            output::amount(count.into(), "pair")
+        ));
+    }
     let submit = Submit::new(run_id.clone(), queue, RunSpec::Gauntlet(spec));
     let submitted =
         submit::register(client, &submit, again).await.map_err(|it| respelled(it, &spelling))?;
@@ -228,11 +233,7 @@ async fn verdict(
     }
 }
 
-fn spec(
-    args: GauntletRun,
-    given: Option<GauntletSpec>,
-    run_id: &str,
-) -> Result<GauntletSpec, Failure> {
+fn spec(args: GauntletRun, given: Option<GauntletSpec>) -> Result<GauntletSpec, Failure> {
     let mut spec = match (given, args.candidate) {
         (Some(spec), _) => spec,
         (None, Some(candidate)) => GauntletSpec {
@@ -257,7 +258,7 @@ fn spec(
     spec.stop.model = args.model.unwrap_or(spec.stop.model);
     spec.stop.beta_ppm = args.beta.unwrap_or(spec.stop.beta_ppm);
     spec.stop.alpha_ppm = args.alpha.unwrap_or(spec.stop.alpha_ppm);
-    args.run.play.put_into(&mut spec.play, run_id, spec.stop.pairs_max)?;
+    args.run.play.put_into(&mut spec.play)?;
     spec.stop.baselines.extend(args.against);
     Ok(spec)
 }

@@ -16,6 +16,7 @@ use ringrift_wire::run::Verdict;
 
 use super::wait;
 use crate::input::file;
+use crate::input::openings::Openings;
 use crate::input::program::{ProgramFlags, SpecSource};
 use crate::input::values::verdicts;
 use crate::output::follow::follow;
@@ -75,6 +76,8 @@ pub(crate) struct NewOptimization {
     pub(crate) expect: Option<Verdict>,
     #[command(flatten)]
     pub(crate) program: ProgramFlags,
+    #[command(flatten)]
+    pub(crate) openings: Openings,
 }
 
 fn path(id: &str) -> String {
@@ -107,7 +110,7 @@ pub(crate) async fn run(
 }
 
 async fn start(client: &Client, new: NewOptimization, json: bool) -> Result<ExitCode, Failure> {
-    let NewOptimization { file, id, wait, expect, program } = new;
+    let NewOptimization { file, id, wait, expect, program, openings } = new;
     let (mut start, spelling) = file::body(&file, |optimization_id, queue, spec| match spec {
         RunSpec::Optimization(spec) => {
             Some(StartOptimization { optimization_id, queue, spec: *spec })
@@ -115,6 +118,7 @@ async fn start(client: &Client, new: NewOptimization, json: bool) -> Result<Exit
         _ => None,
     })?;
     start.optimization_id = id.map_or(start.optimization_id, String::from);
+    openings.apply(client, &mut start.spec.play, Some(&file)).await?;
     program.apply(client, (&mut start.spec.play).into(), SpecSource::File(&file)).await?;
     let started: OptimizationSummary =
         client.post("/optimizations", &start).await.map_err(|it| file::respelled(it, &spelling))?;

@@ -203,12 +203,9 @@ async fn with_flags(
         return Err(Failure::usage(text.to_owned()));
     }
     let fields = match &mut file.spec {
-        RunSpec::Gauntlet(GauntletSpec { play, stop, .. }) => {
-            args.openings.clone().put_into(play, &run_id, stop.pairs_max)?;
-            play.into()
-        }
-        RunSpec::Tournament(TournamentSpec { play, pairs, .. }) => {
-            args.openings.clone().put_into(play, &run_id, *pairs)?;
+        RunSpec::Gauntlet(GauntletSpec { play, .. })
+        | RunSpec::Tournament(TournamentSpec { play, .. }) => {
+            args.openings.apply(client, play, Some(path)).await?;
             play.into()
         }
         RunSpec::Job(job) => {

@@ -8,9 +8,8 @@ use ringrift_wire::run::{Play, RunSpec, Submit, TournamentSpec, default_queue};
 use ringrift_wire::work;
 
 use super::{games, submit};
-use crate::input::contestant;
 use crate::input::games::GamesRun;
-use crate::input::program::SpecSource;
+use crate::input::{contestant, openings};
 use crate::output::Failure;
 
 /// Let several contestants play against each other.
@@ -40,13 +39,18 @@ pub(crate) async fn run(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let TournamentRun { mut contestants, pairs, run } = args;
-    let GamesRun { play: flags, options, run_id, again, queue, program, resources, watch } = run;
+    let GamesRun { play: flags, options, run_id, again, queue, files, resources, watch } = run;
     let recorder = games::GameRecorder::open(&watch)?;
     contestant::set_options(&options, &mut contestants.iter_mut().collect::<Vec<_>>())?;
     let run_id = run_id.unwrap_or_else(|| submit::fresh_id("tournament"));
     let mut play = Play::default();
-    flags.put_into(&mut play, &run_id, pairs)?;
-    program.apply(client, (&mut play).into(), SpecSource::Typed).await?;
+    flags.put_into(&mut play)?;
+    files.apply(client, &mut play, contestants.iter_mut().collect(), None).await?;
+    if let Some(count) = openings::fewer_than(pairs, &play) {
+        return Err(Failure::usage(format!(
+            "{pairs} pairs need as many different openings, but the book has {count}; use --pairs {count} or a larger book"
+        )));
+    }
     let resources = resources.over(work::Resources::default());
     let spec = RunSpec::Tournament(TournamentSpec { contestants, play, pairs, resources });
     let submit = Submit::new(run_id, queue.unwrap_or_else(default_queue), spec);

@@ -6,9 +6,8 @@ use clap::Args;
 use ringrift_wire::rules::{DrawRule, ResignRule, Variant};
 use ringrift_wire::run::Play;
 
+use super::game_files::GameFiles;
 use super::game_runner::RunnerFlags;
-use super::openings::Openings;
-use super::program::ProgramFlags;
 use super::resources::Resources;
 use crate::output::Failure;
 
@@ -32,7 +31,7 @@ pub(crate) struct GamesRun {
     #[arg(long, env = "RINGRIFT_QUEUE")]
     pub(crate) queue: Option<String>,
     #[command(flatten)]
-    pub(crate) program: ProgramFlags,
+    pub(crate) files: GameFiles,
     #[command(flatten)]
     pub(crate) resources: Resources,
     #[command(flatten)]
@@ -57,8 +56,6 @@ pub(crate) struct GamesWatch {
 /// How games are played.
 #[derive(Debug, Args)]
 pub(crate) struct PlayFlags {
-    #[command(flatten)]
-    openings: Openings,
     #[command(flatten)]
     runner: RunnerFlags,
     /// Players in one game of the runner, 2 to 8. One contestant takes one seat and the other takes the rest;
@@ -101,8 +98,8 @@ pub(crate) struct PlayFlags {
 }
 
 impl PlayFlags {
-    /// Lets the flags override the settings of a run with so many pairs in each match-up.
-    pub(crate) fn put_into(self, play: &mut Play, run_id: &str, pairs: u32) -> Result<(), Failure> {
+    /// Lets the flags override the settings of a run.
+    pub(crate) fn put_into(self, play: &mut Play) -> Result<(), Failure> {
         play.runner = self.runner.over(play.runner.take()).map_err(Failure::usage)?;
         play.time_margin_ms = self.time_margin.unwrap_or(play.time_margin_ms);
         play.rules.variant = self.variant.unwrap_or(play.rules.variant);
@@ -115,6 +112,6 @@ impl PlayFlags {
         play.plies_max = self.plies_max.unwrap_or(play.plies_max);
         play.reply_timeout_seconds = self.reply_timeout.unwrap_or(play.reply_timeout_seconds);
         play.seed = self.seed.or(play.seed);
-        self.openings.put_into(play, run_id, pairs)
+        Ok(())
     }
 }

@@ -1,24 +1,25 @@
-//! `--openings`: the positions of a book on this machine, sent along with a run.
+//! `--openings` and `play.book`: a book on this machine becomes a blob of the cluster.
 
-use std::path::PathBuf;
+use std::io::Cursor;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::Args;
-use ringrift_core::id::RunId;
-use ringrift_core::run::opening::seed_of;
-use ringrift_match::book;
+use ringrift_client::Client;
+use ringrift_core::data::BlobId;
+use ringrift_core::run::book::StoredBook;
+use ringrift_match::book::{self, BookSettings, PreparedBook};
+use ringrift_wire::data::BlobStatus;
 use ringrift_wire::run::Play;
 
 use super::{file, text};
-use crate::output::Failure;
-
-/// The largest books have some million positions.
-const BOOK_BYTES_MAX: u64 = 512 * 1024 * 1024;
+use crate::output::{self, Failure};
 
 /// The book from which a run takes its openings. It overrides the run's file.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Openings {
-    /// Opening book: an EPD or PGN file on this machine. Each pair starts from another position of
-    /// it.
+    /// Opening book: an EPD or PGN file on this machine, also as gzip or zip, or the address from `ringrift data book`. Each
+    /// pair starts from another position of it.
     #[arg(long, value_name = "FILE")]
     openings: Option<PathBuf>,
     /// Number of plies to take from each game of a PGN book.
@@ -32,48 +33,84 @@ impl Openings {
         self.openings.is_some()
     }
 
-    /// Draws one opening for each of `pairs` pairs. The same seed draws the same ones.
-    pub(crate) fn put_into(self, play: &mut Play, run: &str, pairs: u32) -> Result<(), Failure> {
-        let Some(path) = self.openings else {
-            return Ok(());
+    /// Stores the book of the flag, or else the one that the spec names relative to its file.
+    pub(crate) async fn apply(
+        &self,
+        client: &Client,
+        play: &mut Play,
+        spec_file: Option<&Path>,
+    ) -> Result<(), Failure> {
+        let path = match (&self.openings, &play.book) {
+            (Some(path), _) => {
+                play.openings.clear();
+                path.clone()
+            }
+            (None, Some(name)) if !is_stored(name) => {
+                spec_file.and_then(Path::parent).unwrap_or(Path::new("")).join(name)
+            }
+            (None, _) => return Ok(()),
         };
-        let refuse = |cause: String| file::unreadable(&path, &cause);
-        let text = text::read(&path, BOOK_BYTES_MAX).map_err(refuse)?;
-        let positions =
-            book::read(&text, self.openings_plies).map_err(|error| refuse(error.to_string()))?;
-        let run: RunId = run
-            .parse()
-            .map_err(|error| Failure::usage(format!("{run:?} is not a run id: {error}")))?;
-        let seed = play.seed.unwrap_or_else(|| seed_of(&run));
-        play.openings = book::draw(&positions, seed, pairs);
-        if play.openings.is_empty() {
-            return Err(refuse("it has no position".to_owned()));
+        if let Some(address) = path.to_str().filter(|it| is_stored(it)) {
+            if self.openings_plies.is_some() {
+                return Err(Failure::usage(
+                    "--openings-plies needs a file, not a stored book".to_owned(),
+                ));
+            }
+            play.book = Some(address.to_owned());
+            return Ok(());
         }
+        let book = read(
+            &path,
+            BookSettings {
+                variant: play.rules.variant,
+                plies: self.openings_plies,
+                text_bytes_max: None,
+            },
+        )?;
+        if book.plies_max >= usize::from(play.plies_max) {
+            return Err(Failure::usage(format!(
+                "{} has an opening of {} plies, but games end after {}; use --openings-plies or --plies-max",
+                path.display(),
+                book.plies_max,
+                play.plies_max
+            )));
+        }
+        play.book = Some(store(client, book).await?.to_string());
         Ok(())
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use std::io::Write;
+fn is_stored(name: &str) -> bool {
+    name.parse::<BlobId>().is_ok() || name.parse::<StoredBook>().is_ok()
+}
 
-    use super::*;
+/// The size of the stored book, if it has too few openings for so many pairs.
+pub(crate) fn fewer_than(pairs: u32, play: &Play) -> Option<u32> {
+    Some(play.book.as_ref()?.parse::<StoredBook>().ok()?.count).filter(|count| *count < pairs)
+}
 
-    #[test]
-    fn a_run_gets_as_many_openings_as_it_has_pairs() {
-        let mut file = tempfile::NamedTempFile::new().unwrap();
-        for pawn in ["P7", "1P6", "2P5", "3P4", "4P3"] {
-            writeln!(file, "4k3/8/8/8/8/8/{pawn}/4K3 w - - id \"{pawn}\";").unwrap();
-        }
-        let drawn = |pairs, seed| {
-            let openings =
-                Openings { openings: Some(file.path().to_owned()), openings_plies: None };
-            let mut play = Play { seed, ..Play::default() };
-            openings.put_into(&mut play, "nightly", pairs).unwrap();
-            play.openings
-        };
-        assert_eq!(drawn(3, Some(7)).len(), 3);
-        assert_eq!(drawn(3, None), drawn(3, None));
-        assert_eq!(drawn(100, Some(7)).len(), 5, "the agents say that it is too short");
+/// Reads and indexes a book.
+pub(crate) fn read(path: &Path, settings: BookSettings) -> Result<PreparedBook, Failure> {
+    let book = text::open(path)
+        .and_then(|source| book::prepare(source, settings))
+        .map_err(|cause| file::unreadable(path, &cause))?;
+    if book.duplicates > 0 {
+        output::note(&format!(
+            "skipped {} of {}",
+            output::amount(book.duplicates, "repeated position"),
+            path.display()
+        ));
     }
+    Ok(book)
+}
+
+/// Uploads a book, unless the cluster has it.
+pub(crate) async fn store(client: &Client, book: PreparedBook) -> Result<StoredBook, Failure> {
+    let blob = BlobId(blake3::hash(&book.bytes).into());
+    if !client.missing_blobs(&[blob]).await?.is_empty() {
+        let content: Arc<[u8]> = book.bytes.into();
+        let _stored: BlobStatus =
+            client.upload_from("/data", || Ok(Cursor::new(Arc::clone(&content)))).await?;
+    }
+    Ok(StoredBook { blob, count: book.count })
 }

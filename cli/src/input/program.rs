@@ -11,6 +11,7 @@ use ringrift_tree::{Patterns, Selection};
 use ringrift_wire::run::{JobSpec, Play};
 use ringrift_wire::training::{InitialModel, TrainingSpec};
 
+use super::openings::Openings;
 use crate::output::{self, Failure};
 use crate::transfer;
 
@@ -27,11 +28,11 @@ pub(crate) struct ProgramFlags {
     /// Send a snapshot of this directory, and run the programs in it on any node. `.gitignore` and
     /// `.ringriftignore` exclude files. The digest of an earlier snapshot works too.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["cwd", "scratch"])]
-    upload: Option<PathBuf>,
+    pub(super) upload: Option<PathBuf>,
     /// Shell command that prepares the uploaded directory once on each node, such as `make -j`
     /// [default: build a virtual environment if the directory has Python requirements].
     #[arg(long, value_name = "COMMAND")]
-    setup: Option<String>,
+    pub(super) setup: Option<String>,
     /// Store the files and directories of each task that match this pattern, relative to its
     /// working directory. Can be repeated.
     #[arg(long, value_name = "PATTERN")]
@@ -124,6 +125,7 @@ impl ProgramFlags {
         file: &Path,
     ) -> Result<(), Failure> {
         let (gate, source) = (&mut spec.gate.play, SpecSource::File(file));
+        Openings::default().apply(client, gate, Some(file)).await?;
         if self.upload.is_some() {
             (gate.cwd, gate.upload) = (None, None);
         } else if gate.upload.is_some() {
@@ -235,7 +237,7 @@ fn secret(name: &str) -> Result<(String, String), String> {
     Ok((name.to_owned(), format!("{}{name}", process::SECRET)))
 }
 
-fn key_value(text: &str) -> Result<(String, String), String> {
+pub(super) fn key_value(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         Some(_) | None => Err(format!("{text:?} must be KEY=VALUE")),

@@ -14,13 +14,18 @@ const ACCENTS_IN_A_ROW_MAX: usize = 3;
 
 /// Reads a file, or standard input for `-`.
 pub(crate) fn read(path: &Path, bytes_max: u64) -> Result<String, String> {
-    if path == Path::new("-") {
-        return bounded(std::io::stdin(), bytes_max);
-    }
     if path.metadata().is_ok_and(|file| file.len() > bytes_max) {
         return Err(format!("it is larger than {bytes_max} bytes"));
     }
-    bounded(File::open(path).map_err(|error| error.to_string())?, bytes_max)
+    bounded(open(path)?, bytes_max)
+}
+
+/// Opens a file, or standard input for `-`.
+pub(crate) fn open(path: &Path) -> Result<Box<dyn Read>, String> {
+    if path == Path::new("-") {
+        return Ok(Box::new(std::io::stdin()));
+    }
+    Ok(Box::new(File::open(path).map_err(|error| error.to_string())?))
 }
 
 /// Reads a text of at most this many bytes.

@@ -24,6 +24,14 @@ pub(super) fn read(text: &str, variant: Variant) -> Result<Board, String> {
         Board::from_fen(&format!("{pieces} {side} {castling} {en_passant} {plies} {number}"), true)
             .map_err(|error| error.to_string())
     };
+    // Books have millions of positions, and most need no second reading to find their rooks.
+    let is_chess960 = variant == Variant::Chess960;
+    let whole = format!("{pieces} {side} {castling} {en_passant} {plies} {number}");
+    if let Ok(board) = Board::from_fen(&whole, is_chess960)
+        && (is_chess960 || has_standard_castling(&board))
+    {
+        return Ok(board);
+    }
     let bare = with("-")?;
     let files: Option<String> = castling.chars().map(|right| rook_file(&bare, right)).collect();
     let board = with(&files.ok_or_else(|| FenParseError::InvalidCastlingRights.to_string())?)?;

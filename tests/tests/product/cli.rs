@@ -3,6 +3,8 @@
 
 mod any_game;
 mod autoscale;
+mod books;
+mod builds;
 mod checkpoints;
 mod data;
 mod doctor;

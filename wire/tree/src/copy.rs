@@ -12,25 +12,30 @@ use crate::manifest::{Entry, Kind};
 use crate::part::{Files, changed};
 use crate::select::{Selection, check_owner};
 
-/// Creates `into` as a private copy of a directory. With an `owner`, all entries must belong to that user id.
+/// Creates `into` as a private copy of the selected entries. With an `owner`, all entries must belong to that user id.
 ///
 /// # Errors
 /// An entry cannot be copied or has another owner, or the directory changed meanwhile.
-pub fn copy(directory: &Path, into: &Path, owner: Option<u32>) -> io::Result<()> {
+pub fn copy(
+    directory: &Path,
+    selection: &Selection,
+    into: &Path,
+    owner: Option<u32>,
+) -> io::Result<()> {
     let root = directory.canonicalize().map_err(at(directory))?;
     let metadata = root.metadata()?;
     check_owner(&metadata, owner)?;
     if !metadata.is_dir() {
         return Err(at(directory)(io::ErrorKind::NotADirectory.into()));
     }
-    let files = Files { entries: Selection::All.entries(&root, owner)?, root, owner };
+    let files = Files { entries: selection.entries(&root, owner)?, root, owner };
     let before = versions(&files);
     DirBuilder::new().mode(0o700).create(into)?;
     for entry in &files.entries {
         copy_entry(&files, entry, &into.join(entry.path())).map_err(at(entry.path()))?;
     }
     let is_same =
-        Selection::All.entries(&files.root, owner)? == files.entries && versions(&files) == before;
+        selection.entries(&files.root, owner)? == files.entries && versions(&files) == before;
     if is_same { Ok(()) } else { Err(changed()) }
 }
 

@@ -14,7 +14,7 @@ use ringrift_wire::status::GauntletCapability;
 use crate::Doors;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
-use crate::v1::runs;
+use crate::v1::{books, runs};
 
 /// Submits a gauntlet as a run; the same one under the same id again is harmless.
 #[utoipa::path(
@@ -26,7 +26,8 @@ pub(crate) async fn execute(
     State(doors): State<Doors>,
     JsonBody(execute): JsonBody<Execute>,
 ) -> Answer<Submitted> {
-    let Execute { run_id, queue, candidate, baselines, play, stop, resources } = execute;
+    let Execute { run_id, queue, candidate, baselines, mut play, stop, resources } = execute;
+    books::index(&doors, "", &mut play).await?;
     let spec = RunSpec::Gauntlet(GauntletSpec { candidate, baselines, play, stop, resources });
     let run = convert::id("run_id", &run_id)?;
     let spec = convert::run::spec("", &run, spec)?;

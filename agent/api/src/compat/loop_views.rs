@@ -34,10 +34,10 @@ const LEGACY_GAMES_MIN: u64 = 1_000;
     responses((status = 200, body = LoopStarted), (status = "default", body = Problem))
 )]
 pub(crate) async fn start_training(
-    requests: State<Arc<Requests>>,
+    doors: State<Doors>,
     start: JsonBody<StartTraining>,
 ) -> Answer<LoopStarted> {
-    let Json(started) = trainings::start(requests, start).await?;
+    let Json(started) = trainings::start(doors, start).await?;
     Ok(Json(LoopStarted { success: true, job_id: started.training_id }))
 }
 
@@ -48,10 +48,10 @@ pub(crate) async fn start_training(
     responses((status = 200, body = LoopStarted), (status = "default", body = Problem))
 )]
 pub(crate) async fn start_improvement(
-    requests: State<Arc<Requests>>,
+    doors: State<Doors>,
     start: JsonBody<StartTraining>,
 ) -> Answer<LoopStarted> {
-    start_training(requests, start).await
+    start_training(doors, start).await
 }
 
 /// All Trainings.

@@ -21,7 +21,7 @@ use ringrift_wire::run::{
     RunList, RunQuery, RunSpec as WireSpec, RunStatus, RunsQuery, Submit, SubmitOutcome, Submitted,
 };
 
-use super::tables;
+use super::{books, tables};
 use crate::Doors;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
@@ -44,7 +44,7 @@ pub(crate) async fn submit(
     JsonBody(submit): JsonBody<Submit>,
 ) -> Answer<Submitted> {
     let requests = Arc::clone(&doors.requests);
-    let Submit { run_id, queue, owner, cluster_id, after, pool, train_pool, spec } = submit;
+    let Submit { run_id, queue, owner, cluster_id, after, pool, train_pool, mut spec } = submit;
     let run = convert::id("run_id", &run_id)?;
     let owner = owner.map(|owner| convert::id("owner", &owner)).transpose()?;
     if let Some(wanted) = cluster_id {
@@ -64,6 +64,7 @@ pub(crate) async fn submit(
     if !after.is_empty() && (is_training || matches!(spec, WireSpec::Optimization(_))) {
         return Err(Failure::invalid("after", "is not for a Training or an Optimization"));
     }
+    books::index_in(&doors, &mut spec).await?;
     let start =
         LoopStart { id: run, queue: convert::id("queue", &queue)?, owner, pool, train_pool };
     let command = match spec {

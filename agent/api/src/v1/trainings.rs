@@ -19,7 +19,8 @@ use ringrift_wire::training::{
     TrainingSummary,
 };
 
-use super::runs;
+use super::{books, runs};
+use crate::Doors;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -44,9 +45,11 @@ async fn summary(requests: &Requests, id: &RunId) -> Answer<TrainingSummary> {
     responses((status = 200, body = TrainingSummary), (status = "default", body = Problem))
 )]
 pub(crate) async fn start(
-    State(requests): State<Arc<Requests>>,
-    JsonBody(StartTraining { training_id, queue, spec }): JsonBody<StartTraining>,
+    State(doors): State<Doors>,
+    JsonBody(StartTraining { training_id, queue, mut spec }): JsonBody<StartTraining>,
 ) -> Answer<TrainingSummary> {
+    let requests = Arc::clone(&doors.requests);
+    books::index(&doors, "spec.gate.", &mut spec.gate.play).await?;
     let id: RunId = convert::id("training_id", &training_id)?;
     let spec = convert::training::spec(&id, spec)
         .map_err(|failure| failure.rename(|field| format!("spec.{field}")))?;

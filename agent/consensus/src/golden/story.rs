@@ -64,6 +64,7 @@ pub(super) fn tell() -> Story {
     let work_id = story.add(NewItem { key: Some("named".to_owned()), ..item("named") });
     story.act(Command::ClaimItem { work_id, claim: claimer("named") });
     story.artifacts();
+    story.pins();
     story.reservation();
     story.declines();
     story

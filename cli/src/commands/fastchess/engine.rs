@@ -29,7 +29,9 @@ impl<'a> PastedEngine<'a> {
             match (key, value) {
                 ("name", _) if !value.contains('=') => engine.name = Some(value),
                 ("cmd", _) => engine.command = value,
-                ("dir", _) => engine.directory = Some(value).filter(|it| !matches!(*it, "" | "." | "./")),
+                ("dir", _) => {
+                    engine.directory = Some(value).filter(|it| !matches!(*it, "" | "." | "./"))
+                }
                 ("arg", _) => engine.arguments.push(value.to_owned()),
                 ("args", _) => engine.arguments.extend(command::split(value)?),
                 ("tc", "inf" | "infinite") | ("proto", "uci") | ("restart", "off" | "auto") => {}
@@ -38,21 +40,23 @@ impl<'a> PastedEngine<'a> {
                 ("nodes", _) => engine.limits.extend([(key, value.to_owned())]),
                 ("depth" | "plies", _) => engine.limits.extend([("depth", value.to_owned())]),
                 ("st", _) => {
-                    let time = value.parse().ok().and_then(|it| Duration::try_from_secs_f64(it).ok());
-                    engine.move_time = time.ok_or_else(|| format!("st takes seconds, not {value:?}"))?;
+                    let time =
+                        value.parse().ok().and_then(|it| Duration::try_from_secs_f64(it).ok());
+                    engine.move_time =
+                        time.ok_or_else(|| format!("st takes seconds, not {value:?}"))?;
                     engine.limits.insert("movetime", engine.move_time.as_millis().to_string());
                 }
                 ("timemargin", _) => engine.time_margin = Some(value),
                 ("proto", "xboard") => engine.options.push(("Protocol", "xboard")),
                 ("restart", "on") => engine.options.push(("Restart", "true")),
                 _ => {
-                    let option = key.strip_prefix("option.").ok_or_else(|| unsupported("the engine setting", (key, value)))?;
+                    let option = key
+                        .strip_prefix("option.")
+                        .ok_or_else(|| unsupported("the engine setting", (key, value)))?;
                     engine.options.push((option, value));
                 }
             }
         }
-        // As in fastchess: an engine clears a large hash faster with all its threads.
-        engine.options.sort_by_key(|(name, _)| *name != "Threads");
         if engine.command.is_empty() {
             Err("each -engine needs cmd=".to_owned())
         } else {
@@ -72,11 +76,17 @@ impl<'a> PastedEngine<'a> {
 
     /// As `NAME=COMMAND@LIMIT`.
     pub(super) fn contestant(&self, name: &str) -> Result<String, String> {
-        let limits = Vec::from_iter(self.limits.iter().map(|(unit, value)| format!("{unit}={value}")));
+        let limits =
+            Vec::from_iter(self.limits.iter().map(|(unit, value)| format!("{unit}={value}")));
         let limit = match &limits[..] {
             [limit] => limit,
             [] => return Err(format!("{name} needs one of tc=, st=, nodes= and depth=")),
-            several => return Err(format!("{} together are not supported; give {name} one limit", several.join(" and "))),
+            several => {
+                return Err(format!(
+                    "{} together are not supported; give {name} one limit",
+                    several.join(" and ")
+                ));
+            }
         };
         let mut argv = Vec::new();
         if let Some(directory) = self.directory {

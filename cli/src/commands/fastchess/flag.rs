@@ -8,7 +8,10 @@ pub(super) struct PastedFlag<'a> {
 }
 
 pub(super) fn split(words: &[String]) -> impl Iterator<Item = PastedFlag<'_>> {
-    let is_flag = |word: &str| word.strip_prefix('-').is_some_and(|it| it.starts_with(|it: char| it == '-' || it.is_alphabetic()));
+    let is_flag = |word: &str| {
+        word.strip_prefix('-')
+            .is_some_and(|it| it.starts_with(|it: char| it == '-' || it.is_alphabetic()))
+    };
     let groups = words.chunk_by(move |_, next| !is_flag(next));
     groups.filter_map(<[String]>::split_first).map(|(name, values)| PastedFlag { name, values })
 }
@@ -23,7 +26,10 @@ impl<'a> PastedFlag<'a> {
 
     pub(super) fn number(self) -> Result<u32, String> {
         let value = self.value()?;
-        value.parse().ok().ok_or_else(|| format!("{} takes a whole number, not {value:?}", self.name))
+        value
+            .parse()
+            .ok()
+            .ok_or_else(|| format!("{} takes a whole number, not {value:?}", self.name))
     }
 
     /// A word without `=` has an empty value.

@@ -4,8 +4,12 @@ const ENGINES: &str = "-engine cmd=./a -engine cmd=./b -each nodes=9";
 
 /// Also checks that our own command takes the flags.
 fn translated(line: &str) -> Result<String, String> {
-    let Translation { command, flags, notes: _ } = translate::line(&shlex::split(line).unwrap_or_default(), false)?;
-    Translated::try_parse_from(["ringrift", command].into_iter().chain(flags.iter().map(String::as_str))).map_err(|error| error.to_string())?;
+    let Translation { command, flags, notes: _ } =
+        translate::line(&shlex::split(line).unwrap_or_default(), false)?;
+    Translated::try_parse_from(
+        ["ringrift", command].into_iter().chain(flags.iter().map(String::as_str)),
+    )
+    .map_err(|error| error.to_string())?;
     Ok(format!("{command} {} ", flags.join(" ")))
 }
 

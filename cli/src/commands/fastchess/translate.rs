@@ -10,10 +10,21 @@ use super::flag::{self, PastedFlag, unsupported};
 /// Both programs let an engine think in silence, so our default of ten seconds would be too strict.
 const REPLY_TIMEOUT_SECONDS: u64 = 60;
 const COSMETIC: [&str; 12] = [
-    "-autosaveinterval", "-check-mate-pvs", "-crc32", "-event", "-outcomeinterval", "-output", "-ratinginterval", "-resultformat",
-    "-scoreinterval", "-show-latency", "-site", "-testEnv",
+    "-autosaveinterval",
+    "-check-mate-pvs",
+    "-crc32",
+    "-event",
+    "-outcomeinterval",
+    "-output",
+    "-ratinginterval",
+    "-resultformat",
+    "-scoreinterval",
+    "-show-latency",
+    "-site",
+    "-testEnv",
 ];
-const PGN_DETAILS: [&str; 10] = ["fi", "hashfull", "latency", "min", "nodes", "nps", "pv", "seldepth", "tbhits", "timeleft"];
+const PGN_DETAILS: [&str; 10] =
+    ["fi", "hashfull", "latency", "min", "nodes", "nps", "pv", "seldepth", "tbhits", "timeleft"];
 
 /// A command of ours.
 #[derive(Debug)]
@@ -92,18 +103,33 @@ impl<'a> Translator<'a> {
                 "roundrobin" | "round-robin" => {}
                 other => return Err(unsupported(flag.name, (other, ""))),
             },
-            "-debug" | "-log" if flag.name == "-debug" || flag.settings().any(|it| it == ("engine", "true")) => {
+            "-debug" | "-log"
+                if flag.name == "-debug" || flag.settings().any(|it| it == ("engine", "true")) =>
+            {
                 self.flags.push("--log-dialogue".to_owned());
-                self.notes.push(format!("{}: `ringrift logs` has the dialogue with the engines", flag.name));
+                self.notes.push(format!(
+                    "{}: `ringrift logs` has the dialogue with the engines",
+                    flag.name
+                ));
             }
+            "-help" => return Err("-help is not supported; use --help".to_owned()),
             // These ask for our usual behaviour.
             "-recover" | "-randomseed" | "-force-concurrency" => {}
             "-report" if flag.value()? == "penta=true" => {}
             "-seeds" if flag.number()? == 1 => {}
             "-wait" if flag.number()? == 0 => {}
-            name if name == "-log" || COSMETIC.contains(&name) => self.ignored.push(name.to_owned()),
-            name if !name.starts_with('-') => return Err(format!("{name:?} is not a flag; paste only the flags")),
-            name => return Err(format!("{} is not supported", format!("{name} {}", flag.values.join(" ")).trim_end())),
+            name if name == "-log" || COSMETIC.contains(&name) => {
+                self.ignored.push(name.to_owned())
+            }
+            name if !name.starts_with('-') => {
+                return Err(format!("{name:?} is not a flag; paste only the flags"));
+            }
+            name => {
+                return Err(format!(
+                    "{} is not supported",
+                    format!("{name} {}", flag.values.join(" ")).trim_end()
+                ));
+            }
         }
         Ok(())
     }
@@ -116,12 +142,20 @@ impl<'a> Translator<'a> {
                     self.set("openings", file);
                 }
                 ("plies", plies) => self.set("openings-plies", plies),
-                ("format", "epd" | "pgn") | ("order", "random" | "sequential") | ("start", _) | ("policy", "default" | "round") => {}
+                ("format", "epd" | "pgn")
+                | ("order", "random" | "sequential")
+                | ("start", _)
+                | ("policy", "default" | "round") => {}
                 _ => return Err(unsupported(flag.name, setting)),
             }
         }
-        if !flag.settings().any(|it| it == ("order", "random")) || flag.settings().any(|it| it.0 == "start") {
-            self.notes.push("-openings: order=sequential and start= do not apply; the whole book is shuffled".to_owned());
+        if !flag.settings().any(|it| it == ("order", "random"))
+            || flag.settings().any(|it| it.0 == "start")
+        {
+            self.notes.push(
+                "-openings: order=sequential and start= do not apply; the whole book is shuffled"
+                    .to_owned(),
+            );
         }
         if self.has_book { Ok(()) } else { Err("-openings needs file=".to_owned()) }
     }
@@ -132,7 +166,9 @@ impl<'a> Translator<'a> {
             match setting {
                 ("file", file) => path = Some(file),
                 ("notation", "san") | ("append", "true") => {}
-                (key, _) if PGN_DETAILS.contains(&key) => self.ignored.push(format!("-pgnout {key}")),
+                (key, _) if PGN_DETAILS.contains(&key) => {
+                    self.ignored.push(format!("-pgnout {key}"))
+                }
                 (file, "") if path.is_none() => (path, self.is_cutechess) = (Some(file), true),
                 _ => return Err(unsupported(flag.name, setting)),
             }
@@ -142,9 +178,13 @@ impl<'a> Translator<'a> {
     }
 
     fn contestants(&mut self) -> Result<(), String> {
-        let read = |own: &PastedFlag<'a>| PastedEngine::read(own.settings().chain(self.each.iter().flat_map(|it| it.settings())));
+        let read = |own: &PastedFlag<'a>| {
+            PastedEngine::read(own.settings().chain(self.each.iter().flat_map(|it| it.settings())))
+        };
         let engines = self.engines.iter().map(read).collect::<Result<Vec<_>, _>>()?;
-        let [first, _, others @ ..] = &engines[..] else { return Err("give -engine at least twice".to_owned()) };
+        let [first, _, others @ ..] = &engines[..] else {
+            return Err("give -engine at least twice".to_owned());
+        };
         if !others.is_empty() && self.is_gauntlet != self.sprt.is_some() {
             return Err("with more than two engines, -sprt and -tournament gauntlet are supported only together".to_owned());
         }
@@ -177,16 +217,23 @@ impl<'a> Translator<'a> {
     fn pairs(&mut self) -> Result<u32, String> {
         self.is_cutechess |= self.games > Some(2);
         let usual = if self.is_cutechess { 1 } else { 2 };
-        let per_round = if self.repeats && !self.is_cutechess { 2 } else { self.games.unwrap_or(usual) };
+        let per_round =
+            if self.repeats && !self.is_cutechess { 2 } else { self.games.unwrap_or(usual) };
         let games = per_round.saturating_mul(self.rounds.unwrap_or(usual));
         if games == 0 || !games.is_multiple_of(2) {
             return Err(format!("-games times -rounds is {games}, but games are played in pairs"));
         }
         if self.is_cutechess {
-            self.notes.push(format!("with the defaults of cutechess-cli, a match-up has {games} games"));
+            self.notes
+                .push(format!("with the defaults of cutechess-cli, a match-up has {games} games"));
         }
         if !self.repeats && (self.is_cutechess || per_round == 1) {
             self.notes.push("each opening is played with both colours, as with -repeat".to_owned());
+        }
+        // A huge number is the usual way to let a test run until it decides.
+        if self.sprt.is_some() && games / 2 > limits::RUN_ITEMS_MAX {
+            self.notes.push(format!("a test ends after at most {} pairs", limits::RUN_ITEMS_MAX));
+            return Ok(limits::RUN_ITEMS_MAX);
         }
         Ok(games / 2)
     }
@@ -198,14 +245,22 @@ impl<'a> Translator<'a> {
         }
         for setting in flag.settings() {
             match setting {
-                ("elo0" | "elo1" | "alpha" | "beta", _) | ("model", "normalized" | "logistic") => self.set(setting.0, setting.1),
+                ("elo0" | "elo1" | "alpha" | "beta", _) | ("model", "normalized" | "logistic") => {
+                    self.set(setting.0, setting.1)
+                }
                 _ => return Err(unsupported(flag.name, setting)),
             }
         }
         if !has("model") {
-            let (model, program) = if self.is_cutechess { ("logistic", "cutechess-cli") } else { ("normalized", "fastchess") };
+            let (model, program) = if self.is_cutechess {
+                ("logistic", "cutechess-cli")
+            } else {
+                ("normalized", "fastchess")
+            };
             self.set("model", model);
-            self.notes.push(format!("-sprt: the bounds are {model} Elo, as in {program}; model= changes that"));
+            self.notes.push(format!(
+                "-sprt: the bounds are {model} Elo, as in {program}; model= changes that"
+            ));
         }
         Ok(())
     }

@@ -1,68 +1,64 @@
-//! Reads the tags of PGN games. The moves are skipped, so any game with two players will do.
+//! The results of PGN games. The moves are not played, so any game with two players will do.
 
+use std::io::BufRead;
+use std::path::Path;
 use std::time::SystemTime;
 
-use super::{Entry, Game, Take};
+use ringrift_match::reader::{self, PgnGame};
 
-const NAMES: [&str; 5] = ["White", "Black", "Result", "Round", "Date"];
+use super::{Entry, Game, Take};
+use crate::output;
+
 const SECONDS_PER_DAY: u64 = 86_400;
 
-/// The tags of [`NAMES`] that the current game has had so far.
-#[derive(Debug, Default)]
-pub(super) struct Tags([Option<String>; 5]);
-
-impl Tags {
-    pub(super) fn read(&mut self, line: &str, take: Take<'_>) -> Result<(), String> {
-        if line.starts_with([';', '%']) {
-            return Ok(());
-        }
-        let mut rest = line;
-        while let Some((name, value, after)) = tag(rest) {
-            if let Some(at) = NAMES.iter().position(|known| *known == name) {
-                // The game before had no moves.
-                if self.0[at].is_some() {
-                    self.end(take)?;
-                }
-                self.0[at] = Some(value.replace("\\\"", "\"").replace("\\\\", "\\"));
+/// Gives the finished games to `take`, and notes those that cannot be rated.
+pub(super) fn read(path: &Path, text: impl BufRead, take: Take<'_>) -> Result<(), String> {
+    let (mut skipped, mut first) = (0, None);
+    reader::for_each_game(text, |pgn| {
+        let at_line = |cause: String| format!("line {}: {cause}", pgn.line);
+        match finished(pgn) {
+            Ok(game) => game.map_or(Ok(()), |game| take(Entry::Game(game)).map_err(at_line)),
+            Err(cause) => {
+                skipped += 1;
+                first.get_or_insert_with(|| at_line(cause));
+                Ok(())
             }
-            rest = after.trim_start();
         }
-        if rest.is_empty() { Ok(()) } else { self.end(take) }
+    })?;
+    if let Some(first) = first {
+        output::note(&format!(
+            "skipped {} of {}; {first}",
+            output::amount(skipped, "game"),
+            path.display()
+        ));
     }
-
-    /// Gives the current game to `take`, unless it is unfinished.
-    pub(super) fn end(&mut self, take: Take<'_>) -> Result<(), String> {
-        let [white, black, result, round, date] = std::mem::take(&mut self.0);
-        let ranks = match result.as_deref() {
-            Some("1-0") => [0, 1],
-            Some("0-1") => [1, 0],
-            Some("1/2-1/2") => [0, 0],
-            Some("*") | None => return Ok(()),
-            Some(other) => {
-                return Err(format!("the result {other:?} is none of 1-0, 0-1, 1/2-1/2 and *"));
-            }
-        };
-        let (white, black) =
-            white.zip(black).ok_or("a game with a result lacks the tag White or Black")?;
-        // RingRift numbers the games of a pair 7.1 and 7.2. fastchess and cutechess give both the round 7.
-        let round =
-            round.and_then(|round| Some(round.split('.').next()?.parse::<u64>().ok()?.to_string()));
-        take(Entry::Game(Game {
-            places: [white, black].into_iter().zip(ranks).collect(),
-            has_sides: true,
-            day: date.as_deref().and_then(day),
-            round,
-        }))
-    }
+    Ok(())
 }
 
-/// The name and the value of the tag with which a text begins, and the rest of the text.
-fn tag(text: &str) -> Option<(&str, &str, &str)> {
-    let (name, rest) = text.strip_prefix('[')?.split_once('"')?;
-    let mut ends = rest.match_indices('"');
-    let (end, after) =
-        ends.find_map(|(at, _)| Some((at, rest[at + 1..].trim_start().strip_prefix(']')?)))?;
-    Some((name.trim(), &rest[..end], after))
+/// `None` for a game that goes on.
+fn finished(pgn: &PgnGame) -> Result<Option<Game>, String> {
+    let ranks = match pgn.result() {
+        Some("1-0") => [0, 1],
+        Some("0-1") => [1, 0],
+        Some("1/2-1/2" | "1/2" | "½-½" | "0.5-0.5") => [0, 0],
+        Some("*") | None => return Ok(None),
+        Some(other) => {
+            return Err(format!("the result {other:?} is none of 1-0, 0-1, 1/2-1/2 and *"));
+        }
+    };
+    // As one player, all unknown ones would shift the ratings of the others.
+    let player = |side: &str| {
+        let name = pgn.tag(side).filter(|name| !matches!(*name, "" | "?"));
+        name.map(str::to_owned).ok_or_else(|| format!("{side} has no name"))
+    };
+    // RingRift numbers the games of a pair 7.1 and 7.2. fastchess and cutechess give both the round 7.
+    let round = pgn.tag("Round").and_then(|round| round.split('.').next()?.parse::<u64>().ok());
+    Ok(Some(Game {
+        places: [player("White")?, player("Black")?].into_iter().zip(ranks).collect(),
+        has_sides: true,
+        day: pgn.tag("Date").and_then(day),
+        round: round.map(|it| it.to_string()),
+    }))
 }
 
 /// The days from 1970 to a date such as `2026.12.31`.

@@ -45,6 +45,18 @@ fn games_without_moves_tags_in_one_line_and_names_in_latin_1_are_read() {
 }
 
 #[test]
+fn games_without_known_players_or_results_are_skipped() {
+    let games = pgn(&[
+        ["?", "?", "b", "1-0"],
+        ["?", "a", "b", "?"],
+        ["?", "a", "b", "0-0"],
+        ["?", "a", "b", "½-½"],
+    ]);
+    let text = format!("{{my match}}\n{games}1. e4 1-0\n[White \"a\"][Black \"b\"] 1. e4 0-1");
+    assert_eq!(counted(text.as_bytes()).unwrap(), ["a v b [1, 1, 0]"]);
+}
+
+#[test]
 fn rows_have_games_or_counts() {
     let csv = "first,second,score,losses,draws,wins,ll,ld,level,wd,ww,note\n1,b,0.5,,,,,,,,,x\n1,b,,0,0,3,,,,,,\nb,1,,,,,0,0,0,0,2,\n";
     assert_eq!(counted(csv.as_bytes()).unwrap(), ["1 v b [2, 0, 0, 0, 0]", "1 v b [0, 1, 3]"]);
@@ -72,11 +84,6 @@ fn a_fault_is_named_with_its_line() {
         ("finish\na > a\n", "line 2: the finish \"a > a\" must name 2 to 256 different players"),
         ("finish\na > b\n", "line 2: this rating must know which player moved first"),
         ("finish\na > b > c\n", "line 2: this rating takes games of two players"),
-        (
-            "[White \"a\"]\n[Result \"1-0\"]\n1. e4",
-            "line 3: a game with a result lacks the tag White or Black",
-        ),
-        ("[Result \"2-0\"]", "the result \"2-0\" is none of"),
     ] {
         let refused = counted(text.as_bytes()).unwrap_err();
         assert!(refused.starts_with(fault), "{refused}");

@@ -17,9 +17,9 @@ use ringrift_core::run::copies::PairCopies;
 use ringrift_core::run::report::{self, MatchupReport, RunReport, Standing};
 use ringrift_core::run::{self as core, Fallen, Faults, Openings, Parameters, Run, Score, opening};
 use ringrift_core::time::Span;
-use ringrift_match::book;
 use ringrift_match::chess::Game;
 use ringrift_tree::Patterns;
+use ringrift_wire::rules::Variant;
 use ringrift_wire::run as wire;
 
 use super::{builds, demand, resources, unix_seconds};
@@ -248,7 +248,7 @@ pub(super) fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<co
                     "must be left out with play.openings or play.runner",
                 ));
             }
-            _ if !openings.is_empty() => positions(&openings)?,
+            _ if !openings.is_empty() => positions(&openings, rules.variant)?,
             (None, Some(runner)) => Openings::Numbered(runner.openings),
             (None, None) => Openings::Quiet(opening_plies),
         },
@@ -270,20 +270,27 @@ pub(super) fn play_of(play: wire::Play, id: &RunId, demand: Demand) -> Result<co
 }
 
 /// The positions of a book, each of them once.
-fn positions(texts: &[String]) -> Result<Openings, Failure> {
+fn positions(texts: &[String], variant: Variant) -> Result<Openings, Failure> {
     if texts.len() > limits::OPENINGS_MAX {
         let problem =
             format!("must be at most {}, not {}; use play.book", limits::OPENINGS_MAX, texts.len());
         return Err(Failure::invalid("play.openings", problem));
     }
-    let position = |(at, text): (usize, &String)| {
-        let game = Game::from_position(text).map_err(|error| {
+    let (mut positions, mut seen) = (Vec::new(), BTreeSet::new());
+    for (at, text) in texts.iter().enumerate() {
+        let game = Game::from_fen(text, variant).map_err(|error| {
             Failure::invalid(format!("play.openings[{at}]"), format!("must be a position: {error}"))
         })?;
-        Ok(game.position())
-    };
-    let positions = texts.iter().enumerate().map(position).collect::<Result<_, Failure>>()?;
-    Ok(Openings::Book(book::distinct(positions).into()))
+        if seen.insert(game.position()) {
+            // The text names the rating pool, so default counters are left out.
+            positions.push(
+                Some(game.fen())
+                    .filter(|it| !it.ends_with(" 0 1"))
+                    .unwrap_or_else(|| game.position()),
+            );
+        }
+    }
+    Ok(Openings::Book(positions.into()))
 }
 
 /// A test ends when a stored book is used up.

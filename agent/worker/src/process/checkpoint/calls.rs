@@ -66,7 +66,10 @@ impl CheckpointDir {
         keep_waiting(caller).await?;
         let (source, files) = (self.path.clone(), self.root.stage());
         let owner = self.root.owner.map(|(uid, _gid)| uid);
-        let copy = move || ringrift_tree::copy(&source, &files.path, owner).map(|()| files);
+        let copy = move || {
+            ringrift_tree::copy(&source, &ringrift_tree::Selection::All, &files.path, owner)
+                .map(|()| files)
+        };
         let files = tokio::task::spawn_blocking(copy).await??;
         // A task that no longer waits may have begun its next checkpoint before the copy.
         keep_waiting(caller).await?;
