@@ -358,6 +358,8 @@ pub enum TrainingNews {
     },
     /// The planner has found something to react to.
     Found(Finding),
+    /// The spec has this new revision. The Training was in this state.
+    Updated(u32, TrainingState),
 }
 
 impl Event {
@@ -394,7 +396,7 @@ impl Event {
             Self::Note(_) => EventKind::Note,
             Self::ReceiverFailed { .. } => EventKind::ReceiverFailed,
             Self::OfTraining { news, training: _, generation: _ } => match news {
-                TrainingNews::State(_) => EventKind::TrainingChanged,
+                TrainingNews::State(_) | TrainingNews::Updated(..) => EventKind::TrainingChanged,
                 TrainingNews::Played { .. } => EventKind::SelfplayComplete,
                 TrainingNews::Replayed { .. } => EventKind::ShardsReplayed,
                 TrainingNews::Began(_) => EventKind::TrainingStarted,

@@ -281,6 +281,18 @@ pub const GENERATIONS_AHEAD_MAX: u32 = 64;
 pub const GENERATIONS_RECENT: u32 = 16;
 /// Changes of the champion by hand in one Training. Each stays in its history.
 pub const CROWNS_BY_HAND_MAX: usize = 1_000;
+/// Updates of one Training. Each keeps the spec that it replaced.
+pub const REVISIONS_MAX: usize = 1_000;
+/// Bytes of those specs as JSON. Only a spec with a long list of openings reaches this first.
+pub const REVISIONS_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Bytes of a Training's settings as JSON. They travel with each task; larger ones belong in the uploaded directory.
+pub const SETTINGS_BYTES_MAX: usize = 16 * 1024;
+/// Existing shards that a Training begins with. One log entry holds their digests.
+pub const IMPORTED_SHARDS_MAX: usize = 10_000;
+/// Metrics of the players or of the trainer in one generation. One log entry holds them.
+pub const METRICS_MAX: usize = 1_000;
+/// Metrics of all generations of one Training, in about 80 MiB of each replica.
+pub const TRAINING_METRICS_MAX: usize = 1_000_000;
 /// Optimizations that are kept. They stay until a person forgets them. Each has up to 1 MB beside its book.
 pub const OPTIMIZATIONS_MAX: usize = 100;
 /// Duels in one generation of an Optimization. They are the match-ups of one run.

@@ -5,30 +5,38 @@
 //! champion from that log entry on. [`crate::plan::training`] decides these steps.
 
 mod children;
+mod gate;
+mod metrics;
+mod ratings;
 mod reactions;
+mod retention;
+mod revisions;
 mod spec;
 mod trainers;
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 pub use children::Stage;
+pub use gate::{Baseline, GateMode, GateSpec, MODEL};
+pub use metrics::Metrics;
+pub use ratings::ChampionRatings;
 pub use reactions::{
     Finding, Findings, Pace, PaceRule, PlateauRule, Reactions, Remedy, Review, RollbackRule, Signal,
 };
 pub(crate) use reactions::{UNCHANGED, decimal};
-use ringrift_stats::rating::{Meeting, Pool, Results};
+pub use revisions::{Revision, SpecUpdate, StageRevisions};
+use ringrift_stats::Pentanomial;
 use serde::{Deserialize, Serialize};
-pub use spec::{GateSpec, Initial, MODEL, Order, TrainingSpec, Trigger, WindowSpec};
+pub use spec::{ImportedGames, Initial, Order, TrainingSpec, Trigger, WindowSpec};
 pub(crate) use trainers::preferences;
 pub use trainers::training_priority;
 
 use crate::data::BlobId;
 use crate::id::{CallerName, Owner, QueueName, RunId};
-use crate::limits;
 use crate::run::{RunSpec, Verdict};
 use crate::time::{Moment, Span};
 
@@ -42,7 +50,7 @@ pub struct Training {
     pub id: RunId,
     /// The queue of its runs.
     pub queue: QueueName,
-    /// The spec.
+    /// The newest revision of its spec.
     pub spec: TrainingSpec,
     /// Grows with every change.
     pub version: u64,
@@ -52,7 +60,7 @@ pub struct Training {
     pub state: TrainingState,
     /// Runs that failed up to this time are tried again at once.
     pub resumed: Moment,
-    /// By their numbers. Generation 0 has only the first model.
+    /// By their numbers. Generation 0 has the first model and the imported games.
     pub generations: Vec<Generation>,
     /// The newest generation that needs no more training or verdict.
     pub settled: u32,
@@ -66,6 +74,12 @@ pub struct Training {
     /// The cause for which it has paused itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused_for: Option<Finding>,
+    /// Its updates. The first one made revision 1.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revisions: Vec<Arc<Revision>>,
+    /// The last spec that was given as a whole, if orders have changed it since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub declared: Option<Arc<TrainingSpec>>,
 }
 
 /// Whether a Training goes on.
@@ -107,6 +121,18 @@ pub struct Generation {
     /// The findings about its games and its verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
+    /// The revisions of the spec that run its stages.
+    #[serde(default, skip_serializing_if = "StageRevisions::is_first")]
+    pub revisions: StageRevisions,
+    /// The numbers that its trainer reported.
+    #[serde(default, skip_serializing_if = "Metrics::is_empty")]
+    pub metrics: Metrics,
+    /// The pairs of its model against baselines, by their names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub baselines: BTreeMap<String, [u32; 5]>,
+    /// Whether its model was left out of the rating, so that the matches could catch up.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_unrated: bool,
 }
 
 /// The games of a generation.
@@ -127,6 +153,12 @@ pub struct Played {
     /// The games that repeat another one, in the same way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeats: Option<u64>,
+    /// The other numbers that the tasks reported, each as the mean over the shards.
+    #[serde(default, skip_serializing_if = "Metrics::is_empty")]
+    pub metrics: Metrics,
+    /// Whether a shard reported no positions.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub lacks_positions: bool,
 }
 
 /// The inputs of a training.
@@ -157,6 +189,9 @@ pub struct Model {
     pub holdout_loss_ppm: Option<u64>,
     /// The time of its training.
     pub cost: Span,
+    /// The state of its trainer, which only the next trainer reads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<BlobId>,
 }
 
 /// The test of a candidate.
@@ -199,6 +234,9 @@ pub struct ByHand {
     pub reason: String,
     /// The person; `None` for the planner, and in a cluster without a secret.
     pub by: Option<CallerName>,
+    /// Whether the next training learns all games since that model again.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_retrain: bool,
 }
 
 /// A change of a Training.
@@ -249,6 +287,17 @@ pub enum TrainingChange {
     Forget,
     /// Forgets one that has an owner, as disowning it does, but without keeping its champion. A repeat changes nothing.
     Discard,
+    /// Replaces the spec from the next generation on, and tries failed runs again.
+    Update(Box<SpecUpdate>),
+    /// Makes a model the champion and the parent of the next one. All games stay.
+    Retrain {
+        /// The model.
+        model: u32,
+        /// The reason.
+        reason: String,
+        /// The person.
+        by: Option<CallerName>,
+    },
 }
 
 /// A step of the planner.
@@ -278,7 +327,7 @@ pub enum TrainingStep {
     /// All shards are there, and some were played again.
     Checked {
         /// The games.
-        played: Played,
+        played: Box<Played>,
         /// Shards that had the same digest again.
         same: u32,
         /// Those with another one.
@@ -290,17 +339,66 @@ pub enum TrainingStep {
     Reviewed(Review, Findings),
     /// This older model is the champion again, for this reason.
     RollBack(u32, String),
+    /// The model is there, with the numbers that its trainer reported.
+    Measured(Box<Model>, Metrics),
+    /// The candidate becomes champion without a test.
+    Ungated,
+    /// The model has played these pairs against this baseline.
+    Scored(String, [u32; 5]),
+    /// The model gets no rating.
+    Unrated,
+    /// Drops the run of a stage. That stage and all later ones that have not begun get the newest revision.
+    Revise(Stage),
 }
 
-/// The ratings of a Training's champions.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct ChampionRatings {
-    /// The Elo over the first model, and half the width of its 95 % interval.
-    pub by_model: BTreeMap<u32, [f64; 2]>,
-    /// Whether the meetings contradict these ratings.
-    pub has_cycle: bool,
-    /// Whether some champions won all games against the others, so that no game bounds their lead.
-    pub has_sweep: bool,
+impl TrainingChange {
+    /// The spec that it brings.
+    pub(crate) fn spec(&self) -> Option<&TrainingSpec> {
+        match self {
+            Self::Start { spec, .. } => Some(spec),
+            Self::Update(update) => Some(&update.spec),
+            _ => None,
+        }
+    }
+
+    /// Whether agents of format 9 cannot read it. The runs in a spec have rules of their own.
+    pub(crate) fn needs_format_10(&self) -> bool {
+        use TrainingStep::{Measured, Revise, Scored, Ungated, Unrated};
+        match self {
+            Self::Start { spec, .. } => spec.needs_format_10(),
+            Self::Step { step, .. } => {
+                matches!(step, Measured(..) | Ungated | Scored(..) | Unrated | Revise(_))
+            }
+            Self::Discard | Self::Update(_) | Self::Retrain { .. } => true,
+            Self::Pause
+            | Self::Resume { .. }
+            | Self::Crown { .. }
+            | Self::Replay { .. }
+            | Self::Forget => false,
+        }
+    }
+}
+
+impl Generation {
+    /// Its model's share of the points against each baseline.
+    pub fn scores(&self) -> impl Iterator<Item = (String, f64)> {
+        self.baselines
+            .iter()
+            .filter_map(|(name, pairs)| Some((name.clone(), Pentanomial::from(*pairs).score()?)))
+    }
+
+    /// The loss and the holdout loss that its trainer reported, plain or in millionths.
+    #[must_use]
+    pub fn losses(&self) -> [Option<f64>; 2] {
+        let read = |plain, in_millionths, recorded: Option<u64>| {
+            let ppm = self.metrics.get(in_millionths).or(recorded.map(|ppm| ppm as f64));
+            ppm.map(|ppm| ppm / 1e6).or_else(|| self.metrics.get(plain))
+        };
+        [
+            read("loss", "loss_ppm", self.model.and_then(|it| it.loss_ppm)),
+            read("holdout_loss", "holdout_loss_ppm", self.model.and_then(|it| it.holdout_loss_ppm)),
+        ]
+    }
 }
 
 impl Training {
@@ -348,12 +446,6 @@ impl Training {
         }
     }
 
-    /// Fits the meetings of the champions. `None` before the first one, and beyond 2,000 champions.
-    #[must_use]
-    pub fn ratings(&self) -> Option<ChampionRatings> {
-        self.fit(0, u32::MAX)
-    }
-
     /// The newest review with its generation.
     #[must_use]
     pub fn last_review(&self) -> (u32, Review) {
@@ -369,87 +461,10 @@ impl Training {
         reviews.find(|review| review.plays_from <= generation).unwrap_or_default()
     }
 
-    /// The Elo of the champion over that of 24 hours ago, with its error; `None` on the first day.
-    #[must_use]
-    pub fn gain_of_day(&self, now: Moment) -> Option<[f64; 2]> {
-        let then = self.reigns.iter().rfind(|it| now.since(it.since) >= DAY)?.model;
-        match self.champion()? {
-            champion if champion >= then => self.gain(then, champion),
-            champion => self.gain(champion, then).map(|[elo, error]| [-elo, error]),
-        }
-    }
-
-    /// The Elo of a champion over an older one, and half the width of its 95 % interval. `None` if their meetings do not link them.
-    pub(crate) fn gain(&self, older: u32, newer: u32) -> Option<[f64; 2]> {
-        if older == newer {
-            Some([0.0; 2])
-        } else {
-            self.fit(older, newer)?.by_model.get(&newer).copied()
-        }
-    }
-
     /// The candidate that has no verdict yet.
     #[must_use]
     pub fn candidate(&self) -> Option<u32> {
         let mut open = self.numbered().skip_while(|(number, _)| *number <= self.settled);
         open.find(|(_, it)| it.model.is_some()).map(|(number, _)| number)
-    }
-
-    /// Fits the meetings of the champions from `first` to `last`, with `first` at 0.
-    fn fit(&self, first: u32, last: u32) -> Option<ChampionRatings> {
-        let all = self.numbered().filter(|(newer, _)| (first..=last).contains(newer)).flat_map(
-            |(newer, it)| it.meetings.iter().map(move |(older, pairs)| (newer, *older, *pairs)),
-        );
-        let all = Vec::from_iter(all);
-        let champions = Vec::from_iter(
-            all.iter().flat_map(|(newer, older, _)| [*newer, *older]).collect::<BTreeSet<_>>(),
-        );
-        let place = |model: &u32| champions.binary_search(model).ok();
-        let meetings = all.into_iter().filter_map(|(newer, older, pairs)| {
-            Some(Meeting {
-                players: [place(&newer)?, place(&older)?],
-                results: Results::Pairs(pairs.into()),
-            })
-        });
-        let (pools, anchor) = (Pool::split(meetings.collect()).ok()?, place(&first)?);
-        let fit = pools
-            .iter()
-            .find(|pool| pool.members().contains(&anchor))?
-            .fit(&[(anchor, 0.0)], false)
-            .ok()?;
-        let ratings = fit
-            .ratings
-            .iter()
-            .filter_map(|it| Some((*champions.get(it.player)?, [it.elo, it.error])));
-        let has_cycle = fit.transitivity.is_some_and(|check| check.has_cycle());
-        Some(ChampionRatings {
-            by_model: ratings.collect(),
-            has_cycle,
-            has_sweep: !fit.sweeps.is_empty(),
-        })
-    }
-
-    /// The blobs that it needs: the shards of its window, all manifests, all champions, and the newest other models.
-    pub fn blobs(&self) -> impl Iterator<Item = BlobId> {
-        let shards = self
-            .generations
-            .iter()
-            .flat_map(|it| &it.played)
-            .flat_map(|it| it.shards.iter().copied());
-        shards.chain(self.blobs_without_games())
-    }
-
-    /// Its inputs, manifests, champions and recent models.
-    pub(crate) fn blobs_without_games(&self) -> impl Iterator<Item = BlobId> {
-        let manifests =
-            self.generations.iter().flat_map(|it| it.lesson).map(|lesson| lesson.manifest);
-        let champions = self.reigns.iter().filter_map(|reign| self.digest(reign.model));
-        let models =
-            self.generations.iter().rev().flat_map(|it| it.model).map(|model| model.digest);
-        let named = self.spec.data_words().into_iter().flatten().filter_map(|word| word.blob());
-        manifests
-            .chain(champions)
-            .chain(models.take(limits::GENERATIONS_RECENT as usize))
-            .chain(named)
     }
 }

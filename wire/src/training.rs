@@ -1,18 +1,26 @@
 //! Trainings: their state, and the orders of people. `docs/guides/training.md` explains them.
 
+mod metrics;
+mod revisions;
 pub mod views;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
+pub use self::metrics::{Metric, MetricsPage, MetricsQuery, MetricsRow};
+pub use self::revisions::{
+    FieldChange, RevisionStatus, SpecQuery, StageRevisions, TrainingUpdate, merge_diff, merge_patch,
+};
 pub use crate::run::spec::training::{
-    Gate, GenerationSize, InitialModel, Learning, PaceSpec, PlateauSpec, Program, RatingSpec,
-    React, RollbackSpec, TrainingOrder, TrainingSpec, When, Window,
+    Gate, GateMode, GenerationSize, InitialModel, Learning, PaceSpec, PlateauSpec, Program,
+    RatingBaseline, RatingSpec, React, RollbackSpec, TrainingOrder, TrainingSpec, When, Window,
 };
 use crate::run::{RunStatus, Verdict, default_queue};
 use crate::word::words;
+use crate::work::is_zero;
 
 /// Body of `POST /trainings`. Starting the same Training again is harmless.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -76,6 +84,10 @@ words! {
         Promotion = "promotion",
         /// A person or `react.rollback` rolled back to it.
         Rollback = "rollback",
+        /// No test was asked for.
+        Ungated = "ungated",
+        /// A person let the trainer go on from it.
+        Retrain = "retrain",
     }
 }
 
@@ -110,6 +122,9 @@ pub struct TrainingSummary {
     pub champion: Option<u32>,
     /// The digest of the champion.
     pub champion_digest: Option<String>,
+    /// The newest revision of its spec. It starts with 0.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub revision: u32,
 }
 
 /// Reply of `GET /trainings`.
@@ -143,10 +158,25 @@ pub struct TrainingStatus {
     pub gain_of_day: Option<[f64; 2]>,
     /// The seed of all its random choices.
     pub seed: u64,
-    /// The program that has played all its games.
+    /// The program that plays its games, in the newest revision.
     pub play: ProgramStatus,
-    /// The program that has trained all its models.
+    /// The program that trains its models, in the newest revision.
     pub train: ProgramStatus,
+    /// One sentence for each likely mistake, and for each active run with a failed attempt.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+    /// The settings of the newest revision.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, Value>,
+    /// The changes of its spec, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revisions: Vec<RevisionStatus>,
+    /// The baseline that is rated 0. Without one, the first model is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rating_anchor: Option<String>,
+    /// The Elo of each baseline, and half the width of the 95 % interval.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub baselines: BTreeMap<String, [f64; 2]>,
 }
 
 /// A program of a Training, as its spec names it.
@@ -185,17 +215,26 @@ pub struct GenerationStatus {
     pub manifest: Option<String>,
     /// The digest of its model.
     pub model: Option<String>,
-    /// The loss that its trainer reported.
+    /// The loss that its trainer reported, if it is finite.
     pub loss: Option<f64>,
     /// The loss on positions that it has not learnt from.
     pub holdout_loss: Option<f64>,
     /// The test of its model.
     pub gate: Option<GateStatus>,
-    /// Its Elo over the first model, and half the width of the 95 % interval. Only champions have one.
+    /// Its Elo over `rating_anchor` or the first model, and half the width of the 95 % interval. Only champions have one.
     pub rating: Option<[f64; 2]>,
     /// One sentence for each reaction to its games or its verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<String>,
+    /// The revisions of the spec that ran its stages.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub revisions: StageRevisions,
+    /// The numbers that its trainer reported, and the players' means as `play/NAME`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub metrics: BTreeMap<String, Metric>,
+    /// Its model's share of the points against each baseline, from 0 to 1.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub scores: BTreeMap<String, f64>,
 }
 
 /// The test of a candidate.
@@ -233,7 +272,7 @@ pub struct ReignStatus {
 }
 
 /// Body of `POST /trainings/{training_id}/orders`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "action", rename_all = "snake_case", deny_unknown_fields)]
 pub enum TrainingAction {
     /// Starts no new tasks. Running tasks continue.
@@ -248,6 +287,16 @@ pub enum TrainingAction {
     Promote(NewChampion),
     /// Makes an older model the champion, and takes all newer games out of the replay buffer.
     Rollback(NewChampion),
+    /// Changes the spec from the next generation on, and retries failed runs with it.
+    Update(Box<TrainingUpdate>),
+    /// Makes a model the champion, and lets the trainer continue from it with all games. Adds a generation if none is left.
+    Retrain {
+        /// The model.
+        model: u32,
+        /// The reason, for the history.
+        #[serde(default)]
+        reason: Option<String>,
+    },
     /// Ends the test of a candidate without a verdict. The trainer continues from the champion.
     Drop {
         /// The candidate.

@@ -119,7 +119,7 @@ pub struct Claim {
     pub queue: Option<String>,
 }
 
-fn is_zero<T: Default + PartialEq>(number: &T) -> bool {
+pub(crate) fn is_zero<T: Default + PartialEq>(number: &T) -> bool {
     *number == T::default()
 }
 const fn one() -> u32 {

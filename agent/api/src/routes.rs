@@ -202,6 +202,8 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.leader(routes!(trainings::show, trainings::forget)))
         .routes(t.leader(routes!(claims::programs)))
         .routes(t.leader(routes!(trainings::order)))
+        .routes(t.leader(routes!(trainings::spec)))
+        .routes(t.leader(routes!(trainings::metrics)))
         .routes(t.leader(routes!(trainings::play_match)))
         .routes(t.leader(routes!(optimizations::start, optimizations::list)))
         .routes(t.leader(routes!(optimizations::show, optimizations::forget)))

@@ -9,7 +9,7 @@ use ringrift_core::data::BlobId;
 use ringrift_core::queue::process;
 use ringrift_tree::{Patterns, Selection};
 use ringrift_wire::run::{JobSpec, Play};
-use ringrift_wire::training::{InitialModel, TrainingSpec};
+use ringrift_wire::training::TrainingSpec;
 
 use super::openings::Openings;
 use crate::output::{self, Failure};
@@ -87,12 +87,9 @@ impl<'a> From<&'a mut Play> for ProgramFields<'a> {
 impl<'a> From<&'a mut TrainingSpec> for ProgramFields<'a> {
     fn from(spec: &'a mut TrainingSpec) -> Self {
         let TrainingSpec { cwd, upload, setup, output, initial, play, train, gate, .. } = spec;
-        let initial = match initial {
-            InitialModel::Program(program) => Some(program),
-            InitialModel::Model(_) => None,
-        };
-        let programs = initial.into_iter().chain([play, train]);
-        let mut env_and_labels = vec![[&mut gate.play.env, &mut gate.play.labels]];
+        let programs = initial.program.iter_mut().chain([play, train]);
+        let mut env_and_labels =
+            Vec::from_iter(gate.as_mut().map(|it| [&mut it.play.env, &mut it.play.labels]));
         env_and_labels.extend(programs.map(|it| [&mut it.env, &mut it.labels]));
         Self { cwd, upload, setup, output, env_and_labels }
     }
@@ -124,12 +121,14 @@ impl ProgramFlags {
         spec: &mut TrainingSpec,
         file: &Path,
     ) -> Result<(), Failure> {
-        let (gate, source) = (&mut spec.gate.play, SpecSource::File(file));
-        Openings::default().apply(client, gate, Some(file)).await?;
-        if self.upload.is_some() {
-            (gate.cwd, gate.upload) = (None, None);
-        } else if gate.upload.is_some() {
-            Self::default().apply(client, gate.into(), source).await?;
+        let source = SpecSource::File(file);
+        if let Some(gate) = spec.gate.as_mut().map(|it| &mut it.play) {
+            Openings::default().apply(client, gate, Some(file)).await?;
+            if self.upload.is_some() {
+                (gate.cwd, gate.upload) = (None, None);
+            } else if gate.upload.is_some() {
+                Self::default().apply(client, gate.into(), source).await?;
+            }
         }
         self.apply(client, spec.into(), source).await
     }

@@ -158,7 +158,7 @@ impl Command {
             Self::PackResults { .. } | Self::Keep { .. } => true,
             Self::DrainNode { drain: Some(drain), .. } => drain.leave,
             Self::SetQueue { settings, .. } => settings.max_priority.is_some(),
-            Self::ChangeTraining { change: TrainingChange::Discard, .. } => true,
+            Self::ChangeTraining { change, .. } if change.needs_format_10() => true,
             Self::SetCapacity { capacity: Some(it), .. } => {
                 it.restarts_within.is_some() || it.gpus.values().any(Gpu::is_mig)
             }
@@ -210,8 +210,8 @@ impl Command {
             Self::SubmitRun { spec, .. }
             | Self::SubmitOwnedRun { spec, .. }
             | Self::SubmitRunAfter { spec, .. } => spec.pool().is_some(),
-            Self::ChangeTraining { change: TrainingChange::Start { spec, .. }, .. } => {
-                spec.pools().next().is_some()
+            Self::ChangeTraining { change, .. } => {
+                change.spec().is_some_and(|spec| spec.pools().next().is_some())
             }
             Self::ChangeOptimization { change: OptimizationChange::Start { spec, .. }, .. } => {
                 spec.pool().is_some()

@@ -207,7 +207,7 @@ kinds! {
     DataSyncCompleted = "data_sync_completed", Info, ["DATA_SYNC_COMPLETED"], "they have their copies again",
         "{blobs} blobs have their copies again",
         { node_id: Text, blobs: Number }
-    TrainingChanged = "training_changed", Info, [], "a Training was started, paused or resumed, or it is complete",
+    TrainingChanged = "training_changed", Info, [], "a Training was started, updated, paused or resumed, or it is complete",
         "{training_id} is {phase}",
         { training_id: Text, generation: Number, phase: Text }
     SelfplayComplete = "selfplay_complete", Info, ["SELFPLAY_COMPLETE"], "all shards of a generation are there",

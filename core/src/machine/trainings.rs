@@ -1,6 +1,9 @@
 //! Trainings: their start, the steps of their planner, and the orders of people.
 
 mod orders;
+mod steps;
+mod updates;
+mod warnings;
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -13,7 +16,7 @@ use super::{Machine, invalid};
 use crate::command::{
     Command, FORMAT_WITH_EXACT_VALUES, FORMAT_WITH_TRAINING_FIXES, Refusal, Reply,
 };
-use crate::data::{BlobId, DataChange};
+use crate::data::{BlobId, DataChange, DataWord};
 use crate::event::{Event, TrainingNews};
 use crate::id::{NodeId, Owner, QueueName, RunId};
 use crate::plan::training::Planner;
@@ -21,11 +24,11 @@ use crate::queue::item::Needs;
 use crate::queue::pool;
 use crate::queue::resources::{ReportedCapacity, Reserved};
 use crate::queue::work_type::TRAINING;
-use crate::run::{Run, RunSpec, Verdict};
+use crate::run::{Run, RunSpec};
 use crate::time::Moment;
 use crate::training::{
-    ByHand, Findings, GateResult, Generation, Lesson, Order, Played, Reign, Stage, Training,
-    TrainingChange, TrainingSpec, TrainingState, TrainingStep, preferences, training_priority,
+    ByHand, Generation, Played, Stage, Training, TrainingChange, TrainingSpec, TrainingState,
+    preferences, training_priority,
 };
 use crate::{limits, preference};
 
@@ -54,11 +57,20 @@ impl Machine {
         };
         let find = |id: &RunId| self.run(id);
         let runs = self.runs_for(&training.queue, now, &find);
-        let (trainers, lost) = (
-            |shards: &[BlobId]| self.trainers(&training.spec.train.needs, shards),
-            self.facts.catalog.lost(),
-        );
-        ask(&Planner { training, runs, has_waiting: &has_waiting, lost, trainers: &trainers })
+        ask(&Planner {
+            training,
+            runs,
+            has_waiting: &has_waiting,
+            is_held: &|run| self.has_held_items(run),
+            has_errors: &|run| self.failing_attempt(run).is_some() || self.declines_in_words(&run.id).is_some(),
+            catalog: &self.facts.catalog,
+            trainers: &|needs, shards| self.trainers(needs, shards),
+            format: self.facts.format,
+        })
+    }
+
+    fn has_held_items(&self, run: &Run) -> bool {
+        self.index.runs.get(&run.id).is_some_and(|it| it.claimed + it.running > 0)
     }
 
     /// The preferences of a training with these needs and shards. A node has the games if it holds more than half of them, or lacks few bytes.
@@ -92,12 +104,10 @@ impl Machine {
     #[must_use]
     pub fn is_training(&self) -> bool {
         let counts_waiting = self.facts.format < FORMAT_WITH_TRAINING_FIXES;
-        let is_held =
-            |run: &Run| self.index.runs.get(&run.id).is_some_and(|it| it.claimed + it.running > 0);
         let runs = self.facts.trainings.values().flat_map(|training| self.runs_of(training));
         let has_run = runs
             .filter(|run| run.ended.is_none() && Stage::Train.is_of(run.id.as_str()))
-            .any(|run| counts_waiting || is_held(run));
+            .any(|run| counts_waiting || self.has_held_items(run));
         let mut held =
             self.index.nodes.values().flat_map(|node| &node.held).filter_map(|id| self.item(*id));
         let has_item = self.index.types.contains_key(TRAINING)
@@ -178,23 +188,18 @@ impl Machine {
             }
             TrainingChange::Pause => self.set_training_state(id, TrainingState::Paused)?,
             TrainingChange::Resume { generations } => {
-                let (now, training) = (self.facts.now, self.training(id)?);
-                let (last, begun) = (
-                    generations.unwrap_or(training.spec.generations),
-                    training.next_generation() - 1,
-                );
-                if !(begun.max(1)..=limits::GENERATIONS_MAX).contains(&last) {
-                    return Err(invalid(
-                        "generations",
-                        format!(
-                            "must be {} to {}, but is {last}",
-                            begun.max(1),
-                            limits::GENERATIONS_MAX
-                        ),
-                    ));
-                }
-                (training.spec.generations, training.resumed) = (last, now);
+                generations.iter().try_for_each(|last| self.set_last_generation(id, *last))?;
+                self.training(id)?.resumed = self.facts.now;
                 self.set_training_state(id, TrainingState::Running)?;
+            }
+            TrainingChange::Update(update) => self.update_training(id, update)?,
+            TrainingChange::Retrain { model, reason, by } => {
+                let (reason, by) = (reason.clone(), by.clone());
+                self.retrain(
+                    id,
+                    *model,
+                    ByHand { is_rollback: false, reason, by, is_retrain: true },
+                )?;
             }
             TrainingChange::Crown { champion, model, by_hand } => {
                 self.crown_by_hand(id, [*champion, *model], by_hand)?
@@ -231,8 +236,14 @@ impl Machine {
         owner: Option<&Owner>,
     ) -> Result<Reply, Refusal> {
         if let Some(known) = self.facts.trainings.get(id) {
-            let is_same = known.queue == *queue && known.spec == *spec;
-            let problem = "belongs to a Training with another spec. Choose another id, and give the old champion as initial.model";
+            let mut own =
+                [&known.spec, known.spec_at(0)].into_iter().chain(known.declared.as_deref());
+            let is_same = known.queue == *queue && own.any(|it| it == spec);
+            let problem = if self.facts.format >= FORMAT_WITH_EXACT_VALUES {
+                "belongs to a Training with another spec. Choose another id, or change it with `ringrift training update`"
+            } else {
+                "belongs to a Training with another spec. Choose another id, and give the old champion as initial.model"
+            };
             return is_same
                 .then_some(Reply::RunAccepted { fresh: false })
                 .ok_or_else(|| invalid("training_id", problem));
@@ -251,7 +262,15 @@ impl Machine {
             ));
         }
         self.check_room(queue, 0)?;
-        self.use_data(spec.data_words_by(self.placement(Some(id), self.facts.now)))?;
+        let imported =
+            spec.imported.iter().flat_map(|it| it.shards.iter().copied().map(DataWord::Input));
+        let words = spec.data_words_by(self.placement(Some(id), self.facts.now));
+        self.use_data(words.map(|words| words.into_iter().chain(imported).collect()))?;
+        let played = spec.imported.as_ref().map(|it| Played {
+            positions: it.positions.unwrap_or(0),
+            shards: Arc::clone(&it.shards),
+            ..Played::default()
+        });
         let training = Training {
             id: id.clone(),
             queue: queue.clone(),
@@ -260,12 +279,14 @@ impl Machine {
             started: self.facts.now,
             state: TrainingState::Running,
             resumed: Moment(0),
-            generations: vec![Generation::default()],
+            generations: vec![Generation { played, ..Generation::default() }],
             settled: 0,
             reigns: Vec::new(),
             children: BTreeMap::new(),
             owner: owner.cloned(),
             paused_for: None,
+            revisions: Vec::new(),
+            declared: None,
         };
         self.facts.trainings.insert(id.clone(), Arc::new(training));
         self.tell_news(id, 0, TrainingNews::State(TrainingState::Running));
@@ -312,217 +333,6 @@ impl Machine {
         if let Some((run, (_, submitted))) = run.and_then(|run| children.remove_entry(&run)) {
             self.drop_child(&run, Some(submitted));
         }
-        Ok(())
-    }
-
-    fn step_training(
-        &mut self,
-        id: &RunId,
-        number: u32,
-        step: &TrainingStep,
-    ) -> Result<(), Refusal> {
-        match step {
-            TrainingStep::Open(player) => self
-                .training(id)?
-                .generations
-                .push(Generation { player: *player, ..Generation::default() }),
-            TrainingStep::Submit(stage, spec, lesson) => {
-                self.submit_stage(id, (number, *stage), spec, *lesson)?
-            }
-            TrainingStep::Retry(stage) => {
-                drop(stage.run(id, number).map(|run| self.retry_run(&run, None)).transpose()?)
-            }
-            TrainingStep::Close(played) => self.close_generation(id, number, played)?,
-            TrainingStep::Checked { played, same, other, findings } => {
-                self.generation(id, number)?.replayed = Some([*same, *other]);
-                self.tell_news(id, number, TrainingNews::Replayed { same: *same, other: *other });
-                self.close_generation(id, number, played)?;
-                self.take_findings(id, number, findings)?;
-            }
-            TrainingStep::Reviewed(review, findings) => {
-                self.generation(id, number)?.review = Some(*review);
-                self.take_findings(id, number, findings)?;
-            }
-            TrainingStep::RollBack(model, reason) => {
-                let champion = self.training(id)?.champion().unwrap_or(0);
-                self.crown_by_hand(
-                    id,
-                    [champion, *model],
-                    &ByHand { is_rollback: true, reason: reason.clone(), by: None },
-                )?;
-            }
-            TrainingStep::Replayed(shards) => self.take_replay(id, number, shards)?,
-            TrainingStep::Trained(model) => {
-                self.generation(id, number)?.model = Some(*model);
-                self.tell_news(id, number, TrainingNews::Trained(model.digest));
-                if number == 0 {
-                    self.crown(id, 0, 0, None)?;
-                }
-            }
-            TrainingStep::Judged(gate) => self.take_verdict(id, number, *gate)?,
-            TrainingStep::Skip => {
-                self.drop_stage(id, Stage::Gate.run(id, number))?;
-                self.settle_generation(id, number)?;
-            }
-            TrainingStep::Rated(against, pairs) => {
-                self.generation(id, number)?.meetings.insert(*against, *pairs);
-                self.tell_news(
-                    id,
-                    number,
-                    TrainingNews::Rated { against: *against, pairs: *pairs },
-                );
-            }
-            TrainingStep::End => self.set_training_state(id, TrainingState::Complete)?,
-        }
-        Ok(())
-    }
-
-    fn close_generation(
-        &mut self,
-        id: &RunId,
-        number: u32,
-        played: &Played,
-    ) -> Result<(), Refusal> {
-        self.generation(id, number)?.played = Some(played.clone());
-        self.tell_news(
-            id,
-            number,
-            TrainingNews::Played { games: played.games, positions: played.positions },
-        );
-        Ok(())
-    }
-
-    fn take_findings(
-        &mut self,
-        id: &RunId,
-        number: u32,
-        Findings { all, pauses }: &Findings,
-    ) -> Result<(), Refusal> {
-        self.generation(id, number)?.findings.extend_from_slice(all);
-        all.iter()
-            .for_each(|finding| self.tell_news(id, number, TrainingNews::Found(finding.clone())));
-        if *pauses && self.training(id)?.state == TrainingState::Running {
-            self.set_training_state(id, TrainingState::Paused)?;
-            self.training(id)?.paused_for = all.last().cloned();
-        }
-        Ok(())
-    }
-
-    fn submit_stage(
-        &mut self,
-        id: &RunId,
-        (number, stage): (u32, Stage),
-        spec: &RunSpec,
-        lesson: Option<Lesson>,
-    ) -> Result<(), Refusal> {
-        let run = stage.run(id, number).ok_or_else(|| invalid("training_id", "is too long"))?;
-        self.generation(id, number)?;
-        let Training { queue, children, .. } = self.training(id)?;
-        let (queue, before) = (queue.clone(), children.get(&run).map(|(_, submitted)| *submitted));
-        let now = self.submit_child((&run, before), &queue, spec)?;
-        let training = self.training(id)?;
-        training.children.insert(run, (number, now));
-        if let Some(lesson) = lesson {
-            let left = (0..lesson.oldest)
-                .zip(&mut training.generations)
-                .filter(|(_, it)| !it.wants_replay);
-            for played in left
-                .filter_map(|(_, it)| it.played.as_mut())
-                .filter(|played| !played.shards.is_empty())
-            {
-                played.shards = Arc::default();
-            }
-            self.generation(id, number)?.lesson = Some(lesson);
-            self.tell_news(id, number, TrainingNews::Began(lesson.manifest));
-        }
-        Ok(())
-    }
-
-    /// A shard with another digest takes the place of a lost one. The program is not deterministic then, but no game is missing.
-    fn take_replay(
-        &mut self,
-        id: &RunId,
-        number: u32,
-        replayed: &[(u32, BlobId)],
-    ) -> Result<(), Refusal> {
-        let (catalog, now) = (Arc::clone(&self.facts.catalog), self.facts.now);
-        let generation = self.generation(id, number)?;
-        let Some(played) = &mut generation.played else { return Ok(()) };
-        let (mut shards, [mut same, mut other]) = (played.shards.to_vec(), [0, 0]);
-        for (index, digest) in replayed {
-            let Some(shard) = usize::try_from(*index).ok().and_then(|index| shards.get_mut(index))
-            else {
-                continue;
-            };
-            *(if shard == digest { &mut same } else { &mut other }) += 1;
-            if catalog.lost().contains(shard) {
-                *shard = *digest;
-            }
-        }
-        generation.wants_replay &= replayed.len() < shards.len();
-        (played.shards, generation.replayed) = (shards.into(), Some([same, other]));
-        // A training may have failed for want of these shards.
-        self.training(id)?.resumed = now;
-        self.tell_news(id, number, TrainingNews::Replayed { same, other });
-        self.drop_stage(id, Stage::Replay.run(id, number))
-    }
-
-    fn take_verdict(&mut self, id: &RunId, number: u32, gate: GateResult) -> Result<(), Refusal> {
-        self.generation(id, number)?.gate = Some(gate);
-        self.tell_news(
-            id,
-            number,
-            TrainingNews::Judged { against: gate.against, verdict: gate.verdict },
-        );
-        match (gate.verdict, self.training(id)?.spec.order) {
-            (Verdict::Promote, Order::Lockstep(lag)) => {
-                self.crown(id, number, number.saturating_add(lag + 1), None)?
-            }
-            (Verdict::Promote, Order::Free(_)) => self.crown(id, number, 0, None)?,
-            (Verdict::Reject | Verdict::Inconclusive, _) => {
-                self.tell_news(id, number, TrainingNews::NotPromoted)
-            }
-        }
-        self.settle_generation(id, number)
-    }
-
-    /// Also forgets the ended runs of old generations.
-    fn settle_generation(&mut self, id: &RunId, number: u32) -> Result<(), Refusal> {
-        let training = self.training(id)?;
-        training.settled = number;
-        let old = training.children.iter().filter(|(_, (generation, _))| {
-            generation.saturating_add(limits::GENERATIONS_RECENT) <= number
-        });
-        for run in old.map(|(run, _)| run.clone()).collect::<Vec<_>>() {
-            if self.run(&run).is_none_or(|run| run.ended.is_some()) {
-                self.drop_stage(id, Some(run))?;
-            }
-        }
-        Ok(())
-    }
-
-    fn crown(
-        &mut self,
-        id: &RunId,
-        model: u32,
-        plays_from: u32,
-        by_hand: Option<ByHand>,
-    ) -> Result<(), Refusal> {
-        let (since, training) = (self.facts.now, self.training(id)?);
-        let after = training
-            .numbered()
-            .rev()
-            .find(|(_, it)| it.lesson.is_some())
-            .map_or(0, |(number, _)| number);
-        let news = match (training.digest(model), &by_hand) {
-            (Some(digest), Some(ByHand { is_rollback: true, .. })) => {
-                TrainingNews::RolledBack(digest)
-            }
-            (Some(digest), Some(_) | None) => TrainingNews::Promoted(digest),
-            (None, _) => return Err(invalid("model", format!("g{model} is not known"))),
-        };
-        training.reigns.push(Reign { model, since, plays_from, after, by_hand });
-        self.tell_news(id, model, news);
         Ok(())
     }
 }

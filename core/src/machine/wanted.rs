@@ -101,7 +101,7 @@ impl Machine {
         // The pool of a trainer may have no run for hours, and must stay.
         let trainings =
             self.facts.trainings.values().filter(|it| it.state != TrainingState::Complete);
-        for pool in trainings.flat_map(|training| training.spec.pools()) {
+        for pool in trainings.flat_map(|training| training.pools()) {
             backlogs.entry(pool).or_default().runs += 1;
         }
         backlogs

@@ -6,29 +6,31 @@
 //! Each rule returns a step, or the reason for which it has none. The leader proposes the first step, and people see the reasons.
 
 mod check;
+mod fields;
+mod matches;
+mod repair;
 mod results;
 mod review;
+mod syllabus;
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+pub use syllabus::Syllabus;
+
 use super::child::{Child, Parent, Runs};
-use crate::data::{BlobId, DataWord};
+use crate::command::FORMAT_WITH_EXACT_VALUES;
+use crate::data::{BlobId, Catalog, DataWord};
 use crate::limits;
+use crate::queue::item::Needs;
 use crate::run::{Run, RunSpec};
 use crate::time::{Moment, Span};
 use crate::training::{
-    Generation, Initial, Lesson, Model, Order, Stage, Training, TrainingChange, TrainingState,
-    TrainingStep, UNCHANGED, decimal,
+    Generation, Initial, Model, Order, Stage, Training, TrainingChange, TrainingState,
+    TrainingStep, decimal,
 };
-
-/// Meetings for the rating that are played at the same time.
-const MEETINGS_AT_ONCE_MAX: usize = 4;
-/// Beyond so many failed meetings, the runner is broken, and no further one begins.
-const MEETINGS_FAILED_MAX: usize = 16;
 
 /// All that the planner sees.
 pub struct Planner<'a> {
@@ -38,10 +40,16 @@ pub struct Planner<'a> {
     pub runs: Runs<'a>,
     /// Whether a Job has tasks that no node has taken yet.
     pub has_waiting: &'a dyn Fn(&Run) -> bool,
-    /// The blobs without a holder.
-    pub lost: &'a BTreeSet<BlobId>,
-    /// The preferences of a training that reads these shards.
-    pub trainers: &'a dyn Fn(&[BlobId]) -> Vec<String>,
+    /// Whether a node holds an item of a run.
+    pub is_held: &'a dyn Fn(&Run) -> bool,
+    /// Whether an attempt of a run has failed, or a node could not set it up.
+    pub has_errors: &'a dyn Fn(&Run) -> bool,
+    /// The blobs.
+    pub catalog: &'a Catalog,
+    /// The preferences of a training that has these needs and reads these shards.
+    pub trainers: &'a dyn Fn(&Needs, &[BlobId]) -> Vec<String>,
+    /// The format of the cluster.
+    pub format: u16,
 }
 
 /// The next thing for the leader to do.
@@ -51,52 +59,6 @@ pub enum Move {
     Propose(TrainingChange),
     /// It stores the manifest on two nodes, and only then proposes [`Syllabus::change`].
     Store(Syllabus),
-}
-
-/// A training whose manifest has no digest yet.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Syllabus {
-    /// A line for each shard of the window, oldest first: digest, generation, index, and the model that played it.
-    pub manifest: String,
-    generation: u32,
-    parent: u32,
-    oldest: u32,
-    positions: u64,
-    begun: Moment,
-    samples: u64,
-    preferences: Vec<String>,
-}
-
-impl Syllabus {
-    /// The step that records the lesson and submits its Job.
-    #[must_use]
-    pub fn change(&self, training: &Training, manifest: BlobId) -> Option<TrainingChange> {
-        let Self { generation, parent, oldest, positions, begun, samples, .. } = *self;
-        let mut variables = Vec::from([
-            ("MODEL", DataWord::Input(training.digest(parent)?).to_string()),
-            ("WINDOW", DataWord::List(manifest).to_string()),
-            ("SAMPLES", samples.to_string()),
-        ]);
-        let spec = &training.spec;
-        variables.extend(
-            spec.react
-                .has_reviews()
-                .then(|| ("RATE_FACTOR", decimal(training.last_review().1.rate_milli))),
-        );
-        let job = spec.job(
-            &spec.train,
-            (Stage::Train, generation),
-            0..1,
-            &variables,
-            self.preferences.clone(),
-        );
-        let step = TrainingStep::Submit(
-            Stage::Train,
-            Box::new(job),
-            Some(Lesson { parent, oldest, positions, manifest, begun }),
-        );
-        Some(TrainingChange::Step { version: training.version, generation, step })
-    }
 }
 
 /// The result of one rule.
@@ -171,8 +133,11 @@ impl Planner<'_> {
         if training.reigns.is_empty() {
             return [self.first_model()].into();
         }
-        let mut rulings: Vec<_> =
-            training.numbered().filter_map(|(number, it)| self.replay(number, it)).collect();
+        let mut rulings: Vec<_> = training
+            .numbered()
+            .skip(1)
+            .filter_map(|(number, it)| self.replay(number, it))
+            .collect();
         if training.state == TrainingState::Complete {
             return rulings;
         }
@@ -195,19 +160,44 @@ impl Planner<'_> {
         rulings
     }
 
+    /// Whether a model has no holder, or is no longer kept.
     fn is_lost(&self, model: u32) -> bool {
-        self.training.digest(model).is_some_and(|digest| self.lost.contains(&digest))
+        self.training.digest(model).is_some_and(|digest| !self.has_blob(&digest))
+    }
+
+    fn has_blob(&self, blob: &BlobId) -> bool {
+        self.catalog.blobs().contains_key(blob) && !self.catalog.lost().contains(blob)
+    }
+
+    /// The metrics that one more stage may keep; `None` in a format without them.
+    fn room_for_metrics(&self) -> Option<usize> {
+        let count = |it: &Generation| {
+            it.metrics.iter().len() + it.played.as_ref().map_or(0, |it| it.metrics.iter().len())
+        };
+        let kept: usize = self.training.generations.iter().map(count).sum();
+        let room = limits::TRAINING_METRICS_MAX.saturating_sub(kept).min(limits::METRICS_MAX);
+        (self.format >= FORMAT_WITH_EXACT_VALUES).then_some(room)
+    }
+
+    /// Leads to the model of [`Stage::Init`] or [`Stage::Train`].
+    fn model(&self, number: u32, stage: Stage) -> Ruling {
+        let has_state = stage == Stage::Train && self.training.spec_of(stage, number).has_state;
+        self.of_run(number, stage, |run| results::trained(run, has_state, self.room_for_metrics()))
     }
 
     fn first_model(&self) -> Ruling {
         match self.training.spec.initial {
             Initial::Model(digest) => {
-                let model = Model { digest, loss_ppm: None, holdout_loss_ppm: None, cost: Span(0) };
+                let model = Model {
+                    digest,
+                    loss_ppm: None,
+                    holdout_loss_ppm: None,
+                    cost: Span(0),
+                    state: None,
+                };
                 Ruling::Record(0, TrainingStep::Trained(model))
             }
-            Initial::Program(_) => {
-                self.of_run(0, Stage::Init, |run| results::model(run).map(TrainingStep::Trained))
-            }
+            Initial::Program(_) => self.model(0, Stage::Init),
         }
     }
 
@@ -232,14 +222,21 @@ impl Planner<'_> {
         let Training { id, children, resumed, .. } = self.training;
         let run = stage.run(id, generation).ok_or(Ruling::Begin(generation, stage))?;
         let submitted = children.get(&run).map(|(_, submitted)| *submitted);
+        let outdated = self.outdated(stage, generation);
         let parent = Parent {
             command: "training",
             id,
-            resumed: *resumed,
+            resumed: if outdated.is_some() { Moment::NEVER } else { *resumed },
             pause: limits::TRAINING_RETRY_PAUSE,
             unreadable: results::BROKEN,
         };
         Err(match self.runs.child(&parent, (&run, submitted), result) {
+            Child::Due | Child::Failed if outdated.is_some() => {
+                Ruling::Go(generation, TrainingStep::Revise(stage))
+            }
+            Child::Busy if outdated.is_some_and(|(run, old)| self.is_stranded(stage, run, old)) => {
+                Ruling::Go(generation, TrainingStep::Revise(stage))
+            }
             // The other shards keep their games. A training gets its window anew, since a shard of it may have been replaced.
             Child::Failed if stage == Stage::Play => {
                 Ruling::Go(generation, TrainingStep::Retry(stage))
@@ -253,20 +250,22 @@ impl Planner<'_> {
         })
     }
 
-    /// The Job that plays a generation; `None` before it is submitted, also if another run has its id.
-    fn play_run(&self, number: u32) -> Option<&Run> {
-        let id = Stage::Play.run(&self.training.id, number)?;
+    /// The run of a stage; `None` before it is submitted, also if another run has its id.
+    fn run_of(&self, stage: Stage, number: u32) -> Option<&Run> {
+        let id = stage.run(&self.training.id, number)?;
         let (_, submitted) = self.training.children.get(&id)?;
         (self.runs.find)(&id).filter(|run| run.submitted == *submitted)
     }
 
     /// Whether a generation will add no more shards to the queue.
     fn is_queued(&self, number: u32) -> bool {
-        let has_all =
-            |run: &Run| run.ended.is_some() || run.plan.next_task() >= self.training.spec.shards();
+        let has_all = |run: &Run| {
+            run.ended.is_some()
+                || run.plan.next_task() >= self.training.spec_of(Stage::Play, number).shards()
+        };
         number <= self.training.settled
             || self.training.generation(number).is_some_and(|it| it.played.is_some())
-            || self.play_run(number).is_some_and(has_all)
+            || self.run_of(Stage::Play, number).is_some_and(has_all)
     }
 
     /// Adds the next generation.
@@ -288,7 +287,7 @@ impl Planner<'_> {
             && next > 1
             && self.training.generation(next - 1)?.played.is_none()
         {
-            let last = self.play_run(next - 1)?;
+            let last = self.run_of(Stage::Play, next - 1)?;
             if last.ended.is_some() || (self.has_waiting)(last) {
                 return Some(Ruling::Busy);
             }
@@ -315,14 +314,7 @@ impl Planner<'_> {
             return Some(Ruling::Record(number, TrainingStep::Skip));
         }
         if generation.model.is_some() {
-            let judged = |run: &Run| results::gate(run, champion).map(TrainingStep::Judged);
-            return Some(match self.of_run(number, Stage::Gate, judged) {
-                Ruling::Stuck(sentence) => Ruling::Stuck(format!(
-                    "{sentence}. If the model is at fault, type `ringrift training drop {} g{number}`",
-                    self.training.id
-                )),
-                ruling => ruling,
-            });
+            return Some(self.verdict(number, champion));
         }
         if let (Order::Free(trigger), None) = (spec.order, generation.lesson) {
             let games =
@@ -338,14 +330,15 @@ impl Planner<'_> {
                 )));
             }
         }
-        Some(
-            self.of_run(number, Stage::Train, |run| results::model(run).map(TrainingStep::Trained)),
-        )
+        Some(self.model(number, Stage::Train))
     }
 
     /// Says how many shards the next training waits for.
     fn missing_shards(&self, number: u32) -> Option<Ruling> {
-        let (done, all) = (self.play_run(number)?.ledger.tasks_done, self.training.spec.shards());
+        let (done, all) = (
+            self.run_of(Stage::Play, number)?.ledger.tasks_done,
+            self.training.spec_of(Stage::Play, number).shards(),
+        );
         (done < all).then(|| {
             Ruling::Wait(format!("no training yet: g{number} has {done} of its {all} shards"))
         })
@@ -354,23 +347,21 @@ impl Planner<'_> {
     /// The shards of a generation that must be played again.
     fn to_replay<'b>(&'b self, generation: &'b Generation) -> impl Iterator<Item = u32> + 'b {
         let may_have_some = generation.wants_replay
-            || !self.lost.is_empty() && !generation.is_excluded && !self.is_lost(generation.player);
+            || !self.catalog.lost().is_empty()
+                && !generation.is_excluded
+                && !self.is_lost(generation.player);
         let shards = generation
             .played
             .iter()
             .filter(move |_| may_have_some)
             .flat_map(|it| (0..).zip(it.shards.iter()));
         shards
-            .filter(|(_, shard)| generation.wants_replay || self.lost.contains(shard))
+            .filter(|(_, shard)| generation.wants_replay || self.catalog.lost().contains(shard))
             .map(|(index, _)| index)
     }
 
     fn replay(&self, number: u32, generation: &Generation) -> Option<Ruling> {
-        let has_run = || {
-            Stage::Replay
-                .run(&self.training.id, number)
-                .is_some_and(|id| self.training.children.contains_key(&id))
-        };
+        let has_run = || self.training.has_run(Stage::Replay, number);
         let is_in_window =
             generation.played.as_ref().is_some_and(|played| !played.shards.is_empty());
         (is_in_window && (self.to_replay(generation).next().is_some() || has_run())).then(|| {
@@ -380,41 +371,10 @@ impl Planner<'_> {
         })
     }
 
-    /// Lets each champion meet some older ones.
-    fn meetings(&self) -> Vec<(u32, Ruling)> {
-        let Training { spec, reigns, .. } = self.training;
-        let mut seen = BTreeSet::new();
-        let champions: Vec<u32> =
-            reigns.iter().map(|reign| reign.model).filter(|model| seen.insert(*model)).collect();
-        let all = champions.iter().enumerate().flat_map(|(at, newer)| {
-            let older = |back: &u32| champions.get(at.checked_sub(usize::try_from(*back).ok()?)?);
-            spec.rating_back
-                .iter()
-                .filter_map(older)
-                .map(|older| (*newer, *older))
-                .collect::<Vec<_>>()
-        });
-        let is_due = |(newer, older): &(u32, u32)| {
-            self.training.generation(*newer).is_some_and(|it| !it.meetings.contains_key(older))
-                && !self.is_lost(*newer)
-                && !self.is_lost(*older)
-        };
-        let rule = |(newer, older)| {
-            let rated = |run: &Run| Some(TrainingStep::Rated(older, results::pairs(run)?));
-            (newer, self.of_run(newer, Stage::Rate(older), rated))
-        };
-        let (mut active, mut failed) = (0, 0);
-        let has_room = |(_, ruling): &(u32, Ruling)| {
-            *(if matches!(ruling, Ruling::Stuck(_)) { &mut failed } else { &mut active }) += 1;
-            active <= MEETINGS_AT_ONCE_MAX && failed <= MEETINGS_FAILED_MAX
-        };
-        all.filter(is_due).map(rule).take_while(has_room).collect()
-    }
-
     /// The step that submits a run.
     fn begin(&self, number: u32, stage: Stage) -> Option<Move> {
-        let (spec, generation) = (&self.training.spec, self.training.generation(number)?);
-        let model = |number| Some((number, self.training.digest(number)?));
+        let (spec, generation) =
+            (self.training.spec_of(stage, number), self.training.generation(number)?);
         let run = match (stage, &spec.initial) {
             (Stage::Init, Initial::Program(program)) => {
                 spec.job(program, (stage, 0), 0..1, &[], Vec::new())
@@ -429,11 +389,8 @@ impl Planner<'_> {
                 self.play_job((stage, number), self.to_replay(generation), Vec::new())?
             }
             (Stage::Train, _) => return self.syllabus(number).map(Move::Store),
-            (Stage::Gate, _) => RunSpec::Gauntlet(
-                spec.gauntlet([model(number)?, model(self.training.champion()?)?], number),
-            ),
-            (Stage::Rate(older) | Stage::Redo(older), _) => {
-                RunSpec::Tournament(spec.meeting(stage, [model(number)?, model(older)?]))
+            (Stage::Gate | Stage::Rate(_) | Stage::Redo(_) | Stage::Baseline(_), _) => {
+                self.contest(stage, number)?
             }
         };
         Some(self.propose(number, TrainingStep::Submit(stage, Box::new(run), None)))
@@ -446,87 +403,15 @@ impl Planner<'_> {
         shards: impl Iterator<Item = u32>,
         preferences: Vec<String>,
     ) -> Option<RunSpec> {
-        let (spec, review) = (&self.training.spec, self.training.review_for(number));
+        let (spec, review) =
+            (self.training.spec_of(stage, number), self.training.review_for(number));
         let player =
             DataWord::Input(self.training.digest(self.training.generation(number)?.player)?);
-        let mut variables =
-            Vec::from([("MODEL", player.to_string()), ("GAMES", spec.games_per_shard.to_string())]);
+        let mut variables = Vec::from([("MODEL", player.to_string())]);
         if spec.react.has_reviews() {
             variables.push(("EXPLORATION_FACTOR", decimal(review.exploration_milli)));
             variables.push(("SEARCH_FACTOR", decimal(review.search_milli)));
         }
         Some(spec.job(&spec.play, (stage, number), shards, &variables, preferences))
-    }
-
-    /// The window and the parent of a model; `None` while a lost shard of the window is played again.
-    fn syllabus(&self, number: u32) -> Option<Syllabus> {
-        let Training { spec, settled, .. } = self.training;
-        let games = || {
-            let usable = self
-                .training
-                .numbered()
-                .filter(|(it, generation)| *it <= number && !generation.is_excluded);
-            usable.filter_map(|(number, it)| Some((number, it.player, it.played.as_ref()?)))
-        };
-        let after = |last: u32| {
-            games()
-                .filter(|(it, ..)| *it > last)
-                .map(|(.., it)| it.positions)
-                .fold(0, u64::saturating_add)
-        };
-        let (wanted, mut positions, mut shards, mut oldest) =
-            (spec.window.positions(after(0)), 0_u64, 0, number);
-        for (older, _, played) in games().rev().take_while(|(.., played)| !played.shards.is_empty())
-        {
-            shards += played.shards.len();
-            if older > *settled || positions < wanted && shards <= limits::WINDOW_SHARDS_MAX {
-                (positions, oldest) = (positions.saturating_add(played.positions), older);
-            }
-        }
-        let mut manifest = String::new();
-        for (generation, player, played) in games().filter(|(it, ..)| *it >= oldest) {
-            for (index, shard) in played.shards.iter().enumerate() {
-                match (self.lost.contains(shard), self.is_lost(player)) {
-                    (false, _) => {
-                        manifest.push_str(&format!("{shard} g{generation} {index} g{player}\n"))
-                    }
-                    (true, false) => return None,
-                    // No model can play it again.
-                    (true, true) => {}
-                }
-            }
-        }
-        let reuse = u64::from(spec.reuse_milli)
-            * u64::from(self.training.last_review().1.pace.reuse_milli());
-        let samples =
-            after(*settled).saturating_mul(reuse / u64::from(UNCHANGED)).div_ceil(UNCHANGED.into());
-        Some(Syllabus {
-            preferences: (self.trainers)(&Vec::from_iter(BlobId::all_in(&manifest))),
-            manifest,
-            generation: number,
-            parent: self.parent()?,
-            oldest,
-            positions,
-            begun: self.runs.now,
-            samples,
-        })
-    }
-
-    /// The trainer goes on from its own weights whatever the verdict, so a strict gate costs little. It returns to the champion
-    /// after some failures in a row, after a dropped candidate, and after a person has named the champion.
-    fn parent(&self) -> Option<u32> {
-        let reign = self.training.reigns.last()?;
-        let failed = self
-            .training
-            .numbered()
-            .filter(|(number, it)| *number > reign.after && it.model.is_some());
-        let (count, last) =
-            failed.fold((0_u32, reign.model), |(count, _), (number, _)| (count + 1, number));
-        let is_usable = self.training.generation(last)?.gate.is_some() && !self.is_lost(last);
-        Some(if count.is_multiple_of(self.training.spec.restart_after) || !is_usable {
-            reign.model
-        } else {
-            last
-        })
     }
 }

@@ -8,8 +8,9 @@ use alloc::vec::Vec;
 use ringrift_stats::chance::Chance;
 use serde::{Deserialize, Serialize};
 
-use super::spec::{MODEL, TrainingSpec};
-use crate::data::{BlobId, DataWord};
+use super::spec::{SEED_BITS_MAX, TrainingSpec};
+use crate::command::FORMAT_WITH_EXACT_VALUES;
+use crate::data::DataWord;
 use crate::id::RunId;
 use crate::preference;
 use crate::run::{
@@ -35,6 +36,8 @@ pub enum Stage {
     Check(u8),
     /// Lets it play again against this older champion, to which it seems to lose.
     Redo(u32),
+    /// Lets it play against this baseline, counted over all revisions.
+    Baseline(u32),
 }
 
 impl Stage {
@@ -53,8 +56,19 @@ impl Stage {
             Self::Rate(against) => &format!("rate.g{against}"),
             Self::Check(round) => &format!("check{round}"),
             Self::Redo(against) => &format!("redo.g{against}"),
+            Self::Baseline(number) => &format!("base{number}"),
         };
         format!("{training}.g{generation}.{name}").parse().ok()
+    }
+
+    /// The older champion of a rating match.
+    pub(crate) const fn older(self) -> Option<u32> {
+        if let Self::Rate(older) | Self::Redo(older) = self { Some(older) } else { None }
+    }
+
+    /// Whether it is a rating match.
+    pub(crate) const fn is_rating(self) -> bool {
+        matches!(self, Self::Rate(_) | Self::Redo(_) | Self::Baseline(_))
     }
 
     /// Whether an id is that of this stage in some Training: `hex.g7.gate` is, and `nightly.gate` is not.
@@ -69,7 +83,7 @@ impl Stage {
 }
 
 impl TrainingSpec {
-    /// A seed that no other stage, generation or task has. It has 63 bits, so it fits a signed number too.
+    /// A seed that is independent of those of all other stages, generations and tasks.
     pub(crate) fn seed_of(&self, stage: Stage, generation: u32, index: u32) -> u64 {
         let part = match stage {
             Stage::Init => 0,
@@ -78,9 +92,19 @@ impl TrainingSpec {
             Stage::Gate => 3,
             Stage::Rate(against) => 4 + u64::from(against),
             Stage::Redo(against) => 1 << 32 | u64::from(against),
+            Stage::Baseline(number) => 2 << 32 | u64::from(number),
         };
         let of_stage = Chance::of_part(self.seed, part).bits();
-        Chance::of_part(of_stage, u64::from(generation) << 32 | u64::from(index)).bits() >> 1
+        let unused = 64 - self.seed_bits.unwrap_or(SEED_BITS_MAX).clamp(1, SEED_BITS_MAX);
+        Chance::of_part(of_stage, u64::from(generation) << 32 | u64::from(index)).bits() >> unused
+    }
+
+    /// The variable with the settings, if there are any. A JSON escape keeps their text from being read as a placeholder or as a
+    /// reference to data.
+    #[must_use]
+    pub fn settings_variable(&self) -> Option<(String, String)> {
+        let text = self.settings.replace("ringrift", r"ringrif\u0074");
+        (!text.is_empty()).then(|| ("RINGRIFT_SETTINGS".into(), text))
     }
 
     /// A Job with one task for each index.
@@ -94,10 +118,16 @@ impl TrainingSpec {
     ) -> RunSpec {
         let mut job = pattern.clone();
         preference::add(&mut job.needs.capabilities, preferences);
-        let row =
-            |index| vec![self.seed_of(stage, generation, index).to_string(), index.to_string()];
+        let plays = !matches!(stage, Stage::Init | Stage::Train);
+        let is_uneven = plays && !self.games.is_multiple_of(self.games_per_shard);
+        let columns =
+            |all: [String; 3]| Vec::from_iter(all.into_iter().skip(usize::from(!is_uneven)));
+        let row = |index: u32| {
+            let seed = self.seed_of(stage, generation, index);
+            columns([self.games_of(index).to_string(), seed.to_string(), index.to_string()])
+        };
         job.task.each = Parameters {
-            names: vec!["ringrift_seed".into(), "ringrift_shard".into()],
+            names: columns(["ringrift_games", "ringrift_seed", "ringrift_shard"].map(String::from)),
             rows: indexes.map(row).collect(),
             braces: Braces::Plain,
             stored: None,
@@ -109,48 +139,46 @@ impl TrainingSpec {
             ("GENERATION", generation.to_string()),
             ("OUT", DataWord::Output("output".into()).to_string()),
         ];
-        let variables = always.iter().chain(variables);
+        let games =
+            if is_uneven { "{ringrift_games}".into() } else { self.games_per_shard.to_string() };
+        let games = plays.then_some(("GAMES", games));
+        let variables = always.iter().chain(&games).chain(variables);
+        job.task.env.extend(self.settings_variable());
         job.task
             .env
             .extend(variables.map(|(name, value)| (format!("RINGRIFT_{name}"), value.clone())));
         RunSpec::Job(job)
     }
 
-    /// A model as a contestant.
-    #[must_use]
-    pub fn contestant(&self, name: String, model: BlobId) -> Contestant {
-        let mut contestant = Contestant { name, ..self.gate.contestant.clone() };
-        for word in contestant
-            .argv
-            .iter_mut()
-            .chain(contestant.options.values_mut())
-            .filter(|word| *word == MODEL)
-        {
-            *word = DataWord::Input(model).to_string();
-        }
-        contestant
-    }
-
-    /// The test of the first of two models against the second.
-    pub(crate) fn gauntlet(&self, models: [(u32, BlobId); 2], generation: u32) -> GauntletSpec {
-        let [candidate, champion] =
-            models.map(|(number, model)| self.contestant(format!("g{number}"), model));
-        let play =
-            Play { seed: self.seed_of(Stage::Gate, generation, 0), ..self.gate.play.clone() };
-        GauntletSpec { candidate, baselines: vec![champion], play, stop: self.gate.stop.clone() }
-    }
-
-    /// The pairs of a new champion against an older one. No step waits for them, so they have the priority of play.
-    pub(crate) fn meeting(&self, stage: Stage, models: [(u32, BlobId); 2]) -> TournamentSpec {
-        let [(newer, _), _] = models;
-        let contestants =
-            models.map(|(number, model)| self.contestant(format!("g{number}"), model)).into();
-        let (seed, priority) = (self.seed_of(stage, newer, 0), self.play.priority);
-        TournamentSpec {
-            contestants,
-            play: Play { seed, priority, ..self.gate.play.clone() },
-            pairs: self.rating_pairs,
-            has_duels: false,
-        }
+    /// The gate or a rating match of a generation's model; `None` without a gate. No step waits for a rating match, so it has the
+    /// priority of play.
+    pub(crate) fn contest(
+        &self,
+        (stage, generation): (Stage, u32),
+        [model, opponent]: [Contestant; 2],
+        format: u16,
+    ) -> Option<RunSpec> {
+        let gate = self.gate.as_ref()?;
+        let mut play = Play {
+            seed: self.seed_of(stage, generation, 0),
+            counts_repeats_once: format >= FORMAT_WITH_EXACT_VALUES,
+            ..gate.play.clone()
+        };
+        play.env.extend(self.settings_variable());
+        Some(if stage.is_rating() {
+            RunSpec::Tournament(TournamentSpec {
+                contestants: vec![model, opponent],
+                play: Play { priority: self.play.priority, ..play },
+                pairs: self.rating_pairs,
+                has_duels: false,
+            })
+        } else {
+            RunSpec::Gauntlet(GauntletSpec {
+                candidate: model,
+                baselines: vec![opponent],
+                play,
+                stop: gate.rule(),
+            })
+        })
     }
 }

@@ -4,20 +4,22 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
 use super::Reactions;
+use super::gate::{Baseline, GateMode, GateSpec};
 use crate::check::{Checked, SpecError, at_most, fault, refuse_if, within};
 use crate::data::{BlobId, DataWord, Placement};
 use crate::limits;
 use crate::queue::pool;
-use crate::run::{Contestant, JobSpec, Play, RunSpec, Stop};
+use crate::run::{Contestant, GauntletSpec, JobSpec, RunSpec};
 use crate::time::Span;
 
-/// The word in the arguments or options of the gate's contestant that stands for the file of a model.
-pub const MODEL: &str = "{model}";
+/// Bits of a seed by default, so that it fits a signed number too.
+pub(super) const SEED_BITS_MAX: u8 = 63;
 /// Older champions that a new one meets. Each costs a run.
 const OPPONENTS_MAX: usize = 8;
 /// More would be a slip of the finger, and the cube of it still fits into 128 bits.
@@ -37,7 +39,7 @@ pub struct TrainingSpec {
     pub play: JobSpec,
     /// Games of one generation.
     pub games: u32,
-    /// Games of one task.
+    /// Games of one task. The last one plays the rest.
     pub games_per_shard: u32,
     /// The games that a training reads.
     pub window: WindowSpec,
@@ -47,8 +49,8 @@ pub struct TrainingSpec {
     pub reuse_milli: u32,
     /// After so many candidates in a row have failed, the trainer goes on from the champion.
     pub restart_after: u32,
-    /// The test of a candidate.
-    pub gate: GateSpec,
+    /// Its matches; `None` if it has none.
+    pub gate: Option<GateSpec>,
     /// Pairs of a new champion against each of some older ones.
     pub rating_pairs: u32,
     /// Those older ones: 1 is the champion before it.
@@ -58,6 +60,34 @@ pub struct TrainingSpec {
     /// Its reactions to its own results.
     #[serde(default, skip_serializing_if = "Reactions::is_empty")]
     pub react: Reactions,
+    /// The settings of its programs as a JSON object; empty if there are none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub settings: String,
+    /// Bits of each seed; `None` for the most.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seed_bits: Option<u8>,
+    /// Whether the trainer writes a state beside its model.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub has_state: bool,
+    /// Whether `games_per_shard` was derived from `games`, so that it follows an update.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub scales_shards: bool,
+    /// The fixed opponents of its champions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub baselines: Vec<Baseline>,
+    /// The games that it begins with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub imported: Option<ImportedGames>,
+}
+
+/// Existing games. They are those of generation 0.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ImportedGames {
+    /// The shards, oldest first.
+    pub shards: Arc<[BlobId]>,
+    /// Their positions; `None` if each counts like a shard of generation 1.
+    pub positions: Option<u64>,
 }
 
 /// When generations are played and trained.
@@ -148,23 +178,41 @@ impl WindowSpec {
     }
 }
 
-/// The test of a candidate.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct GateSpec {
-    /// The pattern of each contestant, with [`MODEL`] as an argument or an option.
-    pub contestant: Contestant,
-    /// How games are played.
-    pub play: Play,
-    /// When the test ends.
-    pub stop: Stop,
-}
-
 impl TrainingSpec {
     /// Shards of one generation.
     #[must_use]
     pub fn shards(&self) -> u32 {
-        self.games / self.games_per_shard.max(1)
+        self.games.div_ceil(self.games_per_shard.max(1))
+    }
+
+    /// The games of one shard.
+    pub(crate) fn games_of(&self, shard: u32) -> u32 {
+        self.games
+            .saturating_sub(shard.saturating_mul(self.games_per_shard))
+            .min(self.games_per_shard)
+    }
+
+    /// The candidates that become champion.
+    #[must_use]
+    pub fn gate_mode(&self) -> GateMode {
+        self.gate.as_ref().map_or(GateMode::None, |gate| gate.mode)
+    }
+
+    pub(crate) fn baseline(&self, name: &str) -> Option<&Baseline> {
+        self.baselines.iter().find(|it| it.name == name)
+    }
+
+    /// Whether it has fields or values that agents of format 9 do not know.
+    pub(super) fn needs_format_10(&self) -> bool {
+        !self.settings.is_empty()
+            || self.seed_bits.is_some()
+            || self.has_state
+            || self.scales_shards
+            || !self.games.is_multiple_of(self.games_per_shard)
+            || !self.baselines.is_empty()
+            || self.imported.is_some()
+            || self.gate_mode() != GateMode::Better
+            || self.jobs().any(|(_, job)| job.task.persistent)
     }
 
     /// The pools of pods that play and that train.
@@ -172,20 +220,35 @@ impl TrainingSpec {
         [&self.play, &self.train].into_iter().filter_map(|job| pool::among(&job.needs.capabilities))
     }
 
-    /// The patterns of its runs, each with its field.
-    pub(crate) fn patterns(&self) -> Vec<(&'static str, RunSpec)> {
-        let any = BlobId([0; 32]);
-        let mut gate = self.gauntlet([(1, any), (0, any)], 0);
-        gate.candidate = Contestant { name: gate.candidate.name, ..self.gate.contestant.clone() };
-        gate.baselines = [self.gate.contestant.clone()].into();
+    fn jobs(&self) -> impl Iterator<Item = (&'static str, &JobSpec)> {
         let initial = match &self.initial {
             Initial::Program(program) => Some(("initial.program", &**program)),
             Initial::Model(_) => None,
         };
-        let jobs = initial.into_iter().chain([("play", &self.play), ("train", &self.train)]);
-        jobs.map(|(field, job)| (field, RunSpec::Job(job.clone())))
-            .chain([("gate", RunSpec::Gauntlet(gate))])
-            .collect()
+        initial.into_iter().chain([("play", &self.play), ("train", &self.train)])
+    }
+
+    /// The patterns of its runs, each with its field. The gate comes once more for each baseline.
+    pub(crate) fn patterns(&self) -> Vec<(&'static str, RunSpec)> {
+        let mut patterns =
+            Vec::from_iter(self.jobs().map(|(field, job)| (field, RunSpec::Job(job.clone()))));
+        let Some(gate) = &self.gate else { return patterns };
+        let mut stop = gate.stop.clone();
+        if gate.mode == GateMode::None {
+            // A test that is never run needs no openings.
+            (stop.pairs_min, stop.pairs_max) = (1, 1);
+        }
+        let fixed = self.baselines.iter().map(|it| gate.opponent(it));
+        patterns.extend([gate.contestant.clone()].into_iter().chain(fixed).map(|opponent| {
+            let gauntlet = GauntletSpec {
+                candidate: Contestant { name: "g1".into(), ..gate.contestant.clone() },
+                baselines: [opponent].into(),
+                play: gate.play.clone(),
+                stop: stop.clone(),
+            };
+            ("gate", RunSpec::Gauntlet(gauntlet))
+        }));
+        patterns
     }
 
     /// The words for data that a person has written into it.
@@ -207,12 +270,52 @@ impl TrainingSpec {
         Ok(words)
     }
 
+    fn validate_matches(&self) -> Checked {
+        refuse_if(
+            self.react.plateau.is_some() && self.gate_mode() == GateMode::None,
+            "react.plateau",
+            || "needs a gate that tests the candidates".into(),
+        )?;
+        let Some(gate) = &self.gate else {
+            for (field, is_set) in [
+                ("rating.baselines", !self.baselines.is_empty()),
+                ("react.pace", self.react.pace.is_some()),
+                ("react.rollback", self.react.rollback.is_some()),
+            ] {
+                refuse_if(is_set, field, || {
+                    "needs gate, which says how matches are played; its mode may be none".into()
+                })?;
+            }
+            return self.react.validate(false);
+        };
+        gate.validate(&self.baselines)?;
+        let openings = u32::try_from(gate.play.openings.available()).unwrap_or(u32::MAX);
+        within("rating.pairs", self.rating_pairs, 1..=limits::RUN_ITEMS_MAX.min(openings))?;
+        at_most("rating.back", "numbers", self.rating_back.len(), OPPONENTS_MAX)?;
+        let is_linked = self.rating_back.first().is_none_or(|first| *first == 1);
+        refuse_if(!is_linked, "rating.back", || {
+            "must be empty, or have 1 as its smallest number".to_string()
+        })?;
+        self.react.validate(!self.rating_back.is_empty())
+    }
+
     /// Refuses a spec whose runs could not be carried out.
     ///
     /// # Errors
     /// The first fault, with its field.
     pub fn validate(&self) -> Checked {
-        for (path, pattern) in self.patterns() {
+        // The baselines are checked later, under their own fields.
+        let bare = Self { baselines: Vec::new(), ..self.clone() };
+        for (path, mut pattern) in bare.patterns() {
+            if let RunSpec::Job(JobSpec { task, .. }) = &mut pattern {
+                // Unlike that of a Job, a Training's persistent program needs no directory.
+                let is_persistent = core::mem::take(&mut task.persistent);
+                refuse_if(is_persistent && !task.workspace.output.is_empty(), "output", || {
+                    format!(
+                        "must be left out with {path}.persistent: it needs a new process for each task"
+                    )
+                })?;
+            }
             pattern.validate().map_err(|SpecError { field, problem }| {
                 fault(
                     &format!("{path}.{}", field.strip_prefix("candidate.").unwrap_or(&field)),
@@ -220,22 +323,25 @@ impl TrainingSpec {
                 )
             })?;
         }
-        let Contestant { argv, options, .. } = &self.gate.contestant;
-        refuse_if(
-            !argv.iter().chain(options.values()).any(|word| word == MODEL),
-            "gate.argv",
-            || format!("must have the word {MODEL}, or an option must have it as its value"),
-        )?;
+        at_most("settings", "bytes", self.settings.len(), limits::SETTINGS_BYTES_MAX)?;
+        within("seed_bits", self.seed_bits.unwrap_or(SEED_BITS_MAX), 1..=SEED_BITS_MAX)?;
+        if let Some(ImportedGames { shards, positions }) = &self.imported {
+            at_most("initial.games", "shards", shards.len(), limits::IMPORTED_SHARDS_MAX)?;
+            within("initial.positions", positions.unwrap_or(1), 1..=POSITIONS_MAX)?;
+        }
         within("generation.games_per_shard", self.games_per_shard, 1..=u32::MAX)?;
-        let is_whole = self.games.is_multiple_of(self.games_per_shard);
         let most =
             limits::OUTPUTS_MAX / limits::GENERATIONS_RECENT.saturating_add(self.order.ahead());
-        refuse_if(!is_whole || !(1..=most).contains(&self.shards()), "generation.games", || {
-            format!(
-                "must be 1 to {most} times games_per_shard ({}), but is {}",
-                self.games_per_shard, self.games
-            )
-        })?;
+        refuse_if(
+            self.games < self.games_per_shard || self.shards() > most,
+            "generation.games",
+            || {
+                format!(
+                    "must be 1 to {most} times games_per_shard ({}), but is {}",
+                    self.games_per_shard, self.games
+                )
+            },
+        )?;
         within("window.positions_min", self.window.positions_min, 1..=POSITIONS_MAX)?;
         within(
             "window.positions_max",
@@ -245,14 +351,7 @@ impl TrainingSpec {
         within("learning.reuse_milli", self.reuse_milli, 1..=u32::MAX)?;
         within("learning.restart_after", self.restart_after, 1..=u32::MAX)?;
         within("generations", self.generations, 1..=limits::GENERATIONS_MAX)?;
-        let openings = u32::try_from(self.gate.play.openings.available()).unwrap_or(u32::MAX);
-        within("rating.pairs", self.rating_pairs, 1..=limits::RUN_ITEMS_MAX.min(openings))?;
-        at_most("rating.back", "numbers", self.rating_back.len(), OPPONENTS_MAX)?;
-        let is_linked = self.rating_back.first().is_none_or(|first| *first == 1);
-        refuse_if(!is_linked, "rating.back", || {
-            "must be empty, or have 1 as its smallest number".to_string()
-        })?;
-        self.react.validate(!self.rating_back.is_empty())?;
+        self.validate_matches()?;
         match self.order {
             Order::Lockstep(lag) => within("lag", lag, 0..=limits::GENERATIONS_AHEAD_MAX - 1),
             Order::Free(trigger) => {

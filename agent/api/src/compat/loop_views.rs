@@ -87,16 +87,11 @@ async fn of_each<T>(
 )]
 pub(crate) async fn metrics(State(requests): State<Arc<Requests>>) -> Answer<TrainingMetrics> {
     let epochs = |training: &Training| {
-        let models = training
-            .numbered()
-            .rev()
-            .filter_map(|(epoch, it)| Some((epoch, it.model?)))
-            .take(EPOCHS_MAX);
-        let loss = |ppm: Option<u64>| ppm.map(convert::training::loss);
-        let mut epochs = Vec::from_iter(models.map(|(epoch, it)| Epoch {
-            epoch,
-            loss: loss(it.loss_ppm),
-            holdout_loss: loss(it.holdout_loss_ppm),
+        let models =
+            training.numbered().rev().filter(|(_, it)| it.model.is_some()).take(EPOCHS_MAX);
+        let mut epochs = Vec::from_iter(models.map(|(epoch, it)| {
+            let [loss, holdout_loss] = it.losses();
+            Epoch { epoch, loss, holdout_loss }
         }));
         epochs.reverse();
         epochs

@@ -8,6 +8,7 @@ use ringrift_match::book::{self, BookSettings, IndexedBook};
 use ringrift_node::local::data::{DataError, Source};
 use ringrift_node::requests::failure::Failure;
 use ringrift_wire::run::{Play, RunSpec};
+use ringrift_wire::training::TrainingSpec;
 
 use super::stored::blocking;
 use crate::Doors;
@@ -21,9 +22,19 @@ pub(super) async fn index_in(doors: &Doors, spec: &mut RunSpec) -> Result<(), Fa
         RunSpec::Job(_) => Ok(()),
         RunSpec::Gauntlet(it) => index(doors, "spec.gauntlet.", &mut it.play).await,
         RunSpec::Tournament(it) => index(doors, "spec.tournament.", &mut it.play).await,
-        RunSpec::Training(it) => index(doors, "spec.training.gate.", &mut it.gate.play).await,
+        RunSpec::Training(it) => index_gate(doors, "spec.training.gate.", it).await,
         RunSpec::Optimization(it) => index(doors, "spec.optimization.", &mut it.play).await,
     }
+}
+
+/// [`index`] for the gate of a Training.
+pub(super) async fn index_gate(
+    doors: &Doors,
+    prefix: &str,
+    spec: &mut TrainingSpec,
+) -> Result<(), Failure> {
+    let Some(gate) = &mut spec.gate else { return Ok(()) };
+    index(doors, prefix, &mut gate.play).await
 }
 
 /// Replaces a plain digest with the address of a stored book. `prefix` is the path of `play` in the body.

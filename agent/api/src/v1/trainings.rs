@@ -15,14 +15,17 @@ use ringrift_node::requests::{Requests, caller, convert};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::run::Submitted;
 use ringrift_wire::training::{
-    StartTraining, TrainingAction, TrainingList, TrainingMatch, TrainingQuery, TrainingStatus,
-    TrainingSummary,
+    MetricsPage, MetricsQuery, SpecQuery, StartTraining, TrainingAction, TrainingList,
+    TrainingMatch, TrainingQuery, TrainingSpec, TrainingStatus, TrainingSummary,
 };
 
 use super::{books, runs};
 use crate::Doors;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
+
+/// Generations of one page of metrics.
+const METRICS_PAGE_MAX: usize = 1_000;
 
 fn find(machine: &Machine, id: &RunId) -> Result<Arc<Training>, Failure> {
     let unknown = || {
@@ -49,7 +52,7 @@ pub(crate) async fn start(
     JsonBody(StartTraining { training_id, queue, mut spec }): JsonBody<StartTraining>,
 ) -> Answer<TrainingSummary> {
     let requests = Arc::clone(&doors.requests);
-    books::index(&doors, "spec.gate.", &mut spec.gate.play).await?;
+    books::index_gate(&doors, "spec.gate.", &mut spec).await?;
     let id: RunId = convert::id("training_id", &training_id)?;
     let spec = convert::training::spec(&id, spec)
         .map_err(|failure| failure.rename(|field| format!("spec.{field}")))?;
@@ -99,7 +102,7 @@ pub(crate) async fn status(
     last: Option<usize>,
 ) -> Result<TrainingStatus, Failure> {
     let now = requests.replica()?.next_moment();
-    let (why, runs, training) = requests.view_own(|machine| {
+    let (why, warnings, runs, training) = requests.view_own(|machine| {
         let training = find(machine, id)?;
         let runs = runs::statuses(
             requests,
@@ -108,6 +111,7 @@ pub(crate) async fn status(
         );
         Ok::<_, Failure>((
             machine.ask_planner(&training, now, |planner| planner.why()),
+            machine.training_warnings(&training),
             runs,
             training,
         ))
@@ -116,13 +120,64 @@ pub(crate) async fn status(
     requests
         .compute(move || TrainingStatus {
             why,
+            warnings,
             runs,
             ..convert::training::status(&training, last, now)
         })
         .await
 }
 
-/// Pauses or resumes a Training, names its champion, drops its candidate, or plays a generation again.
+/// The spec of a Training, in its newest or an earlier revision.
+#[utoipa::path(
+    get, path = "/trainings/{training_id}/spec", operation_id = "training_spec", tag = "trainings",
+    params(("training_id" = String, Path, description = "The Training."), SpecQuery),
+    responses((status = 200, body = TrainingSpec), (status = "default", body = Problem))
+)]
+pub(crate) async fn spec(
+    State(requests): State<Arc<Requests>>,
+    Path(id): Path<String>,
+    UrlQuery(SpecQuery { revision }): UrlQuery<SpecQuery>,
+) -> Answer<TrainingSpec> {
+    let id: RunId = convert::id("training_id", &id)?;
+    let training = requests.view(|machine| find(machine, &id)).await??;
+    let newest = training.revision();
+    let revision = revision.unwrap_or(newest);
+    if revision > newest {
+        return Err(Failure::invalid(
+            "revision",
+            format!("must be 0 to {newest}, but is {revision}"),
+        ));
+    }
+    Ok(Json(convert::training::spec_at(&training, revision)))
+}
+
+/// The reported numbers, the rating and the scores of each generation.
+#[utoipa::path(
+    get, path = "/trainings/{training_id}/metrics", operation_id = "training_metrics_page", tag = "trainings",
+    params(("training_id" = String, Path, description = "The Training."), MetricsQuery),
+    responses((status = 200, body = MetricsPage), (status = "default", body = Problem))
+)]
+pub(crate) async fn metrics(
+    State(requests): State<Arc<Requests>>,
+    Path(id): Path<String>,
+    UrlQuery(MetricsQuery { from, limit }): UrlQuery<MetricsQuery>,
+) -> Answer<MetricsPage> {
+    let id: RunId = convert::id("training_id", &id)?;
+    let limit = limit.unwrap_or(METRICS_PAGE_MAX);
+    if !(1..=METRICS_PAGE_MAX).contains(&limit) {
+        return Err(Failure::invalid(
+            "limit",
+            format!("must be 1 to {METRICS_PAGE_MAX}, but is {limit}"),
+        ));
+    }
+    let training = requests.view(|machine| find(machine, &id)).await??;
+    requests
+        .compute(move || convert::training::metrics(&training, from.unwrap_or(0), limit))
+        .await
+        .map(Json)
+}
+
+/// Updates, pauses or resumes a Training, names its champion, retrains from a model, drops its candidate, or plays a generation again.
 #[utoipa::path(
     post, path = "/trainings/{training_id}/orders", operation_id = "training_order", tag = "trainings",
     params(("training_id" = String, Path, description = "The Training.")),
@@ -130,11 +185,17 @@ pub(crate) async fn status(
     responses((status = 200, body = TrainingSummary), (status = "default", body = Problem))
 )]
 pub(crate) async fn order(
-    State(requests): State<Arc<Requests>>,
+    State(doors): State<Doors>,
     Path(id): Path<String>,
     session: SessionSlot,
-    JsonBody(action): JsonBody<TrainingAction>,
+    JsonBody(mut action): JsonBody<TrainingAction>,
 ) -> Answer<TrainingSummary> {
+    let requests = Arc::clone(&doors.requests);
+    if let TrainingAction::Update(update) = &mut action
+        && let Some(whole) = &mut update.spec
+    {
+        books::index_gate(&doors, "gate.", whole).await?;
+    }
     let id: RunId = convert::id("training_id", &id)?;
     let training = requests.view(|machine| find(machine, &id)).await??;
     let change =
@@ -183,18 +244,31 @@ pub(crate) async fn play_match(
     let (own, other) = requests
         .view(|machine| Ok::<_, Failure>((find(machine, &id)?, find(machine, &other)?)))
         .await??;
+    let no_gate =
+        || Failure::invalid("training_id", "has no gate, which says how matches are played");
+    let gate = own.spec.gate.as_ref().ok_or_else(no_gate)?;
     let contestant = |field, training: &Training, model| {
         let digest = training
             .digest(model)
             .ok_or_else(|| Failure::invalid(field, format!("g{model} is not known")))?;
-        let mut contestant = training.spec.contestant(format!("{}.g{model}", training.id), digest);
-        contestant.limit = own.spec.gate.contestant.limit;
+        let mut contestant = training
+            .spec
+            .gate
+            .as_ref()
+            .unwrap_or(gate)
+            .model(format!("{}.g{model}", training.id), digest);
+        contestant.limit = gate.contestant.limit;
         Ok::<_, Failure>(contestant)
     };
     let contestants =
         vec![contestant("model", &own, model)?, contestant("other_model", &other, other_model)?];
-    let play = Play { seed: opening::seed_of(&run), ..own.spec.gate.play.clone() };
-    let spec = RunSpec::Tournament(TournamentSpec { contestants, play, pairs, has_duels: false });
-    spec.validate().map_err(|error| Failure::invalid(error.field, error.problem))?;
-    runs::submit_alone(&requests, run, own.queue.as_str(), spec, "").await
+    let play = Play { seed: opening::seed_of(&run), ..gate.play.clone() };
+    let mut tournament = TournamentSpec { contestants, play, pairs, has_duels: false };
+    RunSpec::Tournament(tournament.clone())
+        .validate()
+        .map_err(|error| Failure::invalid(error.field, error.problem))?;
+    // The check refuses this variable, since callers may not set it.
+    tournament.play.env.extend(own.spec.settings_variable());
+    runs::submit_alone(&requests, run, own.queue.as_str(), RunSpec::Tournament(tournament), "")
+        .await
 }

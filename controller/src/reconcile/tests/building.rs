@@ -202,7 +202,10 @@ fn a_trainer_with_resources_or_secrets_gets_pods_of_its_own() {
     );
     let RunSpec::Training(spec) = own.submit.spec else { panic!("a Training") };
     assert_eq!((spec.train.resources.memory_mib, spec.play.resources.memory_mib), (512, 0));
-    assert_eq!((spec.gate.stop.elo1_milli, spec.window.positions_max), (60_000, 200_000));
+    assert_eq!(
+        (spec.gate.as_ref().unwrap().stop.elo1_milli, spec.window.positions_max),
+        (60_000, 200_000)
+    );
     assert_eq!(built(|trainer| trainer.resources = None).submit.train_pool, None);
     let named = built(|trainer| trainer.runner_pool_name = Some("gpu".to_owned()));
     assert!(named.train_pool.is_none() && named.submit.train_pool.unwrap().ends_with(":gpu"));

@@ -22,7 +22,7 @@ use crate::queue::tenant::QueueSettings;
 use crate::run::{Contestant, Openings, Play, RunSpec, Score, Stop, Verdict};
 use crate::time::{Moment, Span};
 use crate::training::{
-    ByHand, DAY, GateSpec, Initial, MODEL, Order, Training, TrainingChange, TrainingSpec,
+    ByHand, DAY, GateMode, GateSpec, Initial, MODEL, Order, Training, TrainingChange, TrainingSpec,
     TrainingState, TrainingStep, Trigger, WindowSpec,
 };
 
@@ -48,11 +48,22 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         train: job,
         reuse_milli: 4_000,
         restart_after: 3,
-        gate: GateSpec { contestant, play, stop: Stop { pairs_max: 30, ..gate.stop } },
+        gate: Some(GateSpec {
+            contestant,
+            play,
+            stop: Stop { pairs_max: 30, ..gate.stop },
+            mode: GateMode::Better,
+        }),
         rating_pairs: 2,
         rating_back: [1, 2].into(),
         generations,
         react: Default::default(),
+        settings: String::new(),
+        seed_bits: None,
+        has_state: false,
+        scales_shards: false,
+        baselines: Vec::new(),
+        imported: None,
     }
 }
 
@@ -259,7 +270,7 @@ impl Loop {
         self.change(TrainingChange::Crown {
             champion,
             model,
-            by_hand: ByHand { is_rollback, reason: "test".into(), by: None },
+            by_hand: ByHand { is_rollback, reason: "test".into(), by: None, is_retrain: false },
         })
     }
 

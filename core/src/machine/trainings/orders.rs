@@ -1,4 +1,4 @@
-//! Replays, promotions and rollbacks that a person asks for. The planner's own rollbacks take the same way.
+//! Replays, promotions, retrainings and rollbacks that a person asks for. The planner's own rollbacks take the same way.
 
 use alloc::format;
 use alloc::sync::Arc;
@@ -18,6 +18,12 @@ impl Machine {
             return Err(invalid(
                 "generation",
                 format!("must have its games in the window, but g{number} does not"),
+            ));
+        }
+        if number == 0 {
+            return Err(invalid(
+                "generation",
+                "must be one that was played, but the games of g0 were imported",
             ));
         }
         (generation.wants_replay, generation.replayed) = (true, None);
@@ -48,7 +54,7 @@ impl Machine {
             (Some(now), _) if now != champion => {
                 Err(invalid("champion", format!("is g{now} by now, not g{champion}; look again")))
             }
-            _ if model == champion => {
+            _ if model == champion && !by_hand.is_retrain => {
                 Err(invalid("model", format!("g{model} is the champion already")))
             }
             _ if by_hand.is_rollback && model > champion => {
@@ -79,12 +85,55 @@ impl Machine {
                 [Stage::Train, Stage::Play].into_iter().chain((1..=rounds).map(Stage::Check)),
             );
         }
+        stages.extend(by_hand.is_retrain.then_some(Stage::Train));
         for run in open.flat_map(|number| stages.iter().map(move |stage| stage.run(id, number))) {
             self.drop_stage(id, run)?;
         }
         if by_hand.is_rollback {
             self.training(id)?.exclude_after(model);
         }
+        if by_hand.is_retrain {
+            self.abandon_candidate(id)?;
+        }
         self.crown(id, model, 0, Some(by_hand.clone()))
+    }
+
+    /// A finished candidate stays on record without a verdict. One that is being trained begins again.
+    fn abandon_candidate(&mut self, id: &RunId) -> Result<(), Refusal> {
+        let training = self.training(id)?;
+        if let Some(candidate) = training.candidate() {
+            return self.settle_generation(id, candidate);
+        }
+        let open = training.generations.iter_mut().skip(training.settled as usize + 1);
+        open.for_each(|it| it.lesson = None);
+        Ok(())
+    }
+
+    /// A person retrains after a change, so all stages that have not begun get the newest revision.
+    pub(super) fn retrain(
+        &mut self,
+        id: &RunId,
+        model: u32,
+        by_hand: ByHand,
+    ) -> Result<(), Refusal> {
+        let training = self.training(id)?;
+        let next = training.candidate().unwrap_or(training.settled) + 1;
+        if next > limits::GENERATIONS_MAX {
+            return Err(invalid("generations", "are used up; start another Training"));
+        }
+        let (champion, last) = (training.champion().unwrap_or(0), training.spec.generations);
+        self.crown_by_hand(id, [champion, model], &by_hand)?;
+        // A model that has diverged may never finish its games.
+        for number in next..self.training(id)?.next_generation() {
+            let generation = self.generation(id, number)?;
+            if generation.played.is_none()
+                && core::mem::replace(&mut generation.player, model) != model
+            {
+                self.revise_stage(id, number, Stage::Play)?;
+            }
+        }
+        self.training(id)?.revise_from(next);
+        self.set_last_generation(id, last.max(next))?;
+        self.reopen_training(id)
     }
 }

@@ -16,7 +16,7 @@ use super::{Planner, Ruling};
 use crate::id::NodeId;
 use crate::preference;
 use crate::run::RunSpec;
-use crate::training::{Finding, Findings, Signal, Stage, TrainingStep};
+use crate::training::{Finding, Findings, Signal, Stage, TrainingSpec, TrainingStep};
 
 /// Fewer shards of other nodes do not show what is usual.
 const OTHERS_MIN: usize = 8;
@@ -60,10 +60,14 @@ fn players(shards: &Shards) -> usize {
 impl Planner<'_> {
     /// Closes a generation whose shards are all there and checked.
     pub(super) fn close(&self, number: u32) -> Result<TrainingStep, Ruling> {
-        let spec = &self.training.spec;
+        let spec = self.training.spec_of(Stage::Play, number);
         let mut shards = self.result(number, Stage::Play, results::shards)?;
         let Some(Doubt { node, signal, sample: _ }) = self.doubt(number, &shards) else {
-            return Ok(TrainingStep::Close(results::played(shards.values(), spec)));
+            return Ok(TrainingStep::Close(results::played(
+                shards.values(),
+                spec,
+                self.room_for_metrics(),
+            )));
         };
         let second = self.replays(number, SAMPLE, &node)?;
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
@@ -95,7 +99,7 @@ impl Planner<'_> {
             }
         }
         Ok(TrainingStep::Checked {
-            played: results::played(shards.values(), spec),
+            played: results::played(shards.values(), spec, self.room_for_metrics()).into(),
             same,
             other,
             findings,
@@ -130,17 +134,17 @@ impl Planner<'_> {
     }
 
     fn doubt(&self, number: u32, shards: &Shards) -> Option<Doubt> {
-        let suspect = self.training.spec.react.quality.then(|| self.suspect(shards)).flatten();
+        let spec = self.training.spec_of(Stage::Play, number);
+        let suspect = spec.react.quality.then(|| Self::suspect(spec, shards)).flatten();
         suspect.or_else(|| self.audited(number, shards).filter(|_| players(shards) > 1))
     }
 
     /// The node that stands out from all others. Of several, it is the one whose mean is furthest off.
-    fn suspect(&self, shards: &Shards) -> Option<Doubt> {
+    fn suspect(spec: &TrainingSpec, shards: &Shards) -> Option<Doubt> {
         [Signal::Length, Signal::FirstWins, Signal::Repeats].into_iter().find_map(|signal| {
             let mut by_node = BTreeMap::<&NodeId, Vec<f64>>::new();
             for shard in shards.values() {
-                let value =
-                    results::signal(&results::played(once(shard), &self.training.spec), signal)?;
+                let value = results::signal(&results::played(once(shard), spec, None), signal)?;
                 by_node.entry(shard.node.as_ref()?).or_default().push(value);
             }
             let mean = by_node.values().flatten().sum::<f64>() / shards.len() as f64;
@@ -156,7 +160,7 @@ impl Planner<'_> {
             let others = by_node.iter().filter(|(other, _)| *other != node);
             let others: Vec<f64> = others.flat_map(|(_, values)| values).copied().collect();
             (others.len() >= OTHERS_MIN
-                && stands_out(&others, own, 1.0 / f64::from(self.training.spec.games_per_shard)))
+                && stands_out(&others, own, 1.0 / f64::from(spec.games_per_shard)))
             .then(|| Doubt {
                 node: (*node).clone(),
                 signal: Some(signal),
@@ -167,7 +171,7 @@ impl Planner<'_> {
 
     /// Draws shards by the seed. If it draws three, it takes the node of one of them, and three shards of that node.
     fn audited(&self, number: u32, shards: &Shards) -> Option<Doubt> {
-        let spec = &self.training.spec;
+        let spec = self.training.spec_of(Stage::Play, number);
         let is_drawn = |index: &&u32| {
             let bits = Chance::new(spec.seed_of(Stage::Play, number, **index)).bits();
             bits % 1_000_000 < u64::from(spec.react.audit_ppm)

@@ -4,75 +4,76 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use serde::Deserialize;
-use serde_json::Value;
-
+use super::fields::{self, ResultFields};
 use crate::data::BlobId;
 use crate::id::NodeId;
 use crate::run::report::{self, Judgement, RunItems};
 use crate::run::tasks::TaskEnd;
 use crate::run::{Run, RunSpec};
 use crate::time::Span;
-use crate::training::{GateResult, Model, Played, Signal, TrainingSpec};
+use crate::training::{GateMode, GateResult, Model, Played, Signal, TrainingSpec, TrainingStep};
 
 pub(super) const BROKEN: &str =
     "a result lacks its output, or its games or positions are no whole numbers";
 
-/// The fields of a task's result that the planner reads.
-#[derive(Clone, Deserialize)]
+/// The name of the trainer's second output.
+pub(super) const STATE: &str = "state";
+/// The counts that a player reports.
+const COUNTS: [&str; 2] = ["games", "positions"];
+
+/// The result of a task.
+#[derive(Clone)]
 pub(super) struct Printed {
     pub(super) output: BlobId,
-    games: Option<u32>,
-    positions: Option<u32>,
-    /// Programs of a Training without `react.quality` may print anything here.
-    #[serde(default)]
-    first_wins: Value,
-    #[serde(default)]
-    repeats: Value,
-    loss_ppm: Option<f64>,
-    holdout_loss_ppm: Option<f64>,
-    #[serde(skip)]
     pub(super) node: Option<NodeId>,
-    #[serde(skip)]
+    index: u32,
     took: Span,
+    fields: ResultFields,
 }
 
 /// The results of all tasks, by the numbers of their shards.
 pub(super) type Shards = BTreeMap<u32, Printed>;
 
-pub(super) fn shards(run: &Run) -> Option<Shards> {
+fn tasks(run: &Run) -> Option<Shards> {
     let RunSpec::Job(job) = &run.spec else { return None };
     let one = |(row, end): (&Vec<String>, &TaskEnd)| {
-        let printed = Printed {
-            node: end.node.clone(),
-            took: end.took,
-            ..serde_json::from_str(&end.text).ok()?
-        };
-        Some((row.last()?.parse().ok()?, printed))
+        let (index, fields) = (row.last()?.parse::<u32>().ok()?, ResultFields::read(&end.text)?);
+        let output = fields.blob("output")?;
+        Some((index, Printed { output, node: end.node.clone(), index, took: end.took, fields }))
     };
     job.task.each.rows.iter().zip(run.ledger.tasks.done.values()).map(one).collect()
 }
 
-/// A shard that reports no positions counts its games.
+/// The results of players.
+pub(super) fn shards(run: &Run) -> Option<Shards> {
+    let is_sound = |Printed { fields, .. }: &Printed| {
+        COUNTS.iter().all(|name| !fields.has(name) || fields.count(name).is_some())
+    };
+    tasks(run).filter(|shards| shards.values().all(is_sound))
+}
+
+/// A shard that reports no positions counts its games. `room` is that for metrics; `None` leaves them out.
 pub(super) fn played<'a>(
     shards: impl Iterator<Item = &'a Printed> + Clone,
     spec: &TrainingSpec,
+    room: Option<usize>,
 ) -> Played {
-    let games = |shard: &Printed| shard.games.unwrap_or(spec.games_per_shard);
-    let sum = |of: fn(&Printed) -> &Value| {
-        let sum = shards.clone().try_fold(0_u64, |sum, shard| sum.checked_add(of(shard).as_u64()?));
+    let games = |it: &Printed| it.fields.count("games").unwrap_or(spec.games_of(it.index));
+    let positions = |it: &Printed| it.fields.count("positions").unwrap_or(games(it));
+    let reported = || shards.clone().map(|shard| &shard.fields);
+    let sum = |name: &str| {
+        let sum: Option<u64> = reported().map(|it| it.count(name).map(u64::from)).sum();
         sum.filter(|_| spec.react.quality)
     };
     Played {
         games: shards.clone().map(|shard| u64::from(games(shard))).sum(),
-        positions: shards
-            .clone()
-            .map(|shard| u64::from(shard.positions.unwrap_or(games(shard))))
-            .sum(),
+        positions: shards.clone().map(|shard| u64::from(positions(shard))).sum(),
         cost: Span(shards.clone().map(|shard| shard.took.0).fold(0, u64::saturating_add)),
         shards: shards.clone().map(|shard| shard.output).collect(),
-        first_wins: sum(|shard| &shard.first_wins),
-        repeats: sum(|shard| &shard.repeats),
+        first_wins: sum("first_wins"),
+        repeats: sum("repeats"),
+        metrics: room.map(|room| fields::means(reported(), &COUNTS, room)).unwrap_or_default(),
+        lacks_positions: room.is_some() && reported().any(|it| !it.has("positions")),
     }
 }
 
@@ -91,18 +92,26 @@ pub(super) fn replayed(run: &Run) -> Option<Vec<(u32, BlobId)>> {
     Some(shards(run)?.into_iter().map(|(index, shard)| (index, shard.output)).collect())
 }
 
+/// The step that records a model. `room` is that for metrics; `None` leaves them out.
 #[expect(clippy::cast_possible_truncation, reason = "a loss beyond the range becomes its end")]
-pub(super) fn model(run: &Run) -> Option<Model> {
-    let (_, Printed { output, loss_ppm, holdout_loss_ppm, took: cost, .. }) =
-        shards(run)?.pop_first()?;
+pub(super) fn trained(run: &Run, has_state: bool, room: Option<usize>) -> Option<TrainingStep> {
+    let (_, Printed { output, took: cost, fields, .. }) = tasks(run)?.pop_first()?;
     let [loss_ppm, holdout_loss_ppm] =
-        [loss_ppm, holdout_loss_ppm].map(|loss| loss.map(|loss| loss as u64));
-    Some(Model { digest: output, loss_ppm, holdout_loss_ppm, cost })
+        ["loss_ppm", "holdout_loss_ppm"].map(|name| fields.finite(name).map(|loss| loss as u64));
+    let state = if has_state { Some(fields.blob(STATE)?) } else { None };
+    let model = Model { digest: output, loss_ppm, holdout_loss_ppm, cost, state };
+    Some(match room {
+        Some(room) => {
+            TrainingStep::Measured(model.into(), fields::means([&fields].into_iter(), &[], room))
+        }
+        None => TrainingStep::Trained(model),
+    })
 }
 
-pub(super) fn gate(run: &Run, against: u32) -> Option<GateResult> {
+pub(super) fn gate(run: &Run, against: u32, mode: GateMode) -> Option<GateResult> {
     let Judgement { verdict, pairs, elo } = Judgement::of(run)?;
-    Some(GateResult { against, verdict, pairs, elo })
+    let score = run.counts(0, pairs).score().unwrap_or_default();
+    Some(GateResult { against, verdict: mode.verdict(verdict, score, elo[2]), pairs, elo })
 }
 
 pub(super) fn pairs(run: &Run) -> Option<[u32; 5]> {

@@ -68,7 +68,10 @@ impl Planner<'_> {
             return ruling;
         }
         let plays_from = match spec.order {
-            Order::Lockstep(_) => settled + spec.order.ahead(),
+            // After an update, more generations may be open than the lag allows.
+            Order::Lockstep(_) => {
+                (settled + spec.order.ahead()).max(self.training.next_generation())
+            }
             Order::Free(_) => self.training.next_generation(),
         };
         let exploration_milli = (before.exploration_milli * DECAY / UNCHANGED).max(UNCHANGED);

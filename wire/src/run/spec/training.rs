@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use ringrift_core::limits;
 use ringrift_core::training::MODEL;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{Play, Stop};
 use crate::pair::{EngineOptions, Limit};
 use crate::process::Disconnect;
 use crate::texts;
-use crate::work::Resources;
+use crate::work::{Resources, is_zero};
 
 /// The loop of play, training and judging.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -20,6 +21,15 @@ pub struct TrainingSpec {
     /// All seeds of its programs and openings follow from it.
     #[serde(default)]
     pub seed: u64,
+    /// Bits of the seeds that its programs get, 63 by default. NumPy takes 32.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seed_bits: Option<u8>,
+    /// Your own settings, at most 16 KiB. All programs get them as JSON in `RINGRIFT_SETTINGS`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, Value>,
+    /// Priority of play, instead of `gate.play.priority`; 50 by default. The trainer and the gate have 10 more.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub priority: Option<u8>,
     /// When generations are played and trained.
     #[serde(default)]
     pub order: TrainingOrder,
@@ -66,8 +76,9 @@ pub struct TrainingSpec {
     /// How much it trains, and from which model.
     #[serde(default)]
     pub learning: Learning,
-    /// The test of a candidate.
-    pub gate: Gate,
+    /// How models play each other, and the test of a candidate. Without it, every model becomes champion and none is rated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gate: Option<Gate>,
     /// The games that rate the champions.
     #[serde(default)]
     pub rating: RatingSpec,
@@ -105,24 +116,33 @@ impl Default for When {
     }
 }
 
-/// The first model: exactly one of the two.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum InitialModel {
+/// The first model, from either `program` or `model`, and existing games.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InitialModel {
     /// This program writes it.
-    Program(Program),
-    /// The digest of a file from `ringrift data put`.
-    Model(String),
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<Program>,
+    /// The digest of a file or directory from `ringrift data put`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub model: Option<String>,
+    /// The digests of existing shards, oldest first, at most 10,000. They leave the replay buffer as generation 0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub games: Vec<String>,
+    /// The positions of all those shards. By default each counts like a shard of generation 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub positions: Option<u64>,
 }
 
 /// The size of a generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GenerationSize {
-    /// Its games: a multiple of `games_per_shard`.
+    /// Its games.
     pub games: u32,
-    /// The games of one task.
-    pub games_per_shard: u32,
+    /// The games of one task; the last one plays the rest. By default a hundredth of `games`, and at least 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub games_per_shard: Option<u32>,
 }
 
 /// A program of a Training.
@@ -149,6 +169,12 @@ pub struct Program {
     /// Seconds that one attempt may take. The default is 31 days.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_seconds: Option<u64>,
+    /// The program stays for all generations, and gets its variables with each task on its standard input.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub persistent: bool,
+    /// For `train` only: it writes `RINGRIFT_STATE_OUT`, which the training that continues from its model gets as `RINGRIFT_STATE`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub state: bool,
 }
 
 /// The newest generations, until they have enough positions. That number grows with the power 2/3 of all positions.
@@ -188,6 +214,15 @@ impl Default for Learning {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Gate {
+    /// The candidates that become champion.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub mode: GateMode,
+    /// Added to `play.env`.
+    #[serde(default, deserialize_with = "texts::read", skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
+    /// Added to `play.labels`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
     /// The arguments of each contestant. The argument `{model}` becomes the file of its model; by default
     /// that is the only one.
     #[serde(default = "model_alone")]
@@ -209,19 +244,53 @@ pub struct Gate {
     pub resources: Resources,
 }
 
+/// The candidates that become champion.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum GateMode {
+    /// Those that prove stronger than the champion.
+    #[default]
+    Better,
+    /// Those that do not prove weaker.
+    NotWorse,
+    /// All. Matches only rate them.
+    None,
+}
+
+/// A fixed opponent of the champions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RatingBaseline {
+    /// Its name.
+    pub name: String,
+    /// Its arguments. By default it has the gate's arguments and options, with its name for `{model}`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub argv: Vec<String>,
+    /// Its own options.
+    #[serde(default, deserialize_with = "texts::options")]
+    #[schema(schema_with = texts::options_schema)]
+    pub options: EngineOptions,
+    /// Limit of each search; by default that of the gate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limit: Option<Limit>,
+}
+
 /// The games that rate the champions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct RatingSpec {
-    /// Pairs of a new champion against each older one of `back`.
+    /// Pairs of a new champion against each older one of `back`, and against each baseline.
     pub pairs: u32,
-    /// 1 is the champion before it. An empty list switches ratings off.
+    /// 1 is the champion before it. With an empty list, it plays only the baselines.
     pub back: BTreeSet<u32>,
+    /// Fixed opponents of each champion, at most 16. The first one is rated 0.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub baselines: Vec<RatingBaseline>,
 }
 
 impl Default for RatingSpec {
     fn default() -> Self {
-        Self { pairs: 100, back: [1, 4].into() }
+        Self { pairs: 100, back: [1, 4].into(), baselines: Vec::new() }
     }
 }
 

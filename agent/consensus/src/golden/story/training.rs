@@ -5,8 +5,9 @@ use ringrift_core::data::{BlobId, DataChange};
 use ringrift_core::run::{RunSpec, Verdict};
 use ringrift_core::time::{Moment, Span};
 use ringrift_core::training::{
-    ByHand, GateResult, GateSpec, Initial, Lesson, Model, Order, Played, Stage, TrainingChange,
-    TrainingSpec, TrainingStep, WindowSpec,
+    Baseline, ByHand, GateMode, GateResult, GateSpec, ImportedGames, Initial, Lesson, Metrics,
+    Model, Order, Played, SpecUpdate, Stage, TrainingChange, TrainingSpec, TrainingStep,
+    WindowSpec,
 };
 
 use super::{Story, gauntlet, job, name};
@@ -30,11 +31,22 @@ fn start() -> TrainingChange {
         train: job,
         reuse_milli: 4_000,
         restart_after: 3,
-        gate: GateSpec { contestant: gate.candidate, play: gate.play, stop: gate.stop },
+        gate: Some(GateSpec {
+            contestant: gate.candidate,
+            play: gate.play,
+            stop: gate.stop,
+            mode: GateMode::Better,
+        }),
         rating_pairs: 2,
         rating_back: [1].into(),
         generations: 1,
         react: Default::default(),
+        settings: String::new(),
+        seed_bits: None,
+        has_state: false,
+        scales_shards: false,
+        baselines: Vec::new(),
+        imported: None,
     };
     TrainingChange::Start { queue: Default::default(), spec: Box::new(spec), owner: None }
 }
@@ -80,6 +92,7 @@ impl Story {
             loss_ppm: Some(5),
             holdout_loss_ppm: None,
             cost: Span(7),
+            state: None,
         };
         let lesson =
             Lesson { parent: 0, oldest: 1, positions: 90, manifest: blob(3), begun: Moment(5) };
@@ -116,11 +129,50 @@ impl Story {
         }
         let by_hand = ByHand {
             is_rollback: true,
+            is_retrain: false,
             reason: "a bug".to_owned(),
             by: Some("anna".parse().unwrap()),
         };
         self.steer("net", TrainingChange::Crown { champion: 1, model: 0, by_hand });
         self.steer("net", TrainingChange::Replay { generation: 1 });
         self.steer("net", TrainingChange::Resume { generations: Some(2) });
+        self.revised_training();
+    }
+
+    /// All its commands need format 10.
+    fn revised_training(&mut self) {
+        let TrainingChange::Start { queue, mut spec, owner } = start() else { panic!("a start") };
+        let name = "mcts".to_owned();
+        spec.baselines.push(Baseline {
+            name: name.clone(),
+            argv: Vec::new(),
+            options: Default::default(),
+            limit: None,
+        });
+        spec.gate.as_mut().unwrap().mode = GateMode::None;
+        (spec.seed_bits, spec.has_state, spec.scales_shards) = (Some(32), true, true);
+        let revised = TrainingSpec { settings: r#"{"lr":0.1}"#.to_owned(), ..*spec.clone() };
+        spec.imported = Some(ImportedGames { shards: [blob(1)].into(), positions: Some(9) });
+        self.steer("zero", TrainingChange::Start { queue, spec, owner });
+        let update = SpecUpdate { base: 0, spec: revised, declared: None, by: None };
+        self.steer("zero", TrainingChange::Update(Box::new(update)));
+        let model = Model {
+            digest: blob(0),
+            loss_ppm: None,
+            holdout_loss_ppm: None,
+            cost: Span(7),
+            state: Some(blob(3)),
+        };
+        let steps = [
+            TrainingStep::Revise(Stage::Baseline(0)),
+            TrainingStep::Measured(model.into(), Metrics::new([("loss".to_owned(), -0.25)], true)),
+            TrainingStep::Ungated,
+            TrainingStep::Scored(name, [0, 0, 1, 0, 1]),
+            TrainingStep::Unrated,
+        ];
+        for (version, step) in (1..).zip(steps) {
+            self.steer("zero", TrainingChange::Step { version, generation: 0, step });
+        }
+        self.steer("zero", TrainingChange::Retrain { model: 0, reason: String::new(), by: None });
     }
 }

@@ -11,7 +11,7 @@ use ringrift_core::plan::optimization::OptimizationPlan;
 use ringrift_core::queue::workspace::Workspace;
 use ringrift_core::run::Run;
 use ringrift_core::time::Moment;
-use ringrift_core::training::{Initial, Stage, Training, TrainingChange, TrainingState};
+use ringrift_core::training::{Stage, Training, TrainingChange, TrainingState};
 use ringrift_wire::optimization::OptimizationSpec;
 use ringrift_wire::run::{ChangeRun, Phase, RunFailure, RunKind, RunStatus};
 use ringrift_wire::training::TrainingSpec;
@@ -34,18 +34,7 @@ impl LoopStart {
         let Self { id, queue, owner, pool, train_pool } = self;
         let mut spec = training::spec(&id, spec)
             .map_err(|it| it.rename(|field| format!("spec.training.{field}")))?;
-        let [need, of_trainer] = [pool.as_deref(), train_pool.as_deref().or(pool.as_deref())]
-            .map(|it| it.map(need_of_pool).transpose());
-        let need = need?;
-        spec.train
-            .needs
-            .capabilities
-            .extend(of_trainer.map_err(|it| it.rename(|_| "train_pool".to_owned()))?);
-        spec.play.needs.capabilities.extend(need.clone());
-        spec.gate.play.capabilities.extend(need.clone());
-        if let Initial::Program(program) = &mut spec.initial {
-            program.needs.capabilities.extend(need);
-        }
+        training::put_into_pools(&mut spec, pool.as_deref(), train_pool.as_deref())?;
         Ok(Command::ChangeTraining {
             training: id,
             change: TrainingChange::Start { queue, spec: Box::new(spec), owner },

@@ -26,7 +26,7 @@ use super::{builds, demand, resources, unix_seconds};
 use crate::requests::failure::Failure;
 
 /// Pairs before a verdict. With fewer, the error of the difference is not known well.
-const PAIRS_MIN_DEFAULT: u32 = 20;
+pub(super) const PAIRS_MIN_DEFAULT: u32 = 20;
 
 /// A spec that can be run. `path` is where it stands in the body. The id of the run gives its seed, if the
 /// spec names none.

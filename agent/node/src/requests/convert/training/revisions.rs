@@ -1,0 +1,150 @@
+//! Updates of a Training's spec, and their history.
+
+use std::collections::BTreeSet;
+
+use ringrift_core::id::CallerName;
+use ringrift_core::queue::pool;
+use ringrift_core::training::{SpecUpdate, Training, TrainingChange, TrainingSpec};
+use ringrift_wire::training::{self as wire, FieldChange, merge_patch};
+use serde_json::{Map, Value, json};
+
+use super::given;
+use super::spec::{put_into_pools, spec};
+use crate::requests::convert::json::of_shape;
+use crate::requests::convert::unix_seconds;
+use crate::requests::failure::Failure;
+
+/// A limit has exactly one field, so it is replaced as a whole.
+const LIMIT: &str = "/gate/limit";
+
+/// The spec of a revision, with which another Training could be started.
+pub fn spec_at(training: &Training, revision: u32) -> wire::TrainingSpec {
+    let mut spec = given::spec(training.spec_at(revision));
+    if let Some(imported) = &training.spec_at(0).imported {
+        spec.initial.games = imported.shards.iter().map(ToString::to_string).collect();
+        spec.initial.positions = imported.positions;
+    }
+    spec
+}
+
+/// A spec as JSON. It always has `settings`, so that these are merged and compared one by one.
+fn document(spec: &TrainingSpec) -> Value {
+    let mut document = json!(given::spec(spec));
+    document["settings"] = json!(given::settings(spec));
+    document
+}
+
+/// The pools of the players and of the trainer.
+fn pools(spec: &TrainingSpec) -> [Option<&str>; 2] {
+    [&spec.play, &spec.train].map(|job| pool::among(&job.needs.capabilities))
+}
+
+pub(super) fn update(
+    training: &Training,
+    update: wire::TrainingUpdate,
+    by: Option<CallerName>,
+) -> Result<TrainingChange, Failure> {
+    let wire::TrainingUpdate { spec: whole, patch, pool, train_pool } = update;
+    let [old_pool, old_train_pool] = pools(&training.spec);
+    let train_pool = train_pool.as_deref().or(pool.as_deref()).or(old_train_pool);
+    let convert = |mut given: wire::TrainingSpec| {
+        given.initial = initial(training, given.initial)?;
+        let mut converted = spec(&training.id, given)?;
+        put_into_pools(&mut converted, pool.as_deref().or(old_pool), train_pool)?;
+        Ok::<_, Failure>(converted)
+    };
+    let declared = whole.map(convert).transpose()?;
+    let mut merged = document(&training.spec);
+    if let Some(new) = &declared {
+        let old = training.declared.as_deref().unwrap_or(&training.spec);
+        apply_changes("", &mut merged, &document(old), &document(new));
+    }
+    if let Some(patch) = &patch {
+        if !patch.is_object() {
+            return Err(Failure::invalid("patch", "must be an object with fields of the spec"));
+        }
+        if let Some(limit) = merged.pointer_mut(LIMIT).and_then(Value::as_object_mut)
+            && let Some(new) = patch.pointer(LIMIT)
+        {
+            limit.retain(|kind, _| new.get(kind).is_some());
+        }
+        merge_patch(&mut merged, patch);
+    }
+    let merged: wire::TrainingSpec = serde_path_to_error::deserialize(merged)
+        .map_err(|error| of_shape(&error.path().to_string(), &error.inner().to_string()))?;
+    let update = SpecUpdate { base: training.revision(), spec: convert(merged)?, declared, by };
+    Ok(TrainingChange::Update(Box::new(update)))
+}
+
+/// The `initial` of an update. It need not repeat the model and the games, and its program counts only until there is a model.
+fn initial(training: &Training, new: wire::InitialModel) -> Result<wire::InitialModel, Failure> {
+    let first = spec_at(training, 0).initial;
+    for (field, differs) in [
+        ("initial.model", new.model.is_some() && new.model != first.model),
+        ("initial.games", !new.games.is_empty() && new.games != first.games),
+        ("initial.positions", new.positions.is_some() && new.positions != first.positions),
+    ] {
+        if differs {
+            return Err(Failure::invalid(field, "cannot be changed; start another Training"));
+        }
+    }
+    let mut initial = given::initial(&training.spec.initial);
+    if training.champion().is_none() && initial.program.is_some() && new.program.is_some() {
+        initial.program = new.program;
+    }
+    Ok(initial)
+}
+
+/// The names of the fields in which two objects differ.
+fn differing<'a>(old: &'a Value, new: &'a Value) -> BTreeSet<&'a String> {
+    let names = [old, new].into_iter().filter_map(Value::as_object).flat_map(Map::keys);
+    names.filter(|name| old.get(*name) != new.get(*name)).collect()
+}
+
+/// Makes the changes from `old` to `new` in `current`. Unlike a merge patch, it keeps a setting that is null.
+fn apply_changes(pointer: &str, current: &mut Value, old: &Value, new: &Value) {
+    let Some(fields) = current.as_object_mut().filter(|_| new.is_object() && pointer != LIMIT)
+    else {
+        return current.clone_from(new);
+    };
+    for name in differing(old, new) {
+        if let Some(value) = new.get(name) {
+            let field = fields.entry(name).or_insert(Value::Null);
+            apply_changes(&format!("{pointer}/{name}"), field, &old[name], value);
+        } else {
+            fields.remove(name);
+        }
+    }
+}
+
+fn changes(prefix: &str, old: &Value, new: &Value) -> Vec<FieldChange> {
+    let of_field = |name: &String| match (format!("{prefix}{name}"), &old[name], &new[name]) {
+        (path, old, new) if old.is_object() && new.is_object() => {
+            changes(&format!("{path}."), old, new)
+        }
+        (path, old, new) => vec![FieldChange { path, old: old.clone(), new: new.clone() }],
+    };
+    differing(old, new).into_iter().flat_map(of_field).collect()
+}
+
+pub(super) fn history(training: &Training) -> Vec<wire::RevisionStatus> {
+    let shown = |spec: &TrainingSpec| {
+        let mut document = document(spec);
+        [document["pool"], document["train_pool"]] = pools(spec).map(Value::from);
+        document
+    };
+    let (mut history, mut generation) = (Vec::new(), 0);
+    for (revision, it) in (1..).zip(&training.revisions) {
+        while training.generation(generation).is_some_and(|it| it.revisions.newest() < revision) {
+            generation += 1;
+        }
+        history.push(wire::RevisionStatus {
+            revision,
+            generation,
+            at: unix_seconds(it.at),
+            by: it.by.clone().map(String::from),
+            fields: changes("", &shown(&it.replaced), &shown(training.spec_at(revision))),
+        });
+    }
+    history
+}

@@ -1,0 +1,258 @@
+//! Carries out the steps of a Training's planner.
+
+use alloc::format;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use crate::command::Refusal;
+use crate::data::BlobId;
+use crate::event::TrainingNews;
+use crate::id::RunId;
+use crate::limits;
+use crate::machine::{Machine, invalid};
+use crate::run::{RunSpec, Verdict};
+use crate::training::{
+    ByHand, Findings, GateResult, Generation, Lesson, Model, Order, Played, Reign, Stage,
+    StageRevisions, Training, TrainingState, TrainingStep,
+};
+
+impl Machine {
+    pub(super) fn step_training(
+        &mut self,
+        id: &RunId,
+        number: u32,
+        step: &TrainingStep,
+    ) -> Result<(), Refusal> {
+        match step {
+            TrainingStep::Open(player) => self.open_generation(id, *player)?,
+            TrainingStep::Revise(stage) => self.revise_stage(id, number, *stage)?,
+            TrainingStep::Submit(stage, spec, lesson) => {
+                self.submit_stage(id, (number, *stage), spec, *lesson)?
+            }
+            TrainingStep::Retry(stage) => {
+                drop(stage.run(id, number).map(|run| self.retry_run(&run, None)).transpose()?)
+            }
+            TrainingStep::Close(played) => self.close_generation(id, number, played)?,
+            TrainingStep::Checked { played, same, other, findings } => {
+                self.generation(id, number)?.replayed = Some([*same, *other]);
+                self.tell_news(id, number, TrainingNews::Replayed { same: *same, other: *other });
+                self.close_generation(id, number, played)?;
+                self.take_findings(id, number, findings)?;
+            }
+            TrainingStep::Reviewed(review, findings) => {
+                self.generation(id, number)?.review = Some(*review);
+                self.take_findings(id, number, findings)?;
+            }
+            TrainingStep::RollBack(model, reason) => {
+                let champion = self.training(id)?.champion().unwrap_or(0);
+                let order = ByHand {
+                    is_rollback: true,
+                    reason: reason.clone(),
+                    by: None,
+                    is_retrain: false,
+                };
+                self.crown_by_hand(id, [champion, *model], &order)?;
+            }
+            TrainingStep::Replayed(shards) => self.take_replay(id, number, shards)?,
+            TrainingStep::Trained(model) => self.take_model(id, number, *model)?,
+            TrainingStep::Measured(model, metrics) => {
+                self.generation(id, number)?.metrics = metrics.clone();
+                self.take_model(id, number, **model)?;
+            }
+            TrainingStep::Ungated => self.promote_candidate(id, number)?,
+            TrainingStep::Judged(gate) => self.take_verdict(id, number, *gate)?,
+            TrainingStep::Skip => {
+                self.drop_stage(id, Stage::Gate.run(id, number))?;
+                self.settle_generation(id, number)?;
+            }
+            TrainingStep::Rated(against, pairs) => {
+                self.generation(id, number)?.meetings.insert(*against, *pairs);
+                self.tell_news(
+                    id,
+                    number,
+                    TrainingNews::Rated { against: *against, pairs: *pairs },
+                );
+            }
+            TrainingStep::Scored(baseline, pairs) => {
+                self.generation(id, number)?.baselines.insert(baseline.clone(), *pairs);
+            }
+            TrainingStep::Unrated => self.generation(id, number)?.is_unrated = true,
+            TrainingStep::End => self.set_training_state(id, TrainingState::Complete)?,
+        }
+        Ok(())
+    }
+
+    fn open_generation(&mut self, id: &RunId, player: u32) -> Result<(), Refusal> {
+        let training = self.training(id)?;
+        let revisions = StageRevisions::all(training.revision());
+        training.generations.push(Generation { player, revisions, ..Generation::default() });
+        Ok(())
+    }
+
+    fn take_model(&mut self, id: &RunId, number: u32, model: Model) -> Result<(), Refusal> {
+        self.generation(id, number)?.model = Some(model);
+        self.tell_news(id, number, TrainingNews::Trained(model.digest));
+        if number == 0 { self.crown(id, 0, 0, None) } else { Ok(()) }
+    }
+
+    fn close_generation(
+        &mut self,
+        id: &RunId,
+        number: u32,
+        played: &Played,
+    ) -> Result<(), Refusal> {
+        self.generation(id, number)?.played = Some(played.clone());
+        // Imported shards of an unknown size count like those of the first generation.
+        if number == 1
+            && let Some(imported @ Played { positions: 0, .. }) =
+                &mut self.generation(id, 0)?.played
+        {
+            imported.positions = played.positions.saturating_mul(imported.shards.len() as u64)
+                / played.shards.len().max(1) as u64;
+        }
+        self.tell_news(
+            id,
+            number,
+            TrainingNews::Played { games: played.games, positions: played.positions },
+        );
+        Ok(())
+    }
+
+    fn take_findings(
+        &mut self,
+        id: &RunId,
+        number: u32,
+        Findings { all, pauses }: &Findings,
+    ) -> Result<(), Refusal> {
+        self.generation(id, number)?.findings.extend_from_slice(all);
+        all.iter()
+            .for_each(|finding| self.tell_news(id, number, TrainingNews::Found(finding.clone())));
+        if *pauses && self.training(id)?.state == TrainingState::Running {
+            self.set_training_state(id, TrainingState::Paused)?;
+            self.training(id)?.paused_for = all.last().cloned();
+        }
+        Ok(())
+    }
+
+    fn submit_stage(
+        &mut self,
+        id: &RunId,
+        (number, stage): (u32, Stage),
+        spec: &RunSpec,
+        lesson: Option<Lesson>,
+    ) -> Result<(), Refusal> {
+        let run = stage.run(id, number).ok_or_else(|| invalid("training_id", "is too long"))?;
+        self.generation(id, number)?;
+        let Training { queue, children, .. } = self.training(id)?;
+        let (queue, before) = (queue.clone(), children.get(&run).map(|(_, submitted)| *submitted));
+        let now = self.submit_child((&run, before), &queue, spec)?;
+        let training = self.training(id)?;
+        training.children.insert(run, (number, now));
+        if let Some(lesson) = lesson {
+            let left = (0..lesson.oldest)
+                .zip(&mut training.generations)
+                .filter(|(_, it)| !it.wants_replay);
+            for played in left
+                .filter_map(|(_, it)| it.played.as_mut())
+                .filter(|played| !played.shards.is_empty())
+            {
+                played.shards = Arc::default();
+            }
+            self.generation(id, number)?.lesson = Some(lesson);
+            self.tell_news(id, number, TrainingNews::Began(lesson.manifest));
+        }
+        Ok(())
+    }
+
+    /// A shard with another digest takes the place of a lost one. The program is not deterministic then, but no game is missing.
+    fn take_replay(
+        &mut self,
+        id: &RunId,
+        number: u32,
+        replayed: &[(u32, BlobId)],
+    ) -> Result<(), Refusal> {
+        let (catalog, now) = (Arc::clone(&self.facts.catalog), self.facts.now);
+        let generation = self.generation(id, number)?;
+        let Some(played) = &mut generation.played else { return Ok(()) };
+        let (mut shards, [mut same, mut other]) = (played.shards.to_vec(), [0, 0]);
+        for (index, digest) in replayed {
+            let Some(shard) = usize::try_from(*index).ok().and_then(|index| shards.get_mut(index))
+            else {
+                continue;
+            };
+            *(if shard == digest { &mut same } else { &mut other }) += 1;
+            if catalog.lost().contains(shard) {
+                *shard = *digest;
+            }
+        }
+        generation.wants_replay &= replayed.len() < shards.len();
+        (played.shards, generation.replayed) = (shards.into(), Some([same, other]));
+        // A training may have failed for want of these shards.
+        self.training(id)?.resumed = now;
+        self.tell_news(id, number, TrainingNews::Replayed { same, other });
+        self.drop_stage(id, Stage::Replay.run(id, number))
+    }
+
+    fn take_verdict(&mut self, id: &RunId, number: u32, gate: GateResult) -> Result<(), Refusal> {
+        self.generation(id, number)?.gate = Some(gate);
+        self.tell_news(
+            id,
+            number,
+            TrainingNews::Judged { against: gate.against, verdict: gate.verdict },
+        );
+        if gate.verdict == Verdict::Promote {
+            return self.promote_candidate(id, number);
+        }
+        self.tell_news(id, number, TrainingNews::NotPromoted);
+        self.settle_generation(id, number)
+    }
+
+    fn promote_candidate(&mut self, id: &RunId, number: u32) -> Result<(), Refusal> {
+        let plays_from = match self.training(id)?.spec.order {
+            Order::Lockstep(lag) => number.saturating_add(lag + 1),
+            Order::Free(_) => 0,
+        };
+        self.crown(id, number, plays_from, None)?;
+        self.settle_generation(id, number)
+    }
+
+    /// Also forgets the ended runs of old generations.
+    pub(super) fn settle_generation(&mut self, id: &RunId, number: u32) -> Result<(), Refusal> {
+        let training = self.training(id)?;
+        training.settled = number;
+        let old = training.children.iter().filter(|(_, (generation, _))| {
+            generation.saturating_add(limits::GENERATIONS_RECENT) <= number
+        });
+        for run in old.map(|(run, _)| run.clone()).collect::<Vec<_>>() {
+            if self.run(&run).is_none_or(|run| run.ended.is_some()) {
+                self.drop_stage(id, Some(run))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn crown(
+        &mut self,
+        id: &RunId,
+        model: u32,
+        plays_from: u32,
+        by_hand: Option<ByHand>,
+    ) -> Result<(), Refusal> {
+        let (since, training) = (self.facts.now, self.training(id)?);
+        let after = training
+            .numbered()
+            .rev()
+            .find(|(_, it)| it.lesson.is_some())
+            .map_or(0, |(number, _)| number);
+        let news = match (training.digest(model), &by_hand) {
+            (Some(digest), Some(ByHand { is_rollback: true, .. })) => {
+                TrainingNews::RolledBack(digest)
+            }
+            (Some(digest), Some(_) | None) => TrainingNews::Promoted(digest),
+            (None, _) => return Err(invalid("model", format!("g{model} is not known"))),
+        };
+        training.reigns.push(Reign { model, since, plays_from, after, by_hand });
+        self.tell_news(id, model, news);
+        Ok(())
+    }
+}

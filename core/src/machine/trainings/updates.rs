@@ -1,0 +1,94 @@
+//! Changes of a Training's spec.
+
+use alloc::format;
+use alloc::sync::Arc;
+use alloc::vec;
+
+use crate::check::SpecError;
+use crate::command::{FORMAT_WITH_EXACT_VALUES, Refusal};
+use crate::event::TrainingNews;
+use crate::id::RunId;
+use crate::machine::{Machine, invalid};
+use crate::training::{Revision, SpecUpdate, Stage, TrainingSpec, TrainingState};
+
+fn refused(SpecError { field, problem }: SpecError) -> Refusal {
+    invalid(field, problem)
+}
+
+impl Machine {
+    pub(super) fn update_training(
+        &mut self,
+        id: &RunId,
+        SpecUpdate { base, spec, declared, by }: &SpecUpdate,
+    ) -> Result<(), Refusal> {
+        let (now, training) = (self.facts.now, self.training(id)?);
+        let current = TrainingSpec { imported: None, ..training.spec.clone() };
+        let is_new = *spec != current;
+        if is_new {
+            if *base != training.revision() {
+                let problem =
+                    format!("got revision {} meanwhile; repeat the update", training.revision());
+                return Err(invalid("spec", problem));
+            }
+            training.check_revision(spec).map_err(refused)?;
+            self.use_data(spec.data_words_by(self.placement(Some(id), now)))?;
+        }
+        let training = self.training(id)?;
+        let declared = declared.clone().map(Arc::new).or(training.declared.take());
+        training.declared =
+            Some(declared.unwrap_or_else(|| Arc::new(current))).filter(|it| **it != *spec);
+        training.resumed = now;
+        if is_new {
+            let replaced = core::mem::replace(&mut training.spec, spec.clone());
+            training.revisions.push(Arc::new(Revision { replaced, at: now, by: by.clone() }));
+            let (next, revision) = (training.next_generation(), training.revision());
+            let has_work =
+                training.settled < spec.generations || !training.due_matches().is_empty();
+            let news = TrainingNews::Updated(revision, training.state);
+            self.tell_news(id, next, news);
+            if has_work {
+                self.reopen_training(id)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets a complete Training go on. A paused one stays paused.
+    pub(super) fn reopen_training(&mut self, id: &RunId) -> Result<(), Refusal> {
+        match self.training(id)?.state {
+            TrainingState::Complete => self.set_training_state(id, TrainingState::Running),
+            TrainingState::Running | TrainingState::Paused => Ok(()),
+        }
+    }
+
+    /// The declared spec keeps its own number, so that applying it again does not undo this.
+    pub(super) fn set_last_generation(&mut self, id: &RunId, last: u32) -> Result<(), Refusal> {
+        let (format, training) = (self.facts.format, self.training(id)?);
+        training.check_last_generation(last).map_err(refused)?;
+        if format >= FORMAT_WITH_EXACT_VALUES && last != training.spec.generations {
+            training.declared.get_or_insert_with(|| Arc::new(training.spec.clone()));
+        }
+        training.spec.generations = last;
+        Ok(())
+    }
+
+    pub(super) fn revise_stage(
+        &mut self,
+        id: &RunId,
+        number: u32,
+        stage: Stage,
+    ) -> Result<(), Refusal> {
+        let stages = match stage {
+            // Checks compare shards of one revision.
+            Stage::Play | Stage::Check(_) => {
+                (1..=Stage::CHECK_ROUNDS).map(Stage::Check).chain([Stage::Play]).collect()
+            }
+            _ => vec![stage],
+        };
+        stages.into_iter().try_for_each(|it| self.drop_stage(id, it.run(id, number)))?;
+        if !stage.is_rating() {
+            self.training(id)?.revise_from(number);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,154 @@
+//! The inputs of a training: its window of games, its number of samples, and the model that it goes on from.
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+use super::{Planner, results};
+use crate::data::{BlobId, DataWord};
+use crate::limits;
+use crate::time::Moment;
+use crate::training::{Lesson, Stage, Training, TrainingChange, TrainingStep, UNCHANGED, decimal};
+
+/// A training whose manifest has no digest yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Syllabus {
+    /// A line for each shard of the window, oldest first: digest, generation, index, and the model that played it.
+    pub manifest: String,
+    generation: u32,
+    parent: u32,
+    oldest: u32,
+    positions: u64,
+    begun: Moment,
+    samples: u64,
+    /// The state of the parent's trainer, unless it is lost.
+    state: Option<BlobId>,
+    preferences: Vec<String>,
+}
+
+impl Syllabus {
+    /// The step that records the lesson and submits its Job.
+    #[must_use]
+    pub fn change(&self, training: &Training, manifest: BlobId) -> Option<TrainingChange> {
+        let Self { generation, parent, oldest, positions, begun, samples, .. } = *self;
+        let mut variables = Vec::from([
+            ("MODEL", DataWord::Input(training.digest(parent)?).to_string()),
+            ("WINDOW", DataWord::List(manifest).to_string()),
+            ("SAMPLES", samples.to_string()),
+        ]);
+        let spec = training.spec_of(Stage::Train, generation);
+        if spec.has_state {
+            variables.push(("STATE_OUT", DataWord::Output(results::STATE.into()).to_string()));
+            variables.extend(self.state.map(|state| ("STATE", DataWord::Input(state).to_string())));
+        }
+        variables.extend(
+            spec.react
+                .has_reviews()
+                .then(|| ("RATE_FACTOR", decimal(training.last_review().1.rate_milli))),
+        );
+        let job = spec.job(
+            &spec.train,
+            (Stage::Train, generation),
+            0..1,
+            &variables,
+            self.preferences.clone(),
+        );
+        let step = TrainingStep::Submit(
+            Stage::Train,
+            Box::new(job),
+            Some(Lesson { parent, oldest, positions, manifest, begun }),
+        );
+        Some(TrainingChange::Step { version: training.version, generation, step })
+    }
+}
+
+impl Planner<'_> {
+    /// The window and the parent of a model; `None` while a lost shard of the window is played again.
+    pub(super) fn syllabus(&self, number: u32) -> Option<Syllabus> {
+        let spec = self.training.spec_of(Stage::Train, number);
+        let first_new = first_unlearnt(self.training.settled);
+        let games = || {
+            let usable = self
+                .training
+                .numbered()
+                .filter(|(it, generation)| *it <= number && !generation.is_excluded);
+            usable.filter_map(|(number, it)| Some((number, it.player, it.played.as_ref()?)))
+        };
+        let since = |first: u32| {
+            games()
+                .filter(|(it, ..)| *it >= first)
+                .map(|(.., it)| it.positions)
+                .fold(0, u64::saturating_add)
+        };
+        let (wanted, mut positions, mut shards, mut oldest) =
+            (spec.window.positions(since(0)), 0_u64, 0, number);
+        for (older, _, played) in games().rev().take_while(|(.., played)| !played.shards.is_empty())
+        {
+            shards += played.shards.len();
+            if older >= first_new || positions < wanted && shards <= limits::WINDOW_SHARDS_MAX {
+                (positions, oldest) = (positions.saturating_add(played.positions), older);
+            }
+        }
+        let mut manifest = String::new();
+        for (generation, player, played) in games().filter(|(it, ..)| *it >= oldest) {
+            for (index, shard) in played.shards.iter().enumerate() {
+                if !self.catalog.lost().contains(shard) {
+                    manifest.push_str(&format!("{shard} g{generation} {index} g{player}\n"));
+                } else if generation > 0
+                    && !self.is_lost(player)
+                    && !self.is_beyond_replay(generation)
+                {
+                    return None;
+                }
+            }
+        }
+        let pace =
+            spec.react.pace.map_or(UNCHANGED, |_| self.training.last_review().1.pace.reuse_milli());
+        let reuse = u64::from(spec.reuse_milli) * u64::from(pace);
+        let new = since(self.retrained().map_or(first_new, |it| first_unlearnt(it).max(oldest)));
+        let samples = new.saturating_mul(reuse / u64::from(UNCHANGED)).div_ceil(UNCHANGED.into());
+        let parent = self.parent(spec.restart_after)?;
+        Some(Syllabus {
+            preferences: (self.trainers)(
+                &spec.train.needs,
+                &Vec::from_iter(BlobId::all_in(&manifest)),
+            ),
+            manifest,
+            generation: number,
+            parent,
+            state: self.training.generation(parent)?.model?.state.filter(|it| self.has_blob(it)),
+            oldest,
+            positions,
+            begun: self.runs.now,
+            samples,
+        })
+    }
+
+    /// The model of a `retrain`, until another one has been trained.
+    fn retrained(&self) -> Option<u32> {
+        let reign = self.training.reigns.last()?;
+        let mut later = self.training.generations.iter().skip(reign.after as usize + 1);
+        (reign.by_hand.as_ref()?.is_retrain && later.all(|it| it.model.is_none()))
+            .then_some(reign.model)
+    }
+
+    /// The trainer goes on from its own weights whatever the verdict, so a strict gate costs little. It returns to the champion
+    /// after some failures in a row, after a dropped candidate, and after a person has named the champion.
+    fn parent(&self, restart_after: u32) -> Option<u32> {
+        let reign = self.training.reigns.last()?;
+        let failed = self
+            .training
+            .numbered()
+            .filter(|(number, it)| *number > reign.after && it.model.is_some());
+        let (count, last) =
+            failed.fold((0_u32, reign.model), |(count, _), (number, _)| (count + 1, number));
+        let is_usable = self.training.generation(last)?.gate.is_some() && !self.is_lost(last);
+        Some(if count.is_multiple_of(restart_after) || !is_usable { reign.model } else { last })
+    }
+}
+
+/// The first generation whose games a model has not learnt. The first model has not seen the imported ones.
+const fn first_unlearnt(model: u32) -> u32 {
+    if model == 0 { 0 } else { model + 1 }
+}
