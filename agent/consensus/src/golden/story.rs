@@ -4,6 +4,7 @@ mod artifact;
 mod declines;
 mod notify;
 mod optimization;
+mod pins;
 mod reactions;
 mod reservation;
 mod stored;
@@ -66,6 +67,7 @@ pub(super) fn tell() -> Story {
     story.artifacts();
     story.pins();
     story.reservation();
+    story.pins();
     story.declines();
     story
 }
