@@ -5,7 +5,7 @@
 //! | [`claim`] | the agents | names this installation and its agents in the status, before anything else |
 //! | [`dereference`] | the API server | reads the objects that the spec names |
 //! | [`build`] | none | makes the run and its pool from the spec |
-//! | [`apply`] | the agents | submits the run, or changes it; it calls the two stages before only to submit |
+//! | [`apply`] | the agents | submits the run, or changes it; it calls the two stages before only to submit or to update |
 //! | [`status`] | the API server | writes the digest if it differs |
 //!
 //! [`release`] is the way back: what a deleted object needs before it may go. [`orphans`] finds runs whose object went without it.
@@ -27,6 +27,7 @@ mod news;
 mod orphans;
 mod release;
 mod retry;
+mod revision;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -161,7 +162,9 @@ async fn attend<K: Kind>(Cached(object): &Cached<K>, runs: &Runs) -> Result<Acti
         object.0.as_ref().map_or(Claim::Free, |it| claim::claim_of(it, &context.installation));
     let is_of_others =
         |it: &K| claim == Claim::Free && it.control().cluster_name != context.settings.cluster_name;
-    let end = object.0.as_ref().ok().and_then(status::end_of);
+    let end = object.0.as_ref().ok().and_then(|it| {
+        status::end_of(it).filter(|is_complete| !(*is_complete && revision::is_extended(it)))
+    });
     if end.is_some() || !is_live(metadata) || matches!(claim, Claim::Theirs(_)) {
         runs.turns.forget(&run_id);
     }
@@ -250,7 +253,7 @@ async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<
     match progress {
         // The write has changed the object, so the next look follows at once.
         Ok(Progress::Claimed(_)) => Ok(Action::await_change()),
-        _ if has_ended => Ok(Action::await_change()),
+        _ if has_ended && !revision::is_extended(object) => Ok(Action::await_change()),
         // New work must not wait for the turns of thousands of others.
         Err(StageError::Agents(error)) if !is_submitted => Err(LookError::Agents(error)),
         Err(StageError::Server(error)) => Err(error.into()),

@@ -38,7 +38,7 @@ pub struct Control {
     #[serde(default = "default")]
     #[schemars(length(min = 1, max = 63), regex(pattern = NAME))]
     pub queue_name: String,
-    /// Priority; larger numbers run first. Mutable, except in a Training or an Optimization.
+    /// Priority; larger numbers run first. Mutable, except in an Optimization.
     #[serde(default = "priority")]
     #[schemars(range(min = 0, max = 100))]
     pub priority: i32,

@@ -1,7 +1,7 @@
 //! RingRift's custom resources: group `ringrift.dev`, version `v1alpha1`, category `ringrift`.
 //!
-//! The work of an object cannot change, so that games or tasks of two specs are never mixed. The
-//! status is a digest of limited size; the full record (every pair, every log) stays with the agents.
+//! The work of an object cannot change, so that games or tasks of two specs are never mixed. Only a
+//! Training may, since it records the spec of each generation. The status is a digest of limited size; the full record (every pair, every log) stays with the agents.
 //!
 //! The API server itself enforces every rule here: bounds by the schema, relations between fields by CEL.
 //! No webhook is needed that could be down when an object is written.
@@ -57,9 +57,10 @@ pub fn all() -> Vec<CustomResourceDefinition> {
     let [gauntlet, job, tournament] = [Gauntlet::crd(), Job::crd(), Tournament::crd()]
         .map(deprecated::accept)
         .map(|kind| freeze(kind, |field| !control::CHANGING.contains(&field)));
-    let [optimization, training] = [Optimization::crd(), Training::crd()].map(|kind| {
-        freeze(kind, |field| field == "priority" || !control::CHANGING.contains(&field))
+    let optimization = freeze(Optimization::crd(), |field| {
+        field == "priority" || !control::CHANGING.contains(&field)
     });
+    let training = freeze(Training::crd(), |field| training::FROZEN.contains(&field));
     let [pool, queue] = [RunnerPool::crd(), WorkQueue::crd()]
         .map(|kind| freeze(kind, |field| field == "clusterName"));
     let mut definitions =

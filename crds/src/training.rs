@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use kube::{CustomResource, KubeSchema};
-use schemars::{JsonSchema, Schema, SchemaGenerator};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::contest::{GAME_GOES_ON, Limit, NO_BOOK_WITH_RUNNER, ONE_IMAGE, Play, command, options};
 use crate::control::{Control, IMAGE, LABEL};
@@ -14,6 +15,8 @@ use crate::resources::{Amount, Resources, amount};
 use crate::rules::EngineOption;
 use crate::status::Status;
 
+/// The fields that must not change. A change of any other one applies from the next generation.
+pub(crate) const FROZEN: [&str; 5] = ["after", "clusterName", "order", "queueName", "seed"];
 /// The largest window of the agents.
 const POSITIONS_MAX: i64 = 1 << 40;
 
@@ -55,12 +58,22 @@ const POSITIONS_MAX: i64 = 1 << 40;
     || !has(self.rating) || !has(self.rating.back) || size(self.rating.back) > 0")
     .message("rating.back must not be empty with react.pace or react.rollback"))]
 #[x_kube(validation = Rule::new(ONE_DIRECTORY).message(ONE_DIRECTORY_MESSAGE))]
+#[x_kube(validation = Rule::new("has(self.gate) || !has(self.rating) || !has(self.rating.baselines) || size(self.rating.baselines) == 0")
+    .message("rating.baselines need a gate, whose mode may be None"))]
 pub struct TrainingSpec {
     /// All seeds of its programs and openings follow from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub seed: Option<i64>,
-    /// The last generation; 10,000 by default.
+    /// Seeds have at most this many bits. NumPy needs 32.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 63))]
+    pub seed_bits: Option<i32>,
+    /// Values of any type for the programs, which get them as JSON in `RINGRIFT_SETTINGS`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "settings")]
+    pub settings: BTreeMap<String, Value>,
+    /// The last generation; 10,000 by default. Raising it reopens a complete Training.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]
     pub generations: Option<i32>,
@@ -97,8 +110,9 @@ pub struct TrainingSpec {
     /// How much it trains, and from which model.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub learning: Option<Learning>,
-    /// The test of a candidate.
-    pub gate: Gate,
+    /// The test of a candidate. Without it, each model becomes the champion and none is rated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gate: Option<Gate>,
     /// The games that rate the champions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rating: Option<Rating>,
@@ -112,7 +126,7 @@ pub struct TrainingSpec {
     /// `status.runId`. It may change at any time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delete_champion: Option<bool>,
-    /// The fields of every run. `priority` must not change here.
+    /// The fields of every run.
     #[serde(flatten)]
     pub control: Control,
 }
@@ -155,24 +169,45 @@ pub struct Initial {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "command")]
     pub command: Vec<String>,
-    /// The digest of a file from `ringrift data put`.
+    /// Environment variables of that program.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub env: Vec<EnvVar>,
+    /// Whether the process stays, and reads its tasks as lines of JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub persistent: Option<bool>,
+    /// The digest of a file or directory from `ringrift data put`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))]
     pub model: Option<String>,
+    /// The digests of existing shards, with which the replay buffer begins.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 10_000),
+        inner(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))
+    )]
+    #[schemars(extend("x-kubernetes-list-type" = "atomic"))]
+    pub games: Vec<String>,
+    /// The positions in all of `games`. By default each shard counts like one of the first generation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = POSITIONS_MAX))]
+    pub positions: Option<i64>,
 }
 
 /// The size of a generation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new("self.games % self.gamesPerShard == 0").message("games must be a multiple of gamesPerShard"))]
+#[x_kube(validation = Rule::new("!has(self.gamesPerShard) || self.games >= self.gamesPerShard").message("games must be at least gamesPerShard"))]
 pub struct Generation {
     /// Its games.
     #[schemars(range(min = 1))]
     pub games: i32,
-    /// The games of one task.
+    /// The games of one task; a hundredth of `games` by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
-    pub games_per_shard: i32,
+    pub games_per_shard: Option<i32>,
 }
 
 /// A program of a Training.
@@ -188,6 +223,9 @@ pub struct Program {
     #[schemars(length(max = 64))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub env: Vec<EnvVar>,
+    /// Whether the process stays, and reads its tasks as lines of JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub persistent: Option<bool>,
     /// Tasks of one generation that may run at the same time. By default they use all free slots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 20_000))]
@@ -210,6 +248,9 @@ pub struct Trainer {
     /// The program.
     #[serde(flatten)]
     pub program: Program,
+    /// Whether it writes `RINGRIFT_STATE_OUT`, such as an optimizer's state, which only the next trainer fetches.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<bool>,
     /// Resources that it reserves. By default they are those of the other programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
@@ -255,6 +296,10 @@ pub struct Learning {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
 pub struct Gate {
+    /// A candidate must be `Better` (the default) or `NotWorse`. With `None`, matches only rate the champions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("enum" = ["Better", "NotWorse", "None"]))]
+    pub mode: Option<String>,
     /// The arguments of each contestant. The argument `{model}` becomes the file of its model; by default
     /// that is the only one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -295,11 +340,40 @@ pub struct Rating {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub pairs: Option<i32>,
-    /// The earlier champions to play: 1 is the previous one. The default is 1 and 4. An empty list disables
-    /// ratings.
+    /// The earlier champions to play: 1 is the previous one. The default is 1 and 4. With an empty list,
+    /// it plays only the baselines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8), inner(range(min = 1)), extend("x-kubernetes-list-type" = "set"))]
     pub back: Option<Vec<i32>>,
+    /// Fixed opponents of each champion, which anchor the ratings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), extend("x-kubernetes-list-type" = "atomic"))]
+    pub baselines: Vec<RatingBaseline>,
+}
+
+/// A fixed opponent.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct RatingBaseline {
+    /// Its name.
+    #[schemars(length(min = 1, max = 64))]
+    pub name: String,
+    /// Its arguments. By default they are those of the gate, with the name in place of `{model}`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "command")]
+    pub command: Vec<String>,
+    /// Its options.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "options")]
+    pub options: BTreeMap<String, String>,
+    /// Options that are sent after `options`, in this order. A name may repeat.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), extend("x-kubernetes-list-type" = "atomic"))]
+    pub ordered_options: Vec<EngineOption>,
+    /// Its search limit; by default that of the gate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limit: Option<Limit>,
 }
 
 /// The reactions of a Training. An empty object switches one on with its defaults.
@@ -372,6 +446,11 @@ pub struct Rollback {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10))]
     pub per_day_max: Option<i32>,
+}
+
+/// The agents limit their bytes.
+fn settings(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({ "type": "object", "maxProperties": 4_096, "x-kubernetes-preserve-unknown-fields": true })
 }
 
 fn hours(_: &mut SchemaGenerator) -> Schema {

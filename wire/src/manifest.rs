@@ -8,6 +8,7 @@ mod loops;
 pub mod number;
 mod object;
 mod spelling;
+mod training_object;
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -15,6 +16,7 @@ use serde_json::{Map, Value, json};
 pub use self::deprecated::DeprecatedField;
 pub use self::object::{API_VERSION, job_object};
 pub use self::spelling::Spelling;
+pub use self::training_object::training_object;
 use crate::pair::Limit;
 use crate::run::{RunSpec, default_queue};
 
@@ -173,6 +175,7 @@ pub fn run(kind: &str, mut spec: Value) -> Result<(String, RunSpec), ManifestErr
     let mut spec = convert(spec, &fields).map_err(|error| error.inside("spec"))?;
     if kind == "Training" {
         loops::share_resources(&mut spec);
+        loops::move_priority(&mut spec);
     }
     let read = serde_path_to_error::deserialize(json!({ kind.to_ascii_lowercase(): spec }));
     let spec = read.map_err(|error| {

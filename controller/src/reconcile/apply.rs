@@ -8,14 +8,15 @@ use ringrift_crds::condition::Reason;
 use ringrift_crds::control::Predecessor;
 use ringrift_wire::manifest::Spelling;
 use ringrift_wire::problem::Code;
-use ringrift_wire::run::{ChangeRun, Phase, RunStatus, Submit};
+use ringrift_wire::run::{ChangeRun, Phase, RunSpec, RunStatus, Submit};
+use ringrift_wire::training::{TrainingAction, TrainingSummary, TrainingUpdate};
 use tracing::info;
 
 use super::build::{Built, build};
 use super::cached::Reader;
 use super::claim::Ours;
 use super::dereference::dereference;
-use super::{Kind, StageError, digest, extension, run_id};
+use super::{Kind, StageError, digest, extension, revision, run_id};
 use crate::context::Context;
 use crate::server::{ServerError, in_time, name_of, namespace_of};
 
@@ -30,7 +31,7 @@ pub(crate) struct Lost {
     pub(super) cluster_id: String,
 }
 
-/// Returns the run of an object. The spec is read only while the agents do not have the run, so a stricter controller never
+/// Returns the run of an object. The spec is read only while the agents do not have it, so a stricter controller never
 /// refuses an object that runs. A run that they had is not given to them again.
 pub(super) async fn apply<K: Kind>(
     object: &K,
@@ -39,7 +40,14 @@ pub(super) async fn apply<K: Kind>(
 ) -> Result<RunStatus, StageError> {
     let run_id = run_id::<K>(object.meta());
     match context.agents.run(&run_id).await {
-        Ok(run) => return adjust(object, run, context).await,
+        Ok(mut run) => {
+            let mut refusal = None;
+            if revision::is_pending(object) {
+                refusal = update(object, &run, context).await.err();
+                run = context.agents.run(&run_id).await?;
+            }
+            return Ok(revision::record(object, adjust(object, run, context).await?, refusal));
+        }
         Err(error) if !has_code(&error, Code::RunUnknown) => return Err(error.into()),
         Err(_) if claim.submitted => return Err(lost(run_id, claim.cluster_id)),
         Err(_) if object.control().suspend => {
@@ -51,7 +59,7 @@ pub(super) async fn apply<K: Kind>(
     let mut reader = Reader::new(context);
     let (built, spelling) = prepare(object, &object.control().after, &mut reader, context).await?;
     submit(object, built, &spelling, claim.cluster_id, context).await?;
-    Ok(context.agents.run(&run_id).await?)
+    Ok(revision::record(object, context.agents.run(&run_id).await?, None))
 }
 
 fn lost(run_id: String, cluster_id: &str) -> StageError {
@@ -101,6 +109,36 @@ async fn submit<K: Kind>(
     if submit.pool.is_some() {
         context.pool_has_work.notify_one();
     }
+    Ok(())
+}
+
+/// Sends the changed spec of a Training, with the pools for its image and resources.
+async fn update<K: Kind>(object: &K, run: &RunStatus, context: &Context) -> Result<(), StageError> {
+    let mut reader = Reader::new(context);
+    let (built, spelling) = prepare(object, &[], &mut reader, context).await?;
+    let Submit { spec: RunSpec::Training(spec), pool, train_pool, .. } = built.submit else {
+        return Ok(());
+    };
+    if run.pool.is_some() && pool.is_none() && train_pool.is_none() {
+        let text = "a Training in pods needs spec.image or spec.runnerPoolName";
+        return Err(StageError::Waits(Reason::SpecInvalid, text.to_owned()));
+    }
+    for pool in built.pool.into_iter().chain(built.train_pool) {
+        make_pool(pool, context).await?;
+    }
+    let train_pool = train_pool.or_else(|| pool.clone());
+    let update = TrainingUpdate { spec: Some(*spec), patch: None, pool, train_pool };
+    let (path, order) =
+        (format!("/trainings/{}/orders", run.run_id), TrainingAction::Update(Box::new(update)));
+    match context.agents.post::<_, TrainingSummary>(&path, &order).await {
+        Ok(summary) => info!(run_id = run.run_id, revision = summary.revision, "training updated"),
+        Err(ClientError::Refused(mut problem)) if problem.field.is_some() => {
+            problem.error = spelling.refusal(&format!("spec.{}", problem.error));
+            return Err(ClientError::Refused(problem).into());
+        }
+        Err(error) => return Err(error.into()),
+    }
+    context.pool_has_work.notify_one();
     Ok(())
 }
 

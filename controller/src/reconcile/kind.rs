@@ -7,6 +7,7 @@ mod fields;
 
 use k8s_openapi::NamespaceResourceScope;
 use kube::core::object::{HasSpec, HasStatus};
+use ringrift_core::limits;
 use ringrift_crds::contest::Contestant;
 use ringrift_crds::control::Control;
 use ringrift_crds::job::Placement;
@@ -24,8 +25,8 @@ pub(crate) trait Kind:
     /// Its name in run ids, logs and metrics.
     const NAME: &'static str;
 
-    /// Whether its items are runs. The agents keep such a run, with its models, until the object is deleted. They can
-    /// only suspend it, and they make it wait for no other run.
+    /// Whether its items are runs. The agents keep such a run, with its models, until the object is deleted. They
+    /// make it wait for no other run.
     const IS_LOOP: bool = false;
 
     fn control(&self) -> &Control;
@@ -53,6 +54,11 @@ pub(crate) trait Kind:
     /// Removes the parts that pods carry out, and not agents: variables with a source, and the choice of nodes.
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
         (Vec::new(), None)
+    }
+
+    /// The last generation of a Training, which is the only kind whose work may change.
+    fn generations(&self) -> Option<i64> {
+        None
     }
 
     /// Whether its champion is deleted with the object.
@@ -171,20 +177,28 @@ impl Kind for Training {
     }
 
     fn lighten(&mut self) {
-        let (initial, gate) = (&mut self.spec.initial, &mut self.spec.gate);
-        (initial.command, gate.command, gate.options, gate.play.openings) = Default::default();
+        let initial = &mut self.spec.initial;
+        (initial.command, initial.env, initial.games) = Default::default();
+        (self.spec.gate, self.spec.rating, self.spec.settings) = Default::default();
         for program in [&mut self.spec.play, &mut self.spec.train.program] {
             (program.command, program.env) = Default::default();
         }
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
-        // Players and the gate share their pods.
+        // All but the trainer share their pods.
         let mut env = take_sourced(&mut self.spec.play.env);
-        let mut of_gate = take_sourced(&mut self.spec.gate.play.env);
-        of_gate.retain(|variable| !env.contains(variable));
-        env.append(&mut of_gate);
+        let of_gate = self.spec.gate.iter_mut().map(|gate| &mut gate.play.env);
+        for variable in of_gate.chain([&mut self.spec.initial.env]).flat_map(take_sourced) {
+            if !env.contains(&variable) {
+                env.push(variable);
+            }
+        }
         (env, None)
+    }
+
+    fn generations(&self) -> Option<i64> {
+        Some(self.spec.generations.map_or(limits::GENERATIONS_MAX.into(), i64::from))
     }
 
     fn pool_of_trainer(&self) -> Option<&String> {

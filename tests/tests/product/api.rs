@@ -66,6 +66,7 @@ tests! { with_controller =>
     control::a_work_queue_admits_only_its_namespaces,
     control::the_work_queue_default_guards_every_installation,
     loops::loops_keep_their_results_until_they_are_deleted,
+    loops::a_changed_training_is_updated_and_keeps_other_updates,
     many::large_jobs_leave_the_controller_small,
     lifecycle::a_spec_that_the_agents_refuse_fails,
     lifecycle::a_deleted_object_cancels_its_run,

@@ -3,12 +3,14 @@
 use serde_json::{Map, Value, json};
 
 use super::{
-    CONTESTANT, Converted, Field, GAUNTLET, PLAY, RESOURCES, convert, environment, lower_case,
-    number, refused, take,
+    CONTESTANT, Converted, Field, GAUNTLET, PLAY, RESOURCES, convert, environment, join_options,
+    lower_case, number, refused, take,
 };
 
 pub(super) const TRAINING: &[Field] = &[
     ("seed", "seed", Ok),
+    ("seedBits", "seed_bits", Ok),
+    ("settings", "settings", Ok),
     ("generations", "generations", Ok),
     ("order", "order", lower_case),
     ("lag", "lag", Ok),
@@ -22,21 +24,28 @@ pub(super) const TRAINING: &[Field] = &[
     ("onDisconnect", "on_disconnect", lower_case),
     ("graceSeconds", "grace_seconds", Ok),
     ("initial.command", "initial.program.argv", Ok),
+    ("initial.env", "initial.program.env", environment),
+    ("initial.persistent", "initial.program.persistent", Ok),
     ("initial.model", "initial.model", Ok),
+    ("initial.games", "initial.games", Ok),
+    ("initial.positions", "initial.positions", Ok),
     ("generation", "generation", in_snake_case),
     ("play", "play", program),
     ("resources", "play.resources", resources),
     ("window", "window", in_snake_case),
     ("train", "train", program),
     ("learning", "learning", in_snake_case),
+    ("gate.mode", "gate.mode", gate_mode),
     ("gate.command", "gate.argv", Ok),
     ("gate.options", "gate.options", Ok),
     ("gate.limit", "gate.limit", limit),
     ("gate.play", "gate.play", play),
     ("gate.parallelism", "gate.play.window", Ok),
-    ("priority", "gate.play.priority", Ok),
+    ("priority", "priority", Ok),
     ("gate.test", "gate.stop", test),
-    ("rating", "rating", Ok),
+    ("rating.pairs", "rating.pairs", Ok),
+    ("rating.back", "rating.back", Ok),
+    ("rating.baselines", "rating.baselines", |given| list(given, baseline)),
     ("react", "react", in_snake_case),
 ];
 pub(super) const OPTIMIZATION: &[Field] = &[
@@ -44,7 +53,7 @@ pub(super) const OPTIMIZATION: &[Field] = &[
     ("engine.command", "engine.argv", Ok),
     ("engine.options", "engine.options", Ok),
     ("engine.limit", "engine.limit", limit),
-    ("parameters", "parameters", parameters),
+    ("parameters", "parameters", |given| list(given, |it| convert(it, PARAMETER))),
     ("pairs", "pairs", Ok),
     ("duels", "duels", Ok),
     ("pairsPerDuel", "pairs_per_duel", Ok),
@@ -55,6 +64,8 @@ pub(super) const PROGRAM: &[Field] = &[
     ("command", "argv", Ok),
     ("env", "env", environment),
     ("parallelism", "parallelism", Ok),
+    ("persistent", "persistent", Ok),
+    ("state", "state", Ok),
     ("maxAttempts", "max_attempts", Ok),
     ("taskTimeoutSeconds", "timeout_seconds", Ok),
     ("resources", "resources", resources),
@@ -75,6 +86,23 @@ pub(super) fn share_resources(spec: &mut Value) {
         if let Some(Value::Object(program)) = spec.pointer_mut(path) {
             program.entry("resources").or_insert_with(|| shared.clone());
         }
+    }
+}
+
+/// Older agents know the priority only as a field of the gate.
+pub(super) fn move_priority(spec: &mut Value) {
+    if spec["gate"].is_object()
+        && let Some(priority) = take(spec, "priority")
+    {
+        spec["gate"]["play"]["priority"] = priority;
+    }
+}
+
+fn gate_mode(given: Value) -> Converted {
+    match given.as_str() {
+        Some("NotWorse") => Ok("not_worse".into()),
+        Some("Better" | "None") => lower_case(given),
+        Some(_) | None => Err(refused(format!("is {given}, not Better, NotWorse or None"))),
     }
 }
 
@@ -108,9 +136,14 @@ fn program(given: Value) -> Converted {
     convert(given, PROGRAM)
 }
 
-fn parameters(given: Value) -> Converted {
+fn baseline(mut given: Value) -> Converted {
+    join_options(&mut given)?;
+    convert(given, CONTESTANT)
+}
+
+fn list(given: Value, read: fn(Value) -> Converted) -> Converted {
     let Value::Array(list) = given else { return Err(refused("must be a list")) };
-    let one = |(at, value)| convert(value, PARAMETER).map_err(|it| it.inside(&format!("[{at}]")));
+    let one = |(at, value)| read(value).map_err(|it| it.inside(&format!("[{at}]")));
     list.into_iter().enumerate().map(one).collect()
 }
 

@@ -33,7 +33,7 @@ pub fn job_object(name: &str, queue: &str, image: &str, job: &JobSpec) -> Value 
 }
 
 /// Such as `2` or `250m`.
-fn quantity(amount: f64) -> Value {
+pub(super) fn quantity(amount: f64) -> Value {
     let milli = format!("{:.0}m", amount * 1_000.0);
     milli.strip_suffix("000m").unwrap_or(&milli).into()
 }

@@ -13,15 +13,13 @@ const ALIASES: &[Field] = &[
     ("test", "stop", Ok),
     ("priority", "play.priority", Ok),
     ("priority", "gate.play.priority", Ok),
-    ("play", "play.rules", Ok),
-    ("gate.play", "gate.play.rules", Ok),
     ("initial", "initial.program", Ok),
     ("resources", "initial.program.resources", Ok),
     ("resources", "initial.resources", Ok),
     ("resources", "gate.resources", Ok),
 ];
 /// The keys inside these fields are the user's own.
-const MAPS: [&str; 4] = ["each", "env", "labels", "options"];
+const MAPS: [&str; 5] = ["each", "env", "labels", "options", "settings"];
 /// The agents' bounds are in these units, which the current names do not show.
 const UNITS: [(&str, &str); 3] =
     [("_milli", "thousandths"), ("_ppm", "millionths"), ("_mib", "MiB")];
@@ -155,7 +153,7 @@ fn known_name(name: &str) -> Option<&'static str> {
     paths.find(|(_, to)| last(to) == name).map(|(from, _)| last(from))
 }
 
-fn inner_name(name: &str) -> String {
+pub(super) fn inner_name(name: &str) -> String {
     let mut words = known_name(name).unwrap_or(name).split('_');
     let mut camel_case = words.next().unwrap_or_default().to_owned();
     for mut letters in words.map(str::chars) {

@@ -18,13 +18,16 @@ const OMITTED: [(&str, &[&str]); 5] = [
     (
         "Training",
         &[
+            "gate.env",
+            "gate.labels",
             "gate.play.labels",
-            "initial.program.env",
             "initial.program.labels",
             "initial.program.max_attempts",
             "initial.program.parallelism",
+            "initial.program.state",
             "initial.program.timeout_seconds",
             "play.labels",
+            "play.state",
             "train.labels",
         ],
     ),
@@ -44,7 +47,8 @@ fn leaves(path: &str, schema: &Value, named: &Value) -> BTreeMap<String, Value> 
     inner.push((format!("{path}.key"), &schema["additionalProperties"]));
     inner.retain(|(_, it)| it.is_object() && it["type"] != "null");
     // These are converted as a whole.
-    let is_whole = [".after", ".argv", ".command", ".each", ".env", ".labels", ".nodeLabels"];
+    let is_whole =
+        [".after", ".argv", ".command", ".each", ".env", ".labels", ".nodeLabels", ".settings"];
     if inner.is_empty() || is_whole.iter().any(|name| path.ends_with(name)) {
         return [(path.to_owned(), schema.clone())].into();
     }

@@ -28,10 +28,10 @@ pub(crate) async fn loops_keep_their_results_until_they_are_deleted(world: &Worl
         world,
         "Training",
         "odd",
-        training(json!({ "generation": { "games": 3, "gamesPerShard": 2 } })),
+        training(json!({ "generation": { "games": 1, "gamesPerShard": 2 } })),
     )
     .await;
-    assert!(refused.is_err_and(|error| error.to_string().contains("games must be a multiple")));
+    assert!(refused.is_err_and(|error| error.to_string().contains("games must be at least")));
     let search = json!({
         "engine": { "command": ["engine"], "limit": { "nodes": 1 } }, "pairs": 4, "duels": 2, "method": "SPSA",
         "parameters": [{ "name": "c", "start": "0.5", "min": 0, "max": 1, "decimals": 2 }],
@@ -103,5 +103,61 @@ async fn deletion_leaves_only_champions(world: &World, objects: [Value; 3]) -> C
             object["metadata"]["name"]
         );
     }
+    Ok(())
+}
+
+/// Applies the next spec of the Training `live`, and waits until the agents have it.
+async fn change(world: &World, spec: &Value) -> Checked<Value> {
+    apply(world, "Training", "live", spec.clone()).await?;
+    let is_applied = |it: &Value| {
+        let applied = it["status"]["results"]["appliedGeneration"].as_str();
+        applied.and_then(|it| it.parse().ok()) == it["metadata"]["generation"].as_i64()
+    };
+    world.wait("rrtr/live", "is applied", SOON, is_applied).await
+}
+
+pub(crate) async fn a_changed_training_is_updated_and_keeps_other_updates(
+    world: &World,
+) -> Checked<()> {
+    let mut spec = training(json!({
+        "generations": 1, "gate": null, "settings": { "lr": 0.01, "net": { "layers": [8] } },
+    }));
+    let object = change(world, &spec).await?;
+    let path = format!("/trainings/{}", world.run(&object).await?.run_id);
+    let client = &world.agent.client;
+    world.complete("rrtr/live").await?;
+    let order = json!({ "action": "update", "patch": { "settings": { "lr": 0.003 } } });
+    client.post::<_, Value>(&format!("{path}/orders"), &order).await?;
+    spec["generations"] = 2.into();
+    spec["settings"]["net"]["layers"] = json!([16]);
+    change(world, &spec).await?;
+    assert_eq!(world.complete("rrtr/live").await?["status"]["progress"], "2/2");
+    let status: Value = client.get(&path).await?;
+    assert_eq!(status["settings"], json!({ "lr": 0.003, "net": { "layers": [16] } }));
+
+    // No pod starts here, so the Training waits for each of these pools.
+    spec["generations"] = 3.into();
+    for (image, cpu) in [("first", "1000m"), ("second", "2000m")] {
+        (spec["image"], spec["resources"]) = (image.into(), json!({ "cpu": cpu }));
+        change(world, &spec).await?;
+        let pool = wait_for("the open generation has moved", SOON, async || {
+            let status: Value = client.get(&path).await.unwrap_or_default();
+            let pool = status["runs"][0]["pool"].as_str().and_then(|it| it.split_once(':'));
+            Ok(pool.map(|(_, name)| name.to_owned()).filter(|it| it.starts_with(image)))
+        });
+        let pool = world.object(&format!("rrp/{}", pool.await?)).await?;
+        assert_eq!(pool["spec"]["resources"]["cpu"], cpu);
+    }
+
+    let mut wrong = spec.clone();
+    wrong["window"] = json!({ "positionsMin": 9, "positionsMax": 1 });
+    apply(world, "Training", "live", wrong.clone()).await?;
+    let object = has_reason(world, "rrtr/live", "NeedsAttention").await?;
+    let message = object["status"]["message"].to_string();
+    assert!(message.contains("not applied: spec.window.positionsM"), "{message}");
+    assert_ne!(change(world, &spec).await?["status"]["reason"], "NeedsAttention");
+    wrong["seed"] = 1.into();
+    let refused = apply(world, "Training", "live", wrong).await;
+    assert!(refused.is_err_and(|error| error.to_string().contains("seed must not change")));
     Ok(())
 }
