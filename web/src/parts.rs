@@ -31,6 +31,8 @@ pub(crate) enum Part {
     /// A table of any width that scrolls sideways, with a link for each column.
     Sheet(Table, Vec<SortLink>),
     Chart(Chart),
+    /// Small charts side by side.
+    Charts(Vec<Chart>),
     Board(Board),
 }
 

@@ -371,7 +371,7 @@ fn a_report_and_a_plot_need_no_agent() {
         "{report}"
     );
     let charts = gauntlet::charts(&run, &path(Value::Null));
-    assert_eq!(Vec::from_iter(charts.iter().map(|it| it.name)), ["evidence", "elo"]);
+    assert_eq!(Vec::from_iter(charts.iter().map(|it| it.name.as_str())), ["evidence", "elo"]);
     assert_says(
         &charts[0].svg().unwrap(),
         &["<svg xmlns=", "It stands at +1.65 after 412 pairs", "stroke: #1257a0"],

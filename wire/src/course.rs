@@ -21,7 +21,7 @@ pub struct PathQuery {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct PlotQuery {
-    /// `evidence` (the LLR) or `elo`; by default the first one that the run has.
+    /// `evidence` (the LLR) or `elo`; for a Training `strength`, `score/BASELINE` or the name of a metric. By default the first one that the run has.
     #[serde(default)]
     pub plot: Option<String>,
     /// `svg` or `png`; `svg` if absent.

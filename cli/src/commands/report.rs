@@ -16,9 +16,9 @@ pub(crate) struct ReportFlags {
     /// Output file. A name that ends with .svg or .png gets a plot [default: RUN_ID.html].
     #[arg(short, long)]
     pub(crate) output: Option<PathBuf>,
-    /// The plot: `evidence` (LLR) for a gauntlet, `elo` for a gauntlet or tournament, `strength`
-    /// for a Training [default: the first that applies].
-    #[arg(long, value_parser = ["evidence", "elo", "strength"], requires = "output")]
+    /// The plot: `evidence` (LLR) for a gauntlet, `elo` for a gauntlet or tournament, `strength`,
+    /// `score/BASELINE` or the name of a metric for a Training [default: the first that applies].
+    #[arg(long, requires = "output")]
     pub(crate) plot: Option<String>,
     /// The match-up, from 0 [default: the one that decides].
     #[arg(long)]
@@ -41,7 +41,10 @@ pub(crate) async fn run(
             )));
         }
     };
-    route.extend(plot.iter().map(|name| format!("&plot={name}")));
+    if let Some(name) = plot {
+        route += "&plot=";
+        route.extend(name.bytes().map(|byte| format!("%{byte:02X}")));
+    }
     route.extend(matchup.map(|number| format!("&matchup={number}")));
     let mut bytes = Vec::new();
     client.download(&route, |piece| std::io::Write::write_all(&mut bytes, piece)).await?;

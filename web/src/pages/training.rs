@@ -1,9 +1,11 @@
 //! The pages of Trainings: whether the model gets stronger, and what the loop does now.
 
+mod curves;
+
 use ringrift_core::training::Stage;
 use ringrift_wire::run::RunStatus;
 use ringrift_wire::training::{
-    GenerationState, GenerationStatus, ReignStatus, TrainingStatus, TrainingSummary,
+    GenerationState, GenerationStatus, ReignStatus, RevisionStatus, TrainingStatus, TrainingSummary,
 };
 
 use super::action::Action;
@@ -12,12 +14,18 @@ use crate::figures::{amount, count, interval, moment, or_dash, signed};
 use crate::frame::{Made, Page, Section};
 use crate::parts::chart::{Chart, Pen};
 use crate::parts::table::{Cell, Table};
-use crate::parts::{Link, Part, Step};
+use crate::parts::{Link, Mark, Need, Part, Step};
 
 /// Generations in the chart.
 pub const GENERATIONS_DRAWN: usize = 200;
-/// Champions in the history.
+/// Champions and changes in the history.
 const ROWS_MAX: usize = 10;
+/// Generations in the table: those whose runs are kept.
+const GENERATIONS_LISTED: usize = 16;
+/// Metrics on the page, which the browser fetches again every few seconds.
+const METRICS_DRAWN: usize = 48;
+/// Characters of a change in its table; the tooltip has more.
+const CHANGE_CHARS_MAX: usize = 200;
 /// The start of a digest, which is enough to recognise a model.
 const DIGEST_CHARS: usize = 8;
 
@@ -39,10 +47,8 @@ pub fn list(trainings: &[TrainingSummary], made: Made) -> Page {
         ]
     };
     if trainings.is_empty() {
-        let command = Part::command(
-            "This starts one from a file:",
-            "ringrift training start -f hexzero/training.yaml",
-        );
+        let command =
+            Part::command("This starts one from a file:", "ringrift training start loop.py");
         return Page::new(
             Section::Training,
             "No model is trained yet",
@@ -75,8 +81,9 @@ pub fn page(status: &TrainingStatus, run: &RunStatus, kept: &[String], made: Mad
         (None, _) => "There is no model yet".to_owned(),
         (Some(0), _) => "The first model is still the champion".to_owned(),
         (Some(model), Some([elo, error])) => format!(
-            "g{model} is champion, {}\u{a0}±\u{a0}{error:.0} Elo over the first model",
-            signed(elo, 0)
+            "g{model} is champion, {}\u{a0}±\u{a0}{error:.0} Elo over {}",
+            signed(elo, 0),
+            anchor(status)
         ),
         (Some(model), None) => format!("g{model} is champion, and not rated yet"),
     };
@@ -97,17 +104,6 @@ pub fn page(status: &TrainingStatus, run: &RunStatus, kept: &[String], made: Mad
             "The games contradict one rating for each model, so take the ratings as rough.",
         ),
     ];
-    let judged: Vec<_> = status.last_judged().collect();
-    let columns = [
-        ("Model", "t"),
-        ("Verdict", ""),
-        ("Elo against the champion", "n"),
-        ("Pairs", "n m"),
-        ("Strength, Elo", "n m"),
-        ("Positions", "n w"),
-        ("Loss", "n m"),
-        ("Validation loss", "n w"),
-    ];
     let rollback =
         status.champion_before().and_then(|_| Action::Rollback.button(&run.run_id, made));
     Page {
@@ -115,19 +111,90 @@ pub fn page(status: &TrainingStatus, run: &RunStatus, kept: &[String], made: Mad
         path: vec![Link::new("Training", "/ui/trainings")],
         ..run::head_with(run, answer, lead, made, rollback)
     }
-    .with([Part::Steps(steps(status, &judged))])
+    .with(warnings(status))
+    .with([Part::Steps(steps(status))])
     .with(status.why.iter().cloned().map(Part::Note))
-    .with(chart(status).map(Part::Chart))
+    .with(strength(status).map(Part::Chart))
     .with(
         doubts.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| Part::Note(text.to_owned())),
     )
-    .with(
-        Table::new(columns, judged.into_iter().map(|it| generation(it, &run.run_id, kept))).under(
-            "Last generations",
-            "with 95 % confidence intervals; a model links to its runs while they are kept",
-        ),
-    )
+    .with(curves::scores(status).into_iter().map(Part::Chart))
+    .with(metrics(status))
+    .with(changes(status, made))
+    .with(generations(status, kept))
     .with(champions(status, made))
+}
+
+/// All plots of a Training.
+#[must_use]
+pub fn charts(status: &TrainingStatus) -> Vec<Chart> {
+    strength(status)
+        .into_iter()
+        .chain(curves::scores(status))
+        .chain(curves::metrics(status))
+        .collect()
+}
+
+fn anchor(status: &TrainingStatus) -> &str {
+    status.rating_anchor.as_deref().unwrap_or("the first model")
+}
+
+fn warnings(status: &TrainingStatus) -> Option<Part> {
+    let need = |text: &String| Need {
+        mark: Mark::warn("warning"),
+        subject: Link::run(&status.summary.training_id),
+        text: format!("warns: {text}"),
+        since: String::new(),
+        buttons: Vec::new(),
+    };
+    (!status.warnings.is_empty()).then(|| Part::Needs(status.warnings.iter().map(need).collect()))
+}
+
+fn metrics(status: &TrainingStatus) -> Vec<Part> {
+    let mut charts = curves::metrics(status);
+    let text = match charts.len() {
+        0 => return Vec::new(),
+        1..=METRICS_DRAWN => "This exports the metrics of all generations:".to_owned(),
+        all => format!("These are {METRICS_DRAWN} of {all} metrics. This exports all of them:"),
+    };
+    charts.truncate(METRICS_DRAWN);
+    let command = format!("ringrift training metrics {} --csv", status.summary.training_id);
+    [Part::Charts(charts)].into_iter().chain(Part::command(&text, command)).collect()
+}
+
+fn changes(status: &TrainingStatus, made: Made) -> Vec<Part> {
+    let row = |it: &RevisionStatus| {
+        let fields = Vec::from_iter(it.fields.iter().map(ToString::to_string)).join("; ");
+        [
+            Cell::of(format!("r{}", it.revision)),
+            Cell::of(format!("g{}", it.generation)),
+            Cell::verbatim(&fields, CHANGE_CHARS_MAX),
+            Cell::of(or_dash(it.by.clone())),
+            Cell::of(moment(it.at, made.at)),
+        ]
+    };
+    let columns = [("Revision", "t"), ("From", "t"), ("Change", ""), ("By", "m"), ("Time", "n m")];
+    Table::new(columns, status.revisions.iter().rev().take(ROWS_MAX).map(row))
+        .under("Last changes", "vertical lines mark them in the plots")
+}
+
+fn generations(status: &TrainingStatus, kept: &[String]) -> Vec<Part> {
+    let columns = [
+        ("Model", "t"),
+        ("State", ""),
+        ("Elo against the champion", "n"),
+        ("Pairs", "n m"),
+        ("Strength, Elo", "n m"),
+        ("Positions", "n w"),
+        ("Loss", "n m"),
+        ("Validation loss", "n w"),
+    ];
+    let open = status.generations.iter().filter(|it| it.generation > status.summary.settled);
+    let listed = status.generations.iter().rev().take(open.count() + GENERATIONS_LISTED);
+    Table::new(columns, listed.map(|it| generation(it, &status.summary.training_id, kept))).under(
+        "Last generations",
+        "with 95 % confidence intervals; a model links to its runs while they are kept",
+    )
 }
 
 fn champions(status: &TrainingStatus, made: Made) -> Vec<Part> {
@@ -145,7 +212,8 @@ fn champions(status: &TrainingStatus, made: Made) -> Vec<Part> {
     parts
 }
 
-fn steps(status: &TrainingStatus, judged: &[&GenerationStatus]) -> Vec<Step> {
+fn steps(status: &TrainingStatus) -> Vec<Step> {
+    let judged = Vec::from_iter(status.last_judged());
     let step = |(name, stage): (&'static str, Stage)| {
         let run = status.runs.iter().find(|run| stage.is_of(&run.run_id));
         let cell = run.map(|run| {
@@ -177,6 +245,7 @@ fn generation(it: &GenerationStatus, id: &str, kept: &[String]) -> [Cell; 8] {
         kept.iter().any(|run| run.starts_with(&prefix)).then(|| format!("/ui/runs?q={prefix}"));
     let digest = it.model.as_deref().and_then(|it| it.rsplit(':').next()?.get(..DIGEST_CHARS));
     let verdict = match it.state {
+        _ if it.generation == 0 && it.was_promoted() => "first".to_owned(),
         GenerationState::Champion | GenerationState::Retired => "✓ promoted".to_owned(),
         _ => it.state.to_string().replace('_', " "),
     };
@@ -184,7 +253,7 @@ fn generation(it: &GenerationStatus, id: &str, kept: &[String]) -> [Cell; 8] {
         .gate
         .as_ref()
         .map_or([None; 3], |it| [it.elo, it.elo_lower, it.elo_upper].map(|elo| elo.map(f64::from)));
-    let loss = |loss: Option<f64>| Cell::of(or_dash(loss.map(|loss| format!("{loss:.3}"))));
+    let loss = |name: &str| Cell::of(or_dash(it.metrics.get(name).map(|it| curves::number(it.0))));
     [
         Cell { link, ..Cell::of(format!("g{}", it.generation)) }.more(digest.unwrap_or_default()),
         Cell::of(verdict).more(it.findings.join("; ")),
@@ -192,14 +261,13 @@ fn generation(it: &GenerationStatus, id: &str, kept: &[String]) -> [Cell; 8] {
         Cell::of(or_dash(it.gate.as_ref().map(|gate| count(gate.pairs.into())))),
         Cell::of(or_dash(it.rating.map(|[elo, error]| format!("{} ± {error:.0}", signed(elo, 0))))),
         Cell::of(or_dash(it.window.map(count))),
-        loss(it.loss),
-        loss(it.holdout_loss),
+        loss("loss"),
+        loss("holdout_loss"),
     ]
 }
 
 /// The strength of the champions by generation; `None` before the first rating.
-#[must_use]
-pub fn chart(status: &TrainingStatus) -> Option<Chart> {
+fn strength(status: &TrainingStatus) -> Option<Chart> {
     let rating = |model: u32| status.generations.iter().find(|it| it.generation == model)?.rating;
     let champions = || {
         status
@@ -218,15 +286,15 @@ pub fn chart(status: &TrainingStatus) -> Option<Chart> {
     let others = || status.generations.iter().filter_map(other);
     let values = champions()
         .flat_map(|(_, [elo, error])| [elo - error, elo + error])
-        .chain(others().map(|[_, elo]| elo));
+        .chain(others().map(|[_, elo]| elo))
+        .chain(status.baselines.values().map(|[elo, _]| *elo));
     let [low, high] = values.fold([elo; 2], |[low, high], value| [low.min(value), high.max(value)]);
     let (first, at) =
         (f64::from(status.generations.first()?.generation), f64::from(newest.generation));
     let (last, room) = (f64::from(status.summary.settled).max(at), 0.1 * (high - low).max(10.0));
     let words = format!("g{}, {} ± {error:.0}", newest.generation, signed(elo, 0));
-    let remark =
-        "Elo over the first model, with 95 % confidence interval; small dots were not promoted"
-            .to_owned();
+    let dots = if others().next().is_some() { "; small dots were not promoted" } else { "" };
+    let remark = format!("Elo over {}, with 95 % confidence interval{dots}", anchor(status));
     let ends = [[first, last + 0.03 * (last - first).max(1.0)], [low - room, high + room]];
     let mut chart = Chart::new(
         ["strength", "Strength", "generation"],
@@ -246,6 +314,11 @@ pub fn chart(status: &TrainingStatus) -> Option<Chart> {
     }
     chart.draw(Pen::Data, line);
     others().for_each(|dot| chart.draw(Pen::SmallDots, [dot]));
+    for (name, [elo, _]) in &status.baselines {
+        chart.draw(Pen::Bound, ends[0].map(|at| [at, *elo]));
+        chart.write([first, *elo], [8, -6], "say", name.clone());
+    }
+    curves::mark_changes(&mut chart, status);
     chart.point_out([at, elo], words);
     Some(chart)
 }

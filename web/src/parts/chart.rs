@@ -16,15 +16,15 @@ pub(crate) type Place = [f64; 2];
 #[derive(Debug)]
 pub struct Chart {
     /// A word that names it among the charts of a run.
-    pub name: &'static str,
-    pub(crate) title: &'static str,
+    pub name: String,
+    pub(crate) title: String,
     pub(crate) remark: String,
     /// The sentence that a screen reader says.
     pub(crate) finding: String,
     pub(crate) traces: Vec<Trace>,
     pub(crate) labels: Vec<Label>,
     /// The values at both ends of each axis.
-    ends: [[f64; 2]; 2],
+    pub(crate) ends: [[f64; 2]; 2],
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,23 +32,27 @@ pub(crate) enum Pen {
     Area,
     Grid,
     Zero,
+    Change,
     Bound,
     Whisker,
     Data,
     SmallDots,
     Dots,
+    Faults,
 }
 
 impl Pen {
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Area,
         Self::Grid,
         Self::Zero,
+        Self::Change,
         Self::Bound,
         Self::Whisker,
         Self::Data,
         Self::SmallDots,
         Self::Dots,
+        Self::Faults,
     ];
 
     /// Its class in the style sheet; and its colour and width in a file, which has only the light theme.
@@ -57,11 +61,13 @@ impl Pen {
             Self::Area => ("area", 0xd5_e4_f4, 0.0),
             Self::Grid => ("grid", 0xd9_de_e4, 1.0),
             Self::Zero => ("zero", 0x7d_87_93, 1.0),
+            Self::Change => ("change", 0xb0_7d_12, 1.0),
             Self::Bound => ("bound", 0x15_19_1e, 1.0),
             Self::Whisker => ("whisk", 0x7d_87_93, 1.0),
             Self::Data => ("data", 0x12_57_a0, 2.0),
             Self::SmallDots => ("minor", 0x7d_87_93, 4.0),
             Self::Dots => ("dots", 0x12_57_a0, 8.0),
+            Self::Faults => ("faults", 0xb3_20_1a, 8.0),
         }
     }
 
@@ -126,9 +132,9 @@ impl Label {
     }
 }
 
-/// Round values between two ends, at least 1 apart.
-fn ticks([low, high]: [f64; 2]) -> impl Iterator<Item = f64> {
-    let least = ((high - low) / STEPS_MAX).max(1.0);
+/// Round values between two ends, at least `finest` apart.
+fn ticks([low, high]: [f64; 2], finest: f64) -> impl Iterator<Item = f64> {
+    let least = ((high - low) / STEPS_MAX).max(finest);
     let power = 10_f64.powf(least.log10().floor());
     let step = [1.0, 2.0, 5.0]
         .into_iter()
@@ -140,30 +146,59 @@ fn ticks([low, high]: [f64; 2]) -> impl Iterator<Item = f64> {
         .take_while(move |it| *it <= high)
 }
 
+/// A tick without the rounding error of its step: `0.3`, `−2e-7`.
+fn fraction(tick: f64) -> String {
+    let size: f64 = format!("{:.6e}", tick.abs()).parse().unwrap_or_default();
+    let sign = if tick < 0.0 { "−" } else { "" };
+    let is_short = size == 0.0 || (1e-3..1e6).contains(&size);
+    if is_short { format!("{sign}{size}") } else { format!("{sign}{size:e}") }
+}
+
 impl Chart {
     /// `words` are the name, the title, and the name of the lower axis.
     pub(crate) fn new(
-        words: [&'static str; 3],
+        words: [&str; 3],
         remark: String,
         finding: String,
         ends: [[f64; 2]; 2],
     ) -> Self {
-        let [name, title, across] = words;
+        let levels = ticks(ends[1], 1.0).map(|it| (it, signed(it, 0)));
+        Self::with_levels(words, [remark, finding], ends, levels)
+    }
+
+    /// The same for values of any magnitude.
+    pub(crate) fn of_fractions(
+        words: [&str; 3],
+        remark: String,
+        finding: String,
+        ends: [[f64; 2]; 2],
+    ) -> Self {
+        let levels = ticks(ends[1], 0.0).map(|it| (it, fraction(it)));
+        Self::with_levels(words, [remark, finding], ends, levels)
+    }
+
+    fn with_levels(
+        words: [&str; 3],
+        [remark, finding]: [String; 2],
+        ends: [[f64; 2]; 2],
+        levels: impl Iterator<Item = (f64, String)>,
+    ) -> Self {
+        let [name, title, across] = words.map(str::to_owned);
         let mut chart =
             Self { name, title, remark, finding, traces: Vec::new(), labels: Vec::new(), ends };
         let [[first, last], [low, _]] = ends;
-        for value in ticks(ends[1]) {
+        for (value, text) in levels {
             chart.draw(
                 if value == 0.0 { Pen::Zero } else { Pen::Grid },
                 [[first, value], [last, value]],
             );
-            chart.write([first, value], [-8, 4], "end", signed(value, 0));
+            chart.write([first, value], [-8, 4], "end", text);
         }
-        for value in ticks(ends[0]) {
+        for value in ticks(ends[0], 1.0) {
             #[expect(clippy::cast_possible_truncation, reason = "it counts pairs or generations")]
             chart.write([value, low], [0, 20], "mid", count(value as u64));
         }
-        chart.write([last, low], [0, 36], "end", across.to_owned());
+        chart.write([last, low], [0, 36], "end", across);
         chart
     }
 

@@ -82,21 +82,48 @@ fn an_optimization_shows_its_verdict_and_values() {
     assert_says(&sound(&page, MADE), &["did not pass", "−30 to +12", "alert(", ">312<", ">250<"]);
 }
 
-#[test]
-fn a_generation_has_its_digest_and_links_to_kept_runs() {
-    let generation = |number: u32| {
-        json!({
-            "generation": number, "state": "rejected", "player": 0, "games": 1, "positions": 1, "excluded": false,
-            "task_seconds": 1, "model": "blake3:0123456789", "gate": { "against": 0, "verdict": "reject", "pairs": 1 },
-        })
-    };
+fn generation(number: u32) -> Value {
+    json!({
+        "generation": number, "state": "rejected", "player": 0, "games": 1, "positions": 1, "excluded": false,
+        "task_seconds": 1, "model": "blake3:0123456789",
+    })
+}
+
+fn training_with(fields: Value) -> ringrift_wire::training::TrainingStatus {
     let program = json!({ "argv": [], "env": {} });
-    let status = read(json!({
+    let status = json!({
         "training_id": "hex", "queue": "default", "phase": "complete", "started_at": NOW, "settled": 12,
         "generations_max": 12, "games": 2, "champion": 0, "champion_digest": "blake3:abcdefabcdef", "why": [], "runs": [],
-        "generations": [generation(11), generation(12)], "history": [], "has_cycle": false, "has_sweep": false,
-        "seed": 1, "play": program, "train": program,
+        "history": [], "has_cycle": false, "has_sweep": false, "seed": 1, "play": program, "train": program,
+    });
+    read(with(status, fields))
+}
+
+#[test]
+fn each_metric_has_a_plot_with_its_gaps_and_the_changes() {
+    let values = [json!(-0.25), json!("Infinity"), json!(0.5), json!(0.25)];
+    let generations = (1..).zip(values).map(|(number, value)| {
+        let huge = f64::MAX * if number == 1 { -1.0 } else { 1.0 };
+        let metrics = json!({ HOSTILE: value, "huge": huge, "zero": 0 });
+        with(generation(number), json!({ "metrics": metrics, "scores": { "mcts": 0.75 } }))
+    });
+    let fields = json!([{ "path": "settings.lr", "old": 0.01, "new": HOSTILE }]);
+    let status = training_with(json!({
+        "generations": Vec::from_iter(generations), "warnings": ["no role asks for a GPU"],
+        "revisions": [{ "revision": 1, "generation": 3, "at": NOW, "fields": fields }],
     }));
+    let page = sound(&training::page(&status, &run_of("training", json!({})), &[], MADE), MADE);
+    assert_says(
+        &page,
+        &["0.25 in g4; not finite in 1 generation", ">Infinity</text>", ">−0.2</text>"],
+    );
+    assert_says(&page, &["Champions against mcts", "g4, 75 %", "settings.lr", "asks for a GPU"]);
+    assert_eq!(page.matches(">r1</text>").count(), 4, "{page}");
+}
+
+#[test]
+fn a_generation_has_its_digest_and_links_to_kept_runs() {
+    let status = training_with(json!({ "generations": [generation(11), generation(12)] }));
     let run = run_of("training", json!({ "run_id": "hex" }));
     let page = sound(&training::page(&status, &run, &["hex.g12.gate".to_owned()], MADE), MADE);
     assert_says(&page, &["/ui/runs?q=hex.g12.", ">g11 <small>01234567<", "blake3:abcdefabcdef"]);

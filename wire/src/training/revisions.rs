@@ -1,10 +1,15 @@
 //! Changes of a Training's spec.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::run::spec::training::TrainingSpec;
+
+/// The start of a digest, which is enough to recognise it.
+const DIGEST_CHARS_SHOWN: usize = 19;
 
 /// A change of the spec. One that changes nothing adds no revision, but still retries failed runs.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -58,6 +63,20 @@ pub struct FieldChange {
     pub old: Value,
     /// Its new value; null if it was removed.
     pub new: Value,
+}
+
+/// Such as `settings.lr: 0.01 -> 0.003`.
+impl fmt::Display for FieldChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [old, new] = [&self.old, &self.new].map(|value| match value {
+            Value::Null => "unset".to_owned(),
+            Value::String(digest) if self.path == "upload" => {
+                digest.chars().take(DIGEST_CHARS_SHOWN).collect()
+            }
+            other => other.to_string(),
+        });
+        write!(f, "{}: {old} -> {new}", self.path)
+    }
 }
 
 /// The revisions that ran the stages of a generation. They differ if an update has repaired a stage.

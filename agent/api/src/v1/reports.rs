@@ -124,7 +124,7 @@ impl RunView {
         match self {
             Self::Job(..) | Self::Optimization(..) => Vec::new(),
             Self::Games(run, path, ..) => gauntlet::charts(run, path),
-            Self::Training(_, status, _) => training::chart(status).into_iter().collect(),
+            Self::Training(_, status, _) => training::charts(status),
         }
     }
 
@@ -213,13 +213,13 @@ pub(crate) async fn plot(
     UrlQuery(PlotQuery { plot, format, matchup }): UrlQuery<PlotQuery>,
 ) -> Result<Response, Failure> {
     let charts = newest(&doors, &id, matchup).await?.charts();
-    let names = Vec::from_iter(charts.iter().map(|chart| chart.name)).join(", ");
+    let names = Vec::from_iter(charts.iter().map(|chart| chart.name.as_str())).join(", ");
     let Some(chart) =
-        charts.into_iter().find(|chart| plot.as_ref().is_none_or(|name| name == chart.name))
+        charts.into_iter().find(|chart| plot.as_ref().is_none_or(|name| *name == chart.name))
     else {
         let text = match names.is_empty() {
             true => format!(
-                "{id} has no plot: gauntlets and tournaments get one with their first pair, and Trainings with their first rating"
+                "{id} has no plot: gauntlets and tournaments get one with their first pair, and Trainings with their first rating or metric"
             ),
             false => format!("{id} has only these plots: {names}"),
         };
