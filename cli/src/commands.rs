@@ -237,6 +237,7 @@ impl Command {
                     | Self::Man { .. }
                     | Self::Node(_)
                     | Self::Stats(_)
+                    | Self::Training(training::Training::Try(_))
             ),
         }
     }

@@ -4,6 +4,7 @@ pub(crate) mod crosstable;
 pub(crate) mod download;
 pub(crate) mod follow;
 pub(crate) mod log;
+pub(crate) mod tensorboard;
 mod warnings;
 pub(crate) mod watch;
 
@@ -183,6 +184,13 @@ pub(crate) fn print<T: Serialize>(
         for_people(value);
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Prints a spec or an object as YAML, or as JSON.
+pub(crate) fn document(is_json: bool, value: &serde_json::Value) -> Result<ExitCode, Failure> {
+    let yaml =
+        serde_saphyr::to_string(value).map_err(|error| Failure::failed(error.to_string()))?;
+    print(is_json, value, |_| task_output(yaml.as_bytes()))
 }
 
 /// JSON in one line on standard output.

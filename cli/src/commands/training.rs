@@ -1,6 +1,12 @@
 //! `ringrift training`.
 
+mod assignment;
 mod compare;
+mod metrics;
+mod python;
+mod source;
+mod start;
+mod update;
 mod view;
 
 use std::path::PathBuf;
@@ -8,18 +14,15 @@ use std::process::ExitCode;
 
 use ringrift_client::Client;
 use ringrift_core::id::RunId;
-use ringrift_wire::run::RunSpec;
 use ringrift_wire::training::{
-    NewChampion, StartTraining, TrainingAction, TrainingList, TrainingPhase, TrainingStatus,
-    TrainingSummary,
+    NewChampion, StartTraining, TrainingAction, TrainingList, TrainingPhase, TrainingSpec,
+    TrainingStatus, TrainingSummary,
 };
 
 use super::wait::EXIT_RUN_FAILED;
-use crate::input::file;
-use crate::input::interruption::Interruption;
-use crate::input::program::ProgramFlags;
 use crate::output::follow::follow;
 use crate::output::{self, Failure, print};
+use crate::transfer;
 
 /// Generations that a watcher asks for: more than get their verdict between two looks.
 const WATCHED: usize = 80;
@@ -27,8 +30,49 @@ const WATCHED: usize = 80;
 /// Improve a model in a loop of play, training and judging.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Training {
+    /// Call each function of a Python file once, on this machine and without an agent.
+    Try(Box<python::TryFlags>),
     /// Start a Training from a file.
-    Start(Box<NewTraining>),
+    Start {
+        #[command(flatten)]
+        new: Box<start::NewTraining>,
+        /// Watch it until it is complete.
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Upload the directory of a file, and print its Training as an object for `kubectl apply`.
+    ///
+    /// Apply it within ten minutes, after which unused uploads are deleted.
+    Manifest {
+        #[command(flatten)]
+        new: Box<start::NewTraining>,
+        /// The image of its pods.
+        #[arg(long)]
+        image: String,
+    },
+    /// Change settings, sizes, resources or code from the next generation on, and retry failed runs.
+    Update(Box<update::UpdateFlags>),
+    /// Print or export the numbers that each generation has reported. --json prints a line for each generation.
+    Metrics(metrics::MetricsFlags),
+    /// Print the spec as a file for `start` and `update`.
+    Spec {
+        /// The Training.
+        id: RunId,
+        /// An earlier revision; 0 is that of the start.
+        #[arg(long, value_name = "NUMBER")]
+        revision: Option<u32>,
+    },
+    /// Continue from an earlier model, which becomes the champion. All games stay.
+    Retrain {
+        /// The Training.
+        id: RunId,
+        /// The model, such as `g7`.
+        #[arg(long, value_name = "MODEL", value_parser = generation)]
+        from: u32,
+        /// The reason, for the history.
+        #[arg(long)]
+        reason: Option<String>,
+    },
     /// List the Trainings.
     Ls,
     /// Show the newest generations, the runs that are active, and the reasons for which steps wait.
@@ -45,7 +89,7 @@ pub(crate) enum Training {
         /// The Training.
         id: RunId,
     },
-    /// Print the digest of the champion, or of another model.
+    /// Print the digest of the champion, or of another model, or download it.
     Model {
         /// The Training.
         id: RunId,
@@ -55,8 +99,13 @@ pub(crate) enum Training {
         /// Print the shards that it was trained on instead: digest, generation, index, player.
         #[arg(long)]
         shards: bool,
+        /// Download it as this file or directory, which must not exist yet.
+        #[arg(short, long, value_name = "PATH", conflicts_with = "shards")]
+        output: Option<PathBuf>,
     },
-    /// List all champions, with the time and the cause.
+    /// List all champions and all changes of the spec.
+    ///
+    /// --json prints the champions; the changes are the `revisions` of `show --json`.
     History {
         /// The Training.
         id: RunId,
@@ -144,30 +193,6 @@ pub(crate) enum Cost {
     Games,
 }
 
-/// Start a Training from a file.
-#[derive(Debug, clap::Args)]
-pub(crate) struct NewTraining {
-    /// YAML or JSON file with a resource `Training`, or the body of `POST /trainings`. `-` reads standard input.
-    #[arg(short, long)]
-    pub(crate) file: PathBuf,
-    /// Its id, instead of that in the file.
-    #[arg(long)]
-    pub(crate) id: Option<RunId>,
-    /// Its seed, instead of that in the file.
-    #[arg(long)]
-    pub(crate) seed: Option<u64>,
-    /// Its last generation, instead of that in the file.
-    #[arg(long, value_name = "COUNT")]
-    pub(crate) generations: Option<u32>,
-    /// Watch it until it is complete.
-    #[arg(long)]
-    pub(crate) wait: bool,
-    #[command(flatten)]
-    pub(crate) program: ProgramFlags,
-    #[command(flatten)]
-    pub(crate) interruption: Interruption,
-}
-
 fn generation(text: &str) -> Result<u32, String> {
     text.strip_prefix('g')
         .unwrap_or(text)
@@ -181,17 +206,25 @@ pub(crate) async fn run(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let (id, action) = match command {
-        Training::Start(new) => return start(client, *new, json).await,
+        Training::Try(flags) => return python::try_file(*flags),
+        Training::Start { new, wait } => return start::run(client, &new, wait, json).await,
+        Training::Manifest { new, image } => {
+            return start::manifest(client, &new, &image, json).await;
+        }
+        Training::Update(flags) => return update::run(client, *flags, json).await,
+        Training::Metrics(flags) => return metrics::run(client, flags, json).await,
+        Training::Spec { id, revision } => return show_spec(client, &id, revision, json).await,
         Training::Ls => return print(json, &client.get("/trainings").await?, view::list),
         Training::Show { id, last } => {
             return print(json, &status(client, &id, last).await?, view::show);
         }
         Training::Watch { id } => return watch(client, &id, json).await,
-        Training::Model { id, model, shards } => {
-            return show_model(client, &id, model, shards, json).await;
+        Training::Model { id, model, shards, output } => {
+            return show_model(client, &id, model, shards, output, json).await;
         }
         Training::History { id } => {
-            return print(json, &status(client, &id, 0).await?.history, |it| view::history(it));
+            let status = status(client, &id, 0).await?;
+            return print(json, &status.history, |_| view::history(&status));
         }
         Training::Replay { id, generation } => return replay(client, &id, generation, json).await,
         Training::Compare { first, second, at, pairs } => {
@@ -204,6 +237,9 @@ pub(crate) async fn run(
             return print(json, &rest, |_| output::line(&format!("{id} is deleted")));
         }
         Training::Forget { id } => return Err(Failure::failed(format!("{id} stays"))),
+        Training::Retrain { id, from, reason } => {
+            (id, TrainingAction::Retrain { model: from, reason })
+        }
         Training::Drop { id, model } => (id, TrainingAction::Drop { model }),
         Training::Pause { id } => (id, TrainingAction::Pause {}),
         Training::Resume { id, generations } => (id, TrainingAction::Resume { generations }),
@@ -234,28 +270,20 @@ async fn status(client: &Client, id: &RunId, last: usize) -> Result<TrainingStat
     Ok(client.get(&path(id, last)).await?)
 }
 
-async fn start(client: &Client, new: NewTraining, json: bool) -> Result<ExitCode, Failure> {
-    let NewTraining { file, id, seed, generations, wait, program, interruption } = new;
-    let (mut start, spelling) = file::body(&file, |training_id, queue, spec| match spec {
-        RunSpec::Training(spec) => Some(StartTraining { training_id, queue, spec: *spec }),
-        _ => None,
-    })?;
-    start.training_id = id.map_or(start.training_id, String::from);
-    start.spec.seed = seed.unwrap_or(start.spec.seed);
-    start.spec.generations = generations.unwrap_or(start.spec.generations);
-    interruption.put_into(&mut start.spec.on_disconnect, &mut start.spec.grace_seconds);
-    program.apply_to_training(client, &mut start.spec, &file).await?;
-    let started: TrainingSummary =
-        client.post("/trainings", &start).await.map_err(|it| file::respelled(it, &spelling))?;
-    match started.training_id.parse() {
-        Ok(id) if wait => {
-            output::note(&format!(
-                "{id} continues if you stop watching; `ringrift training show {id}` shows its status"
-            ));
-            watch(client, &id, json).await
-        }
-        _ => print(json, &started, view::summary),
-    }
+async fn spec(client: &Client, id: &RunId, revision: Option<u32>) -> Result<TrainingSpec, Failure> {
+    let query = revision.map(|it| format!("?revision={it}")).unwrap_or_default();
+    Ok(client.get(&format!("/trainings/{id}/spec{query}")).await?)
+}
+
+async fn show_spec(
+    client: &Client,
+    id: &RunId,
+    revision: Option<u32>,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let TrainingSummary { training_id, queue, .. } = status(client, id, 0).await?.summary;
+    let start = StartTraining { training_id, queue, spec: spec(client, id, revision).await? };
+    output::document(json, &serde_json::json!(start))
 }
 
 async fn watch(client: &Client, id: &RunId, json: bool) -> Result<ExitCode, Failure> {
@@ -274,6 +302,7 @@ async fn show_model(
     id: &RunId,
     model: Option<u32>,
     shards: bool,
+    into: Option<PathBuf>,
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let status = status(client, id, usize::MAX).await?;
@@ -285,6 +314,9 @@ async fn show_model(
             "{id} has no such model; `ringrift training show {id}` lists its models"
         ))
     })?;
+    if let Some((path, digest)) = into.zip(found.model.as_deref()) {
+        transfer::get(client, digest.parse().map_err(Failure::failed)?, &path).await?;
+    }
     if !shards {
         return print(json, found, |it| output::line(it.model.as_deref().unwrap_or_default()));
     }

@@ -18,19 +18,21 @@ pub(crate) struct Activated {
 impl Activated {
     /// Passes the environment on to a command, unless its variables are given. Without an activated environment, the
     /// command gets the `PATH` of its node.
-    pub(crate) fn pass_on(self, variables: &mut BTreeMap<String, String>) {
-        let activated =
-            [("VIRTUAL_ENV", self.virtual_env), ("CONDA_PREFIX", self.conda_prefix)].into_iter();
-        let activated: Vec<_> = activated
-            .filter_map(|(name, folder)| Some((name, folder.filter(|folder| !folder.is_empty())?)))
-            .collect();
-        if activated.is_empty() {
-            return;
+    pub(crate) fn pass_on(&self, variables: &mut BTreeMap<String, String>) {
+        let path = self.search_path.as_ref().filter(|_| self.is_active());
+        for (name, value) in self.directories().chain(path.map(|path| ("PATH", path))) {
+            variables.entry(name.to_owned()).or_insert_with(|| value.clone());
         }
-        let path = self.search_path.map(|path| ("PATH", path));
-        for (name, value) in activated.into_iter().chain(path) {
-            variables.entry(name.to_owned()).or_insert(value);
-        }
+    }
+
+    pub(crate) fn is_active(&self) -> bool {
+        self.directories().next().is_some()
+    }
+
+    fn directories(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        [("VIRTUAL_ENV", &self.virtual_env), ("CONDA_PREFIX", &self.conda_prefix)]
+            .into_iter()
+            .filter_map(|(name, it)| Some((name, it.as_ref().filter(|it| !it.is_empty())?)))
     }
 }
 

@@ -41,8 +41,8 @@ pub(crate) struct ProgramFlags {
     #[arg(long = "label", value_parser = key_value)]
     labels: Vec<(String, String)>,
     /// Environment variable of the command, as `KEY=value`, or `KEY` for the value that it has
-    /// here. Can be repeated. `PATH` is that of the agent, but `submit` without --upload passes on
-    /// an activated virtual environment.
+    /// here. Can be repeated. `PATH` is that of the agent, but `submit` and `training` pass on
+    /// an activated virtual environment if they upload no directory.
     #[arg(long = "env", value_parser = variable)]
     env: Vec<(String, String)>,
     /// Environment variable whose value is a secret. Each node reads it from the file
@@ -70,6 +70,12 @@ pub(crate) struct ProgramFields<'a> {
     setup: &'a mut Option<String>,
     output: &'a mut Vec<String>,
     env_and_labels: Vec<[&'a mut BTreeMap<String, String>; 2]>,
+}
+
+impl<'a> ProgramFields<'a> {
+    pub(crate) fn environments(self) -> impl Iterator<Item = &'a mut BTreeMap<String, String>> {
+        self.env_and_labels.into_iter().map(|[env, _labels]| env)
+    }
 }
 
 impl<'a> From<&'a mut JobSpec> for ProgramFields<'a> {
@@ -236,7 +242,7 @@ fn secret(name: &str) -> Result<(String, String), String> {
     Ok((name.to_owned(), format!("{}{name}", process::SECRET)))
 }
 
-pub(super) fn key_value(text: &str) -> Result<(String, String), String> {
+pub(crate) fn key_value(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         Some(_) | None => Err(format!("{text:?} must be KEY=VALUE")),

@@ -53,6 +53,8 @@ enum Within {
     Texts,
     /// Engine options. Booleans stay booleans, since UCI knows only `true` and `false`.
     Options,
+    /// The settings of a Training, whose names are the user's own.
+    Settings,
     /// The list `each`.
     Rows,
     /// A parameter's value.
@@ -66,6 +68,7 @@ impl Within {
         match (self, name) {
             (Self::Spec, "argv" | "command" | "env" | "upload" | "setup" | "output") => Self::Texts,
             (Self::Spec, "options" | "orderedOptions") => Self::Options,
+            (Self::Spec, "settings") => Self::Settings,
             (Self::Spec, "each") => Self::Rows,
             (Self::Rows, _) => Self::Cell,
             (same, _) => same,
@@ -94,7 +97,7 @@ fn written(node: &Located, within: Within, source: &str) -> String {
         (YamlNode::Boolean | YamlNode::Number, _) => {
             let text = text_in(source, node).unwrap_or_default().trim_matches(['"', '\'']);
             let is_typed = match within {
-                Within::Spec | Within::Rows => true,
+                Within::Spec | Within::Settings | Within::Rows => true,
                 Within::Texts | Within::Cell => false,
                 Within::Options => matches!(node.value.0, YamlNode::Boolean),
                 Within::Json => text.parse::<ExactJson>().is_ok(),

@@ -31,28 +31,45 @@ pub(crate) async fn follow<S: DeserializeOwned, T>(
     concerns: fn(&S) -> Concerns<'_>,
     mut look: impl FnMut(S) -> Option<T>,
 ) -> Result<T, Failure> {
-    let (mut silent, mut still, mut told) = (0, 0, Vec::new());
+    let mut follower = Follower::new(client, path, concerns);
     loop {
-        match client.get::<S>(&path).await {
-            Ok(status) => {
-                let Concerns { troubles, runs } = concerns(&status);
-                troubles
-                    .iter()
-                    .filter(|it| !told.contains(*it))
-                    .for_each(|trouble| output::note(trouble));
-                let standstill = standstill(runs);
-                (silent, still, told) = (0, standstill.as_ref().map_or(0, |_| still + 1), troubles);
-                standstill
-                    .filter(|_| still == STILL_LOOKS)
-                    .inspect(|reasons| output::note(reasons));
-                if let Some(found) = look(status) {
-                    return Ok(found);
-                }
-            }
-            Err(error) if may_pass(&error) && silent < SILENT_LOOKS_MAX => silent += 1,
-            Err(error) => return Err(error.into()),
+        if let Some(found) = look(follower.next().await?) {
+            return Ok(found);
         }
-        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// The successive states of a status.
+pub(crate) struct Follower<'a, S> {
+    client: &'a Client,
+    path: String,
+    concerns: fn(&S) -> Concerns<'_>,
+    pause: Duration,
+    still: u64,
+    told: Vec<String>,
+}
+
+impl<'a, S: DeserializeOwned> Follower<'a, S> {
+    pub(crate) fn new(client: &'a Client, path: String, concerns: fn(&S) -> Concerns<'_>) -> Self {
+        Self { client, path, concerns, pause: Duration::ZERO, still: 0, told: Vec::new() }
+    }
+
+    /// Gets the status again, and prints its new concerns.
+    pub(crate) async fn next(&mut self) -> Result<S, Failure> {
+        let mut silent = 0;
+        let status = loop {
+            tokio::time::sleep(std::mem::replace(&mut self.pause, POLL)).await;
+            match self.client.get::<S>(&self.path).await {
+                Err(error) if may_pass(&error) && silent < SILENT_LOOKS_MAX => silent += 1,
+                status => break status?,
+            }
+        };
+        let Concerns { troubles, runs } = (self.concerns)(&status);
+        troubles.iter().filter(|it| !self.told.contains(*it)).for_each(|it| output::note(it));
+        let standstill = standstill(runs);
+        (self.still, self.told) = (standstill.as_ref().map_or(0, |_| self.still + 1), troubles);
+        standstill.filter(|_| self.still == STILL_LOOKS).inspect(|reasons| output::note(reasons));
+        Ok(status)
     }
 }
 

@@ -18,6 +18,7 @@ mod long_tests;
 mod output;
 mod programs;
 mod specs;
+mod steering;
 mod store;
 mod terminal;
 mod upload;

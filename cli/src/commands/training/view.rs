@@ -1,8 +1,8 @@
 //! A Training for people: first whether it gets stronger, then what it does now, then its generations.
 
 use ringrift_wire::training::{
-    GenerationState, GenerationStatus, ReignStatus, TrainingList, TrainingPhase, TrainingStatus,
-    TrainingSummary,
+    GenerationState, GenerationStatus, ReignStatus, RevisionStatus, TrainingList, TrainingPhase,
+    TrainingStatus, TrainingSummary,
 };
 
 use crate::output;
@@ -36,7 +36,7 @@ pub(super) fn summary(it: &TrainingSummary) {
 
 pub(super) fn list(TrainingList { trainings }: &TrainingList) {
     if trainings.is_empty() {
-        return output::line("no Trainings; start one with `ringrift training start -f FILE`");
+        return output::line("no Trainings; start one with `ringrift training start FILE`");
     }
     let mut table =
         output::table(&["training", "phase", "generations", "games", "champion", "started"]);
@@ -54,13 +54,47 @@ pub(super) fn list(TrainingList { trainings }: &TrainingList) {
     output::print_table(&table);
 }
 
-pub(super) fn history(reigns: &[ReignStatus]) {
+pub(super) fn history(status: &TrainingStatus) {
     let mut table = output::table(&["since", "champion", "cause", "by", "reason"]);
-    for ReignStatus { model, since, cause, reason, by, after: _ } in reigns {
+    for ReignStatus { model, since, cause, reason, by, after: _ } in &status.history {
         let [by, reason] = [by, reason].map(|text| text.clone().unwrap_or_else(|| "-".to_owned()));
         table.add_row([output::moment(*since), format!("g{model}"), cause.to_string(), by, reason]);
     }
     output::print_table(&table);
+    for it in &status.revisions {
+        output::line("");
+        revision(it);
+    }
+}
+
+fn revision(RevisionStatus { revision, generation, at, by, fields }: &RevisionStatus) {
+    let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
+    output::line(&format!(
+        "revision {revision} applies from g{generation} ({}{by})",
+        output::moment(*at)
+    ));
+    fields.iter().for_each(|change| output::line(&format!("  {change}")));
+}
+
+/// The outcome of an update of the revision `before`.
+pub(super) fn updated(status: &TrainingStatus, before: u32) {
+    let TrainingSummary { training_id: id, generations_max, phase, .. } = &status.summary;
+    let new = || status.revisions.iter().filter(|it| it.revision > before);
+    new().for_each(revision);
+    match new().next_back() {
+        None => output::line(&format!("{id} has no new revision; any failed runs are retried")),
+        Some(it) if it.generation > *generations_max => output::note(&format!(
+            "{id} ends with g{generations_max}; `ringrift training update {id} generations=N` extends it"
+        )),
+        Some(_) => {}
+    }
+    if *phase == TrainingPhase::Paused {
+        output::note(&format!("{id} is paused; type `ringrift training resume {id}`"));
+    }
+}
+
+pub(super) fn warnings(status: &TrainingStatus) -> impl Iterator<Item = String> {
+    status.warnings.iter().map(|it| format!("warning: {it}"))
 }
 
 pub(super) fn heading(status: &TrainingStatus) {
@@ -72,8 +106,17 @@ pub(super) fn heading(status: &TrainingStatus) {
         .find(|it| it.state == GenerationState::Champion && it.generation > 0);
     if let Some([elo, error]) = champion.and_then(|it| it.rating) {
         output::line(&format!(
-            "the champion is {elo:+.0} ± {error:.0} Elo over the first model (95 %), by the games between champions"
+            "the champion is {elo:+.0} ± {error:.0} Elo over {} (95 %), by the games {}",
+            status.rating_anchor.as_deref().unwrap_or("the first model"),
+            if status.baselines.is_empty() {
+                "between champions"
+            } else {
+                "of champions and baselines"
+            }
         ));
+    }
+    for (name, score) in champion.iter().flat_map(|it| &it.scores) {
+        output::line(&format!("it scored {:.0} % against {name}", 100.0 * score));
     }
     if status.has_sweep {
         output::line(
@@ -89,6 +132,11 @@ pub(super) fn heading(status: &TrainingStatus) {
 
 pub(super) fn show(status: &TrainingStatus) {
     heading(status);
+    warnings(status).for_each(|it| output::line(&it));
+    if !status.settings.is_empty() {
+        let settings = status.settings.iter().map(|(name, value)| format!("{name}={value}"));
+        output::line(&format!("settings: {}", Vec::from_iter(settings).join(" ")));
+    }
     if let Some(ReignStatus { model, since, .. }) = status.history.last() {
         output::line(&format!("g{model} is champion since {}", output::moment(*since)));
     }
@@ -118,7 +166,14 @@ pub(super) fn concerns(status: &TrainingStatus) -> Concerns<'_> {
         sentence.contains("`ringrift ") || sentence.contains(" cannot begin: ")
     };
     Concerns {
-        troubles: status.why.iter().filter(needs_person).cloned().chain(paused).collect(),
+        troubles: status
+            .why
+            .iter()
+            .filter(needs_person)
+            .cloned()
+            .chain(paused)
+            .chain(warnings(status))
+            .collect(),
         runs: &status.runs,
     }
 }
@@ -136,10 +191,11 @@ impl Lines {
         let is_final = |it: &&GenerationStatus| {
             let was_champion =
                 matches!(it.state, GenerationState::Champion | GenerationState::Retired);
-            let is_being_rated = status.runs.iter().any(|run| {
-                run.run_id.starts_with(&format!("{training_id}.g{}.rate", it.generation))
-            });
-            let is_rated = !was_champion || it.rating.is_some() && !is_being_rated;
+            let prefix = format!("{training_id}.g{}.", it.generation);
+            let is_being_rated = status.runs.iter().any(|run| run.run_id.starts_with(&prefix));
+            // Without a gate there may be no rating to wait for.
+            let is_unrated = it.gate.is_none() && it.generation < *settled;
+            let is_rated = !was_champion || (it.rating.is_some() || is_unrated) && !is_being_rated;
             it.generation <= *settled
                 && (is_rated
                     || it.generation + RATING_PATIENCE <= *settled
@@ -179,7 +235,9 @@ fn line(it: &GenerationStatus, from: f64, step: f64) -> String {
     let steps = |[elo, _]: [f64; 2]| {
         (1..=BAR_STEPS_MAX).filter(|steps| elo - from > (f64::from(*steps) - 0.5) * step).count()
     };
-    let loss = |loss: Option<f64>| loss.map(|loss| format!("{loss:.3}"));
+    let loss = |name: &str, loss: Option<f64>| {
+        it.metrics.get(name).map(|it| it.0).or(loss).map(|loss| format!("{loss:.3}"))
+    };
     let cells = [
         Some(format!("g{}", it.generation)),
         Some(match it.state {
@@ -193,8 +251,8 @@ fn line(it: &GenerationStatus, from: f64, step: f64) -> String {
         it.gate.as_ref().map(|it| output::whole_elo([it.elo, it.elo_lower, it.elo_upper])),
         it.gate.as_ref().map(|gate| gate.pairs.to_string()),
         it.window.map(|positions| positions.to_string()),
-        loss(it.loss),
-        loss(it.holdout_loss),
+        loss("loss", it.loss),
+        loss("holdout_loss", it.holdout_loss),
         it.rating.map(|[elo, error]| format!("{elo:+.0} ± {error:.0}")),
     ];
     let line = columns(

@@ -164,7 +164,7 @@ async fn s3_is_tried_until_it_replies_and_a_training_goes_on_after_all_disks_are
     old.shows("doctor --no-tasks", "the leader cannot update it").await;
     let _server = s3_server(dir.path(), port).await;
     old.shows("status", "0 to upload; last backup").await;
-    old.shows("ls", "heap.g2.train").await;
+    old.shows("ls --children", "heap.g2.train").await;
     old.run("cluster backup --store").await;
     old.vanish().await;
 

@@ -1,0 +1,189 @@
+//! `ringrift training start` and `manifest`.
+
+use std::cell::RefCell;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use ringrift_client::Client;
+use ringrift_core::data::BlobId;
+use ringrift_core::id::RunId;
+use ringrift_tree::Selection;
+use ringrift_wire::manifest;
+use ringrift_wire::training::{
+    TrainingAction, TrainingSpec, TrainingSummary, TrainingUpdate, merge_diff,
+};
+use serde_json::json;
+
+use super::source::{SpecFlags, TrainingFile};
+use super::{order, python, status, view, watch};
+use crate::input::file;
+use crate::output::{self, Failure, print};
+use crate::transfer;
+
+/// Blobs that no Training needs yet last ten minutes, so a long import renews them this often.
+const RENEWAL_PERIOD: Duration = Duration::from_secs(60);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct NewTraining {
+    /// Python file with a `ringrift.Training`, whose directory is uploaded. Or a YAML or JSON file
+    /// with a resource `Training` or the body of `POST /trainings`; `-` reads standard input.
+    #[arg(value_name = "FILE", required_unless_present = "file", conflicts_with = "file")]
+    path: Option<PathBuf>,
+    /// The same file as an option.
+    #[arg(short, long)]
+    file: Option<PathBuf>,
+    /// Its id, instead of that in the file.
+    #[arg(long)]
+    id: Option<RunId>,
+    /// Its seed, instead of that in the file.
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Begin with this model: a file, a directory or a digest.
+    #[arg(long, value_name = "PATH")]
+    model: Option<PathBuf>,
+    /// Begin with these games in the replay buffer. Each file, directory or digest is one shard, as
+    /// self-play writes it.
+    #[arg(long, value_name = "PATH", num_args = 1..)]
+    games: Vec<PathBuf>,
+    /// The positions in all of --games [default: each shard counts like one of the first generation].
+    #[arg(long, value_name = "COUNT", requires = "games")]
+    positions: Option<u64>,
+    #[command(flatten)]
+    flags: SpecFlags,
+}
+
+impl NewTraining {
+    fn path(&self) -> &Path {
+        self.path.as_deref().or(self.file.as_deref()).unwrap_or(Path::new("-"))
+    }
+
+    async fn read(&self, client: &Client) -> Result<TrainingFile, Failure> {
+        let mut read = self.flags.read(client, self.path()).await?;
+        if let Some(id) = &self.id {
+            read.start.training_id = id.to_string();
+        }
+        read.start.spec.seed = self.seed.unwrap_or(read.start.spec.seed);
+        let paths = Vec::from_iter(self.games.iter().chain(&self.model));
+        let mut games = import(client, &paths, &read.start.spec).await?;
+        let model = games.pop_if(|_| self.model.is_some());
+        for initial in [&mut read.start.spec.initial, &mut read.declared.initial] {
+            if model.is_some() {
+                (initial.program, initial.model) = (None, model.clone());
+            }
+            if !games.is_empty() {
+                (initial.games, initial.positions) = (games.clone(), self.positions);
+            }
+            if initial.program.is_none()
+                && initial.model.is_none()
+                && python::is_python(self.path())
+            {
+                let text =
+                    "there is no first model; add a function with @loop.init, or pass --model";
+                return Err(Failure::usage(text.to_owned()));
+            }
+        }
+        Ok(read)
+    }
+}
+
+/// Uploads models and shards, and returns their digests. The blobs of `spec` stay meanwhile.
+async fn import(
+    client: &Client,
+    paths: &[&PathBuf],
+    spec: &TrainingSpec,
+) -> Result<Vec<String>, Failure> {
+    let words = spec.upload.iter().chain(&spec.play.argv);
+    let code = words.filter_map(|it| it.trim_start_matches("ringrift-data:").parse().ok());
+    let stored = RefCell::new(Vec::<BlobId>::from_iter(code));
+    let mut storing = std::pin::pin!(async {
+        let mut digests = Vec::new();
+        for path in paths {
+            let digest = put(client, path).await?;
+            stored.borrow_mut().push(digest);
+            digests.push(digest.to_string());
+        }
+        Ok::<_, Failure>(digests)
+    });
+    loop {
+        if let Ok(digests) = tokio::time::timeout(RENEWAL_PERIOD, &mut storing).await {
+            return digests;
+        }
+        let blobs = stored.borrow().clone();
+        client.missing_blobs(&blobs).await?;
+    }
+}
+
+async fn put(client: &Client, path: &Path) -> Result<BlobId, Failure> {
+    if let Ok(digest) = path.to_string_lossy().parse() {
+        return Ok(digest);
+    }
+    match path.metadata().map_err(|error| file::unreadable(path, &error.to_string()))? {
+        it if it.is_dir() => transfer::put_directory(client, path, Selection::All).await,
+        it if it.is_file() => {
+            let blob = transfer::put_file(client, (path, it.len()), "").await?;
+            blob.digest.parse().map_err(Failure::failed)
+        }
+        _ => Err(file::unreadable(path, "it is not a regular file or a directory")),
+    }
+}
+
+pub(super) async fn run(
+    client: &Client,
+    new: &NewTraining,
+    wait: bool,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let TrainingFile { start: plain, declared, spelling } = new.read(client).await?;
+    let mut start = plain.clone();
+    new.flags.activate(&mut start.spec);
+    let mut reply = client.post::<_, TrainingSummary>("/trainings", &start).await;
+    let problem = reply.as_ref().err().and_then(|it| it.problem());
+    if start != plain && problem.is_some_and(|it| it.field.as_deref() == Some("training_id")) {
+        // The same file attaches to a Training that was started outside of this environment.
+        start = plain;
+        reply = client.post("/trainings", &start).await;
+    }
+    let started = reply.map_err(|it| file::respelled(it, &spelling))?;
+    let id = started.training_id.parse::<RunId>().map_err(|it| Failure::failed(it.to_string()))?;
+    if started.revision == 0 && started.settled == 0 && declared != start.spec {
+        declare(client, &id, declared, &start.spec).await;
+    }
+    if wait {
+        output::note(&format!(
+            "{id} continues if you stop watching; `ringrift training show {id}` shows its status"
+        ));
+        return watch(client, &id, json).await;
+    }
+    view::warnings(&status(client, &id, 0).await?).for_each(|it| output::note(&it));
+    print(json, &started, view::summary)
+}
+
+/// Tells the agents which values came from flags, so that an update from the file keeps them.
+/// The Training runs in any case.
+async fn declare(client: &Client, id: &RunId, declared: TrainingSpec, spec: &TrainingSpec) {
+    let patch = Some(merge_diff(&json!(declared), &json!(spec)));
+    let update = TrainingUpdate { spec: Some(declared), patch, ..TrainingUpdate::default() };
+    if let Err(failure) = order(client, id, &TrainingAction::Update(Box::new(update))).await {
+        output::note(&format!(
+            "repeat these flags when you update {id} from its file: {}",
+            failure.message
+        ));
+    }
+}
+
+pub(super) async fn manifest(
+    client: &Client,
+    new: &NewTraining,
+    image: &str,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let mut start = new.read(client).await?.start;
+    if python::is_python(new.path()) {
+        python::forget_interpreter(&mut start.spec);
+    }
+    let mut object = manifest::training_object(&start)
+        .map_err(|error| Failure::usage(format!("cannot write a Training object: {error}")))?;
+    object["spec"]["image"] = image.into();
+    output::document(json, &object)
+}
