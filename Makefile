@@ -58,7 +58,7 @@ e2e-platform: tools image debug ## Argo CD and Flux install the charts and wait 
 	@tests/packages git redis-server iptables && tests/cluster/build-kubernetes neighbours >/dev/null && tests/cluster/build-platform >/dev/null
 	$(LONG_TESTS) e2e::beyond_ci::platform
 
-e2e-training: tools image debug ## a Training in pods, through an outage of the API server and a drained node; PyTorch in a pod (needs micromamba)
+e2e-training: tools image debug ## a Training in pods, through an outage of the API server and a drained node; the OpenSpiel example, changed by kubectl apply (needs micromamba)
 	packaging/build-static $(MACHINE) --bins -p hexzero
 	$(LONG_TESTS) e2e::beyond_ci::training
 

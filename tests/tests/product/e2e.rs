@@ -98,6 +98,15 @@ mod beyond_ci {
     }
 
     #[test]
+    fn training_from_a_python_file_is_changed_by_apply() {
+        Lab::run(Some("pytorch"), |lab| {
+            first_day::install(lab)?;
+            training::the_openspiel_example_runs_and_is_changed(lab)
+        })
+        .unwrap();
+    }
+
+    #[test]
     fn platform_has_argo_cd() {
         Lab::run(None, gitops::argo_cd_installs_once_and_shows_the_health_of_objects).unwrap();
     }

@@ -67,6 +67,44 @@ pub(crate) fn pytorch_trains_in_an_automatic_pool(lab: &Lab) -> Checked<()> {
     Ok(())
 }
 
+pub(crate) fn the_openspiel_example_runs_and_is_changed(lab: &Lab) -> Checked<()> {
+    let printed = lab.shell(
+        "PATH=$(tests/programs/openspiel-env)/bin:$PATH PYTHONPATH=$PWD/clients/python/src \
+         kubectl ringrift training manifest examples/openspiel/loop.py --id zero --json \
+         --image docker.io/local/pytorch:1",
+    )?;
+    let mut spec = serde_json::from_str::<Value>(&printed)?["spec"].take();
+    spec["generation"] = json!({ "games": 4, "gamesPerShard": 4 });
+    spec["rating"]["pairs"] = 2.into();
+    spec["gate"]["parallelism"] = 1.into();
+    lab.apply("Training", "zero", &spec)?;
+    lab.wait("rrtr/zero", WHOLE, |status| status["succeeded"].as_u64() >= Some(1))?;
+    spec["settings"]["lr"] = 0.000_5.into();
+    spec["train"]["resources"] = json!({ "memory": "1Gi" });
+    lab.apply("Training", "zero", &spec)?;
+    lab.wait("rrtr/zero", LIMIT, |status| status["results"]["appliedGeneration"] == "2")?;
+
+    let ask = |command: &str| {
+        lab.show(&format!("kubectl ringrift -n lab training {command} training/zero"))
+    };
+    assert!(ask("history")?.contains("settings.lr"));
+    let is_revised = |row: Value| row["revision"] == 1 && row["values"]["score/mcts"].is_number();
+    lab.cluster.wait_for("a model of the new spec has played the baseline", WHOLE, |_| {
+        let rows = lab.shell("kubectl ringrift -n lab training metrics training/zero --json");
+        let rows = rows.unwrap_or_else(|error| error.to_string());
+        let is_there = rows.lines().any(|row| serde_json::from_str(row).is_ok_and(is_revised));
+        Ok(if is_there { Look::Found(()) } else { Look::NotYet(rows) })
+    })?;
+    ask("metrics")?;
+    assert_eq!(
+        lab.show("anna get rrp --no-headers")?.lines().count(),
+        2,
+        "the trainer has its own pool"
+    );
+    ask("model --output $STATE/champion")?;
+    lab.shell("test -s $STATE/champion/net.pt").map(drop)
+}
+
 fn champion(lab: &Lab, name: &str) -> Checked<String> {
     let status = lab.wait(&format!("rrtr/{name}"), WHOLE, |status| holds(status, "Finished"))?;
     println!("{name}: {} {}", status["message"], status["results"]);
