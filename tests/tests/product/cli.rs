@@ -17,11 +17,13 @@ mod leaving;
 mod long_tests;
 mod output;
 mod programs;
+mod result_files;
 mod specs;
 mod steering;
 mod store;
 mod terminal;
 mod upload;
+mod warm;
 
 use std::path::Path;
 use std::process::{Output, Stdio};

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use ringrift_worker::process::{Attempt, Ending};
+use ringrift_wire::warm::TrainingPart;
+use ringrift_worker::process::{Attempt, Ending, OfTraining};
 use serde_json::Value;
 
 use super::{Bench, Duration, is_there, to_the_end, wait_until};
@@ -204,4 +205,37 @@ async fn idle_programs_are_few_and_end_with_the_agent() {
     assert!(is_there(pids[1]) && is_there(pids[2]), "two are kept");
     drop(bench);
     wait_until(|| !is_there(pids[1]) && !is_there(pids[2])).await;
+}
+
+/// Lets a program of a Training do a task, and returns its process id.
+async fn resident(bench: &Bench, role: &str, version: u32) -> i32 {
+    let mut task = bench.task("w1", &format!("# {role} {version}{SERVES}"));
+    let part = TrainingPart { role: role.to_owned(), programs_key: Some("key".to_owned()) };
+    task.training = Some(OfTraining { part, pins: Vec::new() });
+    i32::try_from(done(&task).await.as_i64().unwrap()).unwrap()
+}
+
+#[tokio::test]
+async fn each_role_of_a_training_keeps_one_program_for_each_free_slot() {
+    let bench = Bench::new();
+    let mut pids = Vec::new();
+    for (role, version) in [("match", 0), ("play", 0), ("play", 1), ("play", 2)] {
+        pids.push(resident(&bench, role, version).await);
+    }
+    wait_until(|| !is_there(pids[1])).await;
+    for (free, alive) in [(2, [true; 3]), (1, [true, false, true]), (0, [false; 3])] {
+        bench.leashes.yield_slots(free).await;
+        assert_eq!([0, 2, 3].map(|at| is_there(pids[at])), alive, "{free} free slots");
+    }
+}
+
+#[tokio::test]
+async fn the_agent_sets_the_deadline_of_an_idle_program_of_a_training() {
+    let bench = Bench::new();
+    let (ordinary, player) = (done(&bench.task("w1", SERVES)).await, resident(&bench, "play", 0).await);
+    assert_eq!(Vec::from_iter(bench.leashes.renew_residents(Duration::from_secs(600))), ["key"]);
+    assert_eq!(resident(&bench, "play", 0).await, player);
+    let _keys = bench.leashes.renew_residents(Duration::from_millis(1));
+    wait_until(|| !is_there(player)).await;
+    assert_eq!(done(&bench.task("w2", SERVES)).await, ordinary);
 }
