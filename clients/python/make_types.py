@@ -72,7 +72,14 @@ def schemas(recording: str) -> Dict[str, Schema]:
     """The schemas of a recorded reply. Its first two lines are the request and the status."""
     _request, _status, body = recording.split("\n", 2)
     document, _end = json.JSONDecoder().raw_decode(body)
-    found: Dict[str, Schema] = document["components"]["schemas"]
+    named = document["components"]["schemas"]
+
+    def inline_parts(node: Schema) -> Schema:
+        """The objects inside a union's variants have names only for the sake of other generators."""
+        target: Schema = named[node["$ref"][len(REFERENCE) :]] if "$ref" in node else node
+        return target if "x-part-of" in target else node
+
+    found: Dict[str, Schema] = json.loads(json.dumps(named), object_hook=inline_parts)
     return found
 
 

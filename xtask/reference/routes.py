@@ -7,6 +7,9 @@ from .page import Page, code, codes, prose
 from .schema import Field, Schema, description, fields, show, target, types
 from .surface import Entry, Surface
 
+#: The released document typed these query parameters as strings, though agents accepted only the words of their enums.
+RELEASED_AS_STRING = {"format", "status", "stream", "type"}
+
 
 def reachable(start: object, schemas: Schema) -> set[str]:
     found: set[str] = set()
@@ -37,6 +40,8 @@ def add_route(result: Page, route: str, operation: Schema) -> None:
         rows.append([f"`{name}` ({place})", linked(show(field)), description(parameter)])
         if place != "path":
             result.surface[f"{key} {place}:{name}"] = field.entry
+            if name in RELEASED_AS_STRING:
+                field.entry.types.add("string")
     for name, message in {"body": operation.get("requestBody"), **operation["responses"]}.items():
         if message is not None and name != "default":
             entry = result.surface[f"{key} {name}"] = body(message)
@@ -75,8 +80,10 @@ def page(openapi: str) -> Page:
     document = json.loads(openapi)
 
     def inline_bases(node: Schema) -> Schema:
+        named: dict[str, Schema] = document["components"]["schemas"]
+        if "$ref" in node and "x-part-of" in named[target(node)]:
+            return named[target(node)]
         if "allOf" in node:
-            named = document["components"]["schemas"]
             node["allOf"] = [named[target(part)] if "$ref" in part else part for part in node["allOf"]]
         return node
 
@@ -95,5 +102,6 @@ def page(openapi: str) -> Page:
     result.add("## Schemas")
     sent = reachable([operation.get("requestBody") for operation in operations.values()], schemas)
     for name in sorted(schemas):
-        add_schema(result, name, schemas[name], sent=name in sent)
+        if "x-part-of" not in schemas[name]:
+            add_schema(result, name, schemas[name], sent=name in sent)
     return result

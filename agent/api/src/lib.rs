@@ -6,6 +6,7 @@
 
 mod compat;
 mod middleware;
+mod openapi;
 mod pages;
 mod routes;
 pub mod serve;
@@ -13,7 +14,7 @@ mod stream;
 pub mod v1;
 
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use axum::Router;
 use axum::extract::{FromRef, Request};
@@ -46,6 +47,8 @@ use crate::stream::Streams;
 
 /// Version of the agent, as it shows it.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+type MakeDocument = Box<dyn FnOnce() -> String + Send>;
 
 /// The state that handlers get. Most of them ask for the [`Requests`] alone.
 #[derive(Clone)]
@@ -91,8 +94,8 @@ pub struct HttpPort {
     pub(crate) used_codes: login::UsedCodes,
     /// Places for login forms that are being read.
     pub(crate) logins: Places,
-    /// The OpenAPI document, made from the list of routes.
-    pub(crate) openapi: OnceLock<String>,
+    /// The OpenAPI document, made from the list of routes. Most agents are never asked for it.
+    pub(crate) openapi: OnceLock<LazyLock<String, MakeDocument>>,
 }
 
 impl Doors {
@@ -156,12 +159,15 @@ impl FromRef<Doors> for Arc<Requests> {
 /// The whole service.
 pub fn service(doors: &Doors) -> Router {
     let (router, openapi) = routes::table(doors).split_for_parts();
-    let document = openapi.to_pretty_json().unwrap_or_else(|error| {
-        tracing::error!(%error, "openapi document cannot be written");
-        "{}".to_owned()
+    let derived = openapi.to_json();
+    let complete: MakeDocument = Box::new(move || {
+        derived.and_then(|json| openapi::complete(&json)).unwrap_or_else(|error| {
+            tracing::error!(%error, "openapi document cannot be written");
+            "{}".to_owned()
+        })
     });
     // Set once: a port has one service.
-    let _ = doors.port.openapi.set(document);
+    let _ = doors.port.openapi.set(LazyLock::new(complete));
     let pages = routes::pages(doors, router.clone().with_state(doors.clone()));
     router
         .route_layer(from_fn(pages::instead))

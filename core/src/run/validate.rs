@@ -247,7 +247,7 @@ fn against_baselines(spec: &GauntletSpec) -> Checked {
 }
 
 /// A test that errs in every second case, or more often, is a coin.
-pub(crate) const ERROR_PPM_MAX: u32 = 499_999;
+pub const ERROR_PPM_MAX: u32 = 499_999;
 
 /// Checks that every pair of a match-up has an opening of its own, and what all match-ups together ask
 /// for.

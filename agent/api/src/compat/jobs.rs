@@ -21,7 +21,7 @@ use crate::middleware::reply::Answer;
 use crate::v1::runs;
 
 /// Jobs of one list.
-pub(super) const LIST_MAX: u32 = 1_000;
+pub(crate) const LIST_MAX: u32 = 1_000;
 
 /// Submits a run of any kind. Without an id it gets a new one.
 #[utoipa::path(

@@ -29,7 +29,7 @@ const STREAM_MAX: Duration = Duration::from_secs(300);
 /// A silent stream has a comment after so many seconds, which keeps proxies from closing it.
 const SILENCE_SECONDS: f64 = 5.0;
 /// Events of one reply.
-const PAGE_MAX: u32 = 1_000;
+pub(crate) const PAGE_MAX: u32 = 1_000;
 
 /// Events after a number. With `wait_seconds` the reply comes as soon as there is one. With
 /// `Accept: application/cloudevents-batch+json` it is a list of CloudEvents.

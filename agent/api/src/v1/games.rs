@@ -25,7 +25,7 @@ use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
 /// Pairs of one page.
-const PAGE_PAIRS_MAX: u32 = 1_000;
+pub(crate) const PAGE_PAIRS_MAX: u32 = 1_000;
 
 /// The games of a match-up, page by page. They are kept as long as their run.
 #[utoipa::path(

@@ -93,6 +93,6 @@ pub(crate) async fn health(State(doors): State<Doors>) -> Response {
     responses((status = 200, body = Object))
 )]
 pub(crate) async fn openapi(State(doors): State<Doors>) -> Response {
-    let document = doors.port.openapi.get().cloned().unwrap_or_default();
+    let document = doors.port.openapi.get().map(|it| String::clone(it)).unwrap_or_default();
     ([(header::CONTENT_TYPE, "application/json")], document).into_response()
 }

@@ -27,7 +27,7 @@ const PENDING_SHOWN: usize = 10;
 /// Held items shown by `/work/status`.
 const RUNNING_SHOWN: usize = 100;
 /// Ended items of one page of history.
-const HISTORY_PAGE_MAX: u32 = 1_000;
+pub(crate) const HISTORY_PAGE_MAX: u32 = 1_000;
 
 /// How full the queue is, what waits and what runs.
 #[utoipa::path(

@@ -27,11 +27,11 @@ use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
 /// Runs of one list: each needs its figures computed.
-const LIST_MAX: u32 = 1_000;
+pub(crate) const LIST_MAX: u32 = 1_000;
 /// Runs of one list whose reason to wait is found out.
 const EXPLAINED_MAX: usize = 100;
 /// Pairs of one page of a ledger.
-const LEDGER_PAGE_MAX: u32 = 10_000;
+pub(crate) const LEDGER_PAGE_MAX: u32 = 10_000;
 
 /// Submits a run, which may be a Training or an Optimization. The same run under the same id again is harmless.
 #[utoipa::path(

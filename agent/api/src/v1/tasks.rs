@@ -23,7 +23,7 @@ use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
 /// Tasks of one page.
-const PAGE_MAX: u32 = 10_000;
+pub(crate) const PAGE_MAX: u32 = 10_000;
 /// A page ends after these bytes of results and errors. One more result fits behind them.
 const PAGE_BYTES: usize = 4 * 1024 * 1024;
 

@@ -25,7 +25,7 @@ use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
 /// Generations of one page of metrics.
-const METRICS_PAGE_MAX: usize = 1_000;
+pub(crate) const METRICS_PAGE_MAX: usize = 1_000;
 
 fn find(machine: &Machine, id: &RunId) -> Result<Arc<Training>, Failure> {
     let unknown = || {

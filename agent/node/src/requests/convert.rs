@@ -47,7 +47,7 @@ const _: () = assert!(CLAIM_ITEMS_MAX as usize == limits::CLAIM_ITEMS_MAX);
 
 /// The longest wait in one request, for work, a lock or events: proxies on the way give up at about
 /// a minute.
-const WAIT_MAX: Span = Span::seconds(60);
+pub const WAIT_MAX: Span = Span::seconds(60);
 
 /// Reads an identifier, a work id or a token.
 pub fn id<T>(field: &str, text: &str) -> Result<T, Failure>

@@ -232,7 +232,8 @@ async fn each_role_of_a_training_keeps_one_program_for_each_free_slot() {
 #[tokio::test]
 async fn the_agent_sets_the_deadline_of_an_idle_program_of_a_training() {
     let bench = Bench::new();
-    let (ordinary, player) = (done(&bench.task("w1", SERVES)).await, resident(&bench, "play", 0).await);
+    let (ordinary, player) =
+        (done(&bench.task("w1", SERVES)).await, resident(&bench, "play", 0).await);
     assert_eq!(Vec::from_iter(bench.leashes.renew_residents(Duration::from_secs(600))), ["key"]);
     assert_eq!(resident(&bench, "play", 0).await, player);
     let _keys = bench.leashes.renew_residents(Duration::from_millis(1));

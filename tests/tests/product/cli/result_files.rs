@@ -39,9 +39,18 @@ async fn a_result_file_wins_over_the_output_and_keeps_non_finite_numbers() {
             assert_eq!(row["pad"].as_str().unwrap().len(), digits);
         }
     }
-    for bad in ["true >", "echo [1] >", "echo {broken >", "printf {%0100000d 0 >", "echo {} >own; ln -s $PWD/own"] {
+    for bad in [
+        "true >",
+        "echo [1] >",
+        "echo {broken >",
+        "printf {%0100000d 0 >",
+        "echo {} >own; ln -s $PWD/own",
+    ] {
         let ran = submit(&agent, &[], &format!("{bad} $RINGRIFT_RESULT")).await;
-        assert!(format!("{ran:?}").contains("RINGRIFT_RESULT must hold one JSON object"), "{ran:?}");
+        assert!(
+            format!("{ran:?}").contains("RINGRIFT_RESULT must hold one JSON object"),
+            "{ran:?}"
+        );
     }
     let failed = submit(&agent, &["--attempts", "1"], "echo {} >$RINGRIFT_RESULT; exit 3").await;
     assert!(format!("{failed:?}").contains("exited with code 3"), "{failed:?}");
@@ -56,9 +65,13 @@ async fn a_missing_output_names_the_files_that_were_found() {
     let said = format!("{:?}", submit(&agent, &flags, "touch $ROWS.npy").await);
     assert!(said.contains("exact path in ROWS") && said.contains("rows.npy"), "{said}");
 
-    let ran = submit(&agent, &["--output", "*.png", "--output", "*.csv"], "touch a.csv b.svg").await;
+    let ran =
+        submit(&agent, &["--output", "*.png", "--output", "*.csv"], "touch a.csv b.svg").await;
     assert!(ran.status.success(), "{ran:?}");
     let log = text(&ringrift(&agent, &["logs", "last/0"]).await);
-    assert!(log.contains(r#"patterns ["*.png"]; the working directory has "a.csv", "b.svg""#), "{log}");
+    assert!(
+        log.contains(r#"patterns ["*.png"]; the working directory has "a.csv", "b.svg""#),
+        "{log}"
+    );
     assert_eq!(cluster.stop().await, Vec::<String>::new());
 }

@@ -38,7 +38,11 @@ async fn starts(names: [&str; 3], gpus: u32) -> [usize; 3] {
     assert!(started.status.success(), "{started:?}");
     let completion = || async {
         let status = super::json(&ringrift(&agent, &["training", "show", "t", "--json"]).await);
-        if status["phase"] == "complete" { Ok(Some(status)) } else { Err(status["why"].to_string()) }
+        if status["phase"] == "complete" {
+            Ok(Some(status))
+        } else {
+            Err(status["why"].to_string())
+        }
     };
     let status = wait_for("the Training is complete", PATIENCE, completion).await.unwrap();
     assert_eq!(status["champion"], 3, "{status}");
@@ -48,7 +52,9 @@ async fn starts(names: [&str; 3], gpus: u32) -> [usize; 3] {
     }
     let log = std::fs::read_to_string(log).unwrap();
     let started: Vec<_> = log.lines().map(|line| line.split_once(' ').unwrap()).collect();
-    let gone = || async { Ok(started.iter().all(|(_, pid)| !Path::new("/proc").join(pid).exists()).then_some(())) };
+    let gone = || async {
+        Ok(started.iter().all(|(_, pid)| !Path::new("/proc").join(pid).exists()).then_some(()))
+    };
     wait_for("its programs have ended", PATIENCE, gone).await.unwrap();
     assert_eq!(cluster.stop().await, Vec::<String>::new());
     names.map(|name| started.iter().filter(|(own, _)| *own == name).count())
