@@ -12,6 +12,7 @@ mod result;
 mod returns;
 mod rows;
 mod stand_in;
+mod stopping;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -31,6 +32,7 @@ use self::checkpoints::Uploads;
 use self::conclude::conclude;
 use self::log_copies::CopyBudget;
 use self::prepare::process_spec;
+use self::stopping::stop;
 use super::data::{Outputs, TaskData};
 use super::digests::DigestCache;
 use super::folders::Folders;
@@ -49,8 +51,6 @@ use super::workspace::Workspaces;
 use super::{PodConfig, StandIn, WorkerConfig};
 use crate::process::{self, Attempt, Ending, Finished, Interruption, Leashes, Returned, Underway};
 
-/// Attempts of runs that take longer than this are reported as started. Shorter ones cost one request less.
-const ANNOUNCED_AFTER: Duration = Duration::from_millis(50);
 /// Longest try to give an item back when the agent ends: several elections. Without a majority nobody takes it.
 const FAREWELL_MAX: Duration = Duration::from_secs(5);
 
@@ -282,10 +282,11 @@ impl Runners {
             begun,
             note: self.for_successor(note),
             checkpoint: process::CheckpointLink::default(),
-            training: note
-                .training
-                .clone()
-                .map(|part| process::OfTraining { part: *part, pins: Vec::new() }),
+            training: note.training.clone().map(|part| process::OfTraining {
+                part: *part,
+                gpu_milli: 0,
+                pins: Vec::new(),
+            }),
         }
     }
 
@@ -304,7 +305,7 @@ pub(super) fn reserves(item: &work::WorkItem) -> bool {
     milli(item.cpu) > 0 || item.memory_mib > 0 || !item.devices.is_empty()
 }
 
-/// Thousandths of a processor.
+/// Thousandths of a processor or a GPU.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -424,6 +425,7 @@ pub(super) async fn run(
 ) -> ItemEnd {
     let in_use = runners.workspaces.pin(&prepared.note.workspaces);
     if let Some(training) = &mut prepared.attempt.training {
+        training.gpu_milli = prepared.item.devices.iter().map(|it| milli(it.part)).sum();
         training.pins.push(Arc::new((in_use.clone(), prepared.pins.clone())));
     }
     let Prepared { item, attempt, note: Note { work_id, .. }, .. } = &mut prepared;
@@ -432,7 +434,10 @@ pub(super) async fn run(
     let on_gpu = runners.gpu_tasks.begin(item);
     let uploads = Uploads::begin(*work_id, attempt, &holding, (runners, reporter));
     let running = async {
-        let stop = stop(*work_id, item.run_id.is_some(), &holding, reporter);
+        let keeps_runner = attempt.keeps_programs()
+            && item.work_type == PAIR
+            && item.config.get("payload").is_some();
+        let stop = stop(*work_id, item.run_id.is_some(), keeps_runner, &holding, reporter);
         match underway {
             None => process::run(attempt, deadline, stop).await,
             Some(underway) => underway.finish(attempt, deadline, stop).await,
@@ -548,7 +553,7 @@ pub(super) async fn go_on(
     let uploads = Uploads::begin(work_id, &mut attempt, &holding, (runners, reporter));
     let secrets = TaskSecrets::read(&runners.secrets_dir, &note.secrets).await;
     let deadline = holding.deadline(reporter.timing());
-    let stop = stop(work_id, note.is_of_run, &holding, reporter);
+    let stop = stop(work_id, note.is_of_run, false, &holding, reporter);
     let mut finished = tokio::select! {
         biased;
         finished = process::resume(&attempt, returned, deadline, stop) => finished,
@@ -576,28 +581,6 @@ pub(super) async fn go_on(
     .await;
     result::remove(result_file).await;
     end
-}
-
-/// Waits until the program must end, and returns how long it may take. Meanwhile it tells the cluster of the start, if
-/// that was not done before.
-async fn stop(work_id: WorkId, tells: bool, holding: &Holding, reporter: &Reporter) -> Duration {
-    let cause = tokio::select! {
-        cause = holding.must_end() => cause,
-        cause = refusal(work_id, holding, reporter), if tells => cause,
-    };
-    reporter.timing().grace(cause, holding.interruption)
-}
-
-/// Tells the cluster of an attempt that takes its time. Completes only if this node does not hold the item any more.
-async fn refusal(work_id: WorkId, holding: &Holding, reporter: &Reporter) -> Cause {
-    tokio::time::sleep(ANNOUNCED_AFTER).await;
-    let (reporter, holding) = (reporter.clone(), holding.clone());
-    // The attempt may end meanwhile. A request that is given up costs its connection, and the next one a handshake.
-    let told = tokio::spawn(async move { reporter.start(work_id, &holding).await });
-    if told.await.unwrap_or(true) {
-        std::future::pending::<()>().await;
-    }
-    Cause::Lost
 }
 
 /// Tells the cluster that the program has ended: the item can go elsewhere at once, and a cancelled one reserves nothing

@@ -211,7 +211,7 @@ async fn idle_programs_are_few_and_end_with_the_agent() {
 async fn resident(bench: &Bench, role: &str, version: u32) -> i32 {
     let mut task = bench.task("w1", &format!("# {role} {version}{SERVES}"));
     let part = TrainingPart { role: role.to_owned(), programs_key: Some("key".to_owned()) };
-    task.training = Some(OfTraining { part, pins: Vec::new() });
+    task.training = Some(OfTraining { part, gpu_milli: 0, pins: Vec::new() });
     i32::try_from(done(&task).await.as_i64().unwrap()).unwrap()
 }
 
@@ -239,4 +239,18 @@ async fn the_agent_sets_the_deadline_of_an_idle_program_of_a_training() {
     let _keys = bench.leashes.renew_residents(Duration::from_millis(1));
     wait_until(|| !is_there(player)).await;
     assert_eq!(done(&bench.task("w2", SERVES)).await, ordinary);
+}
+
+#[tokio::test]
+async fn a_role_with_another_share_of_the_gpu_replaces_the_idle_program() {
+    let bench = Bench::new();
+    let with_share = |gpu_milli| {
+        let part = TrainingPart { role: "play".to_owned(), programs_key: Some("key".to_owned()) };
+        let training = Some(OfTraining { part, gpu_milli, pins: Vec::new() });
+        Attempt { training, ..on_gpu(bench.task("w1", SERVES), "GPU-a") }
+    };
+    let player = done(&with_share(250)).await;
+    assert_eq!(done(&with_share(250)).await, player);
+    assert_ne!(done(&with_share(1_000)).await, player);
+    assert!(!is_there(i32::try_from(player.as_i64().unwrap()).unwrap()));
 }

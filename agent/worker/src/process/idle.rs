@@ -22,6 +22,8 @@ const GPU_VARIABLES: [&str; 2] = [gpus::NVIDIA_VARIABLE, gpus::AMD_VARIABLE];
 pub struct OfTraining {
     /// Its part there.
     pub part: TrainingPart,
+    /// Thousandths of a GPU that it reserves. Roles with different shares of one GPU must not share a process.
+    pub gpu_milli: u32,
     /// They keep its directories in the node's caches while its program is idle.
     pub pins: Vec<Arc<dyn Any + Send + Sync>>,
 }
@@ -34,6 +36,7 @@ pub(super) struct ProgramKey {
     cwd: Option<String>,
     memory_mib: u32,
     cpu_milli: u32,
+    gpu_milli: Option<u32>,
 }
 
 impl ProgramKey {
@@ -44,13 +47,15 @@ impl ProgramKey {
             cwd: attempt.cwd.clone(),
             memory_mib: attempt.memory_mib,
             cpu_milli: attempt.cpu_milli,
+            gpu_milli: attempt.training.as_ref().map(|it| it.gpu_milli),
         }
     }
 
     pub(super) fn is_of(&self, attempt: &Attempt) -> bool {
-        let Self { argv, env, cwd, memory_mib, cpu_milli } = self;
+        let Self { argv, env, cwd, memory_mib, cpu_milli, gpu_milli } = self;
         (argv, env, cwd) == (&attempt.argv, &attempt.env, &attempt.cwd)
             && (*memory_mib, *cpu_milli) == (attempt.memory_mib, attempt.cpu_milli)
+            && *gpu_milli == attempt.training.as_ref().map(|it| it.gpu_milli)
     }
 }
 

@@ -21,7 +21,7 @@ pub(super) async fn run(
     let begun = reporter.now();
     tokio::select! {
         () = stand_in.run() => {}
-        _grace = stop(work_id, true, &holding, reporter) => {
+        _grace = stop(work_id, true, false, &holding, reporter) => {
             give_up(work_id, &holding, holding.cause().unwrap_or(Cause::Lost), reporter).await;
             return ItemEnd::Settled;
         }

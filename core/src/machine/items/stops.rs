@@ -63,11 +63,17 @@ impl Machine {
         }
     }
 
-    /// Whether the item of this claim was cancelled, and its run has a grace of its own.
+    /// Whether the item of this claim was cancelled, and its run has a grace of its own. A game runner that
+    /// outlasts its run also gets time to finish.
     #[must_use]
     pub fn is_in_grace(&self, id: WorkId, token: Token) -> bool {
+        let keeps_runner = || {
+            let run = self.item(id).and_then(|item| self.run(&item.origin()?.run));
+            run.is_some_and(|run| run.spec.has_own_runner() && self.programs_key_of(run).is_some())
+        };
         self.facts.stops.get(&id).is_some_and(|stop| stop.token == token)
-            && self.program_of(id).is_some_and(|program| program.grace.is_some())
+            && (self.program_of(id).is_some_and(|program| program.grace.is_some())
+                || keeps_runner())
     }
 
     /// Ends what is due, up to a bound.

@@ -28,8 +28,8 @@ async fn starts(names: [&str; 3], gpus: u32) -> [usize; 3] {
         "play": { "argv": play, "persistent": true, "resources": resources },
         "train": { "argv": train, "resources": resources },
         "gate": {
-            "limit": { "nodes": 1 }, "stop": { "elo1_milli": 200_000 },
-            "play": { "runner": { "argv": judge }, "players": 3, "window": 1 },
+            "limit": { "nodes": 1 }, "stop": { "elo1_milli": 200_000, "pairs_min": 10 },
+            "play": { "runner": { "argv": judge }, "players": 3, "window": 4 },
         },
         "rating": { "pairs": 3 },
     });

@@ -4,6 +4,7 @@ import json
 import math
 import os
 import sys
+import time
 from pathlib import Path
 
 
@@ -28,6 +29,8 @@ for task in map(json.loads, sys.stdin):
         assert read(payload["model"]) == int(payload["generation"]) - 1
         result = write(payload["out"], int(payload["seed"]))
     else:
+        # The verdict cancels this pair while it is played.
+        time.sleep(2 if payload["index"] == 10 else 0)
         models = [read(contestant["argv"][0]) for contestant in payload["contestants"]]
         assert payload["seats"][0].index(0) == payload["index"] % 3
         result = {"games": [{"returns": [models[at] for at in seats]} for seats in payload["seats"]]}
