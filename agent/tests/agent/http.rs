@@ -34,6 +34,7 @@ mod recorded;
 mod runs;
 mod stream;
 mod tenancy;
+mod trainings;
 mod turnover;
 mod views;
 mod work;

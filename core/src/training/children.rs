@@ -9,7 +9,6 @@ use ringrift_stats::chance::Chance;
 use serde::{Deserialize, Serialize};
 
 use super::spec::{SEED_BITS_MAX, TrainingSpec};
-use crate::command::FORMAT_WITH_EXACT_VALUES;
 use crate::data::DataWord;
 use crate::id::RunId;
 use crate::preference;
@@ -156,12 +155,12 @@ impl TrainingSpec {
         &self,
         (stage, generation): (Stage, u32),
         [model, opponent]: [Contestant; 2],
-        format: u16,
+        counts_repeats_once: bool,
     ) -> Option<RunSpec> {
         let gate = self.gate.as_ref()?;
         let mut play = Play {
             seed: self.seed_of(stage, generation, 0),
-            counts_repeats_once: format >= FORMAT_WITH_EXACT_VALUES,
+            counts_repeats_once,
             ..gate.play.clone()
         };
         play.env.extend(self.settings_variable());

@@ -1,8 +1,12 @@
 //! Whole Trainings in a seeded world. Its programs are hashes of their inputs, and tasks end in any order.
 
+mod data;
 mod deletion;
+mod gates;
 mod orders;
+mod programs;
 mod reactions;
+mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +26,7 @@ use crate::queue::tenant::QueueSettings;
 use crate::run::{Contestant, Openings, Play, RunSpec, Score, Stop, Verdict};
 use crate::time::{Moment, Span};
 use crate::training::{
-    ByHand, DAY, GateMode, GateSpec, Initial, MODEL, Order, Training, TrainingChange, TrainingSpec,
+    ByHand, DAY, GateMode, GateSpec, Initial, MODEL, Order, SpecUpdate, Training, TrainingChange, TrainingSpec,
     TrainingState, TrainingStep, Trigger, WindowSpec,
 };
 
@@ -94,13 +98,19 @@ struct Loop {
     wrong: Option<(&'static str, u32)>,
     /// The runs in which the first player loses all games, or whose shards have a tenth of the usual positions.
     bad: &'static [&'static str],
+/// Further fields in the results of players and of trainers, each after a comma.
+reports: [&'static str; 2],
 }
 
 impl Loop {
     fn new(spec: TrainingSpec, seed: u64) -> Self {
+Self::in_format(spec, seed, FORMAT)
+}
+
+fn in_format(spec: TrainingSpec, seed: u64, format: u16) -> Self {
         assert_eq!(spec.validate(), Ok(()));
         let mut bench = Bench::default();
-        bench.apply(Command::RaiseFormat { format: FORMAT }).unwrap();
+        bench.apply(Command::RaiseFormat { format }).unwrap();
         let (held, manifests, weak, done, variables) = Default::default();
         let mut world = Self {
             bench,
@@ -114,9 +124,10 @@ impl Loop {
             variables,
             nodes: &["a"],
             wrong: None,
-            bad: &[],
+            bad: &[], reports: [""; 2],
         };
-        world
+        for shard in spec.imported.iter().flat_map(|it| it.shards.iter()) { world.hold(*shard); }
+world
             .change(TrainingChange::Start {
                 queue: QueueName::default(),
                 spec: Box::new(spec),
@@ -176,7 +187,7 @@ impl Loop {
         let machine = &self.bench.machine;
         let steps = machine
             .active_runs()
-            .filter_map(|run| next_command(run, machine.room_for_step(run, 64), FORMAT));
+            .filter_map(|run| next_command(run, machine.room_for_step(run, 64), machine.format()));
         let steps: Vec<_> = steps.collect();
         let claimed = Vec::from_iter(self.nodes.iter().flat_map(|node| self.bench.claim(node, 2)));
         self.held.extend(&claimed);
@@ -214,9 +225,13 @@ impl Loop {
                 let wrong = self.wrong.filter(|(name, _)| plays && node == name.parse().ok());
                 let positions = wrong.map_or(if is_bad { 10 } else { 100 }, |(_, it)| it);
                 let output = self.hold(hash(&format!("{inputs:?}{}{wrong:?}", self.noise)));
+                let mut more = self.reports[usize::from(!plays)].to_owned();
+                if job.task.env.contains_key("RINGRIFT_STATE_OUT") {
+                    more += &format!(r#","state":"{}""#, self.hold(hash(&output.to_string())));
+                }
                 self.variables.insert(run.id.to_string(), job.task.env.clone());
                 WorkResult {
-                    text: format!(r#"{{"output":"{output}","positions":{positions}}}"#),
+                    text: format!(r#"{{"output":"{output}","positions":{positions}{more}}}"#),
                     pair: None,
                 }
             }
@@ -272,6 +287,22 @@ impl Loop {
             model,
             by_hand: ByHand { is_rollback, reason: "test".into(), by: None, is_retrain: false },
         })
+    }
+
+    fn update(&mut self, edit: impl FnOnce(&mut TrainingSpec)) -> Result<Reply, Refusal> {
+        let (base, mut spec) = (self.training().revision(), self.training().spec.clone());
+        edit(&mut spec);
+        assert_eq!(spec.validate(), Ok(()));
+        self.bench.now += 1;
+        self.change(TrainingChange::Update(Box::new(SpecUpdate { base, spec, declared: None, by: None })))
+    }
+
+    fn given(&self, run: &str, name: &str) -> Option<&str> {
+        self.variables[run].get(&format!("RINGRIFT_{name}")).map(String::as_str)
+    }
+
+    fn warnings(&self) -> String {
+        self.bench.machine.training_warnings(self.training()).join("\n")
     }
 
     fn generations_in_manifest(&self, model: u32) -> BTreeSet<&str> {
@@ -465,72 +496,4 @@ fn a_job_that_was_cancelled_after_its_last_task_counts() {
     }
     world.bench.apply(Command::CancelRun { run }).unwrap();
     assert_eq!(world.rest().state, TrainingState::Complete);
-}
-
-#[test]
-fn specs_that_would_fill_the_catalog_or_the_memory_are_refused() {
-    let wide = TrainingSpec { games: 30_000, ..spec(Order::Lockstep(1), 1) };
-    assert_eq!(wide.validate().unwrap_err().field, "generation.games");
-    let RunSpec::Job(mut job) = job() else { panic!("a Job") };
-    job.task.argv.push("ringrift-output:a".into());
-    job.completions = 50_001;
-    assert!(RunSpec::Job(job.clone()).data_words().unwrap_err().contains("50001 outputs"));
-    job.task.each = crate::run::Parameters {
-        names: vec!["a".into()],
-        rows: vec![vec!["x".into()]; 50_001].into(),
-        braces: crate::run::Braces::Plain,
-        stored: None,
-    };
-    job.task.argv.push(format!("ringrift-data:{{a}}{}", "x".repeat(60_000)));
-    assert!(RunSpec::Job(job).data_words().unwrap_err().contains("with parameters"));
-}
-
-#[test]
-fn runs_and_blobs_do_not_grow_with_the_generations_but_for_champions_and_manifests() {
-    let kept = |generations| {
-        let mut world = Loop::new(spec(Order::Lockstep(1), generations), 8);
-        world.rest();
-        world.bench.now += 2 * limits::BLOB_GRACE.0;
-        for change in world.bench.machine.freeze().clean_up(Moment(world.bench.now)) {
-            world.bench.apply(Command::ChangeData(change)).unwrap();
-        }
-        let machine = &world.bench.machine;
-        assert!(world.training().blobs().all(|blob| machine.catalog().blobs().contains_key(&blob)));
-        let snapshot = postcard::to_allocvec(&machine.freeze()).unwrap();
-        assert!(postcard::from_bytes::<Machine>(&snapshot).unwrap() == *machine);
-        let counts = (machine.runs().count(), machine.catalog().blobs().len());
-        world.change(TrainingChange::Forget).unwrap();
-        let [DataChange::Forget { blobs, .. }] =
-            &world.bench.machine.freeze().clean_up(Moment(world.bench.now))[..]
-        else {
-            panic!("one change")
-        };
-        assert_eq!((world.bench.machine.runs().count(), blobs.len()), (0, counts.1));
-        counts
-    };
-    let [(runs, blobs), later] = [18, 22].map(kept);
-    assert_eq!(later, (runs, blobs + 2 * 4));
-}
-
-#[test]
-fn a_run_with_unknown_data_is_refused() {
-    let mut world = Loop::new(spec(Order::Lockstep(1), 1), 9);
-    let known = world.hold(hash("known"));
-    for (word, is_taken) in [
-        (DataWord::Input(hash("other")).to_string(), false),
-        ("ringrift-data:x".into(), false),
-        (DataWord::Input(known).to_string(), true),
-    ] {
-        let RunSpec::Job(mut job) = job() else { panic!("a Job") };
-        job.task.argv.push(word);
-        let submit = Command::SubmitRun {
-            run: "j".parse().unwrap(),
-            queue: QueueName::default(),
-            spec: RunSpec::Job(job),
-        };
-        assert_eq!(
-            (submit.format(), world.bench.apply(submit).is_ok()),
-            (crate::command::FORMAT_WITH_TRAINING, is_taken)
-        );
-    }
 }

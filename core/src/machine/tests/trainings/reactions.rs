@@ -30,7 +30,7 @@ impl Loop {
     }
 
     fn variable(&self, run: &str, name: &str) -> &str {
-        &self.variables[run][&format!("RINGRIFT_{name}")]
+        self.given(run, name).unwrap()
     }
 
     fn events(&self, kind: EventKind) -> usize {
