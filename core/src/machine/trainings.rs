@@ -62,7 +62,9 @@ impl Machine {
             runs,
             has_waiting: &has_waiting,
             is_held: &|run| self.has_held_items(run),
-            has_errors: &|run| self.failing_attempt(run).is_some() || self.declines_in_words(&run.id).is_some(),
+            has_errors: &|run| {
+                self.failing_attempt(run).is_some() || self.declines_in_words(&run.id).is_some()
+            },
             catalog: &self.facts.catalog,
             trainers: &|needs, shards| self.trainers(needs, shards),
             format: self.facts.format,

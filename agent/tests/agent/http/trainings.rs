@@ -60,7 +60,7 @@ async fn an_update_shows_in_the_metrics_the_history_and_the_spec() {
     );
     assert!(
         agent
-            .get("/runs/t.g1.train/results")
+            .get("/runs/t.g1.train/tasks")
             .await
             .text
             .contains("ringrift-output:a {ringrift_seed}")
@@ -71,13 +71,22 @@ async fn an_update_shows_in_the_metrics_the_history_and_the_spec() {
     }
     let status = status_with(&agent, "phase", "complete").await;
     let revision = &status["revisions"][0];
-    assert_eq!((&revision["generation"], &status["history"][2]["cause"]), (&json!(2), &json!("ungated")));
-    assert_eq!(revision["fields"][3], json!({ "path": "settings.loss", "old": -0.25, "new": "NaN" }));
+    assert_eq!(
+        (&revision["generation"], &status["history"][2]["cause"]),
+        (&json!(2), &json!("ungated"))
+    );
+    assert_eq!(
+        revision["fields"][3],
+        json!({ "path": "settings.loss", "old": -0.25, "new": "NaN" })
+    );
     let page = agent.get("/trainings/t/metrics?from=1&limit=1").await.ok();
     assert_eq!((&page["rows"][0]["values"]["loss"], &page["next"]), (&json!(-0.25), &json!(2)));
     let page = agent.get("/trainings/t/metrics?from=2").await.ok();
     let (row, values) = (&page["rows"][0], &page["rows"][0]["values"]);
-    assert_eq!(json!([row["revision"], row["is_final"], values["loss"], values["play/positions"]]), json!([1, true, "NaN", 3.0]));
+    assert_eq!(
+        json!([row["revision"], row["is_final"], values["loss"], values["play/positions"]]),
+        json!([1, true, "NaN", 3.0])
+    );
     assert!(values["play/seed"].as_f64().unwrap() <= f64::from(u32::MAX));
     assert_eq!(agent.get("/trainings/t/spec?revision=0").await.ok()["settings"]["loss"], -0.25);
     assert_eq!(agent.get("/trainings/t/spec?revision=2").await.status, 400);
@@ -103,7 +112,10 @@ async fn a_whole_spec_changes_only_what_differs_from_the_last_one() {
     agent.post("/trainings/t/orders", &json!({ "action": "pause" })).await.ok();
     (whole["cwd"], whole["settings"]["decay"]) = (json!("/new"), Value::Null);
     let summary = update(&agent, "spec", &whole).await.ok();
-    assert_eq!(json!([summary["revision"], summary["phase"], summary["generations_max"]]), json!([2, "paused", 7]));
+    assert_eq!(
+        json!([summary["revision"], summary["phase"], summary["generations_max"]]),
+        json!([2, "paused", 7])
+    );
     let now = agent.get("/trainings/t/spec").await.ok();
     assert_eq!(
         json!([now["settings"], now["cwd"], now["gate"]["play"]["cwd"], now["gate"]["limit"]]),
@@ -132,7 +144,10 @@ async fn a_wrong_update_names_its_field_and_changes_nothing() {
         ("output", json!({ "output": ["a"], "play": { "persistent": true } })),
         ("react.plateau", json!({ "react": { "plateau": {} } })),
         ("rating.baselines", json!({ "rating": { "baselines": [{ "name": "a" }] } })),
-        ("rating.baselines[0].name", json!({ "gate": gate, "rating": { "baselines": [{ "name": "g1" }] } })),
+        (
+            "rating.baselines[0].name",
+            json!({ "gate": gate, "rating": { "baselines": [{ "name": "g1" }] } }),
+        ),
         ("patch", json!([])),
     ] {
         let (status, _, named) = update(&agent, "patch", &patch).await.problem();
@@ -149,7 +164,9 @@ async fn a_repaired_trainer_gets_imported_games_and_its_state_and_can_retrain() 
     let mut train = program("echo broken; exit 1");
     train["max_attempts"] = json!(100);
     let initial = json!({ "program": null, "model": blob, "games": [blob] });
-    begin(&agent, &spec(&json!({ "generations": 2, "initial": initial, "train": train }))).await.ok();
+    begin(&agent, &spec(&json!({ "generations": 2, "initial": initial, "train": train })))
+        .await
+        .ok();
     status_with(&agent, "warnings", "broken").await;
     let mut train = program(
         r#"steps=$(($(cat "$RINGRIFT_STATE" || echo 0) + 1)); echo $steps >$RINGRIFT_STATE_OUT
@@ -160,7 +177,9 @@ async fn a_repaired_trainer_gets_imported_games_and_its_state_and_can_retrain() 
     status_with(&agent, "phase", "complete").await;
     agent.post("/trainings/t/orders", &json!({ "action": "retrain", "model": 1 })).await.ok();
     let status = status_with(&agent, "phase", "complete").await;
-    let each = |name: &str| [1, 2, 3].map(|number: usize| status["generations"][number]["metrics"][name].clone());
+    let each = |name: &str| {
+        [1, 2, 3].map(|number: usize| status["generations"][number]["metrics"][name].clone())
+    };
     assert_eq!(json!([each("steps"), each("shards")]), json!([[1.0, 2.0, 2.0], [3.0, 5.0, 7.0]]));
     assert_eq!(status["generations"][1]["revisions"], json!({ "play": 0, "train": 1, "gate": 1 }));
     assert_eq!(status["history"][3]["cause"], "retrain");
@@ -178,7 +197,10 @@ async fn repeated_games_stop_neither_the_gate_nor_the_rating_against_a_baseline(
     begin(&agent, &spec(&fields)).await.ok();
     let status = status_with(&agent, "phase", "complete").await;
     let newest = &status["generations"][1];
-    assert_eq!(json!([newest["state"], newest["scores"], status["rating_anchor"]]), json!(["champion", { "random": 1.0 }, "random"]));
+    assert_eq!(
+        json!([newest["state"], newest["scores"], status["rating_anchor"]]),
+        json!(["champion", { "random": 1.0 }, "random"])
+    );
     assert!(newest["rating"][0].as_f64().unwrap() > 0.0);
     agent.stop().await;
 }
@@ -187,10 +209,13 @@ async fn repeated_games_stop_neither_the_gate_nor_the_rating_against_a_baseline(
 async fn an_unused_gpu_and_an_impassable_gate_give_warnings_until_they_are_mended() {
     let agent = start("--slots 1 --gpus 1").await;
     let gate = json!({ "limit": { "nodes": 1 }, "stop": { "pairs_max": 20 } });
-    begin(&agent, &spec(&json!({ "gate": gate, "play": { "labels": { "zone": "moon" } } }))).await.ok();
+    begin(&agent, &spec(&json!({ "gate": gate, "play": { "labels": { "zone": "moon" } } })))
+        .await
+        .ok();
     status_with(&agent, "warnings", "pairs_max is 20").await;
     status_with(&agent, "warnings", "train.resources.gpus").await;
-    let patch = json!({ "gate": { "stop": { "pairs_max": 26 } }, "train": { "resources": { "gpus": 1 } } });
+    let patch =
+        json!({ "gate": { "stop": { "pairs_max": 26 } }, "train": { "resources": { "gpus": 1 } } });
     update(&agent, "patch", &patch).await.ok();
     assert!(agent.get("/trainings/t").await.ok()["warnings"].is_null());
     agent.stop().await;

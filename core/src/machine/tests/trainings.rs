@@ -26,8 +26,8 @@ use crate::queue::tenant::QueueSettings;
 use crate::run::{Contestant, Openings, Play, RunSpec, Score, Stop, Verdict};
 use crate::time::{Moment, Span};
 use crate::training::{
-    ByHand, DAY, GateMode, GateSpec, Initial, MODEL, Order, SpecUpdate, Training, TrainingChange, TrainingSpec,
-    TrainingState, TrainingStep, Trigger, WindowSpec,
+    ByHand, DAY, GateMode, GateSpec, Initial, MODEL, Order, SpecUpdate, Training, TrainingChange,
+    TrainingSpec, TrainingState, TrainingStep, Trigger, WindowSpec,
 };
 
 fn id() -> RunId {
@@ -98,16 +98,16 @@ struct Loop {
     wrong: Option<(&'static str, u32)>,
     /// The runs in which the first player loses all games, or whose shards have a tenth of the usual positions.
     bad: &'static [&'static str],
-/// Further fields in the results of players and of trainers, each after a comma.
-reports: [&'static str; 2],
+    /// Further fields in the results of players and of trainers, each after a comma.
+    reports: [&'static str; 2],
 }
 
 impl Loop {
     fn new(spec: TrainingSpec, seed: u64) -> Self {
-Self::in_format(spec, seed, FORMAT)
-}
+        Self::in_format(spec, seed, FORMAT)
+    }
 
-fn in_format(spec: TrainingSpec, seed: u64, format: u16) -> Self {
+    fn in_format(spec: TrainingSpec, seed: u64, format: u16) -> Self {
         assert_eq!(spec.validate(), Ok(()));
         let mut bench = Bench::default();
         bench.apply(Command::RaiseFormat { format }).unwrap();
@@ -124,10 +124,13 @@ fn in_format(spec: TrainingSpec, seed: u64, format: u16) -> Self {
             variables,
             nodes: &["a"],
             wrong: None,
-            bad: &[], reports: [""; 2],
+            bad: &[],
+            reports: [""; 2],
         };
-        for shard in spec.imported.iter().flat_map(|it| it.shards.iter()) { world.hold(*shard); }
-world
+        for shard in spec.imported.iter().flat_map(|it| it.shards.iter()) {
+            world.hold(*shard);
+        }
+        world
             .change(TrainingChange::Start {
                 queue: QueueName::default(),
                 spec: Box::new(spec),
@@ -294,7 +297,12 @@ world
         edit(&mut spec);
         assert_eq!(spec.validate(), Ok(()));
         self.bench.now += 1;
-        self.change(TrainingChange::Update(Box::new(SpecUpdate { base, spec, declared: None, by: None })))
+        self.change(TrainingChange::Update(Box::new(SpecUpdate {
+            base,
+            spec,
+            declared: None,
+            by: None,
+        })))
     }
 
     fn given(&self, run: &str, name: &str) -> Option<&str> {

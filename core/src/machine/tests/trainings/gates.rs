@@ -8,7 +8,13 @@ fn gated(mode: GateMode, pairs_max: u32, generations: u32) -> TrainingSpec {
     let mut spec = spec(Order::Lockstep(0), generations);
     let gate = spec.gate.as_mut().unwrap();
     (gate.mode, gate.stop.pairs_max) = (mode, pairs_max);
-    gate.stop.sprt = Sprt { model: SprtModel::Normalized, elo0_milli: 0, elo1_milli: 30_000, alpha_ppm: 50_000, beta_ppm: 50_000 };
+    gate.stop.sprt = Sprt {
+        model: SprtModel::Normalized,
+        elo0_milli: 0,
+        elo1_milli: 30_000,
+        alpha_ppm: 50_000,
+        beta_ppm: 50_000,
+    };
     spec
 }
 
@@ -38,7 +44,10 @@ fn the_mode_decides_which_candidates_pass_and_an_impassable_gate_is_named() {
 #[test]
 fn an_undecided_candidate_is_not_worse_unless_its_interval_says_so() {
     let verdict = |elo: [i32; 3]| GateMode::NotWorse.verdict(Verdict::Inconclusive, elo.map(Some));
-    assert_eq!([[-10, -50, 30], [-90, -170, -10]].map(verdict), [Verdict::Promote, Verdict::Reject]);
+    assert_eq!(
+        [[-10, -50, 30], [-90, -170, -10]].map(verdict),
+        [Verdict::Promote, Verdict::Reject]
+    );
     let sprt = gated(GateMode::NotWorse, 20, 1).gate.unwrap().rule().sprt;
     assert_eq!([sprt.elo0_milli, sprt.elo1_milli], [-30_000, 0]);
 }
@@ -47,11 +56,15 @@ fn an_undecided_candidate_is_not_worse_unless_its_interval_says_so() {
 fn a_baseline_anchors_the_curve_also_if_it_wins_or_loses_every_game() {
     let lost: &[&str] = &["t.g0.base0", "t.g1.base0", "t.g2.base0"];
     for losers in 0..=3 {
-        let spec = TrainingSpec { baselines: vec![baseline("mcts")], ..gated(GateMode::None, 2, 2) };
+        let spec =
+            TrainingSpec { baselines: vec![baseline("mcts")], ..gated(GateMode::None, 2, 2) };
         let mut world = Loop::new(spec, 2);
         world.bad = &lost[..losers];
         let ratings = world.rest().ratings().unwrap();
-        assert_eq!((ratings.anchor.as_deref(), ratings.by_baseline["mcts"]), (Some("mcts"), [0.0; 2]));
+        assert_eq!(
+            (ratings.anchor.as_deref(), ratings.by_baseline["mcts"]),
+            (Some("mcts"), [0.0; 2])
+        );
         let curve = Vec::from_iter(ratings.by_model.values().map(|[elo, _]| *elo));
         assert!(curve.len() == 3 && curve.is_sorted() && ratings.has_sweep, "{curve:?}");
         assert_eq!(curve.iter().filter(|elo| **elo < 0.0).count(), losers);
@@ -100,7 +113,8 @@ fn thousands_of_champions_are_all_rated_and_few_are_kept() {
     let ratings = training.ratings().unwrap().by_model;
     assert!(ratings.len() == 2_101 && ratings.values().all(|[elo, _]| elo.abs() < 1.0));
     let blobs = BTreeSet::from_iter(training.blobs());
-    let kept = Vec::from_iter((0..=2_100).filter(|it| blobs.contains(&training.digest(*it).unwrap())));
+    let kept =
+        Vec::from_iter((0..=2_100).filter(|it| blobs.contains(&training.digest(*it).unwrap())));
     assert_eq!((kept.len(), &kept[..3]), (129, &[0, 64, 128][..]));
     assert!(kept.ends_with(&Vec::from_iter(2_069..=2_100)));
 }

@@ -65,7 +65,10 @@ fn every_reported_number_is_kept_and_each_role_reads_only_its_own_keys() {
     let generation = &world.rest().generations[1];
     let played = generation.played.as_ref().unwrap();
     assert_eq!((played.games, shown(&played.metrics).as_str()), (27, "best=inf draws=0.1"));
-    assert_eq!(shown(&generation.metrics), "by/head/0=1 by/head/1=NaN games=0.5 holdout_loss_ppm=-500000 loss=-0.25 positions=100");
+    assert_eq!(
+        shown(&generation.metrics),
+        "by/head/0=1 by/head/1=NaN games=0.5 holdout_loss_ppm=-500000 loss=-0.25 positions=100"
+    );
     assert_eq!(generation.losses(), [Some(-0.25), Some(-0.5)]);
     assert!(world.warnings().contains(r#"g1 reported NaN as "by/head/1""#));
 }
