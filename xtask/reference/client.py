@@ -85,7 +85,7 @@ def add_class(result: Page, name: str, cls: type) -> None:
     bases = [base for base in reversed(cls.__mro__) if base.__module__.startswith("ringrift.")]
     members = {key: value for base in bases for key, value in vars(base).items() if inspect.isfunction(value)}
     # Users create these themselves; the constructors of the other classes take internal objects.
-    if name.endswith(("Client", "Error")):
+    if name.endswith(("Client", "Error", "Training")):
         add_function(result, name, cls)
     else:
         result.surface[f"python {name}"] = Entry({"class"})

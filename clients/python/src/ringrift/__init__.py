@@ -20,19 +20,22 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from .checkpoints import checkpoint
     from .client import Client, JobOptions
-    from .coroutines import AsyncClient, AsyncResults, AsyncRun, P2PClient
+    from .coroutines import AsyncClient, AsyncResults, AsyncRun, AsyncTrainingRun, P2PClient
     from .executor import Executor
     from .functions import Calls, task
+    from .loop.definition import Training
+    from .loop.step import Part, Step
     from .notify import send_webhook_notification
     from .problem import RingRiftError
     from .run import Outcome, Results, Run
     from .spec import engine
     from .training import calculate_training_priority, should_trigger_training
+    from .training_run import TrainingRun
 else:
     # Names are imported at their first use. Each runner imports this file, and needs neither TLS nor asyncio.
     def __getattr__(name):
         if name in __all__:
-            light = ("checkpoints", "problem", "spec")
+            light = ("checkpoints", "problem", "spec", "loop.definition", "loop.step")
             for part in (*light, "run", "functions", "client", "coroutines", "training", "notify"):
                 names = vars(importlib.import_module(f"{__name__}.{part}"))
                 if name in names:
@@ -47,15 +50,20 @@ __all__ = [
     "AsyncClient",
     "AsyncResults",
     "AsyncRun",
+    "AsyncTrainingRun",
     "Calls",
     "Client",
     "Executor",
     "JobOptions",
     "Outcome",
     "P2PClient",
+    "Part",
     "Results",
     "RingRiftError",
     "Run",
+    "Step",
+    "Training",
+    "TrainingRun",
     "calculate_training_priority",
     "checkpoint",
     "engine",

@@ -27,7 +27,16 @@ Sources = tuple[tuple[str, bytes], ...]
 
 def build(modules: Sources) -> bytes:
     """The application, with these further source files in `modules/`."""
-    files = {**own_files(), **{f"modules/{name}": source for name, source in modules}}
+    return zipped({**own_files(), **{f"modules/{name}": source for name, source in modules}})
+
+
+def build_for_training() -> bytes:
+    """The application that runs the file of a Training. It needs cloudpickle only if that file uses the client."""
+    files = sources_of(*filter(importlib.util.find_spec, ("ringrift", "ringrift.loop", "cloudpickle")))
+    return zipped({**files, "__main__.py": files["ringrift/loop/launcher.py"]})
+
+
+def zipped(files: dict[str, bytes]) -> bytes:
     # A namespace package needs the entry of its directory.
     directories = {f"{parent}/": b"" for name in files for parent in PurePosixPath(name).parents if parent.name}
     content = io.BytesIO()
@@ -37,14 +46,18 @@ def build(modules: Sources) -> bytes:
     return content.getvalue()
 
 
-@functools.cache
-def own_files() -> dict[str, bytes]:
-    files = {
-        f"{package}/{file.name}": file.read_bytes()
-        for package in ("ringrift", "cloudpickle")
+def sources_of(*packages: str) -> dict[str, bytes]:
+    return {
+        f"{package.replace('.', '/')}/{file.name}": file.read_bytes()
+        for package in packages
         for file in importlib.resources.files(package).iterdir()
         if file.name.endswith(".py")
     }
+
+
+@functools.cache
+def own_files() -> dict[str, bytes]:
+    files = sources_of("ringrift", "ringrift.loop", "cloudpickle")
     for name in PRECOMPILED & files.keys():
         code = compile(files[name], name, "exec", dont_inherit=True)
         files[f"{name}c"] = UNCHECKED_PYC_HEADER + marshal.dumps(code, MARSHAL_VERSION)

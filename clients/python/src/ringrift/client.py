@@ -15,6 +15,10 @@ from .agents import Agents
 from .empty import EmptyRun
 from .executor import Executor
 from .functions import Calls, Task
+from .loop import submission
+from .loop.changes import patch_of
+from .loop.definition import Training
+from .loop.request import merged
 from .pauses import Pausing, finish
 from .problem import invalid
 from .run import Run
@@ -22,6 +26,7 @@ from .shipping import Shipment
 from .spec import Command, Grid, argv_of, folder_of, fresh_id, present, resources_of, rows_of, scaled
 from .spec import failures_of, patterns_of, with_activated
 from .tables import table_fields
+from .training_run import TrainingRun
 from .wire import Contestant, Hypotheses, Peer, RunSpec, Status, Submit, Submitted
 
 if TYPE_CHECKING:
@@ -389,6 +394,39 @@ class Client:
         )
         spec = cast(RunSpec, {"tournament": tournament})
         return self._submit(run_id or fresh_id("tournament"), queue, spec)
+
+    def train(
+        self,
+        loop: Union[Training, str, os.PathLike[str], Mapping[str, Any]],
+        *,
+        training_id: Optional[str] = None,
+        settings: Optional[Mapping[str, Any]] = None,
+        model: Union[str, os.PathLike[str], None] = None,
+        games: Iterable[Union[str, os.PathLike[str]]] = (),
+    ) -> TrainingRun:
+        """Uploads the directory of a `Training` or of its file, and starts it. A repeat only returns that Training.
+
+        For programs in other languages, `loop` is a dict with `training_id` and `spec`.
+
+        - `training_id`: replaces its name; `settings`: changes, as for `TrainingRun.update`.
+        - `model`: the path or digest of the first model; `games`: those of existing shards.
+        """
+        if isinstance(games, (int, str, os.PathLike)):
+            raise invalid("games", 'must be a list of shards; the size of a generation is settings={"games": N}')
+        request = submission.uploaded(self._agents, loop)
+        training = self.training(training_id or request["training_id"])
+        declared = request["spec"]
+        patch = patch_of(declared, settings or {})
+        request.update(training_id=training.training_id, spec=merged(declared, patch))
+        started = submission.start(self._agents, request, model, games)
+        if patch and not started.get("revision") and not started["settled"]:
+            # Tells the agents which values are not the file's, so that an update from the file keeps them.
+            training._order("update", spec={**declared, "initial": training.spec()["initial"]}, patch=patch)
+        return training
+
+    def training(self, training_id: str) -> TrainingRun:
+        """A Training that was started before, by this program or another one."""
+        return TrainingRun(self._agents, training_id)
 
     def _workspace(
         self,

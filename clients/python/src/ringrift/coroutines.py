@@ -12,6 +12,7 @@ from typing import Iterable, List, Optional, Sequence, TypeVar, Union
 from .client import Client
 from .pauses import Ended, Pausing, step
 from .run import Results, Run
+from .training_run import TrainingRun
 from .wire import Task, TaskStatus
 
 if TYPE_CHECKING:
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 Inner = TypeVar("Inner")
 Result = TypeVar("Result")
+Started = TypeVar("Started")
 
 ROWS = 1_000
 """Rows that a thread reads before it hands them to the coroutine."""
@@ -49,13 +51,14 @@ def in_thread(
 
 
 def starting(
-    method: Callable[Concatenate[Inner, Given], Run],
-) -> Callable[Concatenate[Threaded[Inner], Given], Coroutine[Any, Any, AsyncRun]]:
+    method: Callable[Concatenate[Inner, Given], Started],
+    wrap: Callable[[Started], Result],
+) -> Callable[Concatenate[Threaded[Inner], Given], Coroutine[Any, Any, Result]]:
     """A method that returns a run, as a coroutine."""
 
     @functools.wraps(method)
-    async def call(self: Threaded[Inner], /, *args: Given.args, **kwargs: Given.kwargs) -> AsyncRun:
-        return AsyncRun(await asyncio.to_thread(method, self._inner, *args, **kwargs))
+    async def call(self: Threaded[Inner], /, *args: Given.args, **kwargs: Given.kwargs) -> Result:
+        return wrap(await asyncio.to_thread(method, self._inner, *args, **kwargs))
 
     return call
 
@@ -136,6 +139,28 @@ class AsyncRun(Threaded[Run]):
         return AsyncResults(self._inner.pairs())
 
 
+class AsyncTrainingRun(Threaded[TrainingRun]):
+    """A `TrainingRun` with coroutines."""
+
+    def __init__(self, training: TrainingRun) -> None:
+        super().__init__(training)
+        self.training_id = training.training_id
+
+    status = in_thread(TrainingRun.status)
+    spec = in_thread(TrainingRun.spec)
+    model = in_thread(TrainingRun.model)
+    download = in_thread(TrainingRun.download)
+    update = in_thread(TrainingRun.update)
+    retrain = in_thread(TrainingRun.retrain)
+    pause = in_thread(TrainingRun.pause)
+    resume = in_thread(TrainingRun.resume)
+    wait = pausing(TrainingRun._waiting)
+
+    def metrics(self) -> AsyncResults:
+        """The numbers of each generation."""
+        return AsyncResults(self._inner.metrics())
+
+
 class AsyncClient(Threaded[Client]):
     """A `Client` with coroutines: the same arguments, methods and errors."""
 
@@ -153,10 +178,12 @@ class AsyncClient(Threaded[Client]):
     put = in_thread(Client.put)
     get = in_thread(Client.get)
     download = in_thread(Client.download)
-    run = starting(Client.run)
-    submit = starting(Client.submit)
-    gauntlet = starting(Client.gauntlet)
-    tournament = starting(Client.tournament)
+    run = starting(Client.run, AsyncRun)
+    submit = starting(Client.submit, AsyncRun)
+    gauntlet = starting(Client.gauntlet, AsyncRun)
+    tournament = starting(Client.tournament, AsyncRun)
+    train = starting(Client.train, AsyncTrainingRun)
+    training = starting(Client.training, AsyncTrainingRun)
     map = pausing(Client.mapping)
 
 

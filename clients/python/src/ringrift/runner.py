@@ -17,7 +17,7 @@ import types
 import zlib
 from typing import Any, Callable, Dict, Iterable, List, Tuple
 
-from .launcher import SETTINGS_VARIABLE, VERSION, decline
+from .launcher import SETTINGS_VARIABLE, VERSION, decline, take_streams
 from .pickling import Definitions, load_function
 from .values import FIRST_PACK_VARIABLE, PIECES, RETRY_VARIABLE, VARIABLE, encoded, unpack
 
@@ -25,11 +25,7 @@ Call = Callable[[Dict[str, Any]], Any]
 
 
 def main() -> None:
-    tasks = os.fdopen(os.dup(0), "r", encoding="utf-8")
-    replies = os.fdopen(os.dup(1), "wb")
-    with open(os.devnull, "rb") as nothing:
-        os.dup2(nothing.fileno(), 0)
-    os.dup2(2, 1)
+    tasks, replies = take_streams()
     retry_on = os.environ.pop(RETRY_VARIABLE, "exit").split(",")
     settings = json.loads(os.environ.pop(SETTINGS_VARIABLE, "{}"))
     sys.path[1:1] = map(os.path.abspath, settings.get("path", ()))

@@ -1,0 +1,148 @@
+"""The functions and options that a file declares."""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, Callable, TypeVar, overload
+
+from ..problem import invalid
+
+Function = TypeVar("Function", bound=Callable[..., Any])
+
+PARAMETERS = {
+    "init": ("step",),
+    "load": ("directory",),
+    "play": ("model", "step"),
+    "train": ("model", "step"),
+    "match": ("seats", "step"),
+}
+RESOURCES = ("cpu", "gpus", "memory_mib", "gpu_memory_mib", "disk_free_mib", "stay_seconds")
+MATCH_OPTIONS = (*RESOURCES, "env", "labels")
+JOB_OPTIONS = (*MATCH_OPTIONS, "attempts", "timeout", "parallelism")
+OPTIONS = {"init": JOB_OPTIONS, "load": ("keep",), "play": JOB_OPTIONS, "train": JOB_OPTIONS, "match": MATCH_OPTIONS}
+GATE_MODES = {None: "none", "none": "none", "not worse": "not_worse", "not_worse": "not_worse", "better": "better"}
+PLAYERS = range(2, 9)
+
+
+class Role:
+    """A decorator, with or without options. The function stays as it is."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.function: Callable[..., Any] | None = None
+        self.options: dict[str, Any] = {}
+
+    @overload
+    def __call__(self, function: Function, /) -> Function: ...
+
+    @overload
+    def __call__(self, /, **options: Any) -> Callable[[Function], Function]: ...
+
+    def __call__(self, function: Any = None, /, **options: Any) -> Any:
+        if unknown := sorted(options.keys() - set(OPTIONS[self.name])):
+            raise invalid(self.name, f"has no option {unknown[0]!r}; it has {', '.join(OPTIONS[self.name])}")
+        if "keep" in options:
+            check_count("keep", options["keep"])
+
+        def register(function: Function) -> Function:
+            self._check(function)
+            self.function, self.options = function, options
+            return function
+
+        return register if function is None else register(function)
+
+    def _check(self, function: Callable[..., Any]) -> None:
+        parameters = PARAMETERS[self.name]
+        if self.function is not None:
+            raise invalid(self.name, "is defined twice; a Training has one function for each role")
+        if inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function):
+            raise invalid(self.name, "must be a plain function, without `async` or `yield`")
+        try:
+            inspect.signature(function).bind(*parameters)
+        except TypeError:
+            raise invalid(self.name, f"must be a function of ({', '.join(parameters)})") from None
+
+
+class Training:
+    """A self-play loop, whose attributes `init`, `load`, `play`, `train` and `match` decorate its functions.
+
+    - `games`: the games of a generation; `games_per_shard`: those of one call of `play`, by default a hundredth.
+    - `players`: the seats of a game, 2 to 8.
+    - `baselines`: names of fixed opponents. `match` gets such a name in place of a model.
+    - `settings`: JSON values that the functions read from `step.settings`, and that can change while it runs.
+    - `gate`: `"not worse"` or `"better"` tests each model against the champion. By default each one is promoted.
+    - `generations`: the last generation, by default 10,000.
+    - `env`: environment variables of all functions.
+    - `spec`: any other fields of a Training's spec, such as `{"rating": {"pairs": 50}}`.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        games: int = 1_000,
+        games_per_shard: int | None = None,
+        players: int = 2,
+        baselines: Sequence[str] = (),
+        settings: Mapping[str, Any] | None = None,
+        gate: str | None = None,
+        generations: int | None = None,
+        seed: int = 0,
+        queue: str = "default",
+        env: Mapping[str, str] | None = None,
+        spec: Mapping[str, Any] | None = None,
+    ) -> None:
+        self.name = name
+        self.games = games
+        self.games_per_shard = games_per_shard
+        self.players = players
+        self.baselines = baselines
+        self.settings = dict(settings or {})
+        self.gate = gate
+        self.generations = generations
+        self.seed = seed
+        self.queue = queue
+        self.env = dict(env or {})
+        self.spec = dict(spec or {})
+        self.init = Role("init")
+        self.load = Role("load")
+        self.play = Role("play")
+        self.train = Role("train")
+        self.match = Role("match")
+        file = sys._getframe(1).f_globals.get("__file__")
+        self.file = Path(file).absolute() if file else None
+
+    def __repr__(self) -> str:
+        return f"Training({self.name!r})"
+
+
+def check(loop: Training) -> None:
+    """Refuses a definition that could not run. The agents check the rest of its spec."""
+    check_count("games", loop.games)
+    if loop.games_per_shard is not None:
+        check_count("games_per_shard", loop.games_per_shard)
+    if not isinstance(loop.gate, (str, type(None))) or loop.gate not in GATE_MODES:
+        raise invalid("gate", f'must be None, "not worse" or "better", not {loop.gate!r}')
+    if isinstance(loop.baselines, str) or not all(isinstance(name, str) for name in loop.baselines):
+        raise invalid("baselines", f'must be a list of names, such as ["mcts"], not {loop.baselines!r}')
+    function_of(loop.play)
+    function_of(loop.train)
+    if loop.baselines or GATE_MODES[loop.gate] != "none":
+        function_of(loop.match)
+    if loop.match.function and loop.players not in PLAYERS:
+        raise invalid("players", f"must be {PLAYERS[0]} to {PLAYERS[-1]}, not {loop.players!r}")
+
+
+def function_of(role: Role) -> Callable[..., Any]:
+    if role.function is None:
+        parameters = ", ".join(PARAMETERS[role.name])
+        raise invalid(role.name, f"is missing; decorate a function of ({parameters}) with @loop.{role.name}")
+    return role.function
+
+
+def check_count(name: str, count: Any) -> None:
+    if not hasattr(count, "__index__") or count < 1:
+        raise invalid(name, f"must be a positive integer, not {count!r}")

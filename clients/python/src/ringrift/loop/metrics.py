@@ -1,0 +1,61 @@
+"""The numbers that one step reports."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from ..problem import invalid
+
+METRICS_MAX = 256
+"""The agents keep so many numbers of one result."""
+COUNTS = ("games", "positions", "first_wins", "repeats")
+RESERVED = ("output", "outputs", "state")
+"""The agent adds the digests of files under these names."""
+
+Log = dict[str, tuple[float, int]]
+"""For each name, its mean or sum, and the number of values in it."""
+
+
+def add(log: Log, values: Mapping[str, Any]) -> None:
+    for name, value in flattened(values):
+        if name in RESERVED:
+            raise invalid("metrics", f"must not be named {name!r}, which is reserved")
+        if name not in log and len(log) == METRICS_MAX:
+            raise invalid("metrics", f"are limited to {METRICS_MAX}, and {name!r} is one more; report an array's mean")
+        old, count = log.get(name, (0.0, 0))
+        if name in COUNTS:
+            value += old
+        elif value != old:
+            value = (old * count + value) / (count + 1)
+        log[name] = value, count + 1
+
+
+def result_of(role: str, log: Log, returned: object) -> dict[str, float]:
+    """A returned number replaces the logged ones of its name."""
+    if returned is not None:
+        if not isinstance(returned, Mapping):
+            kind = type(returned).__name__
+            raise invalid(role, f"must return a dict of numbers or None, not a {kind}; save files in step.out")
+        final = dict(flattened(returned))
+        log = {name: entry for name, entry in log.items() if name not in final}
+        add(log, final)
+    result = {name: value for name, (value, _) in log.items()}
+    for name in result.keys() & COUNTS if role == "play" else ():
+        if not result[name].is_integer() or result[name] < 0:
+            raise invalid(name, f"of play must be a count, not {result[name]}")
+        result[name] = int(result[name])
+    return result
+
+
+def flattened(values: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, float]]:
+    for key, value in values.items():
+        name = f"{prefix}{key}"
+        # Scalars and arrays of NumPy, PyTorch and JAX have this method.
+        value = value.tolist() if hasattr(value, "tolist") else value
+        if isinstance(value, (Mapping, list, tuple)):
+            yield from flattened(value if isinstance(value, Mapping) else dict(enumerate(value)), f"{name}/")
+        elif hasattr(value, "__float__"):
+            yield name, float(value)
+        elif value is not None:
+            raise invalid("metrics", f"must be numbers, but {name!r} is a {type(value).__name__}; print it instead")

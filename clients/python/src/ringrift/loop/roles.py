@@ -1,0 +1,147 @@
+"""Calls a Training's functions for the payloads of its tasks."""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+import sys
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from ..problem import invalid
+from . import metrics, saved
+from .definition import Role, Training, function_of
+from .request import as_json
+from .step import Step, seed_libraries
+
+Payload = Mapping[str, Any]
+
+MODELS_KEPT = 8
+"""With the default ratings, at most seven other models are used between two uses of one."""
+SEEDS = 1 << 32
+TWO_SEATS = [[0, 1], [1, 0]]
+
+
+class Roles:
+    """The functions of a Training, with the models that were used last."""
+
+    def __init__(self, loop: Training) -> None:
+        self._loop = loop
+        self._models: dict[str, Any] = {}
+
+    def run(self, payload: Payload) -> dict[str, Any]:
+        """The result of a task. Its inputs show the role, also where the contract does not name it."""
+        if "contestants" in payload:
+            return self._pair(payload)
+        if "window" in payload:
+            return self._train(payload)
+        if "model" in payload:
+            return self._play(payload)
+        return produce(self._loop.init, Step("init", **self._fields(payload)))
+
+    def model(self, path: str) -> Any:
+        """A model's path contains its digest, so it serves as the key."""
+        if path in self._models:
+            model = self._models.pop(path)
+        else:
+            if len(self._models) >= self._loop.load.options.get("keep", MODELS_KEPT):
+                del self._models[next(iter(self._models))]
+            model = self._load(Path(path))
+        self._models[path] = model
+        return model
+
+    def _load(self, directory: Path) -> Any:
+        model = self._loop.load.function(directory) if self._loop.load.function else directory
+        if model is None:
+            raise invalid("load", "must return the model, but returned None")
+        return model
+
+    def _settings(self, payload: Payload) -> dict[str, Any]:
+        given = payload.get("settings") or os.environ.get("RINGRIFT_SETTINGS") or "{}"
+        return {**as_json(self._loop.settings, "settings"), **json.loads(given)}
+
+    def _fields(self, payload: Payload, *factors: str) -> dict[str, Any]:
+        return {
+            "seed": int(payload["seed"]) % SEEDS,
+            "generation": int(payload["generation"]),
+            "out": Path(payload["out"]),
+            "settings": self._settings(payload),
+            **{name: float(payload.get(name, 1)) for name in factors},
+        }
+
+    def _play(self, payload: Payload) -> dict[str, Any]:
+        fields = self._fields(payload, "exploration_factor", "search_factor")
+        step = Step("play", games=int(payload["games"]), shard=int(payload["shard"]), **fields)
+        return {"games": step.games, **produce(self._loop.play, step, self.model(payload["model"]))}
+
+    def _train(self, payload: Payload) -> dict[str, Any]:
+        fields, resumed = self._fields(payload, "rate_factor"), saved.latest()
+        window = [Path(line) for line in Path(payload["window"]).read_text().splitlines()]
+        with tempfile.TemporaryDirectory(prefix="ringrift-") as scratch:
+            model, state = Path(payload["model"]), Path(payload.get("state_out") or Path(scratch, "state"))
+            step = Step("train", resumed, window=window, samples=int(payload["samples"]), state=state, **fields)
+            state.mkdir(parents=True, exist_ok=True)
+            if resumed:
+                print(f"resuming generation {step.generation} after part {resumed.parts}", file=sys.stderr)
+                # A model may keep reading its files, while `out` and the checkpoint are overwritten.
+                model = Path(scratch, "model")
+                saved.copy(resumed.model, model)
+                saved.copy(resumed.model, step.out)
+                saved.copy(resumed.state, state)
+            elif "state" in payload:
+                saved.copy(Path(payload["state"]), state)
+            # The trainer changes its model, so it must not get the one that the players share.
+            return produce(self._loop.train, step, self._load(model))
+
+    def _pair(self, payload: Payload) -> dict[str, Any]:
+        match, players = function_of(self._loop.match), self._loop.players
+        seatings, contestants = payload.get("seats") or TWO_SEATS, payload["contestants"]
+        if len(seatings[0]) != players:
+            raise invalid("players", f"is {players} in the file, but {len(seatings[0])} here; use --players {players}")
+        sides = [self._side(one["argv"][0], is_in_training="role" in payload) for one in contestants]
+        games = []
+        for seats in seatings:
+            seated = [contestants[side] for side in seats]
+            step = Step("match", seed=payload["opening"] % SEEDS, settings=self._settings(payload), contestants=seated)
+            seed_libraries(step.seed)
+            games.append(game_of(match([sides[side] for side in seats], step), players))
+            if step._log:
+                games[-1]["metrics"] = metrics.result_of("match", step._log, None)
+        return {"games": games}
+
+    def _side(self, word: str, is_in_training: bool) -> Any:
+        """A model, or the name of a baseline. An update may add a baseline that the file does not list."""
+        if word in self._loop.baselines or (is_in_training and not os.path.isabs(word)):
+            return word
+        if not os.path.exists(word):
+            baselines = list(self._loop.baselines)
+            raise invalid("contestant", f"must be a model's path or one of the baselines {baselines}, not {word!r}")
+        return self.model(word)
+
+
+def produce(role: Role, step: Step, *model: Any) -> dict[str, float]:
+    step.out.mkdir(parents=True, exist_ok=True)
+    seed_libraries(step.seed)
+    returned = function_of(role)(*model, step)
+    if not saved.files_in(step.out):
+        beside = ", ".join(path.name for path in step.out.parent.glob(f"{step.out.name}.*"))
+        found = f", but {beside} beside it" if beside else ""
+        raise invalid(role.name, f'saved no file in the directory step.out{found}; write to step.out / "NAME"')
+    return metrics.result_of(role.name, step._log, returned)
+
+
+def game_of(returned: Any, players: int) -> dict[str, Any]:
+    """One game of a pair's report, from the returns alone or from a dict with `returns` and `moves`."""
+    game = dict(returned) if isinstance(returned, Mapping) else {"returns": returned}
+    try:
+        returns = [float(number) for number in game.pop("returns")]
+    except (KeyError, TypeError, ValueError):
+        returns = []
+    if len(returns) != players or not all(map(math.isfinite, returns)):
+        raise invalid("match", f"must return a finite number for each of {players} seats, not {returned!r:.200}")
+    if "moves" in game:
+        game["moves"] = [str(move) for move in game["moves"]]
+    return {**as_json(game, "match"), "returns": returns}

@@ -1,0 +1,64 @@
+"""Uploads the code of a Training, and starts it."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Any
+
+from .. import blobs, bundle
+from ..agents import Agents, encode
+from ..blobs import AnyPath
+from ..problem import invalid
+from .definition import Training
+from .request import BUNDLE, request_of
+from .source import IS_IMPORTING
+
+
+def uploaded(agents: Agents, loop: Training | AnyPath | Mapping[str, Any]) -> dict[str, Any]:
+    """The body of `POST /trainings`, with digests for its directory and for this package."""
+    if IS_IMPORTING.get():
+        raise invalid("loop", 'would be sent again by each node that imports it; use `if __name__ == "__main__":`')
+    if isinstance(loop, Mapping):
+        if not {"training_id", "spec"} <= loop.keys():
+            raise invalid("loop", "must have the keys training_id and spec")
+        text = encode(loop)
+    else:
+        text = encode(request_of(loop, is_bundled=True)) if isinstance(loop, Training) else request_in(loop)
+        digest = blobs.Uploads(agents).put([bundle.build_for_training()])
+        text = text.replace(encode(BUNDLE), encode(blobs.REFERENCE + digest))
+    request: dict[str, Any] = json.loads(text)
+    if directory := request["spec"].get("upload"):
+        request["spec"]["upload"] = blobs.snapshot(agents, directory)
+    return request
+
+
+def request_in(file: AnyPath) -> bytes:
+    """Another process imports the file, since this one would keep the first version of its modules."""
+    with tempfile.NamedTemporaryFile() as application:
+        Path(application.name).write_bytes(bundle.build_for_training())
+        command = [sys.executable, application.name, "spec", os.path.abspath(file), "--bundle", os.devnull]
+        ended = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    if ended.returncode != 0:
+        raise invalid("loop", f"{file} cannot be read:\n{ended.stderr.decode(errors='replace').strip()}")
+    return ended.stdout
+
+
+def start(agents: Agents, request: dict[str, Any], model: AnyPath | None, games: Iterable[AnyPath]) -> Any:
+    """Returns the Training's summary."""
+    if model is None and not request["spec"].get("initial"):
+        raise invalid("model", "must be given, or a function with @loop.init must write the first one")
+    flags = [f"--games={os.fspath(shard)}" for shard in games]
+    if model is not None:
+        flags.append(f"--model={os.fspath(model)}")
+    if not flags:
+        return agents.post("/trainings", request)
+    # The command line stores directories, and keeps thousands of shards alive until the Training refers to them.
+    with tempfile.NamedTemporaryFile(suffix=".json") as file:
+        Path(file.name).write_bytes(encode(request))
+        return json.loads(blobs.run_cli(agents, "training", "start", "--json", file.name, *flags))

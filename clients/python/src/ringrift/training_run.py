@@ -1,0 +1,192 @@
+"""A Training on a cluster: its progress, its metrics and models, and changes to it."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+import time
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+from . import blobs
+from .agents import Agents
+from .loop.changes import patch_of
+from .loop.definition import Training
+from .loop.request import as_json, merged
+from .loop.submission import uploaded
+from .pauses import Pausing, finish
+from .problem import RingRiftError, invalid
+from .progress import LOG
+from .run import POLL_GROWTH, POLL_SECONDS_MAX, POLL_SECONDS_MIN, Results, Run, is_passing
+from .spec import present
+
+STALLED_SECONDS = 10.0
+"""After this time without a running task, waiting logs the reason."""
+
+
+class TrainingRun:
+    """A Training that was started. A model is named by its generation, as `7` or `"g7"`."""
+
+    def __init__(self, agents: Agents, training_id: str) -> None:
+        self._agents = agents
+        self._path = f"/trainings/{quote(training_id, safe='')}"
+        self.training_id = training_id
+
+    def __repr__(self) -> str:
+        return f"TrainingRun({self.training_id!r})"
+
+    def _repr_html_(self) -> str:
+        return Run(self._agents, self.training_id)._repr_html_()
+
+    def status(self) -> dict[str, Any]:
+        """Its `phase`, `champion`, `generations`, active `runs`, and `why` a step waits."""
+        return dict(self._agents.get(self._path))
+
+    def spec(self, revision: int | None = None) -> dict[str, Any]:
+        """The current spec, or an earlier one. Revision 0 is that of the start."""
+        return dict(self._agents.get(f"{self._path}/spec" + ("" if revision is None else f"?revision={revision}")))
+
+    def metrics(self) -> Results:
+        """A dict for each `generation`: its `revision`, the reported numbers, its rating and its scores."""
+
+        def rows() -> Iterator[dict[str, Any]]:
+            first: int | None = 0
+            while first is not None:
+                page = self._agents.get(f"{self._path}/metrics?from={first}")
+                yield from map(metrics_row, page["rows"])
+                first = page.get("next")
+
+        return Results(rows)
+
+    def model(self, generation: int | str | None = None) -> str:
+        """The digest of a model, by default the champion."""
+        status = self.status()
+        number = status.get("champion") if generation is None else number_of(generation)
+        for row in status["generations"]:
+            if row["generation"] == number and row.get("model"):
+                return str(row["model"])
+        name = "champion yet" if number is None else f"model g{number}"
+        raise RingRiftError("NOT_FOUND", f"{self.training_id} has no {name}")
+
+    def download(self, path: str | os.PathLike[str], generation: int | str | None = None) -> Path:
+        """Writes a model, by default the champion, to `path`, which must not exist yet."""
+        return blobs.download(self._agents, self.model(generation), path)
+
+    def update(
+        self,
+        patch: Mapping[str, Any] | None = None,
+        /,
+        *,
+        code: Training | str | os.PathLike[str] | None = None,
+        **changes: Any,
+    ) -> int:
+        """Changes it from the next generation on, and retries what failed. Returns the revision.
+
+        `changes` are settings, `games`, `games_per_shard` or `generations`. `patch` is a JSON merge patch of the
+        spec. `code` is the Training's file, whose directory is uploaded again. Values that were edited in it apply
+        too, and earlier updates of other values stay.
+        """
+        declared = None if code is None else uploaded(self._agents, code)["spec"]
+        patch = as_json(patch or {}, "patch")
+        known = merged(merged(self.spec(), declared or {}), patch)
+        if declared and "upload" in declared:
+            # An unchanged directory still replaces that of an earlier patch.
+            patch = {"upload": declared["upload"], "cwd": None, **patch}
+        summary = self._order("update", spec=declared, patch=merged(patch, patch_of(known, changes)))
+        return int(summary.get("revision", 0))
+
+    def retrain(self, generation: int | str, reason: str | None = None) -> None:
+        """Continues from an earlier model, and keeps all games."""
+        self._order("retrain", model=number_of(generation), reason=reason)
+
+    def pause(self) -> None:
+        """Starts no new tasks. Running ones continue."""
+        self._order("pause")
+
+    def resume(self, generations: int | None = None) -> None:
+        """Continues, and retries failed runs. `generations` sets another last generation."""
+        self._order("resume", generations=generations)
+
+    def _order(self, action: str, **fields: object) -> Any:
+        return self._agents.post_once(f"{self._path}/orders", present(action=action, **fields))
+
+    def wait(
+        self, progress: bool = False, timeout: float | None = None, *, generation: int | str | None = None
+    ) -> dict[str, Any]:
+        """Waits until it is paused, or complete and rated, or has settled `generation`. Returns its status.
+
+        It logs the Training's warnings, and with `progress` prints a line for each generation. After `timeout`
+        seconds it raises an error with the code `RUN_ACTIVE`. The Training goes on then, and also after Ctrl-C.
+        """
+        return finish(self._waiting(progress, timeout, generation=generation))
+
+    def _waiting(
+        self, progress: bool = False, timeout: float | None = None, *, generation: int | str | None = None
+    ) -> Pausing[dict[str, Any]]:
+        last = None if generation is None else number_of(generation)
+        began = heard = time.monotonic()
+        pause, notices, why = POLL_SECONDS_MIN, Notices(progress), ["no agent replies"]
+        with contextlib.suppress(RingRiftError):
+            self._agents.learn()
+        while True:
+            try:
+                status = self._agents.get(f"{self._path}?last=1")
+                heard, why = time.monotonic(), status["why"]
+                notices.show(status)
+                if has_reached(status, last):
+                    return self.status()
+            except RingRiftError as error:
+                if not is_passing(error, heard):
+                    raise
+            if timeout is not None and time.monotonic() - began >= timeout:
+                raise RingRiftError("RUN_ACTIVE", "; ".join([f"{self.training_id} goes on after {timeout:g} s", *why]))
+            yield pause
+            pause = min(pause * POLL_GROWTH, POLL_SECONDS_MAX)
+
+
+class Notices:
+    """Tells each piece of news about a Training once."""
+
+    def __init__(self, shows_progress: bool) -> None:
+        self._shows_progress = shows_progress
+        self._warned: set[str] = set()
+        self._settled = 0
+        self._busy_at: float | None = time.monotonic()
+
+    def show(self, status: Mapping[str, Any]) -> None:
+        name, settled = status["training_id"], status["settled"]
+        warnings = [text for text in status.get("warnings", ()) if text not in self._warned]
+        self._warned.update(warnings)
+        if settled != self._settled or any(run["running"] for run in status["runs"]):
+            self._busy_at = time.monotonic()
+        elif self._busy_at is not None and time.monotonic() - self._busy_at > STALLED_SECONDS:
+            self._busy_at = None
+            warnings += status["why"]
+        for text in warnings:
+            LOG.warning("%s: %s", name, text)
+        if self._shows_progress and settled != self._settled:
+            done = f"{settled} of {status['generations_max']} generations, {status['games']} games"
+            print(f"{name}: {done}, champion g{status['champion']}", file=sys.stderr)
+        self._settled = settled
+
+
+def has_reached(status: Mapping[str, Any], generation: int | None) -> bool:
+    if generation is not None and status.get("champion") is not None and status["settled"] >= generation:
+        return True
+    return bool(status["phase"] != "running")
+
+
+def metrics_row(row: Mapping[str, Any]) -> dict[str, Any]:
+    """`float` also reads the strings in which NaN and the infinities travel."""
+    own = {name: row[name] for name in ("generation", "revision")}
+    return {**own, **{f"train/{name}" if name in own else name: float(value) for name, value in row["values"].items()}}
+
+
+def number_of(generation: int | str) -> int:
+    digits = str(generation).removeprefix("g")
+    if not digits.isdecimal():
+        raise invalid("generation", f'must be a number or a name such as "g7", not {generation!r}')
+    return int(digits)
