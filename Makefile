@@ -1,7 +1,7 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo demo-gauntlet check test test-full installs debug verify fix e2e e2e-long e2e-platform e2e-training static chaos bench bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages browser receivers test-wheel soak spot kills gossip systemd bench-docs wheel release empty-root site crds image push tools sim clean-tools help
+.PHONY: demo demo-gauntlet demo-torch check test test-full installs debug verify fix e2e e2e-long e2e-platform e2e-training static chaos bench bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages browser receivers test-wheel soak spot kills gossip systemd bench-docs wheel release empty-root site crds image push tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -27,6 +27,10 @@ demo-gauntlet: ## three agents and a gauntlet of chess engines; DEMO_ENGINE=own 
 	@[ "$(DEMO_ENGINE)" = own ] || tests/packages stockfish
 	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-tests -p hexzero
 	@$(RELEASE)/demo-gauntlet
+
+demo-torch: ## AlphaZero with PyTorch and OpenSpiel on three agents, until it beats plain MCTS (needs micromamba)
+	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-tests -p hexzero
+	@tests/programs/run-torch $(RELEASE) demo_torch.py $(TARGET)/demo-torch.png
 
 check: ## format, lints and unit tests
 	@tests/all check
@@ -90,8 +94,8 @@ bench-games: wheel ## one-second games of Stockfish through three agents, beside
 	@tests/packages python3-venv stockfish
 	@tests/programs/run $(TARGET)/wheel games.py docs/benchmarks/games.md
 
-bench-training: wheel debug ## the delays of a Training, the errors of its gate, large ratings and five demos, then their page
-	@tests/packages python3-venv
+bench-training: wheel debug ## the delays of a Training, the errors of its gate, large ratings, five demos, and self-play beside Ray (needs micromamba), then their page
+	@tests/packages python3-venv util-linux iproute2
 	packaging/build-static $(MACHINE) --bins -p hexzero
 	@tests/programs/run $(TARGET)/wheel training.py docs/benchmarks/training.md $(DEBUG)/demo $(abspath $(STATIC))
 

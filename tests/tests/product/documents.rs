@@ -22,7 +22,7 @@ const DOCUMENTS: &[&str] = &[
     "docs/tutorials/kubernetes.md",
     "docs/tutorials/sweep.md",
     "docs/tutorials/gauntlet.md",
-    "docs/tutorials/training.md",
+    "docs/tutorials/training-any-language.md",
     "clients/python/README.md",
     "docs/guides/jobs.md",
     "docs/guides/upload.md",
@@ -32,6 +32,7 @@ const DOCUMENTS: &[&str] = &[
     "docs/guides/builds.md",
     "docs/guides/custom-games.md",
     "docs/guides/training.md",
+    "docs/guides/training-python.md",
     "docs/guides/tuning.md",
     "docs/guides/ratings.md",
     "docs/guides/data.md",
@@ -120,11 +121,19 @@ fn the_tutorial_has_the_kubernetes_commands_of_the_readme() {
 #[test]
 fn the_guide_submits_every_example() {
     let guide = commands("docs/guides/jobs.md", "");
-    for entry in fs::read_dir(root().join("examples")).unwrap() {
+    let entries = fs::read_dir(root().join("examples")).unwrap().map(Result::unwrap);
+    for entry in entries.filter(|entry| entry.path().is_file()) {
         let command =
-            format!("ringrift submit --wait -f examples/{}", entry.unwrap().file_name().display());
+            format!("ringrift submit --wait -f examples/{}", entry.file_name().display());
         assert!(guide.contains(&command), "{command}");
     }
+}
+
+/// `make test-full` runs that file, since it needs PyTorch.
+#[test]
+fn the_training_tutorial_shows_its_example() {
+    let read = |path| fs::read_to_string(root().join(path)).unwrap();
+    assert!(read("docs/tutorials/training.md").contains(&read("examples/openspiel/loop.py")));
 }
 
 /// The blocks for one machine, then those for several, in the order of the documents.

@@ -14,7 +14,7 @@ use super::any_game::typed;
 use super::{json, restore, text};
 
 const LIMIT: Duration = Duration::from_secs(120);
-const TUTORIAL: &str = include_str!("../../../../docs/tutorials/training.md");
+const TUTORIAL: &str = include_str!("../../../../docs/tutorials/training-any-language.md");
 const CREDENTIALS: &str = "AWS_ACCESS_KEY_ID=tester AWS_SECRET_ACCESS_KEY=sesame";
 
 /// Runs a command without this machine's environment, which may have real credentials or a proxy.
