@@ -8,6 +8,7 @@ from __future__ import annotations
 import argparse
 import multiprocessing
 import os
+import shutil
 import statistics
 import subprocess
 import sys
@@ -38,7 +39,7 @@ Submit = Callable[[Weights, range], Iterable[np.ndarray]]
 
 
 def play(weights: Weights, seed: int) -> np.ndarray:
-    net = zero.Network()
+    net = zero.network()
     net.load_state_dict({name: torch.tensor(array) for name, array in weights.items()})
     return zero.selfplay(net, loop.games_per_shard, loop.settings["simulations"], seed)
 
@@ -50,7 +51,7 @@ def play_packed(arguments: tuple[Weights, int]) -> np.ndarray:
 def by_script(submit: Submit, generations: int, games: int) -> tuple[float, int]:
     """The seconds and positions of a loop in memory. Like a Training, it plays a generation while it trains another."""
     torch.manual_seed(0)
-    net, shards, window = zero.Network(), games // loop.games_per_shard, []
+    net, shards, window = zero.network(), games // loop.games_per_shard, []
     adam = torch.optim.Adam(net.parameters(), loop.settings["lr"])
 
     def queue(generation: int) -> Iterable[np.ndarray]:
@@ -111,7 +112,10 @@ def on_ray_actors(generations: int, games: int) -> tuple[float, int]:
 def of_ringrift(generations: int, games: int) -> tuple[float, int]:
     changes = {"games": games, "generations": 1, "rating.back": [], "rating.baselines": []}
     with tempfile.TemporaryDirectory(prefix="bench") as directory, Agents(Path(directory), slots=1) as agents:
-        training = agents.client.train(loop, settings={**changes, "learning.reuse_milli": 1_000 * REUSE})
+        file = Path(shutil.copytree(EXAMPLE, Path(directory, "project")), "loop.py")
+        # The first optimizer of a process imports for seconds. As in the scripts, that belongs to the warm-up.
+        file.write_text(file.read_text() + "torch.optim.Adam([torch.zeros(1)])\n")
+        training = agents.client.train(file, settings={**changes, "learning.reuse_milli": 1_000 * REUSE})
         training.wait(timeout=WAIT_SECONDS)
         begin = time.perf_counter()
         training.resume(1 + generations)
@@ -124,7 +128,7 @@ def of_ringrift(generations: int, games: int) -> tuple[float, int]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=1)
-    parser.add_argument("--generations", type=int, default=5)
+    parser.add_argument("--generations", type=int, default=4)
     parser.add_argument("--shards", type=int, default=loop.games // loop.games_per_shard)
     given = parser.parse_args()
     games = given.shards * loop.games_per_shard

@@ -19,10 +19,9 @@ from typing import Callable, Dict, Iterator, List, Tuple
 
 import loops
 import ringrift
-from nodes import NODES, SLOTS, Agents, children, processor_seconds, stolen_seconds
+from nodes import NODES, SLOTS, Agents, stolen_seconds
 
 GENERATIONS = 100
-SHARD_SECONDS = 10
 GATES = 100
 PLAYERS = 1_000
 GAMES_OF_MEETING = 20
@@ -79,16 +78,6 @@ def delays(agents: Agents) -> Iterator[Row]:
     yield "`training rollback`", spread([command("rollback", "quick", "--reason=bench") for _ in range(10)])
 
 
-def own_cost(agents: Agents) -> Row:
-    """The share of the slots' time in which no program runs, from the start of the second generation to that of the last."""
-    trace = loops.start(agents, "busy", 2 * NODES, SHARD_SECONDS, 1 << 20, 1, generations=6)
-    finish(agents, "busy")
-    seen = times(trace)
-    first, last = min(seen["play", 2])[0], min(seen["play", 6])[0]
-    busy = sum(max(0.0, min(end, last) - max(begin, first)) for spans in seen.values() for begin, end in spans)
-    return f"idle slot time with shards of {SHARD_SECONDS} s", f"{100 * (1 - busy / (NODES * (last - first))):.2f} %"
-
-
 def gates(agents: Agents) -> Iterator[Row]:
     for elo in (0, -30, 30):
         runs = [f"gate{elo}.{seed}" for seed in range(GATES)]
@@ -129,23 +118,15 @@ def ratings(agents: Agents) -> Iterator[Row]:
 
 def demonstration(demo: str, programs: str) -> Iterator[Row]:
     """The program fails if a game is lost or counted twice, or if the kills change the champion."""
-    elos, seconds, shares = [], [], []
+    elos, seconds = [], []
     for seed in SEEDS:
         begin, command = time.perf_counter(), [demo, f"--seed={seed}", f"--bin-dir={programs}"]
-        # The last reading of each agent, since some are killed.
-        used: Dict[int, float] = {}
-        with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as process:
-            while process.poll() is None:
-                used.update({child: max(used.get(child, 0.0), processor_seconds([child])) for child in children(process.pid)})
-                time.sleep(0.25)
-            text = process.communicate()[0]
-        assert process.returncode == 0, text
-        shares.append(100 * sum(used.values()) / SLOTS / (time.perf_counter() - begin))
+        ended = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        assert ended.returncode == 0, ended.stdout
         seconds.append(round(time.perf_counter() - begin))
-        elos += map(int, re.findall(r"the same champion, rated ([+-]\d+)", text))
+        elos += map(int, re.findall(r"the same champion, rated ([+-]\d+)", ended.stdout))
     yield "`make demo`: no game lost or duplicated, and the same champion with kills", f"{len(elos)} of {len(SEEDS)} seeds"
     yield "its champion's rating", f"median {statistics.median(elos):+,} of {elos}"
-    yield "the CPU share of its agents, views and solver", f"median {statistics.median(shares):.1f} %"
     yield "its time, with two clusters at once", f"median {statistics.median(seconds)} s of {seconds}"
 
 
@@ -161,10 +142,13 @@ def main() -> None:
 
     begin, stolen = time.monotonic(), stolen_seconds()
     with tempfile.TemporaryDirectory(prefix="bench") as folder, Agents(Path(folder), slots=1) as agents:
-        add(*delays(agents), own_cost(agents))
+        add(*delays(agents))
         add(*ratings(agents))
         add(*gates(agents))
     add(*demonstration(*sys.argv[2:]))
+    command = [Path(__file__).with_name("run-torch"), sys.argv[3], "selfplay.py", "--rounds=3"]
+    selfplay = subprocess.check_output(command, text=True)
+    print(selfplay)
     share = (stolen_seconds() - stolen) / SLOTS / (time.monotonic() - begin)
     table = "\n".join(rows)
     Path(sys.argv[1]).write_text(
@@ -173,13 +157,14 @@ def main() -> None:
 `make bench-training` writes this page. Do not edit it.
 
 {NODES} agents with one slot each, on one machine with {SLOTS} CPUs. CPU steal time was {share:.0%}. \
-Except in the demo, the programs are Python stubs, and their startup CPU time is not counted as overhead. \
+In the first table, except in the demo, the programs are Python stubs, and their startup CPU time is not counted as overhead. \
 No file crosses a real network.
 
 | Measurement | Result |
 |---|---|
 {table}
-"""
+
+{selfplay}"""
     )
 
 

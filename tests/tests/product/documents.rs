@@ -123,8 +123,7 @@ fn the_guide_submits_every_example() {
     let guide = commands("docs/guides/jobs.md", "");
     let entries = fs::read_dir(root().join("examples")).unwrap().map(Result::unwrap);
     for entry in entries.filter(|entry| entry.path().is_file()) {
-        let command =
-            format!("ringrift submit --wait -f examples/{}", entry.file_name().display());
+        let command = format!("ringrift submit --wait -f examples/{}", entry.file_name().display());
         assert!(guide.contains(&command), "{command}");
     }
 }
