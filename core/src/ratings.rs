@@ -15,10 +15,10 @@ pub use ringrift_stats::rating::{Fit, Lead, PoolError, Rating, Transitivity};
 use ringrift_stats::rating::{LiveFit, Meeting, PLAYERS_MAX, Pool, Results};
 use serde::{Deserialize, Serialize};
 
-use crate::run::rules::Variant;
 use crate::cow_map::CowMap;
 use crate::fnv::Fnv;
 use crate::id::RunId;
+use crate::run::rules::Variant;
 use crate::run::{Openings, Play};
 use crate::time::Moment;
 
@@ -125,9 +125,11 @@ pub(crate) fn pool_of(play: &Play, namespace: Option<&str>) -> Option<(RunId, St
     let prefix = namespace.map(|name| format!("{name}:")).unwrap_or_default();
     let name = format!("{prefix}{}-{conditions:08x}", if stem.is_empty() { "game" } else { &stem });
     let rules = match &play.openings {
-        Openings::Quiet(plies) => format!("chess after {plies} random plies"),
-        Openings::Book(positions) => format!("chess from a book of {} positions", positions.len()),
-        Openings::Stored(book) => format!("chess from a book of {} positions", book.count),
+        Openings::Quiet(plies) => format!("{chess} after {plies} random plies"),
+        Openings::Book(positions) => {
+            format!("{chess} from a book of {} positions", positions.len())
+        }
+        Openings::Stored(book) => format!("{chess} from a book of {} positions", book.count),
         Openings::Numbered(_) => format!("the games of `{:.200}`", play.runner.join(" ")),
     };
     let players = players.map(|players| format!(", {players} players")).unwrap_or_default();

@@ -47,13 +47,17 @@ pub struct Game {
     played: Vec<Played>,
 }
 
-/// One move in the two notations that leave the runner.
+/// One move in the notations that leave the runner.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Played {
     /// As engines write it: `e1g1`, or in Chess960 `e1h1`.
     pub uci: String,
     /// As people write it: `O-O`.
     pub san: String,
+    /// As engines write it under `UCI_Chess960`, in either variant: `e1h1`.
+    pub uci_chess960: String,
+    /// Its comment in PGN; empty for none.
+    pub comment: String,
 }
 
 impl Game {
@@ -186,6 +190,13 @@ impl Game {
         Ok(())
     }
 
+    /// Sets the comment of the last move.
+    pub fn annotate(&mut self, comment: String) {
+        if let Some(last) = self.played.last_mut() {
+            last.comment = comment;
+        }
+    }
+
     /// A legal move by its squares, with castling in either form.
     fn read_coordinates(&self, text: &str) -> Option<Move> {
         // The library ignores a tail.
@@ -209,7 +220,12 @@ impl Game {
 
     fn push(&mut self, legal: Move) {
         let san = display_san_move(&self.board, legal).to_string();
-        self.played.push(Played { uci: self.uci(legal), san });
+        self.played.push(Played {
+            uci: self.uci(legal),
+            san,
+            uci_chess960: legal.to_string(),
+            comment: String::new(),
+        });
         let before = self.board.clone();
         self.board.play_unchecked(legal);
         if self.board.halfmove_clock() == 0 {
@@ -281,6 +297,21 @@ pub fn is_dead(board: &Board) -> bool {
     } else {
         bishops.is_empty() && knights.len() == 1
     }
+}
+
+/// Whether a side lacks the material to mate, even with its opponent's help. It cannot win on time then (FIDE 6.9).
+#[must_use]
+pub fn cannot_mate(board: &Board, side: Color) -> bool {
+    let [own, other] = [side, !side].map(|it| board.colors(it) - board.pieces(Piece::King));
+    let [knights, bishops] = [Piece::Knight, Piece::Bishop].map(|it| board.pieces(it));
+    // A minor piece mates only a king that is blocked by a piece which cannot answer the check.
+    let is_lone_knight =
+        own.len() == 1 && own.is_subset(knights) && other.is_subset(board.pieces(Piece::Queen));
+    let are_like_bishops = own.is_subset(bishops)
+        && (knights | board.pieces(Piece::Pawn)).is_empty()
+        && (bishops.is_subset(BitBoard::DARK_SQUARES)
+            || bishops.is_subset(BitBoard::LIGHT_SQUARES));
+    own.is_empty() || is_lone_knight || are_like_bishops
 }
 
 /// Whether each side has at most one minor piece or two knights beside its king. Many engines claim a draw then.

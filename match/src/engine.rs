@@ -2,24 +2,32 @@
 //!
 //! Every kind of failure has its own [`Fault`], which tells whether the engine or its machine is at fault.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use cozy_chess::Color;
+use effort::Effort;
 pub use fault::Fault;
 use pipes::Pipes;
+use ringrift_core::run;
 use ringrift_core::run::runner_option::{is_for_the_runner, is_xboard};
-use ringrift_wire::pair::{Contestant, EngineOptions, Limit};
+use ringrift_wire::pair::{Contestant, EngineOptions, Limit, PairSpec};
+use ringrift_wire::rules::Variant;
+pub use search::{Evaluation, SearchInfo};
+pub use time_control::Clock;
 use xboard::XBoard;
 
-use crate::chess::Game;
+use crate::chess::{Game, NotLegal};
 use crate::clock::now;
 use crate::group::Group;
 
+pub mod dialogue;
+mod effort;
 mod fault;
 pub mod option;
 pub mod output;
 pub mod pipes;
+mod search;
 pub mod starvation;
+mod time_control;
 mod uci;
 mod xboard;
 
@@ -27,6 +35,9 @@ mod xboard;
 pub const RESIGNS: &str = "it resigns";
 /// The same for the claim of a draw.
 pub const CLAIMS_DRAW: &str = "it claims a draw";
+/// Time beyond its limit and margin after which an engine is told to stop. It is long enough to tell a late engine from
+/// a busy machine.
+const STOP_AFTER: Duration = Duration::from_secs(1);
 
 /// The reply of an engine to `go`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,15 +49,8 @@ pub struct Reply {
     /// The part of it for which the machine, not the engine, is to blame: the engine or the runner
     /// waited for a processor. Only known, and only needed, under a move time.
     pub starved: Duration,
-}
-
-/// The clock of a player.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Clock {
-    /// The time that is left for all its moves.
-    pub left: Duration,
-    /// The time that each move adds.
-    pub increment: Duration,
+    /// The engine's account of its search.
+    pub info: SearchInfo,
 }
 
 /// A running engine. Dropping it kills its process.
@@ -58,6 +62,12 @@ pub struct Engine {
     xboard: Option<XBoard>,
     /// Whether it has shaken hands.
     is_ready: bool,
+    has_moved: bool,
+    variant: Variant,
+    /// Whether it castles as in Chess960.
+    is_chess960: bool,
+    time_margin: Duration,
+    effort: Effort,
 }
 
 impl Engine {
@@ -65,18 +75,20 @@ impl Engine {
     ///
     /// # Errors
     /// [`Fault::CannotStart`]: the system has no process or no thread left.
-    pub fn start(
-        group: &Group,
-        contestant: &Contestant,
-        patience: Duration,
-    ) -> Result<Self, Fault> {
+    pub fn start(group: &Group, contestant: &Contestant, spec: &PairSpec) -> Result<Self, Fault> {
         let Contestant { name, argv, options, limit } = contestant;
-        let pipes = Pipes::start(group, name, argv, patience)?;
+        let patience = Duration::from_millis(spec.reply_timeout_ms);
+        let pipes = Pipes::start(group, name, argv, patience, spec.rules.log_dialogue)?;
         Ok(Self {
             pipes,
             limit: *limit,
             xboard: is_xboard(options).then(XBoard::default),
             is_ready: false,
+            has_moved: false,
+            variant: spec.rules.variant,
+            is_chess960: uci::is_chess960(options, spec.rules.variant),
+            time_margin: Duration::from_millis(spec.time_margin_ms),
+            effort: Effort::default(),
         })
     }
 
@@ -94,8 +106,10 @@ impl Engine {
         let options =
             &EngineOptions::from_iter(own.map(|(name, value)| (name.clone(), value.clone())));
         match &mut self.xboard {
-            None => uci::shake_hands(&mut self.pipes, options)?,
-            Some(xboard) => xboard.shake_hands(&mut self.pipes, options, self.limit)?,
+            None => uci::shake_hands(&mut self.pipes, options, self.variant)?,
+            Some(xboard) => {
+                xboard.shake_hands(&mut self.pipes, options, self.limit, self.variant)?
+            }
         }
         self.is_ready = true;
         Ok(())
@@ -108,7 +122,7 @@ impl Engine {
     pub fn new_game(&mut self) -> Result<(), Fault> {
         match &mut self.xboard {
             None => uci::new_game(&mut self.pipes),
-            Some(xboard) => xboard.new_game(&mut self.pipes),
+            Some(xboard) => xboard.new_game(&mut self.pipes, self.variant),
         }
     }
 
@@ -121,33 +135,125 @@ impl Engine {
         }
     }
 
-    /// Asks for a move in a game. `clocks` are those of White and Black.
+    /// Asks for a move in a game. `clocks` are those of White and Black. Without a time limit, the engine may think until
+    /// `deadline`, as long as it reports on its search.
     ///
     /// # Errors
-    /// [`Fault::Crash`] or [`Fault::Hang`]. A late reply is returned, and the caller judges it.
-    pub fn think(&mut self, game: &Game, clocks: [Clock; 2]) -> Result<Reply, Fault> {
-        let Self { pipes, limit, xboard, is_ready: _ } = self;
-        let (question, awaited, move_in): (_, _, fn(&str) -> Option<&str>) = match xboard {
-            None => (uci::prepare(pipes, game, *limit, clocks)?, "bestmove", uci::move_in),
-            Some(xboard) => (xboard.prepare(pipes, game, *limit, clocks)?, "move", xboard::move_in),
+    /// Any [`Fault`]. A late reply is returned, and the caller judges it.
+    pub fn think(
+        &mut self,
+        game: &Game,
+        clocks: [Clock; 2],
+        deadline: Instant,
+    ) -> Result<Reply, Fault> {
+        let question = match &mut self.xboard {
+            None => uci::prepare(&mut self.pipes, game, self.limit, clocks, self.is_chess960)?,
+            Some(xboard) => xboard.prepare(&mut self.pipes, game, self.limit, clocks)?,
         };
-        let allowed = match *limit {
+        let allowed = match self.limit {
             Limit::Nodes(_) | Limit::Depth(_) => None,
             Limit::MovetimeMs(ms) => Some(Duration::from_millis(ms)),
-            Limit::Clock { .. } => {
-                Some(clocks[usize::from(game.side_to_move() == Color::Black)].left)
-            }
+            Limit::Clock { .. } => Some(clocks[game.side_to_move() as usize].left),
         };
         // Without a move time no reply is late, so there is nothing to excuse.
-        let waits = allowed.map(|_| pipes.waits());
-        let asked = now();
-        pipes.send(&question)?;
-        let (text, took) =
-            pipes.await_line(awaited, allowed.unwrap_or_default() + pipes.patience, |line| {
-                Some((move_in(&line.text)?.to_owned(), line.at.saturating_duration_since(asked)))
+        let waits = allowed.map(|_| self.pipes.waits());
+        let (asked, mut info) = (now(), SearchInfo::default());
+        self.pipes.send(&question)?;
+        let (text, at) = match allowed {
+            Some(allowed) => self.await_timed_move(allowed, &mut info)?,
+            None => self.await_move(self.pipes.patience, Some(deadline), &mut info)?,
+        };
+        let starved = waits.map_or(Duration::ZERO, |waits| self.pipes.starved_since(&waits));
+        self.effort.add(self.limit, &info);
+        self.has_moved = true;
+        Ok(Reply { text, took: at.saturating_duration_since(asked), starved, info })
+    }
+
+    fn await_timed_move(
+        &mut self,
+        allowed: Duration,
+        info: &mut SearchInfo,
+    ) -> Result<(String, Instant), Fault> {
+        match self.await_move(allowed + self.time_margin + STOP_AFTER, None, info) {
+            Err(Fault::Hang { .. } | Fault::Starved { .. }) => {}
+            other => return other,
+        }
+        self.pipes.send(if self.xboard.is_some() { "?" } else { "stop" })?;
+        self.await_move(self.pipes.patience, None, info).map_err(|fault| match fault {
+            Fault::Hang { engine, said, .. } => {
+                Fault::Overtime { engine, allowed_ms: allowed.as_millis(), said }
+            }
+            other => other,
+        })
+    }
+
+    /// Returns a move and the time of its arrival. Before `renewed_until`, each report on the search restarts the wait.
+    fn await_move(
+        &mut self,
+        patience: Duration,
+        renewed_until: Option<Instant>,
+        info: &mut SearchInfo,
+    ) -> Result<(String, Instant), Fault> {
+        let is_uci = self.xboard.is_none();
+        let awaited = if is_uci { "bestmove" } else { "move" };
+        loop {
+            let moved = self.pipes.await_line(awaited, patience, |line| {
+                let text = line.text.as_str();
+                let is_report = if is_uci { info.read_uci(text) } else { info.read_xboard(text) };
+                if is_report {
+                    return renewed_until.is_some_and(|end| line.at < end).then_some(None);
+                }
+                let moved = if is_uci { uci::move_in(text) } else { xboard::move_in(text) }?;
+                Some(Some((moved.to_owned(), line.at)))
             })?;
-        let starved = waits.map_or(Duration::ZERO, |waits| pipes.starved_since(&waits));
-        Ok(Reply { text, took, starved })
+            if let Some(moved) = moved {
+                return Ok(moved);
+            }
+            // Later an engine could escape a loss in this way.
+            if !self.has_moved && effort::is_runaway(self.limit, info) {
+                let limit = run::Limit::from(self.limit);
+                return Err(self
+                    .pipes
+                    .unfit(format!("it ignores the limit {limit}; give a depth or a time")));
+            }
+        }
+    }
+
+    /// Plays its reply, in any notation that its protocol and mode allow.
+    ///
+    /// # Errors
+    /// The text is no legal move.
+    pub fn play(&self, game: &mut Game, text: &str) -> Result<(), NotLegal> {
+        if self.xboard.is_some() || self.is_chess960 {
+            game.play_lenient(text)
+        } else {
+            game.play(text)
+        }
+    }
+
+    /// Tells it the result, such as `1-0 {checkmate}`, and returns the warnings about its game.
+    pub fn end_game(&mut self, result: &str) -> Vec<String> {
+        if self.xboard.is_some() {
+            // The game is decided. An engine that does not read fails at the next one.
+            let _ = self.pipes.send(&format!("force\nresult {result}"));
+        }
+        let errors = self.pipes.take_errors();
+        let (name, limit) = (&self.pipes.name, run::Limit::from(self.limit));
+        let ignored = std::mem::take(&mut self.effort).deviation(self.limit).map(|deviation| {
+            format!(
+                "{name} seems to ignore the limit {limit}: it reports {deviation} for most moves"
+            )
+        });
+        ignored
+            .into_iter()
+            .chain(errors.iter().map(|line| format!("{name} says: {line}")))
+            .collect()
+    }
+
+    /// Whether its process can play another game.
+    #[must_use]
+    pub fn is_reusable(&self) -> bool {
+        self.xboard.as_ref().is_none_or(XBoard::is_reusable)
     }
 
     /// The process of the engine.

@@ -14,10 +14,12 @@ use ringrift_wire::any_game::{GameFault, RunnerGame, RunnerPair, RunnerReport};
 use ringrift_wire::pair::{Contestant, Ending, Score};
 use serde_json::json;
 
+use crate::clock::today;
 use crate::engine::Fault;
 use crate::tasks::Tasks;
 
 mod player;
+mod sgf;
 
 /// The letters of the columns. GTP leaves I out.
 const COLUMNS: &[u8; 25] = b"ABCDEFGHJKLMNOPQRSTUVWXYZ";
@@ -66,10 +68,15 @@ struct Seat {
 pub fn serve(rules: GoRules) -> io::Result<()> {
     let (mut tasks, mut room) = (Tasks::of_standard_input(), None);
     while let Some(payload) = tasks.next_payload()? {
-        let pair: RunnerPair = serde_json::from_value(payload)?;
+        let mut pair: RunnerPair = serde_json::from_value(payload)?;
         if pair.seats.iter().flatten().any(|game| game.len() != 2) {
             tasks.reply(Err("Go has two players; leave out --players".to_owned()))?;
             continue;
+        }
+        for (one, options) in
+            pair.contestants.iter_mut().zip(pair.ordered_options.take().into_iter().flatten())
+        {
+            one.options = options;
         }
         let played = play(&rules, &pair, &mut room);
         if played.is_err() {
@@ -89,7 +96,12 @@ fn play(
     let Room { referee, seats } = match room {
         Some(room) => room,
         None => room.insert(Room {
-            referee: Player::start("the referee", &rules.referee, REFEREE_PATIENCE)?,
+            referee: Player::start(
+                "the referee",
+                &rules.referee,
+                REFEREE_PATIENCE,
+                pair.log_dialogue,
+            )?,
             seats: Vec::new(),
         }),
     };
@@ -153,19 +165,34 @@ impl From<Fault> for Stop {
 
 impl Board<'_> {
     fn play(mut self) -> Result<RunnerGame, Fault> {
-        let (loser, fault, detail) = match self.play_moves() {
+        let ((loser, margin), fault, detail) = match self.play_moves() {
             Ok(()) => (self.loser_by_count()?, None, None),
-            Err(Stop::Resigned(loser)) => (Some(loser), None, None),
+            Err(Stop::Resigned(loser)) => ((Some(loser), "R".to_owned()), None, None),
             Err(Stop::Failed(loser, fault, detail)) => {
                 // Its state is unknown, so the next game gets a new process.
                 self.seats[loser].player = None;
-                (Some(loser), Some(fault), Some(detail))
+                ((Some(loser), "F".to_owned()), Some(fault), Some(detail))
             }
             Err(Stop::NoScore(fault)) => return Err(fault),
         };
         let score =
             loser.map_or(Score::Draw, |loser| if loser == 0 { Score::Loss } else { Score::Win });
-        Ok(RunnerGame { score, moves: self.moves, fault, detail, sgf: None })
+        let result = match loser {
+            None => "0".to_owned(),
+            Some(loser) if loser == self.first_colour => format!("W+{margin}"),
+            Some(_) => format!("B+{margin}"),
+        };
+        let properties: [(&str, &str); 7] = [
+            ("KM", &self.rules.komi.to_string()),
+            ("PB", &self.pair.contestants[self.first_colour].name),
+            ("PW", &self.pair.contestants[1 - self.first_colour].name),
+            ("RE", &result),
+            ("DT", &today()),
+            ("RO", &format!("{}.{}", self.pair.index, self.first_colour + 1)),
+            ("GC", detail.as_deref().unwrap_or_default()),
+        ];
+        let sgf = Some(sgf::write(self.rules.size, &properties, &self.moves));
+        Ok(RunnerGame { score, moves: self.moves, fault, detail, sgf })
     }
 
     /// Plays until both have passed, or the game has its longest length.
@@ -221,8 +248,9 @@ impl Board<'_> {
         let Seat { contestant, player, has_played } = &mut self.seats[at];
         let reply = match player {
             Some(player) => player.demand(command),
-            None => Player::of(contestant, Duration::from_millis(self.pair.reply_timeout_ms))
-                .and_then(|new| player.insert(new).demand(command)),
+            None => {
+                Player::of(contestant, self.pair).and_then(|new| player.insert(new).demand(command))
+            }
         };
         reply.map_err(|fault| {
             let kind = match (&fault, fault.ending()) {
@@ -236,13 +264,14 @@ impl Board<'_> {
         })
     }
 
-    /// The index of the contestant with fewer points; `None` for a draw.
-    fn loser_by_count(&mut self) -> Result<Option<usize>, Fault> {
+    /// The index of the contestant with fewer points, or `None` for a draw, and the difference.
+    fn loser_by_count(&mut self) -> Result<(Option<usize>, String), Fault> {
         let count = self.referee.demand("final_score")?;
+        let margin = count.split(['+', ' ']).nth(1).unwrap_or_default().to_owned();
         match count.to_ascii_uppercase().as_bytes() {
-            [b'B', b'+', ..] => Ok(Some(1 - self.first_colour)),
-            [b'W', b'+', ..] => Ok(Some(self.first_colour)),
-            b"0" => Ok(None),
+            [b'B', b'+', ..] => Ok((Some(1 - self.first_colour), margin)),
+            [b'W', b'+', ..] => Ok((Some(self.first_colour), margin)),
+            b"0" => Ok((None, margin)),
             _ => Err(self.referee.refusal("final_score", &count)),
         }
     }

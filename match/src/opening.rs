@@ -3,12 +3,17 @@
 use std::fs::File;
 use std::io;
 
+use cozy_chess::{Board, Piece};
 use ringrift_core::run::opening::{place, quiet};
 use ringrift_wire::pair::{BookEntry, PairSpec};
+use ringrift_wire::rules::Variant;
 
 use crate::book::IndexedBook;
 use crate::chess::{Game, NotLegal};
+use crate::pgn::hash_of;
 use crate::spec::SpecError;
+
+const CHESS960_POSITIONS: u32 = 960;
 
 /// The opening that a pair names: the position of a book, or the one that its seed and index give.
 ///
@@ -21,11 +26,50 @@ pub fn of(spec: &PairSpec) -> Result<Game, SpecError> {
             reason: error.to_string(),
         });
     }
-    let refused = |reason: String| SpecError::Shape { path: "position".to_owned(), reason };
-    if let Some(position) = &spec.position {
-        return Game::from_position(position).map_err(|error| refused(error.to_string()));
+    let refused = |path: &str, reason: String| SpecError::Shape { path: path.to_owned(), reason };
+    let start = match (&spec.position, spec.rules.variant) {
+        (Some(position), variant) => Game::from_fen(position, variant).map_err(|it| it.to_string()),
+        (None, variant) if !spec.moves.is_empty() => Ok(Game::new(variant)),
+        (None, Variant::Standard) => {
+            draw(spec.seed, spec.index, spec.opening_plies).map_err(|it| it.to_string())
+        }
+        (None, Variant::Chess960) => draw_chess960(spec.seed, spec.index, spec.opening_plies),
+    };
+    let mut game = start.map_err(|reason| refused("position", reason))?;
+    if spec.moves.len() >= usize::from(spec.plies_max) {
+        return Err(refused("moves", "must be fewer than plies_max".to_owned()));
     }
-    draw(spec.seed, spec.index, spec.opening_plies).map_err(|error| refused(error.to_string()))
+    for text in &spec.moves {
+        game.play(text).map_err(|error| refused("moves", error.to_string()))?;
+    }
+    Ok(game)
+}
+
+/// Each 960 pairs go through all start positions. Random quiet moves follow, so later rounds have other openings.
+fn draw_chess960(seed: u64, index: u32, plies: u16) -> Result<Game, String> {
+    let number = place(seed, index % CHESS960_POSITIONS, CHESS960_POSITIONS.into());
+    let board = Board::chess960_startpos(u32::try_from(number).unwrap_or(0));
+    let mut game =
+        Game::from_fen(&format!("{board:#}"), Variant::Chess960).map_err(|it| it.to_string())?;
+    // Each pawn and knight moves at most once, so the sides stay in their halves.
+    let movers = board.pieces(Piece::Pawn) | board.pieces(Piece::Knight);
+    for ply in 0..plies {
+        let mut quiet = Vec::new();
+        game.board().generate_moves_for(movers, |mut moves| {
+            moves.to &= !(board.occupied() | game.board().occupied());
+            quiet.extend(moves.into_iter().map(|it| it.to_string()));
+            false
+        });
+        quiet.sort_unstable();
+        let chosen = place(hash_of(&format!("{seed} {index} {ply}")), 0, quiet.len().max(1) as u64);
+        let Some(text) = quiet.get(usize::try_from(chosen).unwrap_or(0)) else { break };
+        let mut next = game.clone();
+        next.play(text).map_err(|it| it.to_string())?;
+        if next.ending().is_none() {
+            game = next;
+        }
+    }
+    Ok(game)
 }
 
 fn of_book(BookEntry { file, place }: &BookEntry, spec: &PairSpec) -> io::Result<Game> {
@@ -93,6 +137,13 @@ mod tests {
         let all: BTreeSet<String> =
             (0..324).map(|index| of(&spec(3, index, 2)).unwrap().position()).collect();
         assert_eq!(all.len(), 324);
+    }
+
+    #[test]
+    fn chess960_goes_through_all_start_positions_without_repeating_an_opening() {
+        let games = Vec::from_iter((0..2_000).map(|index| draw_chess960(1, index, 8).unwrap()));
+        assert_eq!(BTreeSet::from_iter(games[..960].iter().map(Game::start)).len(), 960);
+        assert_eq!(BTreeSet::from_iter(games.iter().map(Game::position)).len(), games.len());
     }
 
     #[test]

@@ -21,6 +21,8 @@ pub mod search;
 
 /// Commands that wait while the engine thinks; a runner sends one or two.
 const COMMANDS_QUEUED_MAX: usize = 64;
+/// The clock is shared among at most so many moves.
+const MOVES_PLANNED: u64 = 30;
 /// Kept back from a move time for the way to the runner.
 const MOVE_OVERHEAD: Duration = Duration::from_millis(5);
 
@@ -57,19 +59,23 @@ impl Server {
         let mut weights = Weights::default();
         let mut search = Search::default();
         let mut position = Position::default();
+        let mut is_chess960 = false;
         while let Some(line) = self.next_command() {
             let (command, rest) = line.split_once(' ').unwrap_or((line.as_str(), ""));
             match command {
                 "uci" => introduce()?,
                 "isready" => say("readyok")?,
                 "ucinewgame" => search = Search::default(),
+                "setoption" if rest.starts_with("name UCI_Chess960 ") => {
+                    is_chess960 = rest.ends_with(" true")
+                }
                 "setoption" => {
                     if let Err(problem) = weights.set(rest) {
                         say(&format!("info string {problem}"))?;
                     }
                 }
                 "position" => match Position::parse(rest) {
-                    Ok(parsed) => position = parsed,
+                    Ok(parsed) => position = Position { is_chess960, ..parsed },
                     Err(problem) => say(&format!("info string {problem}"))?,
                 },
                 "go" => self.go(rest, &position, &mut search, &weights)?,
@@ -129,7 +135,7 @@ impl Server {
 fn limits(arguments: &str, position: &Position) -> Limits {
     let mut limits = Limits::default();
     let white = position.is_white_to_move();
-    let (mut left, mut increment) = (None, 0);
+    let (mut left, mut increment, mut moves) = (None, 0, MOVES_PLANNED);
     let mut words = arguments.split_ascii_whitespace();
     while let Some(word) = words.next() {
         match word {
@@ -139,6 +145,7 @@ fn limits(arguments: &str, position: &Position) -> Limits {
                 let time = words.next().and_then(|n| n.parse().ok()).map(Duration::from_millis);
                 limits.time = time.map(|time| time.saturating_sub(MOVE_OVERHEAD.min(time / 2)));
             }
+            "movestogo" => moves = words.next().and_then(|n| n.parse().ok()).unwrap_or(moves),
             "wtime" if white => left = words.next().and_then(|n| n.parse::<u64>().ok()),
             "btime" if !white => left = words.next().and_then(|n| n.parse::<u64>().ok()),
             "winc" if white => increment = words.next().and_then(|n| n.parse().ok()).unwrap_or(0),
@@ -147,8 +154,8 @@ fn limits(arguments: &str, position: &Position) -> Limits {
         }
     }
     if let (Some(left), None) = (left, limits.time) {
-        // A thirtieth of the clock and half of the increment, and never the last of it.
-        let share = (left / 30 + increment / 2).min(left / 2);
+        // An equal share of the clock and half of the increment, and never the last of it.
+        let share = (left / moves.clamp(1, MOVES_PLANNED) + increment / 2).min(left / 2);
         limits.time = Some(Duration::from_millis(share));
     }
     limits
@@ -160,6 +167,7 @@ fn introduce() -> io::Result<()> {
     for line in Weights::announcements() {
         say(&line)?;
     }
+    say("option name UCI_Chess960 type check default false")?;
     say("uciok")
 }
 

@@ -1,18 +1,23 @@
 //! Plays a pair: two games from one opening, sides swapped, one after the other, so that a pair
 //! needs one core.
 
+mod adjudication;
+mod end;
+mod speed;
 mod warm;
 
 use std::time::{Duration, Instant};
 
+use adjudication::Adjudicator;
 use cozy_chess::Color;
-use ringrift_core::run::matchup::game_time;
+use end::End;
+use ringrift_core::run::matchup::{clock_time, game_time};
 use ringrift_core::time::Span;
 use ringrift_wire::pair::{Contestant, Ending, GameReport, Limit, PairReport, PairSpec, Score};
 pub use warm::WarmEngines;
 
 use crate::chess::{Game, cannot_force_mate};
-use crate::clock::now;
+use crate::clock::{now, today};
 use crate::engine::{CLAIMS_DRAW, Clock, Engine, Fault, RESIGNS, Reply};
 use crate::group::Group;
 use crate::leash::ENGINE_NICE;
@@ -24,8 +29,8 @@ const STARVED_MAX: Duration = Duration::from_millis(100);
 /// Number of times that a killed engine is started again. An engine that is killed more often is at fault
 /// itself, for example because it needs too much memory.
 const REVIVALS_MAX: u8 = 3;
-/// Characters of a detail: it is for people, and engines may write much.
-const DETAIL_CHARS_MAX: usize = 1_000;
+/// Warnings of a pair. Both engines may report several errors in each game.
+const WARNINGS_MAX: usize = 8;
 
 /// Plays a pair from its opening and returns the report. There is a report whatever an engine does.
 ///
@@ -36,11 +41,16 @@ const DETAIL_CHARS_MAX: usize = 1_000;
 #[must_use]
 pub fn play(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> PairReport {
     let started = now();
-    let mut games = match &spec.trial {
-        Some(further) => Vec::from_iter(
-            first_unready(spec, further).map(|end| report(spec, 0, opening, opening, end)),
-        ),
-        None => play_games(spec, opening, warm),
+    let mut warnings = Vec::new();
+    let unplayed = |end| report(spec, 0, opening, opening, end);
+    let mut games = match (speed::scaled(spec, &mut warnings), &spec.trial) {
+        (Ok(scaled), None) => play_games(&scaled, opening, warm, &mut warnings),
+        (Ok(_) | Err(Fault::Killed { .. } | Fault::Starved { .. }), Some(further)) => {
+            Vec::from_iter(first_unready(spec, further).map(unplayed))
+        }
+        (Err(fault), _) => {
+            vec![unplayed(End::blameless(Ending::Infrastructure, &fault.to_string()))]
+        }
     };
     if games.len() == 1 {
         games.push(report(spec, 1, opening, opening, End::not_played()));
@@ -50,7 +60,7 @@ pub fn play(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> 
         position: opening.start().map(ToOwned::to_owned),
         opening: opening.played().iter().map(|played| played.uci.clone()).collect(),
         games,
-        warnings: Vec::new(),
+        warnings,
         wall_ms: u64::try_from(now().saturating_duration_since(started).as_millis())
             .unwrap_or(u64::MAX),
     }
@@ -63,7 +73,7 @@ pub fn play(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> 
 fn first_unready(spec: &PairSpec, further: &[Contestant]) -> Option<End> {
     [spec.contestants.as_slice()].into_iter().chain(further.chunks(1)).find_map(|contestants| {
         let group = Group::open(niceness(spec)).ok()?;
-        let engines = Vec::from_iter(contestants.iter().map(|it| start(&group, spec, it)));
+        let engines = Vec::from_iter(contestants.iter().map(|it| Engine::start(&group, it, spec)));
         let fault = engines
             .into_iter()
             .zip(contestants)
@@ -76,7 +86,12 @@ fn first_unready(spec: &PairSpec, further: &[Contestant]) -> Option<End> {
 }
 
 /// Plays up to the first game without a score.
-fn play_games(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> Vec<GameReport> {
+fn play_games(
+    spec: &PairSpec,
+    opening: &Game,
+    warm: &mut Option<WarmEngines>,
+    warnings: &mut Vec<String>,
+) -> Vec<GameReport> {
     let mut games = Vec::new();
     let reused = warm.take().and_then(|warm| warm.for_pair(spec));
     let mut players = reused.map(|(engines, group)| Players::new(spec, engines, group));
@@ -87,9 +102,16 @@ fn play_games(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -
             Ok(mut ready) => {
                 let end = ready.play_game(number, &mut game);
                 let had_all_moved = number > 0 || game.plies() >= opening.plies() + 2;
-                let end = if had_all_moved { end } else { end.unless_it_never_plays(spec) };
-                // An engine that crashed or hangs cannot continue, so both are started again.
-                if !matches!(end.ending, Ending::Crash | Ending::Hang) {
+                let end = if had_all_moved { end } else { unless_it_never_plays(end, spec) };
+                let outcome = winner(end.score(to_move(number, &game)), number);
+                let result = pgn::result(outcome, end.ending, end.adjudication.is_some());
+                for warning in ready.engines.iter_mut().flat_map(|it| it.end_game(&result)) {
+                    if warnings.len() < WARNINGS_MAX && !warnings.contains(&warning) {
+                        warnings.push(warning);
+                    }
+                }
+                // If one engine cannot continue, both are started again.
+                if !end.is_engine_lost && ready.engines.iter().all(Engine::is_reusable) {
                     players = Some(ready);
                 }
                 end
@@ -111,69 +133,28 @@ fn play_games(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -
     games
 }
 
-/// How a game ended, and the contestant at fault: 0 or 1.
-#[derive(Debug)]
-struct End {
-    ending: Ending,
-    at_fault: Option<u8>,
-    detail: Option<String>,
-}
-
-impl End {
-    fn by_rule(ending: Ending) -> Self {
-        Self { ending, at_fault: None, detail: None }
-    }
-
-    fn not_played() -> Self {
-        let detail = "not played, since the first game of the pair gave no score".to_owned();
-        Self { ending: Ending::Infrastructure, at_fault: None, detail: Some(detail) }
-    }
-
-    fn by(at_fault: u8, ending: Ending, detail: &str) -> Self {
-        let detail = detail.chars().take(DETAIL_CHARS_MAX).collect();
-        Self { ending, at_fault: Some(at_fault), detail: Some(detail) }
-    }
-
-    fn by_fault(at_fault: u8, fault: &Fault) -> Self {
-        Self::by(at_fault, fault.ending(), &fault.to_string())
-    }
-
-    /// An engine did not get ready for game `number`.
-    ///
-    /// Before the first game it is unknown whether the engine can play on this machine at all: a file or a
-    /// driver may be missing. If this counted as a loss, a baseline whose network was deleted would promote
-    /// every candidate. Once the engine has played here, it is at fault as during a game.
-    fn not_ready(player: u8, fault: &Fault, number: u8) -> Self {
-        let ending = if number == 0 { Ending::Infrastructure } else { fault.ending() };
-        Self::by(player, ending, &fault.to_string())
-    }
-
-    /// An engine failed before both had moved. Some load their network with the first move only, and end
-    /// when there is none: those never got ready either. One that can play elsewhere has lost.
-    fn unless_it_never_plays(self, spec: &PairSpec) -> Self {
-        let has_failed = matches!(self.ending, Ending::Crash | Ending::Hang);
-        let never_plays = has_failed && self.at_fault.is_some_and(|player| !can_play(spec, player));
-        if never_plays { Self { ending: Ending::Infrastructure, ..self } } else { self }
-    }
+/// An engine failed before both had moved. Some load their network with the first move only, and end
+/// when there is none: those never got ready either. One that can play elsewhere has lost.
+fn unless_it_never_plays(end: End, spec: &PairSpec) -> End {
+    let has_failed = end.is_engine_lost && end.ending != Ending::Infrastructure;
+    let never_plays = has_failed && end.at_fault.is_some_and(|player| !can_play(spec, player));
+    if never_plays { End { ending: Ending::Infrastructure, ..end } } else { end }
 }
 
 /// Whether a contestant makes a move in the usual start position.
 fn can_play(spec: &PairSpec, player: u8) -> bool {
     let Ok(group) = Group::open(niceness(spec)) else { return false };
     let contestant = &spec.contestants[usize::from(player)];
-    let clocks = [begin_of_clock(contestant); 2];
+    let clocks = [Clock::new(contestant.limit, 0).unwrap_or_default(); 2];
+    let (game, deadline) = (Game::new(spec.rules.variant), now() + game_budget(spec));
     let reply = begin(&group, spec, contestant)
-        .and_then(|mut engine| engine.think(&Game::default(), clocks));
+        .and_then(|mut engine| engine.think(&game, clocks, deadline));
     reply.is_ok()
 }
 
 /// Starts a contestant's engine and makes it ready for a game.
 fn begin(group: &Group, spec: &PairSpec, contestant: &Contestant) -> Result<Engine, Fault> {
-    get_ready(start(group, spec, contestant)?, contestant)
-}
-
-fn start(group: &Group, spec: &PairSpec, contestant: &Contestant) -> Result<Engine, Fault> {
-    Engine::start(group, contestant, Duration::from_millis(spec.reply_timeout_ms))
+    get_ready(Engine::start(group, contestant, spec)?, contestant)
 }
 
 fn get_ready(mut engine: Engine, contestant: &Contestant) -> Result<Engine, Fault> {
@@ -201,16 +182,19 @@ impl<'a> Players<'a> {
 
     /// Starts both engines for game `number`, 0 or 1.
     fn start(spec: &'a PairSpec, number: u8) -> Result<Self, End> {
-        let group = Group::open(niceness(spec)).map_err(|error| End {
-            ending: Ending::Infrastructure,
-            at_fault: None,
-            detail: Some(format!("cannot start a process for the engines: {error}")),
+        let group = Group::open(niceness(spec)).map_err(|error| {
+            End::blameless(
+                Ending::Infrastructure,
+                &format!("cannot start a process for the engines: {error}"),
+            )
         })?;
         let [first, second] = &spec.contestants;
         // Both engines load at the same time, since loading takes most of the time.
         let engines = [
-            start(&group, spec, first).map_err(|fault| End::not_ready(0, &fault, number))?,
-            start(&group, spec, second).map_err(|fault| End::not_ready(1, &fault, number))?,
+            Engine::start(&group, first, spec)
+                .map_err(|fault| End::not_ready(0, &fault, number))?,
+            Engine::start(&group, second, spec)
+                .map_err(|fault| End::not_ready(1, &fault, number))?,
         ];
         let mut players = Self::new(spec, engines, group);
         for player in 0..2 {
@@ -249,7 +233,8 @@ impl<'a> Players<'a> {
                 return End::by_fault(player, &fault);
             }
         }
-        self.clocks = [first_clock(self.spec, 0), first_clock(self.spec, 1)];
+        self.clocks = first_clocks(self.spec, number, game);
+        let (mut adjudicator, mut adjudication) = (Adjudicator::default(), None);
         let budget = game_budget(self.spec);
         let deadline = now() + budget;
         let mut spent = [Duration::ZERO; 2];
@@ -257,6 +242,12 @@ impl<'a> Players<'a> {
         loop {
             if let Some(ending) = game.ending() {
                 return End::by_rule(ending);
+            }
+            if adjudication.is_some() {
+                return End {
+                    adjudication,
+                    ..End::blameless(Ending::Rules, "adjudicated by score")
+                };
             }
             if game.plies() >= usize::from(self.spec.plies_max) {
                 return End::by_rule(Ending::PlyLimit);
@@ -266,20 +257,25 @@ impl<'a> Players<'a> {
             if asked >= deadline {
                 return endless(self.spec, budget, spent);
             }
-            if let Err(end) = self.make_move(number, player, game) {
-                return end;
-            }
+            adjudication = match self.make_move(number, game, deadline) {
+                Ok(reply) => {
+                    adjudicator.after_move(&self.spec.rules, game.board(), reply.info.score)
+                }
+                Err(end) => return end.unless_unwinnable(game),
+            };
             spent[usize::from(player)] += since(asked);
         }
     }
 
-    fn make_move(&mut self, number: u8, player: u8, game: &mut Game) -> Result<(), End> {
+    fn make_move(&mut self, number: u8, game: &mut Game, deadline: Instant) -> Result<Reply, End> {
+        let player = to_move(number, game);
         let contestant = &self.spec.contestants[usize::from(player)];
         let [first, second] = self.clocks;
         let by_colour = if number == 0 { [first, second] } else { [second, first] };
         let reply = self
-            .ask(player, |engine| engine.think(game, by_colour))
-            .map_err(|fault| End::by_fault(player, &fault))?;
+            .ask(player, |engine| engine.think(game, by_colour, deadline))
+            .map_err(|fault| End::in_search(player, &fault, is_timed(contestant)))?;
+        let used = reply.took.saturating_sub(reply.starved);
         let margin = Duration::from_millis(self.spec.time_margin_ms);
         match contestant.limit {
             Limit::Nodes(_) | Limit::Depth(_) => {}
@@ -290,29 +286,31 @@ impl<'a> Players<'a> {
             Limit::Clock { .. } => {
                 let clock = &mut self.clocks[usize::from(player)];
                 judge_time(player, &contestant.name, [clock.left, margin], &reply)?;
-                let used = reply.took.saturating_sub(reply.starved);
-                // The time by which it was late within the margin is missing at the next move.
-                clock.left = (clock.left + clock.increment).saturating_sub(used);
+                clock.press(used);
             }
         }
-        if reply.text == RESIGNS {
+        let own_loss = if game.side_to_move() == Color::White { "0-1" } else { "1-0" };
+        if reply.text == RESIGNS || reply.text.starts_with(own_loss) {
             return Err(End::by_rule(Ending::Rules));
         }
         if reply.text == CLAIMS_DRAW && cannot_force_mate(game.board()) {
             return Err(End::by_rule(Ending::InsufficientMaterial));
         }
-        game.play(&reply.text).map_err(|refused| {
+        self.engines[usize::from(player)].play(game, &reply.text).map_err(|refused| {
             End::by(player, Ending::IllegalMove, &format!("{}: {refused}", contestant.name))
-        })
+        })?;
+        game.annotate(pgn::move_comment(&reply.info, used));
+        Ok(reply)
     }
 }
 
 /// Engines on the clock are not made nice: they need their processor now.
 fn niceness(spec: &PairSpec) -> i32 {
-    let on_the_clock = |contestant: &Contestant| {
-        matches!(contestant.limit, Limit::MovetimeMs(_) | Limit::Clock { .. })
-    };
-    if spec.contestants.iter().any(on_the_clock) { 0 } else { ENGINE_NICE }
+    if spec.contestants.iter().any(is_timed) { 0 } else { ENGINE_NICE }
+}
+
+fn is_timed(contestant: &Contestant) -> bool {
+    matches!(contestant.limit, Limit::MovetimeMs(_) | Limit::Clock { .. })
 }
 
 /// A late reply loses the game, unless the machine caused the delay. Then the reply counts, or the game
@@ -339,23 +337,16 @@ fn judge_time(
     if is_engine_late {
         return Err(End::by(player, Ending::TimeLoss, &detail));
     }
-    Err(End { ending: Ending::Infrastructure, at_fault: None, detail: Some(detail) })
+    Err(End::blameless(Ending::Infrastructure, &detail))
 }
 
-/// A player's clock at the beginning of a game. One without a clock gets a copy of its opponent's.
-fn first_clock(spec: &PairSpec, player: usize) -> Clock {
-    let [own, other] = [player, 1 - player].map(|player| begin_of_clock(&spec.contestants[player]));
-    if own.left.is_zero() { other } else { own }
-}
-
-fn begin_of_clock(contestant: &Contestant) -> Clock {
-    match contestant.limit {
-        Limit::Clock { base_ms, increment_ms, moves: _ } => Clock {
-            left: Duration::from_millis(base_ms),
-            increment: Duration::from_millis(increment_ms),
-        },
-        Limit::Nodes(_) | Limit::Depth(_) | Limit::MovetimeMs(_) => Clock::default(),
-    }
+/// The players' clocks after the opening. One without a clock gets a copy of its opponent's.
+fn first_clocks(spec: &PairSpec, number: u8, opening: &Game) -> [Clock; 2] {
+    let [first, second] = [0, 1].map(|player: u8| {
+        let moves = (opening.plies() + usize::from(player != to_move(number, opening))) / 2;
+        Clock::new(spec.contestants[usize::from(player)].limit, moves)
+    });
+    [first.or(second), second.or(first)].map(Option::unwrap_or_default)
 }
 
 /// The contestant to move: the first one has White in game 0, and Black in game 1.
@@ -374,7 +365,8 @@ fn since(start: Instant) -> Duration {
 /// Wall-clock time of a whole game. Players that reply in time never need more.
 fn game_budget(spec: &PairSpec) -> Duration {
     let budget = game_time(spec.plies_max, Span(spec.reply_timeout_ms));
-    Duration::from_millis(budget.0)
+    let limits = spec.contestants.each_ref().map(|it| it.limit.into());
+    Duration::from_millis(budget.0 + clock_time(limits, spec.plies_max, &spec.rules.into()).0)
 }
 
 fn endless(spec: &PairSpec, budget: Duration, spent: [Duration; 2]) -> End {
@@ -389,24 +381,20 @@ fn endless(spec: &PairSpec, budget: Duration, spent: [Duration; 2]) -> End {
 }
 
 fn report(spec: &PairSpec, number: u8, opening: &Game, game: &Game, end: End) -> GameReport {
-    let End { ending, at_fault, detail } = end;
-    let score = score(ending, at_fault, to_move(number, game));
+    let score = end.score(to_move(number, game));
+    let End { ending, at_fault, detail, adjudication, is_engine_lost: _ } = end;
     let [first, second] = &spec.contestants;
     let (white, black) = if number == 0 { (first, second) } else { (second, first) };
-    let outcome = match score {
-        None => Winner::Unknown,
-        Some(Score::Draw) => Winner::Draw,
-        // The first contestant has White in game 0 only.
-        Some(decided) if (decided == Score::Win) == (number == 0) => Winner::White,
-        Some(_) => Winner::Black,
-    };
     let header = Header {
         index: spec.index,
         game: usize::from(number) + 1,
         white: &white.name,
         black: &black.name,
         opening_plies: opening.plies(),
-        outcome,
+        outcome: winner(score, number),
+        date: &today(),
+        limits: [white.limit, black.limit],
+        is_adjudicated: adjudication.is_some(),
         ending,
     };
     GameReport {
@@ -420,21 +408,14 @@ fn report(spec: &PairSpec, number: u8, opening: &Game, game: &Game, end: End) ->
     }
 }
 
-/// The score from the first contestant's side; `None` if the machine was at fault. A contestant loses if it
-/// is at fault. If a crash were played again, a contestant that crashes in lost games would escape exactly
-/// those losses.
-fn score(ending: Ending, at_fault: Option<u8>, to_move: u8) -> Option<Score> {
-    let loser = match ending {
-        Ending::Checkmate | Ending::Rules => Some(to_move),
-        Ending::IllegalMove | Ending::TimeLoss | Ending::Crash | Ending::Hang => at_fault,
-        Ending::Stalemate
-        | Ending::Repetition
-        | Ending::FiftyMoves
-        | Ending::InsufficientMaterial
-        | Ending::PlyLimit => return Some(Score::Draw),
-        Ending::Infrastructure => return None,
-    };
-    loser.map(|loser| if loser == 0 { Score::Loss } else { Score::Win })
+fn winner(score: Option<Score>, number: u8) -> Winner {
+    match score {
+        None => Winner::Unknown,
+        Some(Score::Draw) => Winner::Draw,
+        // The first contestant has White in game 0 only.
+        Some(decided) if (decided == Score::Win) == (number == 0) => Winner::White,
+        Some(_) => Winner::Black,
+    }
 }
 
 #[cfg(test)]

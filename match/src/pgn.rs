@@ -1,13 +1,21 @@
 //! A game as text for people and for every chess program, and its fingerprint.
 
 use std::fmt::Write;
+use std::time::Duration;
 
-use ringrift_wire::pair::Ending;
+use ringrift_wire::pair::{Ending, Limit};
+use ringrift_wire::rules::Variant;
 
 use crate::chess::Game;
+use crate::engine::SearchInfo;
 
 /// PGN's export format allows no longer lines.
 const LINE_WIDTH: usize = 79;
+/// Bytes of a game's moves with their comments, so that two games fit into a result. A game of more than about 900 plies
+/// loses its last comments.
+const MOVETEXT_BYTES_MAX: usize = 26 * 1024;
+/// Bytes that a ply needs beside its move: a blank, and half of a move number.
+const PLY_BYTES: usize = 4;
 
 /// The winner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,24 +58,54 @@ pub struct Header<'a> {
     pub outcome: Winner,
     /// How the game ended.
     pub ending: Ending,
+    /// Whether the engines' scores ended it.
+    pub is_adjudicated: bool,
+    /// The day, as `2026-01-31`.
+    pub date: &'a str,
+    /// The limits of White and Black.
+    pub limits: [Limit; 2],
 }
 
-/// Writes a game in PGN's export format. No date and no place: two plays of one game are the same
-/// text.
+/// Writes a game in PGN's export format, with the tags and comments of cutechess.
 #[must_use]
 pub fn write(header: &Header<'_>, game: &Game) -> String {
-    let Header { index, game: number, white, black, opening_plies, outcome, ending } = *header;
+    let Header {
+        index,
+        game: number,
+        white,
+        black,
+        opening_plies,
+        outcome,
+        ending,
+        is_adjudicated,
+        date,
+        limits,
+    } = *header;
     let mut text = String::new();
     tag(&mut text, "Event", "RingRift pair");
     tag(&mut text, "Site", "?");
-    tag(&mut text, "Date", "????.??.??");
+    tag(&mut text, "Date", &date.replace('-', "."));
     tag(&mut text, "Round", &format!("{index}.{number}"));
     tag(&mut text, "White", white);
     tag(&mut text, "Black", black);
     tag(&mut text, "Result", outcome.as_str());
-    tag(&mut text, "Termination", termination(ending));
+    match limits.map(time_control) {
+        [white, black] if white == black => tag(&mut text, "TimeControl", &white),
+        [white, black] => {
+            tag(&mut text, "WhiteTimeControl", &white);
+            tag(&mut text, "BlackTimeControl", &black);
+        }
+    }
+    tag(
+        &mut text,
+        "Termination",
+        if is_adjudicated { "adjudication" } else { termination(ending) },
+    );
     tag(&mut text, "PlyCount", &game.plies().to_string());
     tag(&mut text, "OpeningPlies", &opening_plies.to_string());
+    if game.variant() == Variant::Chess960 {
+        tag(&mut text, "Variant", "Chess960");
+    }
     if let Some(start) = game.start() {
         tag(&mut text, "SetUp", "1");
         tag(&mut text, "FEN", start);
@@ -75,21 +113,60 @@ pub fn write(header: &Header<'_>, game: &Game) -> String {
     text.push('\n');
 
     let mut width = 0;
-    let black_began = game.start().is_some_and(|start| start.contains(" b "));
-    for (ply, played) in (usize::from(black_began)..).zip(game.played()) {
-        if ply % 2 == 0 {
-            word(&mut text, &mut width, &format!("{}.", ply / 2 + 1));
-        } else if ply == 1 && black_began {
-            word(&mut text, &mut width, "1...");
-        }
-        word(&mut text, &mut width, &played.san);
-    }
-    for part in comment(ending).split(' ') {
-        word(&mut text, &mut width, part);
-    }
+    write_moves(&mut text, &mut width, game, opening_plies);
+    word(&mut text, &mut width, comment(ending, is_adjudicated));
     word(&mut text, &mut width, outcome.as_str());
     text.push('\n');
     text
+}
+
+fn write_moves(text: &mut String, width: &mut usize, game: &Game, opening_plies: usize) {
+    let start = game.start().unwrap_or_default();
+    let number = start.rsplit(' ').next().and_then(|it| it.parse::<usize>().ok()).unwrap_or(1);
+    let first = 2 * number + usize::from(start.contains(" b "));
+    let bare: usize = game.played().iter().map(|it| it.san.len() + PLY_BYTES).sum();
+    let mut room = MOVETEXT_BYTES_MAX.saturating_sub(bare);
+    for (ply, played) in (first..).zip(game.played()) {
+        if ply % 2 == 0 {
+            word(text, width, &format!("{}.", ply / 2));
+        } else if ply == first {
+            word(text, width, &format!("{number}..."));
+        }
+        word(text, width, &played.san);
+        let comment = if ply - first < opening_plies { "book" } else { played.comment.as_str() };
+        room = room.saturating_sub(comment.len() + " {}".len());
+        if !comment.is_empty() && room > 0 {
+            word(text, width, &format!("{{{comment}}}"));
+        }
+    }
+}
+
+/// The comment on an engine's move: `+0.31/12 0.104s`.
+pub(crate) fn move_comment(info: &SearchInfo, time: Duration) -> String {
+    let score = info.score.map(|score| format!("{score}/{} ", info.depth.unwrap_or(0)));
+    format!("{}{:.3}s", score.unwrap_or_default(), time.as_secs_f64())
+}
+
+/// A result with its reason: `1-0 {checkmate}`.
+pub(crate) fn result(outcome: Winner, ending: Ending, is_adjudicated: bool) -> String {
+    format!("{} {}", outcome.as_str(), comment(ending, is_adjudicated))
+}
+
+fn time_control(limit: Limit) -> String {
+    let seconds = |ms: u64| ms as f64 / 1_000.0;
+    match limit {
+        Limit::Nodes(_) | Limit::Depth(_) => "-".to_owned(),
+        Limit::MovetimeMs(ms) => format!("{}/move", seconds(ms)),
+        Limit::Clock { base_ms, increment_ms, moves } => {
+            let period = if moves > 0 { format!("{moves}/") } else { String::new() };
+            let increment = if increment_ms > 0 {
+                format!("+{}", seconds(increment_ms))
+            } else {
+                String::new()
+            };
+            format!("{period}{}{increment}", seconds(base_ms))
+        }
+    }
 }
 
 /// FNV-1a (64 bits) of the moves in UCI notation joined by spaces, the opening included.
@@ -139,10 +216,11 @@ fn termination(ending: Ending) -> &'static str {
     }
 }
 
-fn comment(ending: Ending) -> &'static str {
+fn comment(ending: Ending, is_adjudicated: bool) -> &'static str {
     match ending {
         Ending::Checkmate => "{checkmate}",
         Ending::Stalemate => "{stalemate}",
+        Ending::Rules if is_adjudicated => "{adjudication}",
         Ending::Rules => "{resignation}",
         Ending::Repetition => "{threefold repetition}",
         Ending::FiftyMoves => "{fifty moves}",
@@ -174,17 +252,21 @@ mod tests {
             opening_plies: 2,
             outcome: Winner::Black,
             ending: Ending::Checkmate,
+            is_adjudicated: false,
+            date: "2026-01-31",
+            limits: [Limit::Nodes(1); 2],
         };
-        let expected = "[Event \"RingRift pair\"]\n[Site \"?\"]\n[Date \"????.??.??\"]\n\
+        let expected = "[Event \"RingRift pair\"]\n[Site \"?\"]\n[Date \"2026.01.31\"]\n\
             [Round \"7.1\"]\n[White \"a \\\"quoted\\\" \\\\ name\"]\n[Black \"b\"]\n\
-            [Result \"0-1\"]\n[Termination \"normal\"]\n[PlyCount \"4\"]\n[OpeningPlies \"2\"]\n\n\
-            1. f3 e5 2. g4 Qh4# {checkmate} 0-1\n";
+            [Result \"0-1\"]\n[TimeControl \"-\"]\n[Termination \"normal\"]\n\
+            [PlyCount \"4\"]\n[OpeningPlies \"2\"]\n\n\
+            1. f3 {book} e5 {book} 2. g4 Qh4# {checkmate} 0-1\n";
         assert_eq!(write(&header, &game), expected);
     }
 
     #[test]
     fn a_game_from_a_book_says_where_it_began() {
-        let mut game = Game::from_position("4k3/4p3/8/8/8/8/4P3/4K3 b - -").unwrap();
+        let mut game = Game::from_position("4k3/4p3/8/8/8/8/4P3/4K3 b - - 3 7").unwrap();
         game.play("e7e5").unwrap();
         game.play("e2e4").unwrap();
         let header = Header {
@@ -195,9 +277,12 @@ mod tests {
             opening_plies: 0,
             outcome: Winner::Draw,
             ending: Ending::PlyLimit,
+            is_adjudicated: false,
+            date: "2026-01-31",
+            limits: [Limit::Nodes(1); 2],
         };
         let text = write(&header, &game);
-        let start = "[SetUp \"1\"]\n[FEN \"4k3/4p3/8/8/8/8/4P3/4K3 b - - 0 1\"]\n\n1... e5 2. e4 ";
+        let start = "[SetUp \"1\"]\n[FEN \"4k3/4p3/8/8/8/8/4P3/4K3 b - - 3 7\"]\n\n7... e5 8. e4 ";
         assert!(text.contains(start), "{text}");
     }
 
@@ -217,6 +302,9 @@ mod tests {
             opening_plies: 0,
             outcome: Winner::Draw,
             ending: Ending::Repetition,
+            is_adjudicated: false,
+            date: "2026-01-31",
+            limits: [Limit::Nodes(1); 2],
         };
         let text = write(&header, &game);
         assert!(text.lines().all(|line| line.len() <= LINE_WIDTH));

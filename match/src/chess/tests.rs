@@ -185,3 +185,13 @@ fn common_notations_are_read() {
         assert_eq!(read(text), None, "{text}");
     }
 }
+
+#[test]
+fn a_minor_piece_can_mate_only_with_a_blocker() {
+    for (white, black, cannot) in
+        [("1", "r", true), ("N", "q", true), ("N", "r", false), ("B", "r", true), ("B", "n", false)]
+    {
+        let game = from(&format!("6{black}k/8/8/8/8/8/8/K{white}6 w - - 0 1"));
+        assert_eq!(cannot_mate(game.board(), Color::White), cannot, "{white} against {black}");
+    }
+}

@@ -54,7 +54,7 @@ pub enum Fault {
         cause: String,
     },
     /// The process is alive, but does not reply.
-    #[error("{engine} hangs: no {awaited} within {waited_ms} ms")]
+    #[error("{engine} hangs: no {awaited} within {waited_ms} ms{said}")]
     Hang {
         /// Its name.
         engine: String,
@@ -62,6 +62,18 @@ pub enum Fault {
         awaited: &'static str,
         /// For how long.
         waited_ms: u128,
+        /// Its last output as the end of a sentence, if it had any.
+        said: String,
+    },
+    /// Its time is over, and it does not move even when told to.
+    #[error("{engine} did not move within its {allowed_ms} ms, nor when told to stop{said}")]
+    Overtime {
+        /// Its name.
+        engine: String,
+        /// The time that it had.
+        allowed_ms: u128,
+        /// As for a hang.
+        said: String,
     },
     /// The process was ended from outside: by a person, or by a machine that ran out of memory.
     #[error("{engine} was killed from outside before {awaited}: {cause}")]
@@ -103,6 +115,7 @@ impl Fault {
             | Self::Starved { .. } => Ending::Infrastructure,
             Self::Crash { .. } | Self::Killed { .. } => Ending::Crash,
             Self::Hang { .. } => Ending::Hang,
+            Self::Overtime { .. } => Ending::TimeLoss,
         }
     }
 }

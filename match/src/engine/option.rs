@@ -3,8 +3,35 @@
 //! Engines silently ignore invalid options, and the games would then compare something else than the report
 //! says. So the runner refuses them before the game.
 
-/// Announced options that are read; the largest engines have about a hundred.
-pub const ANNOUNCED_MAX: usize = 512;
+use ringrift_wire::pair::EngineOptions;
+
+use super::fault::Fault;
+
+/// Announced options that are read. A build for tuning has one for each parameter.
+pub const ANNOUNCED_MAX: usize = 16_384;
+
+/// The commands that set these options, in order. `set` writes one in the engine's protocol.
+pub(super) fn commands(
+    engine: &str,
+    announced: &[Announced],
+    options: &EngineOptions,
+    set: fn(&Announced, &str) -> Result<String, String>,
+) -> Result<Vec<String>, Fault> {
+    let command = |(name, value): (&String, &String)| {
+        let known = announced.iter().find(|it| it.name == *name);
+        known
+            .or_else(|| announced.iter().find(|it| it.is_named(name)))
+            .ok_or_else(|| "it announces no such option".to_owned())
+            .and_then(|option| set(option, value))
+            .map_err(|reason| Fault::Option {
+                engine: engine.to_owned(),
+                option: name.clone(),
+                value: value.clone(),
+                reason,
+            })
+    };
+    options.iter().map(command).collect()
+}
 
 /// An option that an engine has.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +51,8 @@ enum OptionKind {
         values: Vec<String>,
     },
     Button,
+    /// A number that XBoard sets by a command of its own: `memory` or `cores`.
+    Command,
     /// `string`, and any kind that only some engines have.
     Free,
 }
@@ -53,40 +82,100 @@ impl Announced {
         Some(Self { name: name.trim().to_owned(), kind })
     }
 
+    /// Reads the option that a feature of XBoard stands for, such as `option="Hash -spin 16 1 1024"` or `smp=1`.
+    pub(super) fn of_feature(feature: &str, value: &str) -> Option<Self> {
+        let command = |name: &str| Some(Self { name: name.to_owned(), kind: OptionKind::Command });
+        let at = match (feature, value) {
+            ("memory", "1") => return command("memory"),
+            ("smp", "1") => return command("cores"),
+            ("option", _) => value
+                .match_indices(" -")
+                .map(|(at, _)| at)
+                .find(|at| value[at + 2..].starts_with(char::is_alphabetic))?,
+            _ => return None,
+        };
+        let (name, control) = (&value[..at], &value[at + 2..]);
+        let (kind, rest) = control.split_once(' ').unwrap_or((control, ""));
+        let number = |place| rest.split_ascii_whitespace().nth(place)?.parse::<i64>().ok();
+        let kind = match kind {
+            "check" => OptionKind::Check,
+            "button" | "save" | "reset" => OptionKind::Button,
+            "spin" | "slider" => OptionKind::Spin {
+                min: number(1).unwrap_or(i64::MIN),
+                max: number(2).unwrap_or(i64::MAX),
+            },
+            "combo" => {
+                let values =
+                    rest.split("///").map(|it| it.trim().trim_start_matches('*').to_owned());
+                OptionKind::Combo { values: values.collect() }
+            }
+            _ => OptionKind::Free,
+        };
+        Some(Self { name: name.to_owned(), kind })
+    }
+
     /// Whether this is the option of that name; the protocol does not tell cases apart.
     #[must_use]
     pub fn is_named(&self, name: &str) -> bool {
         self.name.eq_ignore_ascii_case(name)
     }
 
-    /// The command that sets the option.
+    /// The command that sets the option in UCI.
     ///
     /// # Errors
     /// When the option does not accept the value. The text says what it accepts.
     pub fn set(&self, value: &str) -> Result<String, String> {
-        let Self { name, kind } = self;
-        match kind {
-            OptionKind::Check if !matches!(value, "true" | "false") => {
-                return Err("it takes true or false".to_owned());
+        let (name, value) = (&self.name, self.checked(value)?);
+        Ok(if self.kind == OptionKind::Button {
+            format!("setoption name {name}")
+        } else {
+            format!("setoption name {name} value {value}")
+        })
+    }
+
+    /// The same in XBoard.
+    pub(super) fn set_in_xboard(&self, value: &str) -> Result<String, String> {
+        let (name, value) = (&self.name, self.checked(value)?);
+        Ok(match self.kind {
+            OptionKind::Command => format!("{name} {value}"),
+            OptionKind::Button => format!("option {name}"),
+            OptionKind::Check => format!("option {name}={}", u8::from(value == "true")),
+            OptionKind::Spin { .. } | OptionKind::Combo { .. } | OptionKind::Free => {
+                format!("option {name}={value}")
             }
-            OptionKind::Spin { min, max } => {
-                let number = value.parse::<i64>();
-                if !number.is_ok_and(|number| (*min..=*max).contains(&number)) {
-                    return Err(format!("it takes a number from {min} to {max}"));
-                }
+        })
+    }
+
+    /// The value as the engine spells it, or the values that it accepts.
+    fn checked<'a>(&'a self, value: &'a str) -> Result<&'a str, String> {
+        match &self.kind {
+            OptionKind::Check => match value {
+                "true" | "1" => Ok("true"),
+                "false" | "0" => Ok("false"),
+                _ => Err("it takes true or false".to_owned()),
+            },
+            OptionKind::Spin { min, max }
+                if !value.parse::<i64>().is_ok_and(|it| (*min..=*max).contains(&it)) =>
+            {
+                Err(format!("it takes a number from {min} to {max}"))
             }
             OptionKind::Combo { values } => {
-                if !values.iter().any(|known| known.eq_ignore_ascii_case(value)) {
-                    return Err(format!("it takes one of {}", values.join(", ")));
-                }
+                let known = values.iter().find(|known| known.eq_ignore_ascii_case(value));
+                known
+                    .map(String::as_str)
+                    .ok_or_else(|| format!("it takes one of {}", values.join(", ")))
             }
             OptionKind::Button if !value.is_empty() => {
-                return Err("it is a button: its value must be empty".to_owned());
+                Err("it is a button: its value must be empty".to_owned())
             }
-            OptionKind::Button => return Ok(format!("setoption name {name}")),
-            OptionKind::Check | OptionKind::Free => {}
+            OptionKind::Command if value.parse::<u32>().is_err() => {
+                Err("it takes a whole number".to_owned())
+            }
+            OptionKind::Spin { .. }
+            | OptionKind::Button
+            | OptionKind::Command
+            | OptionKind::Free => Ok(value),
         }
-        Ok(format!("setoption name {name} value {value}"))
     }
 }
 

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
+use super::dialogue::DialogueLog;
 use crate::clock::now;
 
 /// Bytes of a line that are kept. The longest honest ones are positions of 2,000 plies (10 KB).
@@ -31,17 +32,15 @@ pub struct Line {
 ///
 /// # Errors
 /// No thread could be started.
-pub fn read_lines(output: ChildStdout) -> io::Result<Receiver<Line>> {
+pub fn read_lines(output: ChildStdout, log: DialogueLog) -> io::Result<Receiver<Line>> {
     let (sender, receiver) = sync_channel(LINES_QUEUED_MAX);
     thread::Builder::new().name("engine-output".to_owned()).spawn(move || {
         let mut output = BufReader::new(output);
         // A failed read is an end: a pipe has no failure from which it recovers.
         while let Ok(Some(text)) = next_line(&mut output) {
-            // The bulk of an engine's words, and none that decides anything.
-            if text.starts_with("info") {
-                continue;
-            }
-            if sender.send(Line { text, at: now() }).is_err() {
+            let line = Line { text, at: now() };
+            log.write('>', &line.text);
+            if sender.send(line).is_err() {
                 break;
             }
         }
@@ -93,12 +92,13 @@ impl Tail {
     ///
     /// # Errors
     /// No thread could be started.
-    pub fn of(mut errors: ChildStderr) -> io::Result<Self> {
+    pub fn of(mut errors: ChildStderr, log: DialogueLog) -> io::Result<Self> {
         let kept = Arc::new(Mutex::new(VecDeque::with_capacity(TAIL_BYTES_MAX)));
         let written = Arc::clone(&kept);
         let reader = thread::Builder::new().name("engine-errors".to_owned()).spawn(move || {
             let mut chunk = [0; TAIL_BYTES_MAX];
             while let Ok(read @ 1..) = errors.read(&mut chunk) {
+                log.write('!', &String::from_utf8_lossy(&chunk[..read]));
                 let mut kept = written.lock().unwrap_or_else(PoisonError::into_inner);
                 let surplus = (kept.len() + read).saturating_sub(TAIL_BYTES_MAX);
                 kept.drain(..surplus);

@@ -11,6 +11,7 @@ use ringrift_core::limits;
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::process::Signal;
 
+use super::dialogue::{DialogueLog, ErrorLines};
 use super::fault::Fault;
 use super::output::{self, Line, Tail};
 use super::starvation::Waits;
@@ -46,6 +47,8 @@ pub struct Pipes {
     input: ChildStdin,
     lines: Receiver<Line>,
     last_words: Tail,
+    errors: ErrorLines,
+    log: DialogueLog,
 }
 
 impl Pipes {
@@ -58,15 +61,17 @@ impl Pipes {
         name: &str,
         argv: &[String],
         patience: Duration,
+        logs_dialogue: bool,
     ) -> Result<Self, Fault> {
-        let started = group.spawn(argv).and_then(|child| Self::of(child, name, patience));
+        let log = DialogueLog::new(name, logs_dialogue);
+        let started = group.spawn(argv).and_then(|child| Self::of(child, name, patience, log));
         started.map_err(|error| Fault::CannotStart {
             engine: name.to_owned(),
             reason: error.to_string(),
         })
     }
 
-    fn of(mut child: Child, name: &str, patience: Duration) -> io::Result<Self> {
+    fn of(mut child: Child, name: &str, patience: Duration, log: DialogueLog) -> io::Result<Self> {
         let (Some(input), Some(output), Some(errors)) =
             (child.stdin.take(), child.stdout.take(), child.stderr.take())
         else {
@@ -74,8 +79,18 @@ impl Pipes {
         };
         // A write to an engine that does not read must not block the runner.
         fcntl_setfl(&input, fcntl_getfl(&input)? | OFlags::NONBLOCK)?;
-        let (lines, last_words) = (output::read_lines(output)?, Tail::of(errors)?);
-        Ok(Self { name: name.to_owned(), patience, child, input, lines, last_words })
+        let (lines, last_words) =
+            (output::read_lines(output, log.clone())?, Tail::of(errors, log.clone())?);
+        Ok(Self {
+            name: name.to_owned(),
+            patience,
+            child,
+            input,
+            lines,
+            last_words,
+            errors: ErrorLines::default(),
+            log,
+        })
     }
 
     /// The time that a reply may take before the first game, while the engine loads its files.
@@ -124,6 +139,7 @@ impl Pipes {
 
     /// Sends `quit`. The engine replies by ending its process: see [`Self::await_end`].
     pub fn ask_to_quit(&mut self) {
+        self.log.write('<', "quit");
         // An engine that cannot hear it is killed soon.
         let _ = self.input.write_all(b"quit\n");
     }
@@ -138,6 +154,7 @@ impl Pipes {
     /// # Errors
     /// The process does not read its input.
     pub fn send(&mut self, line: &str) -> Result<(), Fault> {
+        self.log.write('<', line);
         let deadline = now() + self.patience;
         let bytes = format!("{line}\n").into_bytes();
         let mut rest = bytes.as_slice();
@@ -180,6 +197,7 @@ impl Pipes {
         while let Some(left) = remaining(deadline) {
             match self.lines.recv_timeout(left.min(LIVENESS_POLL)) {
                 Ok(line) => {
+                    self.errors.note(&line.text);
                     if let Some(accepted) = accept(&line) {
                         return Ok(accepted);
                     }
@@ -202,10 +220,23 @@ impl Pipes {
     fn silence(&self, awaited: &'static str, patience: Duration, starved: Duration) -> Fault {
         let (engine, waited_ms) = (self.name.clone(), patience.as_millis());
         if starved > patience / 2 {
-            let starved_ms = starved.as_millis();
+            let starved_ms = starved.min(patience).as_millis();
             return Fault::Starved { engine, awaited, waited_ms, starved_ms };
         }
-        Fault::Hang { engine, awaited, waited_ms }
+        Fault::Hang { engine, awaited, waited_ms, said: self.last_output() }
+    }
+
+    /// The error lines in its standard output since the last call.
+    pub(super) fn take_errors(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.errors.lines)
+    }
+
+    /// Its error lines and the end of its standard error, as the end of a sentence.
+    fn last_output(&self) -> String {
+        let ErrorLines { lines, remark } = &self.errors;
+        let parts = lines.iter().chain(remark).cloned().chain([self.last_words.text()]);
+        let words = Vec::from_iter(parts.filter(|it| !it.is_empty())).join(" ");
+        if words.is_empty() { words } else { format!("; its last output: {words}") }
     }
 
     fn crash(&mut self, awaited: &'static str) -> Fault {
@@ -218,11 +249,7 @@ impl Pipes {
         while !self.last_words.is_complete() && remaining(deadline).is_some() {
             thread::sleep(STEP);
         }
-        let words = self.last_words.text();
-        if !words.is_empty() {
-            cause.push_str("; its last output: ");
-            cause.push_str(&words);
-        }
+        cause.push_str(&self.last_output());
         let engine = self.name.clone();
         if status.is_some_and(is_from_outside) {
             return Fault::Killed { engine, awaited, cause };

@@ -3,31 +3,41 @@
 use std::time::Duration;
 
 use ringrift_wire::pair::{EngineOptions, Limit};
+use ringrift_wire::rules::Variant;
 
-use super::Clock;
 use super::fault::Fault;
 use super::option::{self, Announced};
 use super::pipes::Pipes;
+use super::time_control::Clock;
 use crate::chess::Game;
 
 /// Characters of an engine's words that an error shows.
 const WORDS_SHOWN: usize = 200;
+/// With this option, an engine reads and writes castling as the king's move onto the rook.
+const CHESS960: &str = "UCI_Chess960";
 
-pub(super) fn shake_hands(pipes: &mut Pipes, options: &EngineOptions) -> Result<(), Fault> {
+/// Whether the engine will be in that mode. Users may set it in standard chess too.
+pub(super) fn is_chess960(options: &EngineOptions, variant: Variant) -> bool {
+    let given = options.iter().rfind(|(name, _)| name.eq_ignore_ascii_case(CHESS960));
+    variant == Variant::Chess960 || given.is_some_and(|(_, value)| value == "true" || value == "1")
+}
+
+pub(super) fn shake_hands(
+    pipes: &mut Pipes,
+    options: &EngineOptions,
+    variant: Variant,
+) -> Result<(), Fault> {
     let announced = await_uciok(pipes)?;
-    for (name, value) in options.iter() {
-        let line = announced
-            .iter()
-            .find(|option| option.is_named(name))
-            .ok_or_else(|| "it announces no such option".to_owned())
-            .and_then(|option| option.set(value))
-            .map_err(|reason| Fault::Option {
-                engine: pipes.name.clone(),
-                option: name.clone(),
-                value: value.clone(),
-                reason,
-            })?;
-        pipes.send(&line)?;
+    for command in option::commands(&pipes.name, &announced, options, Announced::set)? {
+        pipes.send(&command)?;
+    }
+    if variant == Variant::Chess960 {
+        if !announced.iter().any(|option| option.is_named(CHESS960)) {
+            return Err(
+                pipes.unfit(format!("it lacks the option {CHESS960}, which Chess960 needs"))
+            );
+        }
+        pipes.send(&format!("setoption name {CHESS960} value true"))?;
     }
     synchronise(pipes, pipes.first_patience())
 }
@@ -61,10 +71,13 @@ pub(super) fn prepare(
     game: &Game,
     limit: Limit,
     clocks: [Clock; 2],
+    is_chess960: bool,
 ) -> Result<String, Fault> {
     let start = game.start().map_or_else(|| "startpos".to_owned(), |fen| format!("fen {fen}"));
     let gap = if game.plies() == 0 { "" } else { " moves " };
-    pipes.send(&format!("position {start}{gap}{game}"))?;
+    let moves =
+        game.played().iter().map(|it| if is_chess960 { &*it.uci_chess960 } else { &*it.uci });
+    pipes.send(&format!("position {start}{gap}{}", Vec::from_iter(moves).join(" ")))?;
     // Reads all remaining output first, so that a late second reply to the previous question is not
     // taken for the reply to this one.
     synchronise(pipes, pipes.patience)?;
@@ -75,7 +88,9 @@ pub(super) fn prepare(
         Limit::Clock { .. } => {
             let [white, black] = clocks.map(|clock| clock.left.as_millis().max(1));
             let [more_white, more_black] = clocks.map(|clock| clock.increment.as_millis());
-            format!("go wtime {white} btime {black} winc {more_white} binc {more_black}")
+            let to_go = clocks[game.side_to_move() as usize].moves_to_go();
+            let to_go = to_go.map(|moves| format!(" movestogo {moves}")).unwrap_or_default();
+            format!("go wtime {white} btime {black} winc {more_white} binc {more_black}{to_go}")
         }
     })
 }

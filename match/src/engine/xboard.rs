@@ -2,27 +2,39 @@
 //!
 //! Between its turns the engine is in the mode `force`, in which it takes the moves of both sides and does not think.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cozy_chess::Color;
 use ringrift_wire::pair::{EngineOptions, Limit};
+use ringrift_wire::rules::Variant;
 
 use super::fault::Fault;
-use super::option::ANNOUNCED_MAX;
+use super::option::{self, ANNOUNCED_MAX, Announced};
 use super::pipes::Pipes;
-use super::{CLAIMS_DRAW, Clock, RESIGNS};
-use crate::chess::Game;
+use super::time_control::Clock;
+use super::{CLAIMS_DRAW, RESIGNS};
+use crate::chess::{Game, Played};
+use crate::clock::now;
 
 /// The seconds for a move with a limit of depth. Without them, many engines stop by a clock of their own.
 const UNTIMED_SECONDS: u32 = 3_600;
+/// The protocol's wait for further features of an engine that does not send `done`.
+const FEATURES_WAIT: Duration = Duration::from_secs(2);
+/// The wait after `done=0`, by which an engine asks for time to load.
+const LOADING_WAIT: Duration = Duration::from_secs(300);
+/// Features that the runner follows, or that concern only commands which it never sends.
+const ACCEPTED: &str = "analyze colors debug done draw ics memory myname name nps option pause ping playother \
+                        reuse san setboard sigint sigterm smp time usermove variants";
+/// The protocol's name for Chess960.
+const CHESS960: &str = "fischerandom";
 
 /// The state of the conversation with one engine.
 #[derive(Debug, Default)]
 pub(super) struct XBoard {
-    /// Features that are switched on, such as `setboard`.
-    features: BTreeSet<String>,
-    options: BTreeSet<String>,
+    /// The accepted features, with their values.
+    features: BTreeMap<String, String>,
+    options: Vec<Announced>,
     /// The plies on the engine's board; `None` before it has the start position.
     plies: Option<usize>,
     pings: u32,
@@ -34,6 +46,7 @@ impl XBoard {
         pipes: &mut Pipes,
         options: &EngineOptions,
         limit: Limit,
+        variant: Variant,
     ) -> Result<(), Fault> {
         match limit {
             Limit::Nodes(_) => {
@@ -46,57 +59,102 @@ impl XBoard {
             }
             Limit::Depth(_) | Limit::MovetimeMs(_) | Limit::Clock { .. } => {}
         }
-        pipes.greet("xboard\nprotover 2", "feature done=1", |line| {
-            self.note(&line.text);
-            self.features.contains("done").then_some(())
-        })?;
-        if !self.features.contains("ping") {
+        self.negotiate(pipes)?;
+        if !self.has("ping", "1") {
             return Err(pipes.unfit("it lacks the feature ping, so its time could not be measured"));
         }
-        // The engine gets and writes moves as in UCI, and thinks only in its turn.
-        pipes.send("rejected san\neasy\nnopost")?;
-        for (name, value) in options.iter() {
-            if !self.options.contains(name) {
-                let (engine, reason) =
-                    (pipes.name.clone(), "it announces no such option".to_owned());
-                return Err(Fault::Option {
-                    engine,
-                    option: name.clone(),
-                    value: value.clone(),
-                    reason,
-                });
-            }
-            pipes.send(&format!("option {name}={value}"))?;
+        let variants = self.features.get("variants").map_or("", String::as_str);
+        if variant == Variant::Chess960 && !variants.split(',').any(|it| it.trim() == CHESS960) {
+            return Err(pipes.unfit(format!("it lacks the variant {CHESS960}, which is Chess960")));
+        }
+        for command in
+            option::commands(&pipes.name, &self.options, options, Announced::set_in_xboard)?
+        {
+            pipes.send(&command)?;
         }
         self.synchronise(pipes, pipes.first_patience()).map(drop)
     }
 
-    /// Reads a line such as `feature ping=1 option="Hash -spin 16 1 1024"`.
-    fn note(&mut self, line: &str) {
-        let Some(line) = line.strip_prefix("feature ") else { return };
-        let mut parts = line.split('"');
-        // Texts outside and inside of quotes take turns.
-        while let Some(plain) =
-            parts.next().filter(|_| self.features.len() + self.options.len() < ANNOUNCED_MAX)
-        {
-            self.features.extend(
-                plain
-                    .split_whitespace()
-                    .filter_map(|word| word.strip_suffix("=1"))
-                    .map(str::to_owned),
-            );
-            let option = parts
-                .next()
-                .filter(|_| plain.ends_with("option="))
-                .and_then(|text| text.split_once(" -"));
-            self.options.extend(option.map(|(name, _)| name.to_owned()));
+    /// Reads and answers the engine's features.
+    fn negotiate(&mut self, pipes: &mut Pipes) -> Result<(), Fault> {
+        let mut answers =
+            pipes.greet("xboard\nprotover 2", "feature", |line| self.note(&line.text))?;
+        let begun = now();
+        loop {
+            answers.iter().try_for_each(|answer| pipes.send(answer))?;
+            if self.has("done", "1") {
+                return Ok(());
+            }
+            let is_loading = self.has("done", "0");
+            let wait = if is_loading { LOADING_WAIT.max(pipes.patience) } else { FEATURES_WAIT };
+            let left = (begun + wait).saturating_duration_since(now());
+            answers = match pipes.await_line("feature done=1", left, |line| self.note(&line.text)) {
+                Err(Fault::Hang { .. } | Fault::Starved { .. }) if !is_loading => return Ok(()),
+                other => other?,
+            };
         }
     }
 
-    pub(super) fn new_game(&mut self, pipes: &mut Pipes) -> Result<(), Fault> {
+    /// Reads a line such as `feature ping=1 option="Hash -spin 16 1 1024"`, and returns the answers to it.
+    fn note(&mut self, line: &str) -> Option<Vec<String>> {
+        let (mut rest, mut answers) = (line.strip_prefix("feature ")?, Vec::new());
+        while let Some((name, after)) = rest.split_once('=') {
+            let (text, end) = after.strip_prefix('"').map_or((after, ' '), |quoted| (quoted, '"'));
+            let (value, after) = text.split_once(end).unwrap_or((text, ""));
+            // Some engines leave out the quotes around a name with blanks.
+            let name = name.split_whitespace().next_back().unwrap_or_default();
+            let is_accepted = ACCEPTED.split(' ').any(|it| it == name);
+            if is_accepted {
+                self.features.insert(name.to_owned(), value.to_owned());
+            }
+            if self.options.len() < ANNOUNCED_MAX {
+                self.options.extend(Announced::of_feature(name, value));
+            }
+            answers.push(format!("{} {name}", if is_accepted { "accepted" } else { "rejected" }));
+            rest = after;
+        }
+        Some(answers)
+    }
+
+    fn has(&self, feature: &str, value: &str) -> bool {
+        self.features.get(feature).is_some_and(|it| it == value)
+    }
+
+    /// Whether the process can play another game.
+    pub(super) fn is_reusable(&self) -> bool {
+        !self.has("reuse", "0")
+    }
+
+    pub(super) fn new_game(&mut self, pipes: &mut Pipes, variant: Variant) -> Result<(), Fault> {
         self.plies = None;
-        pipes.send("new\nforce")?;
+        pipes.send("new")?;
+        if variant == Variant::Chess960 {
+            pipes.send(&format!("variant {CHESS960}"))?;
+        }
+        // It thinks only in its turn, and shows its scores.
+        pipes.send("force\neasy\npost")?;
         self.synchronise(pipes, pipes.patience).map(drop)
+    }
+
+    /// Returns the engine's refusal of an earlier command, if one was read.
+    fn send_move(
+        &mut self,
+        pipes: &mut Pipes,
+        played: &Played,
+        variant: Variant,
+    ) -> Result<Option<String>, Fault> {
+        let prefix = if self.has("usermove", "1") { "usermove " } else { "" };
+        if variant == Variant::Standard || !played.san.starts_with("O-O") {
+            let text = if self.has("san", "1") { &played.san } else { &played.uci };
+            return pipes.send(&format!("{prefix}{text}")).map(|()| None);
+        }
+        let earlier = self.synchronise(pipes, pipes.patience)?;
+        pipes.send(&format!("{prefix}{}", played.san.trim_end_matches(['+', '#'])))?;
+        // The protocol has `O-O` for Chess960, but Fairy-Stockfish 11 takes only the notation of UCI.
+        if self.synchronise(pipes, pipes.patience)?.is_some() {
+            pipes.send(&format!("{prefix}{}", played.uci))?;
+        }
+        Ok(earlier)
     }
 
     /// Tells the engine the moves that it lacks, and returns the commands that make it think.
@@ -110,29 +168,33 @@ impl XBoard {
         pipes.send("force")?;
         if self.plies.is_none() {
             if let Some(fen) = game.start() {
-                if !self.features.contains("setboard") {
+                if !self.has("setboard", "1") {
                     return Err(
                         pipes.unfit("it lacks the feature setboard, which an opening book needs")
                     );
                 }
-                pipes.send(&format!("setboard {fen}"))?;
+                // Periods count from this position, and some engines would take them from the move number.
+                let unnumbered = fen.rsplit_once(' ').map_or(fen, |(fields, _)| fields);
+                pipes.send(&format!("setboard {unnumbered} 1"))?;
             }
             pipes.send(&level(limit))?;
         }
-        let prefix = if self.features.contains("usermove") { "usermove " } else { "" };
+        let mut refusal = None;
         for played in game.played().iter().skip(self.plies.unwrap_or(0)) {
-            pipes.send(&format!("{prefix}{}", played.uci))?;
+            refusal = self.send_move(pipes, played, game.variant())?.or(refusal);
         }
         // The engine makes its own move on its board.
         let is_first = self.plies.replace(game.plies() + 1).is_none();
         // Later an engine could escape a loss by refusing a move.
-        if let Some(refusal) = self.synchronise(pipes, pipes.patience)?.filter(|_| is_first) {
+        if let Some(refusal) =
+            self.synchronise(pipes, pipes.patience)?.or(refusal).filter(|_| is_first)
+        {
             return Err(pipes.unfit(format!("it refuses the limit or the opening: {refusal:.200}")));
         }
         let [white, black] = clocks.map(|clock| (clock.left.as_millis() / 10).max(1));
         let [own, other] =
             if game.side_to_move() == Color::White { [white, black] } else { [black, white] };
-        Ok(if matches!(limit, Limit::Clock { .. }) {
+        Ok(if matches!(limit, Limit::Clock { .. }) && !self.has("time", "0") {
             format!("time {own}\notim {other}\ngo")
         } else {
             "go".to_owned()
@@ -163,7 +225,7 @@ fn level(limit: Limit) -> String {
         Limit::Depth(depth) => format!("st {UNTIMED_SECONDS}\nsd {depth}"),
         Limit::MovetimeMs(ms) => format!("st {}", ms / 1_000),
         Limit::Clock { base_ms, increment_ms, moves } => {
-            let seconds = base_ms.div_ceil(1_000);
+            let seconds = if base_ms == 0 { increment_ms } else { base_ms }.div_ceil(1_000);
             format!(
                 "level {moves} {}:{:02} {}",
                 seconds / 60,
@@ -184,6 +246,10 @@ pub(super) fn move_in(line: &str) -> Option<&str> {
         "resign" | "1-0" | "0-1" if line.contains("resign") => Some(RESIGNS),
         "1-0" | "0-1" => Some(line),
         "1/2-1/2" => Some(CLAIMS_DRAW),
+        // The older form: `12. ... e7e5`.
+        number if number.trim_end_matches('.').parse::<u16>().is_ok() => {
+            words.next().filter(|it| *it == "...").and(words.next())
+        }
         _ => None,
     }
 }
@@ -196,8 +262,9 @@ mod tests {
     fn features_and_options_are_read_but_not_from_quoted_texts() {
         let mut state = XBoard::default();
         state.note(r#"feature myname="A san=1 -b" ping=1 setboard=0 option="Resign Threshold -spin 800 200 1200" done=1"#);
-        assert_eq!(Vec::from_iter(&state.features), ["done", "ping"]);
-        assert_eq!(Vec::from_iter(&state.options), ["Resign Threshold"]);
+        assert!(state.has("ping", "1") && state.has("done", "1") && !state.has("san", "1"));
+        assert_eq!(state.options[0].set_in_xboard("200").unwrap(), "option Resign Threshold=200");
+        assert!(state.options[0].set_in_xboard("199").is_err());
     }
 
     #[test]
@@ -216,7 +283,7 @@ mod tests {
         ringrift_support::fuzz::check(&samples, 20_000, |bytes| {
             let (line, mut state) = (String::from_utf8_lossy(bytes), XBoard::default());
             state.note(&line);
-            move_in(&line).is_some_and(|text| Game::default().play(text).is_ok())
+            move_in(&line).is_some_and(|text| Game::default().play_lenient(text).is_ok())
                 || !state.options.is_empty()
         });
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ringrift_wire::any_game::RunnerPair;
 use ringrift_wire::pair::{Contestant, Limit};
 
 use crate::engine::Fault;
@@ -12,7 +13,7 @@ use crate::leash::ENGINE_NICE;
 /// GTP has no command for nodes or depth. The number takes the place of this word in a contestant's command and options.
 const LIMIT: &str = "{limit}";
 
-/// A running engine. Dropping it kills all its processes.
+/// A running engine. Dropping it asks it to quit, and then kills all its processes.
 pub(super) struct Player {
     pipes: Pipes,
     /// The number of the last command.
@@ -23,20 +24,25 @@ pub(super) struct Player {
 }
 
 impl Player {
-    pub(super) fn start(name: &str, argv: &[String], patience: Duration) -> Result<Self, Fault> {
+    pub(super) fn start(
+        name: &str,
+        argv: &[String],
+        patience: Duration,
+        logs_dialogue: bool,
+    ) -> Result<Self, Fault> {
         let group = Group::open(ENGINE_NICE);
         let group = group.map_err(|error| Fault::CannotStart {
             engine: name.to_owned(),
             reason: error.to_string(),
         })?;
-        let mut pipes = Pipes::start(&group, name, argv, patience)?;
+        let mut pipes = Pipes::start(&group, name, argv, patience, logs_dialogue)?;
         let _version =
             pipes.greet("1 protocol_version", "a reply in GTP", |line| reply_to(1, &line.text))?;
         Ok(Self { pipes, asked: 1, has_moved: false, _group: group })
     }
 
     /// Starts a contestant. Each of its options is a command with its arguments.
-    pub(super) fn of(contestant: &Contestant, patience: Duration) -> Result<Self, Fault> {
+    pub(super) fn of(contestant: &Contestant, pair: &RunnerPair) -> Result<Self, Fault> {
         let Contestant { name, argv, options, limit } = contestant;
         let unfit = |reason: String| Fault::Unfit { engine: name.clone(), reason };
         let number = match *limit {
@@ -52,7 +58,12 @@ impl Player {
             )));
         }
         let argv: Vec<_> = argv.iter().map(|word| word.replace(LIMIT, &number)).collect();
-        let mut player = Self::start(name, &argv, patience)?;
+        let mut player = Self::start(
+            name,
+            &argv,
+            Duration::from_millis(pair.reply_timeout_ms),
+            pair.log_dialogue,
+        )?;
         for (command, arguments) in options.iter() {
             player.demand(&format!("{command} {}", arguments.replace(LIMIT, &number)))?;
         }
@@ -76,6 +87,13 @@ impl Player {
 
     pub(super) fn refusal(&self, command: &str, words: &str) -> Fault {
         self.pipes.unfit(format!("it replies to `{command}` with: {words:.200}"))
+    }
+}
+
+impl Drop for Player {
+    fn drop(&mut self) {
+        self.pipes.ask_to_quit();
+        self.pipes.await_end();
     }
 }
 

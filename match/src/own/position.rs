@@ -24,6 +24,8 @@ pub struct Position {
     pub board: Board,
     /// Hashes since the last move that cannot be taken back, the present one excluded.
     pub past: Vec<u64>,
+    /// Whether castling is written as the king's move onto the rook.
+    pub is_chess960: bool,
 }
 
 impl Position {
@@ -42,7 +44,7 @@ impl Position {
             let fen = start.strip_prefix("fen ").ok_or(PositionError::NoStart)?;
             fen.trim().parse().map_err(|_unreadable| PositionError::Fen(fen.to_owned()))?
         };
-        let mut position = Self { board, past: Vec::new() };
+        let mut position = Self { board, past: Vec::new(), is_chess960: false };
         for text in moves.split_ascii_whitespace() {
             position.play(text)?;
         }

@@ -116,7 +116,9 @@ impl Search {
             }
         }
         found.nodes = tree.nodes;
-        found.best = tree.best.map(|best| uci(&position.board, best));
+        found.best = tree.best.map(|best| {
+            if position.is_chess960 { best.to_string() } else { uci(&position.board, best) }
+        });
         found
     }
 }

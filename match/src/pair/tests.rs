@@ -107,22 +107,29 @@ fn the_longest_report_fits_into_a_result() {
     for _ in 0..limits::PLIES_MAX / 4 {
         for text in ["g1f3", "g8f6", "f3g1", "f6g8"] {
             long.play(text).unwrap();
+            long.annotate("-10.31/112 100.104s".to_owned());
         }
     }
-    let games = [0, 1].map(|n| report(&spec, n, &long, &long, End::by_rule(Ending::PlyLimit)));
+    let games =
+        [0, 1].map(|n| report(&spec, n, &Game::default(), &long, End::by_rule(Ending::PlyLimit)));
     let (games, opening) = (games.into(), Vec::new());
     let whole =
         PairReport { index: 0, position: None, opening, games, wall_ms: 0, warnings: vec![] };
     let bytes = serde_json::to_string(&whole).unwrap().len();
-    // A tenth of a move more for checks and captures still fits.
-    assert!(bytes * 3 / 2 < limits::RESULT_BYTES_MAX, "{bytes}");
+    // Details and warnings need the rest.
+    assert!(bytes + 8 * 1024 < limits::RESULT_BYTES_MAX, "{bytes}");
 }
 
 #[test]
 fn a_late_reply_loses_only_when_the_engine_was_late() {
     let ms = Duration::from_millis;
     let judged = |took, starved| {
-        let reply = Reply { text: String::new(), took: ms(took), starved: ms(starved) };
+        let reply = Reply {
+            text: String::new(),
+            took: ms(took),
+            starved: ms(starved),
+            info: Default::default(),
+        };
         judge_time(1, "late", [ms(20), ms(10)], &reply).map_err(|end| (end.ending, end.at_fault))
     };
     assert_eq!(judged(30, 0), Ok(()));

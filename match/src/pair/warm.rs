@@ -3,6 +3,7 @@
 //! Both engines stay or neither does, so they always have the same age.
 
 use ringrift_wire::pair::{Contestant, PairSpec};
+use ringrift_wire::rules::Rules;
 
 use crate::engine::Engine;
 use crate::group::Group;
@@ -12,6 +13,7 @@ use crate::group::Group;
 pub struct WarmEngines {
     contestants: [Contestant; 2],
     reply_timeout_ms: u64,
+    rules: Rules,
     /// `None` once the next pair has taken them.
     processes: Option<([Engine; 2], Group)>,
 }
@@ -21,6 +23,7 @@ impl WarmEngines {
         Self {
             contestants: spec.contestants.clone(),
             reply_timeout_ms: spec.reply_timeout_ms,
+            rules: spec.rules,
             processes: Some((engines, group)),
         }
     }
@@ -28,8 +31,9 @@ impl WarmEngines {
     /// Returns the engines if this pair has the same contestants, and both still reply. So an engine that died while it
     /// waited does not lose the next game.
     pub(super) fn for_pair(mut self, spec: &PairSpec) -> Option<([Engine; 2], Group)> {
-        let is_alike =
-            self.contestants == spec.contestants && self.reply_timeout_ms == spec.reply_timeout_ms;
+        let is_alike = self.contestants == spec.contestants
+            && self.reply_timeout_ms == spec.reply_timeout_ms
+            && self.rules == spec.rules;
         self.processes.take_if(|(engines, _)| is_alike && engines.iter_mut().all(Engine::replies))
     }
 }

@@ -6,11 +6,13 @@
     reason = "what the tests share is test code too; clippy knows only the tests themselves"
 )]
 
+mod debian;
 mod gtp;
 mod misbehaviour;
 mod orphans;
 mod play;
 mod program;
 mod stockfish;
+mod uci;
 mod warm;
 mod xboard;

@@ -70,6 +70,30 @@ pub(crate) fn report(spec: &Value) -> PairReport {
     serde_json::from_str(&text).unwrap()
 }
 
+/// The part of a report that repeats at fixed nodes. Move times do not.
+pub(crate) fn hashes(report: &PairReport) -> Vec<&str> {
+    report.games.iter().map(|game| game.moves_hash.as_str()).collect()
+}
+
+/// Plays a pair, and also returns the lines that the first contestant got, each with a `|` after it.
+pub(crate) fn with_dialogue(spec: &Value) -> (PairReport, String) {
+    let mut spec = spec.clone();
+    spec["rules"]["log_dialogue"] = json!(true);
+    let output = run(&spec);
+    let log = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{log}");
+    let sent = log.lines().filter_map(|line| Some(format!("{}|", line.split_once(" first < ")?.1)));
+    (serde_json::from_slice(&output.stdout).unwrap(), sent.collect())
+}
+
+#[track_caller]
+pub(crate) fn assert_has(text: &str, parts: &[&str]) {
+    let unwrapped = text.replace('\n', " ");
+    for part in parts {
+        assert!(unwrapped.contains(part), "{part:?} is not in {text}");
+    }
+}
+
 /// Plays a pair again and again until the machine had a processor for it.
 pub(crate) fn calm(spec: &Value) -> PairReport {
     for _ in 0..CALM_TRIES_MAX {

@@ -3,7 +3,7 @@
 use ringrift_wire::pair::Ending;
 use serde_json::{Value, json};
 
-use crate::program::{pair, report};
+use crate::program::{hashes, pair, report};
 
 const STOCKFISH: &str = "/usr/games/stockfish";
 
@@ -38,7 +38,7 @@ fn stockfish_plays_a_pair_the_same_way_twice() {
         assert!(game.plies > 10);
         assert!(!matches!(game.ending, Ending::IllegalMove | Ending::TimeLoss));
     }
-    assert_eq!(first.games, second.games);
+    assert_eq!(hashes(&first), hashes(&second));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use ringrift_wire::pair::{Ending, PairReport, WARM_REPORT_FIELD};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
-use crate::program::{PROGRAM, pair, report};
+use crate::program::{PROGRAM, hashes, pair, report};
 use crate::stockfish;
 
 /// The replies of one runner. All pairs wait in its input, so it is never idle. It may end before the last one.
@@ -66,7 +66,7 @@ fn engines_that_stay_play_the_same_games_as_new_ones() {
             (spec["index"], spec["reply_timeout_ms"]) = (json!(index), json!(30_000));
             spec
         });
-        assert_eq!(reports(&pairs)[2].games, report(&pairs[2]).games, "{engine}");
+        assert_eq!(hashes(&reports(&pairs)[2]), hashes(&report(&pairs[2])), "{engine}");
     }
 }
 
@@ -90,7 +90,7 @@ fn an_engine_that_died_between_two_pairs_loses_no_game() {
     let (new, old) = (Counted::sound("new"), Counted::new("old", &script));
     let reports = reports(&[new.against(&old), new.against(&old)]);
     assert!(reports[0].games.iter().all(|game| game.ending == Ending::PlyLimit), "{reports:?}");
-    assert_eq!(reports[0].games, reports[1].games);
+    assert_eq!(hashes(&reports[0]), hashes(&reports[1]));
     assert_eq!([new.starts(), old.starts()], [2, 2]);
 }
 

@@ -3,7 +3,7 @@
 use ringrift_wire::pair::Ending;
 use serde_json::{Value, json};
 
-use crate::program::{calm, pair, report};
+use crate::program::{assert_has, calm, pair, report, with_dialogue};
 
 const HOICHESS: &str = "/usr/games/hoichess";
 /// It lacks the feature `setboard`.
@@ -60,6 +60,8 @@ fn settings_that_an_engine_cannot_follow_give_no_score() {
 fn an_engine_may_resign_claim_a_true_draw_or_refuse_its_limit() {
     let knights = "1n2k3/8/8/8/8/8/8/1N2K3 w - -";
     for (on, reply, position, end) in [
+        ("go", "0-1", BOOK, (json!("loss"), Ending::Rules, None)),
+        ("go", "1-0", BOOK, (json!("loss"), Ending::IllegalMove, Some(0))),
         ("go", "resign", BOOK, (json!("loss"), Ending::Rules, None)),
         ("go", "1/2-1/2", knights, (json!("draw"), Ending::InsufficientMaterial, None)),
         ("go", "1/2-1/2", BOOK, (json!("loss"), Ending::IllegalMove, Some(0))),
@@ -73,4 +75,54 @@ fn an_engine_may_resign_claim_a_true_draw_or_refuse_its_limit() {
         let game = &report(&spec).games[0];
         assert_eq!((json!(game.score), game.ending, game.at_fault), end, "{game:?}");
     }
+}
+
+/// An engine that runs `greeting` for `protover`, and castles in reply to the same move.
+fn castler(greeting: &str) -> Value {
+    let script = format!(
+        "while read -r word rest; do case $word in
+           protover) {greeting};;
+           ping) echo pong $rest;;
+           go) echo 9 -156 1084 48000 O-O; echo move O-O;;
+         esac; done"
+    );
+    let mut spec = spec(&["/bin/sh", "-c", &script], &json!({"depth": 9}));
+    spec["position"] = json!("r3k2r/pppppppp/8/8/8/8/PPPPPPPP/R3K2R b KQkq -");
+    (spec["moves"], spec["plies_max"]) = (json!(["e8g8"]), json!(2));
+    spec
+}
+
+#[test]
+fn features_are_answered_and_followed_without_done() {
+    let mut spec = castler(
+        r#"echo 'feature ping=1 setboard=1 san=1 odd=1 memory=1 smp=1 option="Book -check 1"'"#,
+    );
+    spec["contestants"][0]["options"] =
+        json!({"Protocol": "xboard", "Book": false, "cores": 1, "memory": 16});
+    let (report, sent) = with_dialogue(&spec);
+    assert_has(
+        &sent,
+        &[
+            "accepted san|rejected odd|",
+            "option Book=0|cores 1|memory 16|",
+            "|O-O|",
+            "result 1/2-1/2 {ply limit}|",
+        ],
+    );
+    assert_has(&report.games[0].pgn, &["2. O-O {-1.56/9 "]);
+}
+
+#[test]
+fn an_engine_may_ask_for_time_to_load_and_play_chess960() {
+    let mut spec = castler(
+        r#"echo feature done=0; sleep 6; echo 'feature ping=1 setboard=1 variants="normal,fischerandom" done=1'"#,
+    );
+    (spec["rules"], spec["moves"]) = (json!({"variant": "chess960"}), json!(["e8h8"]));
+    spec["reply_timeout_ms"] = json!(5_000);
+    let (report, sent) = with_dialogue(&spec);
+    assert_has(&sent, &["new|variant fischerandom|", " b HAha - 0 1|", "|O-O|"]);
+    assert_eq!(report.games[0].ending, Ending::PlyLimit);
+
+    spec["contestants"][0]["argv"] = json!([HOICHESS]);
+    assert_has(self::report(&spec).games[0].detail.as_deref().unwrap(), &["lacks the variant"]);
 }

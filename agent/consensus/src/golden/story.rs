@@ -26,6 +26,7 @@ use ringrift_core::queue::lock::RequestId;
 use ringrift_core::queue::resources::{Capacity, Demand, Gpu, ReportedBy};
 use ringrift_core::queue::tenant::QueueSettings;
 use ringrift_core::run::change::RunChange;
+use ringrift_core::run::rules::{DrawRule, ResignRule, Rules, Variant};
 use ringrift_core::run::{
     Braces, Contestant, Ending, GameResult, GauntletSpec, Hypotheses, JobSpec, Limit, Openings,
     Parameters, Play, RunSpec, Score, Sprt, SprtModel, Stop, Task, TournamentSpec,
@@ -517,10 +518,20 @@ fn gauntlet() -> RunSpec {
 fn tournament() -> RunSpec {
     let limit = Limit::MoveTime(Span(100));
     let book = ["rnbqkbnr/pppppppp/8/8/8/8/PPPPPPPP/RNBQKBNR w KQkq - 0 1".to_owned()];
-    let play = play(Openings::Book(book.into()));
+    let rules = Rules {
+        variant: Variant::Chess960,
+        draw: Some(DrawRule { move_number: 34, move_count: 8, score: 20 }),
+        resign: Some(ResignRule { move_count: 3, score: 600, two_sided: true }),
+        scale_nps: Some(1_000_000),
+        log_dialogue: true,
+    };
+    let play = Play { rules, ..play(Openings::Book(book.into())) };
+    let mut right =
+        contestant("right", Limit::Clock { base: Span(60_000), increment: Span(600), moves: 40 });
+    right.options.push("Clear Hash".to_owned(), String::new());
     RunSpec::Tournament(TournamentSpec {
         has_duels: false,
-        contestants: vec![contestant("left", limit), contestant("right", limit)],
+        contestants: vec![contestant("left", limit), right],
         play,
         pairs: 1,
     })

@@ -1,0 +1,77 @@
+//! Debian's engines play without a fault, and python-chess confirms their games. `make test` installs the engines.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::program::{assert_has, calm, pair, report};
+
+const PYTHON_CHESS: &str = "chess==2.1.0";
+/// Both sides can castle at once, by the rules of Chess960.
+const BACK_RANKS: &str = "rk4r1/pppppppp/2nq1n2/8/8/2NQ1N2/PPPPPPPP/RK4R1 w KQkq - 3 7";
+
+fn against_own(engine: &str, is_xboard: bool, limit: &Value) -> Value {
+    let mut spec = pair(&[&format!("/usr/games/{engine}")], &["own"], &json!({"nodes": 200}));
+    spec["contestants"][0]["limit"] = limit.clone();
+    if is_xboard {
+        spec["contestants"][0]["options"] = json!({"Protocol": "xboard"});
+    }
+    (spec["reply_timeout_ms"], spec["time_margin_ms"]) = (json!(60_000), json!(10_000));
+    spec["plies_max"] = json!(120);
+    spec
+}
+
+fn succeeds(command: &mut Command) -> String {
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn engines_play_without_a_fault_and_python_chess_accepts_their_games() {
+    let mut specs =
+        vec![against_own("phalanx", true, &json!({"clock": {"base_ms": 1_000, "moves": 40}}))];
+    for (engine, is_xboard) in [
+        ("stockfish", false),
+        ("ethereal-chess", false),
+        ("fairy-stockfish", false),
+        ("fairy-stockfish", true),
+    ] {
+        let mut spec = against_own(engine, is_xboard, &json!({"depth": 4}));
+        specs.push(spec.clone());
+        spec["rules"] = json!({"variant": "chess960"});
+        specs.push(spec.clone());
+        (spec["position"], spec["moves"]) = (json!(BACK_RANKS), json!(["b1g1"]));
+        specs.push(spec);
+    }
+    let mut games = String::new();
+    for spec in &specs {
+        for game in calm(spec).games {
+            assert!(game.score.is_some() && game.at_fault.is_none(), "{spec}: {game:?}");
+            games += &(game.pgn + "\n");
+        }
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("games.pgn");
+    std::fs::write(&file, games).unwrap();
+    succeeds(
+        Command::new("python3")
+            .args(["-m", "pip", "install", PYTHON_CHESS, "--target"])
+            .arg(directory.path()),
+    );
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/check_games.py");
+    let checked =
+        succeeds(Command::new("python3").args([script, file]).env("PYTHONPATH", directory.path()));
+    assert_eq!(checked.trim(), (2 * specs.len()).to_string());
+}
+
+#[test]
+fn ethereal_is_seen_to_ignore_nodes_and_stockfish_names_its_missing_net() {
+    let nodes = json!({"nodes": 5_000});
+    let warnings = calm(&against_own("ethereal-chess", false, &nodes)).warnings;
+    assert_has(&warnings.concat(), &["first seems to ignore the limit nodes=5000"]);
+    let mut spec = against_own("stockfish", false, &nodes);
+    spec["contestants"][0]["options"] = json!({"EvalFile": "nope.nnue"});
+    assert_has(report(&spec).games[0].detail.as_deref().unwrap(), &["nope.nnue"]);
+}
