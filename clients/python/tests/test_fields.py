@@ -21,7 +21,6 @@ OMITTED_FOR_GAMES = [
     "play.plies_max",
     "play.reply_timeout_seconds",
     "play.runner",
-    "play.time_margin_ms",
     "play.window",
     "resources.disk_free_mib",
     "resources.gpu_memory_mib",
@@ -43,7 +42,7 @@ PLAYERS = [
     engine("a", "own", nodes=1),
     engine("b", "own", depth=1),
     engine("c", "own", movetime_ms=1),
-    engine("d", "own", clock=(1, 1)),
+    engine("d", "own", clock=(1, 1), clock_moves=1, options=[("Hash", 1)]),
 ]
 # Any other argument is given as 1.
 ARGUMENTS: dict[str, Any] = {
@@ -57,6 +56,13 @@ ARGUMENTS: dict[str, Any] = {
     "env": {"A": "b"},
     "output": "plots",
     "retry_on": "exit",
+    "rules": {
+        "variant": "chess960",
+        "draw": {"move_number": 1, "move_count": 1, "score": 1},
+        "resign": {"move_count": 1, "score": 1, "two_sided": True},
+        "scale_nps": 1,
+        "log_dialogue": True,
+    },
     "scratch": False,
     "upload": "blake3:" + "0" * 64,
 }

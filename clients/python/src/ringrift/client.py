@@ -32,6 +32,8 @@ from .wire import Contestant, Hypotheses, Peer, RunSpec, Status, Submit, Submitt
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
+    from .wire import Rules
+
 Result = TypeVar("Result")
 
 MILLIONTHS = 1_000_000
@@ -309,6 +311,8 @@ class Client:
         alpha: Optional[float] = None,
         beta: Optional[float] = None,
         against: Optional[Mapping[str, Tuple[float, float]]] = None,
+        rules: Optional[Rules] = None,
+        time_margin_ms: Optional[int] = None,
         openings: Optional[Sequence[str]] = None,
         seed: Optional[int] = None,
         cwd: Union[str, os.PathLike[str], None] = None,
@@ -333,6 +337,8 @@ class Client:
           better is promoted. `against` has other values for single baselines, such as `{"old": (-30, 0)}`.
         - `elo`: both in one, such as `(0, 30)`.
         - `alpha`, `beta`: the probability of a wrong promotion and of a wrong rejection.
+        - `rules`: such as `{"variant": "chess960", "resign": {"move_count": 3, "score": 600}}`.
+        - `time_margin_ms`: the time by which an engine may exceed its clock.
         - `openings`: start positions as FEN or EPD; `seed`: shuffles the openings.
         - `cwd`, `scratch`, `upload`, `setup`, `output`, `env`, `labels`: for the engines, as for `submit`.
         """
@@ -350,11 +356,12 @@ class Client:
             baselines={name: hypotheses(*bounds) for name, bounds in (against or {}).items()},
         )
         workspace = self._workspace(cwd, scratch, upload, setup, output)
+        games = present(openings=openings, seed=seed, rules=rules, time_margin_ms=time_margin_ms)
         gauntlet = present(
             candidate=candidate,
             baselines=list(baselines),
             stop=stop,
-            play=present(openings=openings, seed=seed, priority=priority, env=env, labels=labels, **workspace),
+            play=present(**games, priority=priority, env=env, labels=labels, **workspace),
             resources=resources_of(cpu=cpu, gpus=gpus, memory_mib=memory_mib),
         )
         spec = cast(RunSpec, {"gauntlet": gauntlet})
@@ -367,6 +374,8 @@ class Client:
         pairs: int = 20,
         run_id: Optional[str] = None,
         queue: str = "default",
+        rules: Optional[Rules] = None,
+        time_margin_ms: Optional[int] = None,
         openings: Optional[Sequence[str]] = None,
         seed: Optional[int] = None,
         cwd: Union[str, os.PathLike[str], None] = None,
@@ -386,10 +395,11 @@ class Client:
         The last status of the run has the `standings`, best first. The other options are those of `gauntlet`.
         """
         workspace = self._workspace(cwd, scratch, upload, setup, output)
+        games = present(openings=openings, seed=seed, rules=rules, time_margin_ms=time_margin_ms)
         tournament = present(
             contestants=list(contestants),
             pairs=pairs,
-            play=present(openings=openings, seed=seed, priority=priority, env=env, labels=labels, **workspace),
+            play=present(**games, priority=priority, env=env, labels=labels, **workspace),
             resources=resources_of(cpu=cpu, gpus=gpus, memory_mib=memory_mib),
         )
         spec = cast(RunSpec, {"tournament": tournament})

@@ -109,12 +109,16 @@ def engine(
     depth: Optional[int] = None,
     movetime_ms: Optional[int] = None,
     clock: Optional[Tuple[float, float]] = None,
-    options: Optional[Mapping[str, Union[str, int, bool]]] = None,
+    clock_moves: int = 0,
+    options: Union[Mapping[str, Union[str, int, bool]], Sequence[Tuple[str, Union[str, int, bool]]], None] = None,
 ) -> Contestant:
     """A player of a gauntlet: a UCI engine with exactly one limit for each search.
 
     The command `own` is the small engine that comes with RingRift. Games at fixed `nodes` or `depth` can be
-    repeated exactly. `clock=(10, 0.1)` is 10 seconds for a game and 0.1 seconds more for each move.
+    repeated exactly. `clock=(10, 0.1)` is 10 seconds for a game and 0.1 seconds more for each move. With
+    `clock_moves=40`, the 10 seconds are added again every 40 moves.
+
+    A dict of `options` is sent in the order of its names. A list of pairs is sent as given, and may repeat a name.
     """
     limits: List[Limit] = []
     if nodes is not None:
@@ -125,10 +129,17 @@ def engine(
         limits.append({"movetime_ms": movetime_ms})
     if clock is not None:
         base, increment = (round(seconds * 1_000) for seconds in clock)
-        limits.append({"clock": {"base_ms": base, "increment_ms": increment}})
+        times = present(base_ms=base, increment_ms=increment, moves=clock_moves or None)
+        limits.append(cast(Limit, {"clock": times}))
+    elif clock_moves:
+        raise invalid("clock_moves", f"of {name} needs clock=")
     if len(limits) != 1:
         raise invalid("limit", f"of {name} must be exactly one of nodes=, depth=, movetime_ms= and clock=")
-    texts = {option: option_text(value) for option, value in (options or {}).items()}
+    texts: Any
+    if options is None or isinstance(options, Mapping):
+        texts = {option: option_text(value) for option, value in (options or {}).items()}
+    else:
+        texts = [{"name": option, "value": option_text(value)} for option, value in options]
     return {"name": name, "argv": argv_of(command), "limit": limits[0], "options": texts}
 
 
