@@ -29,6 +29,7 @@ const DOCUMENTS: &[&str] = &[
     "docs/guides/resources.md",
     "docs/guides/python.md",
     "docs/guides/gauntlets.md",
+    "docs/guides/engines.md",
     "docs/guides/builds.md",
     "docs/guides/custom-games.md",
     "docs/guides/training.md",
