@@ -287,9 +287,7 @@ spec:
                 type: object
               priority:
                 default: 50
-                description: >-
-                  Priority; larger numbers run first. Mutable, except in a Training or an
-                  Optimization.
+                description: Priority; larger numbers run first. Mutable, except in an Optimization.
                 format: int32
                 maximum: 100
                 minimum: 0
@@ -960,7 +958,7 @@ spec:
                 description: |-
                   The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
                   smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
-                maxProperties: 64
+                maxProperties: 1024
                 type: object
               runId:
                 description: Id of the run in the agents' cluster.

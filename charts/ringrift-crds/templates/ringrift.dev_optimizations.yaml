@@ -179,7 +179,9 @@ spec:
                     type: string
                   pairsMax:
                     default: 2000
-                    description: After this number of pairs the match-up is inconclusive.
+                    description: >-
+                      After this number of pairs the match-up is inconclusive. In a Gauntlet it may
+                      be raised, also after an inconclusive end.
                     format: int32
                     maximum: 1000000
                     minimum: 1
@@ -229,11 +231,12 @@ spec:
                     properties:
                       clock:
                         description: |-
-                          A clock for the whole game, in seconds: `10+0.1` begins with 10, and each move adds 0.1. Games cannot be repeated
-                          exactly.
-                        maxLength: 20
+                          A clock as `[MOVES/][MINUTES:]SECONDS[+INCREMENT]`: `10+0.1` begins with 10 seconds, and each move adds 0.1. Games
+                          cannot be repeated exactly.
+                        maxLength: 32
                         nullable: true
-                        pattern: ^[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
+                        pattern: >-
+                          ^([0-9]{1,3}/)?([0-9]{1,3}:)?[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
                         type: string
                       depth:
                         description: Search depth of each move, in plies. Games can be repeated exactly.
@@ -262,8 +265,8 @@ spec:
                     - message: exactly one of nodes, depth, moveTimeMilliseconds, clock must be set
                       rule: "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
                     - fieldPath: .clock
-                      message: clock must begin with more than 0 and at most 5400 seconds
-                      rule: "!has(self.clock) || double(self.clock.split('+')[0]) > 0.0 && double(self.clock.split('+')[0]) <= 5400.0"
+                      message: clock must have a time or an increment above 0
+                      rule: "!has(self.clock) || self.clock.matches('[1-9][^/]*$')"
                   options:
                     additionalProperties:
                       maxLength: 1024
@@ -279,6 +282,27 @@ spec:
                       rule: >-
                         self.all(name, name.matches('^\\P{Cc}{1,128}$') && name.matches('\\S') &&
                         !name.matches('(^|\\s)value(\\s|$)'))
+                  orderedOptions:
+                    description: Options that are sent after `options`, in this order. A name may repeat.
+                    items:
+                      description: One option of an engine.
+                      properties:
+                        name:
+                          description: Its name.
+                          maxLength: 128
+                          minLength: 1
+                          type: string
+                        value:
+                          description: Its value; empty for a button.
+                          maxLength: 1024
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                 required:
                 - command
                 - limit
@@ -311,7 +335,7 @@ spec:
                 nullable: true
                 type: integer
               parameters:
-                description: Its parameters.
+                description: Its parameters. CMA-ES takes at most 64.
                 items:
                   description: >-
                     A parameter of the engine. Its values are whole numbers, or strings such as
@@ -367,7 +391,7 @@ spec:
                   x-kubernetes-validations:
                   - message: start must be between min and max
                     rule: double(self.min) <= double(self.start) && double(self.start) <= double(self.max)
-                maxItems: 64
+                maxItems: 1024
                 minItems: 1
                 type: array
                 x-kubernetes-list-map-keys:
@@ -390,6 +414,40 @@ spec:
                   timeMarginMilliseconds: 10
                 description: How games are played. All randomness derives from its seed.
                 properties:
+                  book:
+                    description: |-
+                      A book of any size, instead of `openings`: the digest of a stored EPD or PGN file, or the address that
+                      `ringrift data book` prints. `kubectl ringrift apply` also takes a path relative to the file, and uploads it.
+                    maxLength: 82
+                    nullable: true
+                    pattern: ^blake3:[0-9a-f]{64}(:[0-9]+)?$
+                    type: string
+                  draw:
+                    description: Ends a game as a draw when both engines score it near zero.
+                    nullable: true
+                    properties:
+                      moveCount:
+                        description: Consecutive moves of each engine, without a capture or pawn move.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      moveNumber:
+                        default: 0
+                        description: Full moves that must have been played, including those of the opening.
+                        format: int32
+                        maximum: 65535
+                        minimum: 0
+                        type: integer
+                      score:
+                        description: Largest distance from zero, in centipawns.
+                        format: int32
+                        minimum: 0
+                        type: integer
+                    required:
+                    - moveCount
+                    - score
+                    type: object
                   env:
                     description: >-
                       Environment variables of the game runner and the engines, in addition to those
@@ -470,6 +528,10 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  logDialogue:
+                    description: Whether each line to and from the engines goes to the pair's log.
+                    nullable: true
+                    type: boolean
                   openingPlies:
                     default: 8
                     description: |-
@@ -500,6 +562,15 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: atomic
+                  players:
+                    description: >-
+                      Players in one game of the runner. If given, each request to the runner has
+                      `seats`.
+                    format: int32
+                    maximum: 8
+                    minimum: 2
+                    nullable: true
+                    type: integer
                   pliesMax:
                     default: 400
                     description: A game that reaches this number of plies is a draw.
@@ -516,6 +587,29 @@ spec:
                     maximum: 3600
                     minimum: 1
                     type: integer
+                  resign:
+                    description: Ends a game when an engine scores it as lost.
+                    nullable: true
+                    properties:
+                      moveCount:
+                        description: Consecutive moves of the losing engine.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      score:
+                        description: Smallest disadvantage, in centipawns.
+                        format: int32
+                        minimum: 0
+                        type: integer
+                      twoSided:
+                        default: false
+                        description: Whether its opponent must score it as decided too.
+                        type: boolean
+                    required:
+                    - moveCount
+                    - score
+                    type: object
                   runner:
                     description: A custom game runner, for any game. The default plays chess between UCI engines.
                     nullable: true
@@ -548,6 +642,14 @@ spec:
                     required:
                     - command
                     type: object
+                  scaleNps:
+                    description: |-
+                      Nodes per second of the second engine on the machine that the time limits are meant for. Each node scales the limits
+                      to its own speed.
+                    format: int64
+                    minimum: 1
+                    nullable: true
+                    type: integer
                   seed:
                     description: |-
                       Seed that shuffles the openings. If absent, each object plays other openings. Give the seed from the
@@ -572,6 +674,16 @@ spec:
                     maximum: 10000
                     minimum: 0
                     type: integer
+                  unpinned:
+                    description: >-
+                      Files of contestants that may change during the run or differ between pods, as
+                      the contestants name them.
+                    items:
+                      maxLength: 256
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   upload:
                     description: |-
                       Digest of an uploaded directory that the programs run in. `kubectl ringrift apply` also takes
@@ -579,6 +691,13 @@ spec:
                     maxLength: 71
                     nullable: true
                     pattern: ^blake3:[0-9a-f]{64}$
+                    type: string
+                  variant:
+                    description: A kind of chess.
+                    enum:
+                    - Standard
+                    - Chess960
+                    nullable: true
                     type: string
                   workingDir:
                     description: |-
@@ -594,17 +713,15 @@ spec:
                 x-kubernetes-validations:
                 - message: pliesMax must be greater than openingPlies
                   rule: >-
-                    self.openingPlies < self.pliesMax || has(self.runner) || has(self.openings) &&
-                    size(self.openings) > 0
+                    self.openingPlies < self.pliesMax || has(self.runner) || has(self.book) ||
+                    has(self.openings) && size(self.openings) > 0
                 - message: openings must be left out with runner, since they are positions of chess
-                  rule: "!has(self.runner) || !has(self.openings) || size(self.openings) == 0"
+                  rule: "!has(self.runner) || !has(self.book) && (!has(self.openings) || size(self.openings) == 0)"
                 - message: workingDir must be left out with upload, and setup without it
                   rule: "has(self.upload) ? !has(self.workingDir) : !has(self.setup)"
               priority:
                 default: 50
-                description: >-
-                  Priority; larger numbers run first. Mutable, except in a Training or an
-                  Optimization.
+                description: Priority; larger numbers run first. Mutable, except in an Optimization.
                 format: int32
                 maximum: 100
                 minimum: 0
@@ -1011,7 +1128,7 @@ spec:
                 description: |-
                   The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
                   smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
-                maxProperties: 64
+                maxProperties: 1024
                 type: object
               runId:
                 description: Id of the run in the agents' cluster.

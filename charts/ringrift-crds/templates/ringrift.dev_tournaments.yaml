@@ -162,11 +162,12 @@ spec:
                       properties:
                         clock:
                           description: |-
-                            A clock for the whole game, in seconds: `10+0.1` begins with 10, and each move adds 0.1. Games cannot be repeated
-                            exactly.
-                          maxLength: 20
+                            A clock as `[MOVES/][MINUTES:]SECONDS[+INCREMENT]`: `10+0.1` begins with 10 seconds, and each move adds 0.1. Games
+                            cannot be repeated exactly.
+                          maxLength: 32
                           nullable: true
-                          pattern: ^[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
+                          pattern: >-
+                            ^([0-9]{1,3}/)?([0-9]{1,3}:)?[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
                           type: string
                         depth:
                           description: Search depth of each move, in plies. Games can be repeated exactly.
@@ -195,8 +196,8 @@ spec:
                       - message: exactly one of nodes, depth, moveTimeMilliseconds, clock must be set
                         rule: "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
                       - fieldPath: .clock
-                        message: clock must begin with more than 0 and at most 5400 seconds
-                        rule: "!has(self.clock) || double(self.clock.split('+')[0]) > 0.0 && double(self.clock.split('+')[0]) <= 5400.0"
+                        message: clock must have a time or an increment above 0
+                        rule: "!has(self.clock) || self.clock.matches('[1-9][^/]*$')"
                     moveTimeMilliseconds:
                       description: "Deprecated: use `limit.moveTimeMilliseconds`."
                       format: int64
@@ -229,6 +230,27 @@ spec:
                         rule: >-
                           self.all(name, name.matches('^\\P{Cc}{1,128}$') && name.matches('\\S') &&
                           !name.matches('(^|\\s)value(\\s|$)'))
+                    orderedOptions:
+                      description: Options that are sent after `options`, in this order. A name may repeat.
+                      items:
+                        description: One option of an engine.
+                        properties:
+                          name:
+                            description: Its name.
+                            maxLength: 128
+                            minLength: 1
+                            type: string
+                          value:
+                            description: Its value; empty for a button.
+                            maxLength: 1024
+                            type: string
+                        required:
+                        - name
+                        - value
+                        type: object
+                      maxItems: 64
+                      type: array
+                      x-kubernetes-list-type: atomic
                   required:
                   - name
                   type: object
@@ -295,6 +317,40 @@ spec:
                   timeMarginMilliseconds: 10
                 description: How games are played.
                 properties:
+                  book:
+                    description: |-
+                      A book of any size, instead of `openings`: the digest of a stored EPD or PGN file, or the address that
+                      `ringrift data book` prints. `kubectl ringrift apply` also takes a path relative to the file, and uploads it.
+                    maxLength: 82
+                    nullable: true
+                    pattern: ^blake3:[0-9a-f]{64}(:[0-9]+)?$
+                    type: string
+                  draw:
+                    description: Ends a game as a draw when both engines score it near zero.
+                    nullable: true
+                    properties:
+                      moveCount:
+                        description: Consecutive moves of each engine, without a capture or pawn move.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      moveNumber:
+                        default: 0
+                        description: Full moves that must have been played, including those of the opening.
+                        format: int32
+                        maximum: 65535
+                        minimum: 0
+                        type: integer
+                      score:
+                        description: Largest distance from zero, in centipawns.
+                        format: int32
+                        minimum: 0
+                        type: integer
+                    required:
+                    - moveCount
+                    - score
+                    type: object
                   env:
                     description: >-
                       Environment variables of the game runner and the engines, in addition to those
@@ -375,6 +431,10 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  logDialogue:
+                    description: Whether each line to and from the engines goes to the pair's log.
+                    nullable: true
+                    type: boolean
                   openingPlies:
                     default: 8
                     description: |-
@@ -405,6 +465,15 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: atomic
+                  players:
+                    description: >-
+                      Players in one game of the runner. If given, each request to the runner has
+                      `seats`.
+                    format: int32
+                    maximum: 8
+                    minimum: 2
+                    nullable: true
+                    type: integer
                   pliesMax:
                     default: 400
                     description: A game that reaches this number of plies is a draw.
@@ -427,6 +496,29 @@ spec:
                     maximum: 3600
                     minimum: 1
                     type: integer
+                  resign:
+                    description: Ends a game when an engine scores it as lost.
+                    nullable: true
+                    properties:
+                      moveCount:
+                        description: Consecutive moves of the losing engine.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      score:
+                        description: Smallest disadvantage, in centipawns.
+                        format: int32
+                        minimum: 0
+                        type: integer
+                      twoSided:
+                        default: false
+                        description: Whether its opponent must score it as decided too.
+                        type: boolean
+                    required:
+                    - moveCount
+                    - score
+                    type: object
                   runner:
                     description: A custom game runner, for any game. The default plays chess between UCI engines.
                     nullable: true
@@ -459,6 +551,14 @@ spec:
                     required:
                     - command
                     type: object
+                  scaleNps:
+                    description: |-
+                      Nodes per second of the second engine on the machine that the time limits are meant for. Each node scales the limits
+                      to its own speed.
+                    format: int64
+                    minimum: 1
+                    nullable: true
+                    type: integer
                   seed:
                     description: |-
                       Seed that shuffles the openings. If absent, each object plays other openings. Give the seed from the
@@ -483,6 +583,16 @@ spec:
                     maximum: 10000
                     minimum: 0
                     type: integer
+                  unpinned:
+                    description: >-
+                      Files of contestants that may change during the run or differ between pods, as
+                      the contestants name them.
+                    items:
+                      maxLength: 256
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   upload:
                     description: |-
                       Digest of an uploaded directory that the programs run in. `kubectl ringrift apply` also takes
@@ -490,6 +600,13 @@ spec:
                     maxLength: 71
                     nullable: true
                     pattern: ^blake3:[0-9a-f]{64}$
+                    type: string
+                  variant:
+                    description: A kind of chess.
+                    enum:
+                    - Standard
+                    - Chess960
+                    nullable: true
                     type: string
                   window:
                     description: "Deprecated: use `parallelism`."
@@ -511,17 +628,15 @@ spec:
                 x-kubernetes-validations:
                 - message: pliesMax must be greater than openingPlies
                   rule: >-
-                    self.openingPlies < self.pliesMax || has(self.runner) || has(self.openings) &&
-                    size(self.openings) > 0
+                    self.openingPlies < self.pliesMax || has(self.runner) || has(self.book) ||
+                    has(self.openings) && size(self.openings) > 0
                 - message: openings must be left out with runner, since they are positions of chess
-                  rule: "!has(self.runner) || !has(self.openings) || size(self.openings) == 0"
+                  rule: "!has(self.runner) || !has(self.book) && (!has(self.openings) || size(self.openings) == 0)"
                 - message: workingDir must be left out with upload, and setup without it
                   rule: "has(self.upload) ? !has(self.workingDir) : !has(self.setup)"
               priority:
                 default: 50
-                description: >-
-                  Priority; larger numbers run first. Mutable, except in a Training or an
-                  Optimization.
+                description: Priority; larger numbers run first. Mutable, except in an Optimization.
                 format: int32
                 maximum: 100
                 minimum: 0
@@ -665,7 +780,7 @@ spec:
                 self.pairs * size(self.contestants) * (size(self.contestants) - 1) / 2 <=
                 1000000
             - message: "pairs must not be more than there are openings: raise play.openingPlies or play.runner.openings, or give more play.openings"
-              rule: "self.pairs <= (has(self.play.runner) ? self.play.runner.openings : has(self.play.openings) && size(self.play.openings) > 0 ? size(self.play.openings) : [1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 3118756, 5672392, 10316944, 12128512, 14258176, 10391552, 7573504, 3082240, 1254400, 215040, 36864][self.play.openingPlies])"
+              rule: "has(self.play.book) || self.pairs <= (has(self.play.runner) ? self.play.runner.openings : has(self.play.openings) && size(self.play.openings) > 0 ? size(self.play.openings) : [1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 3118756, 5672392, 10316944, 12128512, 14258176, 10391552, 7573504, 3082240, 1254400, 215040, 36864][self.play.openingPlies])"
             - message: moveTimeMilliseconds must be below play.replyTimeoutSeconds
               rule: >-
                 self.contestants.all(one, (!has(one.limit) ||
@@ -948,7 +1063,7 @@ spec:
                 description: |-
                   The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
                   smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
-                maxProperties: 64
+                maxProperties: 1024
                 type: object
               runId:
                 description: Id of the run in the agents' cluster.

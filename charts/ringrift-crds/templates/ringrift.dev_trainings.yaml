@@ -106,7 +106,10 @@ spec:
                 nullable: true
                 type: boolean
               gate:
-                description: The test of a candidate.
+                description: >-
+                  The test of a candidate. Without it, each model becomes the champion and none
+                  is rated.
+                nullable: true
                 properties:
                   command:
                     description: |-
@@ -132,11 +135,12 @@ spec:
                     properties:
                       clock:
                         description: |-
-                          A clock for the whole game, in seconds: `10+0.1` begins with 10, and each move adds 0.1. Games cannot be repeated
-                          exactly.
-                        maxLength: 20
+                          A clock as `[MOVES/][MINUTES:]SECONDS[+INCREMENT]`: `10+0.1` begins with 10 seconds, and each move adds 0.1. Games
+                          cannot be repeated exactly.
+                        maxLength: 32
                         nullable: true
-                        pattern: ^[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
+                        pattern: >-
+                          ^([0-9]{1,3}/)?([0-9]{1,3}:)?[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
                         type: string
                       depth:
                         description: Search depth of each move, in plies. Games can be repeated exactly.
@@ -165,8 +169,18 @@ spec:
                     - message: exactly one of nodes, depth, moveTimeMilliseconds, clock must be set
                       rule: "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
                     - fieldPath: .clock
-                      message: clock must begin with more than 0 and at most 5400 seconds
-                      rule: "!has(self.clock) || double(self.clock.split('+')[0]) > 0.0 && double(self.clock.split('+')[0]) <= 5400.0"
+                      message: clock must have a time or an increment above 0
+                      rule: "!has(self.clock) || self.clock.matches('[1-9][^/]*$')"
+                  mode:
+                    description: >-
+                      A candidate must be `Better` (the default) or `NotWorse`. With `None`, matches
+                      only rate the champions.
+                    enum:
+                    - Better
+                    - NotWorse
+                    - None
+                    nullable: true
+                    type: string
                   options:
                     additionalProperties:
                       maxLength: 1024
@@ -180,6 +194,27 @@ spec:
                       rule: >-
                         self.all(name, name.matches('^\\P{Cc}{1,128}$') && name.matches('\\S') &&
                         !name.matches('(^|\\s)value(\\s|$)'))
+                  orderedOptions:
+                    description: Options that are sent after `options`, in this order. A name may repeat.
+                    items:
+                      description: One option of an engine.
+                      properties:
+                        name:
+                          description: Its name.
+                          maxLength: 128
+                          minLength: 1
+                          type: string
+                        value:
+                          description: Its value; empty for a button.
+                          maxLength: 1024
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   parallelism:
                     description: Pairs that wait or run at the same time; 32 by default.
                     format: int32
@@ -195,6 +230,40 @@ spec:
                       timeMarginMilliseconds: 10
                     description: How games are played. The Training sets the seed.
                     properties:
+                      book:
+                        description: |-
+                          A book of any size, instead of `openings`: the digest of a stored EPD or PGN file, or the address that
+                          `ringrift data book` prints. `kubectl ringrift apply` also takes a path relative to the file, and uploads it.
+                        maxLength: 82
+                        nullable: true
+                        pattern: ^blake3:[0-9a-f]{64}(:[0-9]+)?$
+                        type: string
+                      draw:
+                        description: Ends a game as a draw when both engines score it near zero.
+                        nullable: true
+                        properties:
+                          moveCount:
+                            description: Consecutive moves of each engine, without a capture or pawn move.
+                            format: int32
+                            maximum: 65535
+                            minimum: 1
+                            type: integer
+                          moveNumber:
+                            default: 0
+                            description: Full moves that must have been played, including those of the opening.
+                            format: int32
+                            maximum: 65535
+                            minimum: 0
+                            type: integer
+                          score:
+                            description: Largest distance from zero, in centipawns.
+                            format: int32
+                            minimum: 0
+                            type: integer
+                        required:
+                        - moveCount
+                        - score
+                        type: object
                       env:
                         description: >-
                           Environment variables of the game runner and the engines, in addition to those
@@ -275,6 +344,10 @@ spec:
                         x-kubernetes-list-map-keys:
                         - name
                         x-kubernetes-list-type: map
+                      logDialogue:
+                        description: Whether each line to and from the engines goes to the pair's log.
+                        nullable: true
+                        type: boolean
                       openingPlies:
                         default: 8
                         description: |-
@@ -305,6 +378,15 @@ spec:
                         maxItems: 64
                         type: array
                         x-kubernetes-list-type: atomic
+                      players:
+                        description: >-
+                          Players in one game of the runner. If given, each request to the runner has
+                          `seats`.
+                        format: int32
+                        maximum: 8
+                        minimum: 2
+                        nullable: true
+                        type: integer
                       pliesMax:
                         default: 400
                         description: A game that reaches this number of plies is a draw.
@@ -321,6 +403,29 @@ spec:
                         maximum: 3600
                         minimum: 1
                         type: integer
+                      resign:
+                        description: Ends a game when an engine scores it as lost.
+                        nullable: true
+                        properties:
+                          moveCount:
+                            description: Consecutive moves of the losing engine.
+                            format: int32
+                            maximum: 65535
+                            minimum: 1
+                            type: integer
+                          score:
+                            description: Smallest disadvantage, in centipawns.
+                            format: int32
+                            minimum: 0
+                            type: integer
+                          twoSided:
+                            default: false
+                            description: Whether its opponent must score it as decided too.
+                            type: boolean
+                        required:
+                        - moveCount
+                        - score
+                        type: object
                       runner:
                         description: A custom game runner, for any game. The default plays chess between UCI engines.
                         nullable: true
@@ -353,6 +458,14 @@ spec:
                         required:
                         - command
                         type: object
+                      scaleNps:
+                        description: |-
+                          Nodes per second of the second engine on the machine that the time limits are meant for. Each node scales the limits
+                          to its own speed.
+                        format: int64
+                        minimum: 1
+                        nullable: true
+                        type: integer
                       seed:
                         description: |-
                           Seed that shuffles the openings. If absent, each object plays other openings. Give the seed from the
@@ -377,6 +490,16 @@ spec:
                         maximum: 10000
                         minimum: 0
                         type: integer
+                      unpinned:
+                        description: >-
+                          Files of contestants that may change during the run or differ between pods, as
+                          the contestants name them.
+                        items:
+                          maxLength: 256
+                          type: string
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: atomic
                       upload:
                         description: |-
                           Digest of an uploaded directory that the programs run in. `kubectl ringrift apply` also takes
@@ -384,6 +507,13 @@ spec:
                         maxLength: 71
                         nullable: true
                         pattern: ^blake3:[0-9a-f]{64}$
+                        type: string
+                      variant:
+                        description: A kind of chess.
+                        enum:
+                        - Standard
+                        - Chess960
+                        nullable: true
                         type: string
                       workingDir:
                         description: |-
@@ -399,10 +529,10 @@ spec:
                     x-kubernetes-validations:
                     - message: pliesMax must be greater than openingPlies
                       rule: >-
-                        self.openingPlies < self.pliesMax || has(self.runner) || has(self.openings) &&
-                        size(self.openings) > 0
+                        self.openingPlies < self.pliesMax || has(self.runner) || has(self.book) ||
+                        has(self.openings) && size(self.openings) > 0
                     - message: openings must be left out with runner, since they are positions of chess
-                      rule: "!has(self.runner) || !has(self.openings) || size(self.openings) == 0"
+                      rule: "!has(self.runner) || !has(self.book) && (!has(self.openings) || size(self.openings) == 0)"
                     - message: workingDir must be left out with upload, and setup without it
                       rule: "has(self.upload) ? !has(self.workingDir) : !has(self.setup)"
                   test:
@@ -483,7 +613,9 @@ spec:
                         type: string
                       pairsMax:
                         default: 2000
-                        description: After this number of pairs the match-up is inconclusive.
+                        description: >-
+                          After this number of pairs the match-up is inconclusive. In a Gauntlet it may
+                          be raised, also after an inconclusive end.
                         format: int32
                         maximum: 1000000
                         minimum: 1
@@ -513,19 +645,19 @@ spec:
                     minimum: 1
                     type: integer
                   gamesPerShard:
-                    description: The games of one task.
+                    description: The games of one task; a hundredth of `games` by default.
                     format: int32
                     minimum: 1
+                    nullable: true
                     type: integer
                 required:
                 - games
-                - gamesPerShard
                 type: object
                 x-kubernetes-validations:
-                - message: games must be a multiple of gamesPerShard
-                  rule: self.games % self.gamesPerShard == 0
+                - message: games must be at least gamesPerShard
+                  rule: "!has(self.gamesPerShard) || self.games >= self.gamesPerShard"
               generations:
-                description: The last generation; 10,000 by default.
+                description: The last generation; 10,000 by default. Raising it reopens a complete Training.
                 format: int32
                 maximum: 10000
                 minimum: 1
@@ -567,12 +699,112 @@ spec:
                       rule: self[0] != 'own' || size(self) == 1
                     - message: command must have at most 4096 bytes in one word
                       rule: self.all(word, size(bytes(word)) <= 4096)
+                  env:
+                    description: Environment variables of that program.
+                    items:
+                      description: An environment variable.
+                      properties:
+                        name:
+                          description: Its name.
+                          maxLength: 128
+                          minLength: 1
+                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                          type: string
+                        value:
+                          description: Its value.
+                          maxLength: 32768
+                          nullable: true
+                          pattern: ^[^\x00]*$
+                          type: string
+                        valueFrom:
+                          description: >-
+                            The source of its value. The kubelet reads it when a pod starts, and the agents
+                            never see it.
+                          nullable: true
+                          properties:
+                            configMapKeyRef:
+                              description: A key of a ConfigMap.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: The key.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[-._a-zA-Z0-9]+$
+                                  type: string
+                                name:
+                                  description: The name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            secretKeyRef:
+                              description: A key of a Secret.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: The key.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[-._a-zA-Z0-9]+$
+                                  type: string
+                                name:
+                                  description: The name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                          x-kubernetes-validations:
+                          - message: exactly one of secretKeyRef, configMapKeyRef must be set
+                            rule: has(self.secretKeyRef) != has(self.configMapKeyRef)
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: value and valueFrom must not both be set
+                        rule: "!has(self.value) || !has(self.valueFrom)"
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  games:
+                    description: The digests of existing shards, with which the replay buffer begins.
+                    items:
+                      maxLength: 71
+                      pattern: ^blake3:[0-9a-f]{64}$
+                      type: string
+                    maxItems: 10000
+                    type: array
+                    x-kubernetes-list-type: atomic
                   model:
-                    description: The digest of a file from `ringrift data put`.
+                    description: The digest of a file or directory from `ringrift data put`.
                     maxLength: 71
                     nullable: true
                     pattern: ^blake3:[0-9a-f]{64}$
                     type: string
+                  persistent:
+                    description: Whether the process stays, and reads its tasks as lines of JSON.
+                    nullable: true
+                    type: boolean
+                  positions:
+                    description: >-
+                      The positions in all of `games`. By default each shard counts like one of the
+                      first generation.
+                    format: int64
+                    maximum: 1099511627776
+                    minimum: 1
+                    nullable: true
+                    type: integer
                 type: object
                 x-kubernetes-validations:
                 - message: exactly one of command, model must be set
@@ -759,6 +991,10 @@ spec:
                     minimum: 1
                     nullable: true
                     type: integer
+                  persistent:
+                    description: Whether the process stays, and reads its tasks as lines of JSON.
+                    nullable: true
+                    type: boolean
                   taskTimeoutSeconds:
                     description: Seconds that one attempt may take. The default is 31 days, the maximum.
                     format: int32
@@ -771,9 +1007,7 @@ spec:
                 type: object
               priority:
                 default: 50
-                description: >-
-                  Priority; larger numbers run first. Mutable, except in a Training or an
-                  Optimization.
+                description: Priority; larger numbers run first. Mutable, except in an Optimization.
                 format: int32
                 maximum: 100
                 minimum: 0
@@ -791,8 +1025,8 @@ spec:
                 properties:
                   back:
                     description: |-
-                      The earlier champions to play: 1 is the previous one. The default is 1 and 4. An empty list disables
-                      ratings.
+                      The earlier champions to play: 1 is the previous one. The default is 1 and 4. With an empty list,
+                      it plays only the baselines.
                     items:
                       format: int32
                       minimum: 1
@@ -801,6 +1035,117 @@ spec:
                     nullable: true
                     type: array
                     x-kubernetes-list-type: set
+                  baselines:
+                    description: Fixed opponents of each champion, which anchor the ratings.
+                    items:
+                      description: A fixed opponent.
+                      properties:
+                        command:
+                          description: >-
+                            Its arguments. By default they are those of the gate, with the name in place of
+                            `{model}`.
+                          items:
+                            maxLength: 4096
+                            pattern: ^[^\x00]*$
+                            type: string
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                          x-kubernetes-validations:
+                          - message: command must begin with a program
+                            rule: self[0].matches('\\S')
+                          - message: "command must be own alone: the runner's own engine takes no arguments"
+                            rule: self[0] != 'own' || size(self) == 1
+                          - message: command must have at most 4096 bytes in one word
+                            rule: self.all(word, size(bytes(word)) <= 4096)
+                        limit:
+                          description: Its search limit; by default that of the gate.
+                          nullable: true
+                          properties:
+                            clock:
+                              description: |-
+                                A clock as `[MOVES/][MINUTES:]SECONDS[+INCREMENT]`: `10+0.1` begins with 10 seconds, and each move adds 0.1. Games
+                                cannot be repeated exactly.
+                              maxLength: 32
+                              nullable: true
+                              pattern: >-
+                                ^([0-9]{1,3}/)?([0-9]{1,3}:)?[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
+                              type: string
+                            depth:
+                              description: Search depth of each move, in plies. Games can be repeated exactly.
+                              format: int32
+                              maximum: 245
+                              minimum: 1
+                              nullable: true
+                              type: integer
+                            moveTimeMilliseconds:
+                              description: Thinking time of each move, in milliseconds. Games cannot be repeated exactly.
+                              format: int64
+                              maximum: 3600000
+                              minimum: 1
+                              nullable: true
+                              type: integer
+                            nodes:
+                              description: |-
+                                Nodes searched for each move. Games can be repeated exactly, and machines of different speed play
+                                equally well.
+                              format: int64
+                              minimum: 1
+                              nullable: true
+                              type: integer
+                          type: object
+                          x-kubernetes-validations:
+                          - message: exactly one of nodes, depth, moveTimeMilliseconds, clock must be set
+                            rule: "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
+                          - fieldPath: .clock
+                            message: clock must have a time or an increment above 0
+                            rule: "!has(self.clock) || self.clock.matches('[1-9][^/]*$')"
+                        name:
+                          description: Its name.
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                        options:
+                          additionalProperties:
+                            maxLength: 1024
+                            pattern: ^\P{Cc}*$
+                            type: string
+                          description: Its options.
+                          maxProperties: 64
+                          type: object
+                          x-kubernetes-validations:
+                          - message: options must have plain names of at most 128 characters without the word value
+                            rule: >-
+                              self.all(name, name.matches('^\\P{Cc}{1,128}$') && name.matches('\\S') &&
+                              !name.matches('(^|\\s)value(\\s|$)'))
+                        orderedOptions:
+                          description: Options that are sent after `options`, in this order. A name may repeat.
+                          items:
+                            description: One option of an engine.
+                            properties:
+                              name:
+                                description: Its name.
+                                maxLength: 128
+                                minLength: 1
+                                type: string
+                              value:
+                                description: Its value; empty for a button.
+                                maxLength: 1024
+                                type: string
+                            required:
+                            - name
+                            - value
+                            type: object
+                          maxItems: 64
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - name
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
                   pairs:
                     description: Pairs of a new champion against each older one of `back`; 100 by default.
                     format: int32
@@ -969,6 +1314,20 @@ spec:
                 minimum: 0
                 nullable: true
                 type: integer
+              seedBits:
+                description: Seeds have at most this many bits. NumPy needs 32.
+                format: int32
+                maximum: 63
+                minimum: 1
+                nullable: true
+                type: integer
+              settings:
+                description: >-
+                  Values of any type for the programs, which get them as JSON in
+                  `RINGRIFT_SETTINGS`.
+                maxProperties: 4096
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
               setup:
                 description: Shell command that prepares the uploaded directory, once in each pod.
                 maxLength: 16384
@@ -1096,6 +1455,10 @@ spec:
                     minimum: 1
                     nullable: true
                     type: integer
+                  persistent:
+                    description: Whether the process stays, and reads its tasks as lines of JSON.
+                    nullable: true
+                    type: boolean
                   resources:
                     description: Resources that it reserves. By default they are those of the other programs.
                     nullable: true
@@ -1162,6 +1525,12 @@ spec:
                     nullable: true
                     pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
                     type: string
+                  state:
+                    description: >-
+                      Whether it writes `RINGRIFT_STATE_OUT`, such as an optimizer's state, which
+                      only the next trainer fetches.
+                    nullable: true
+                    type: boolean
                   taskTimeoutSeconds:
                     description: Seconds that one attempt may take. The default is 31 days, the maximum.
                     format: int32
@@ -1257,7 +1626,6 @@ spec:
                 pattern: ^/[^\x00]*$
                 type: string
             required:
-            - gate
             - generation
             - initial
             - play
@@ -1282,6 +1650,10 @@ spec:
               rule: "!has(self.react) || !has(self.react.pace) && !has(self.react.rollback) || !has(self.rating) || !has(self.rating.back) || size(self.rating.back) > 0"
             - message: workingDir must be left out with upload, and setup without it
               rule: "has(self.upload) ? !has(self.workingDir) : !has(self.setup)"
+            - message: rating.baselines need a gate, whose mode may be None
+              rule: >-
+                has(self.gate) || !has(self.rating) || !has(self.rating.baselines) ||
+                size(self.rating.baselines) == 0
             - fieldPath: .after
               message: "after must not change: create a new Training"
               reason: FieldValueForbidden
@@ -1290,106 +1662,18 @@ spec:
               message: "clusterName must not change: create a new Training"
               reason: FieldValueForbidden
               rule: "has(self.clusterName) ? has(oldSelf.clusterName) && self.clusterName == oldSelf.clusterName : !has(oldSelf.clusterName)"
-            - fieldPath: .gate
-              message: "gate must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.gate) ? has(oldSelf.gate) && self.gate == oldSelf.gate : !has(oldSelf.gate)"
-            - fieldPath: .generation
-              message: "generation must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.generation) ? has(oldSelf.generation) && self.generation == oldSelf.generation : !has(oldSelf.generation)"
-            - fieldPath: .generations
-              message: "generations must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.generations) ? has(oldSelf.generations) && self.generations == oldSelf.generations : !has(oldSelf.generations)"
-            - fieldPath: .graceSeconds
-              message: "graceSeconds must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.graceSeconds) ? has(oldSelf.graceSeconds) && self.graceSeconds == oldSelf.graceSeconds : !has(oldSelf.graceSeconds)"
-            - fieldPath: .image
-              message: "image must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.image) ? has(oldSelf.image) && self.image == oldSelf.image : !has(oldSelf.image)"
-            - fieldPath: .initial
-              message: "initial must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.initial) ? has(oldSelf.initial) && self.initial == oldSelf.initial : !has(oldSelf.initial)"
-            - fieldPath: .lag
-              message: "lag must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.lag) ? has(oldSelf.lag) && self.lag == oldSelf.lag : !has(oldSelf.lag)"
-            - fieldPath: .learning
-              message: "learning must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.learning) ? has(oldSelf.learning) && self.learning == oldSelf.learning : !has(oldSelf.learning)"
-            - fieldPath: .onDisconnect
-              message: "onDisconnect must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.onDisconnect) ? has(oldSelf.onDisconnect) && self.onDisconnect == oldSelf.onDisconnect : !has(oldSelf.onDisconnect)"
             - fieldPath: .order
               message: "order must not change: create a new Training"
               reason: FieldValueForbidden
               rule: "has(self.order) ? has(oldSelf.order) && self.order == oldSelf.order : !has(oldSelf.order)"
-            - fieldPath: .output
-              message: "output must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.output) ? has(oldSelf.output) && self.output == oldSelf.output : !has(oldSelf.output)"
-            - fieldPath: .play
-              message: "play must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.play) ? has(oldSelf.play) && self.play == oldSelf.play : !has(oldSelf.play)"
-            - fieldPath: .priority
-              message: "priority must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.priority) ? has(oldSelf.priority) && self.priority == oldSelf.priority : !has(oldSelf.priority)"
             - fieldPath: .queueName
               message: "queueName must not change: create a new Training"
               reason: FieldValueForbidden
               rule: "has(self.queueName) ? has(oldSelf.queueName) && self.queueName == oldSelf.queueName : !has(oldSelf.queueName)"
-            - fieldPath: .rating
-              message: "rating must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.rating) ? has(oldSelf.rating) && self.rating == oldSelf.rating : !has(oldSelf.rating)"
-            - fieldPath: .react
-              message: "react must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.react) ? has(oldSelf.react) && self.react == oldSelf.react : !has(oldSelf.react)"
-            - fieldPath: .resources
-              message: "resources must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.resources) ? has(oldSelf.resources) && self.resources == oldSelf.resources : !has(oldSelf.resources)"
-            - fieldPath: .runnerPoolName
-              message: "runnerPoolName must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.runnerPoolName) ? has(oldSelf.runnerPoolName) && self.runnerPoolName == oldSelf.runnerPoolName : !has(oldSelf.runnerPoolName)"
             - fieldPath: .seed
               message: "seed must not change: create a new Training"
               reason: FieldValueForbidden
               rule: "has(self.seed) ? has(oldSelf.seed) && self.seed == oldSelf.seed : !has(oldSelf.seed)"
-            - fieldPath: .setup
-              message: "setup must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.setup) ? has(oldSelf.setup) && self.setup == oldSelf.setup : !has(oldSelf.setup)"
-            - fieldPath: .train
-              message: "train must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.train) ? has(oldSelf.train) && self.train == oldSelf.train : !has(oldSelf.train)"
-            - fieldPath: .upload
-              message: "upload must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.upload) ? has(oldSelf.upload) && self.upload == oldSelf.upload : !has(oldSelf.upload)"
-            - fieldPath: .when
-              message: "when must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.when) ? has(oldSelf.when) && self.when == oldSelf.when : !has(oldSelf.when)"
-            - fieldPath: .window
-              message: "window must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.window) ? has(oldSelf.window) && self.window == oldSelf.window : !has(oldSelf.window)"
-            - fieldPath: .workingDir
-              message: "workingDir must not change: create a new Training"
-              reason: FieldValueForbidden
-              rule: "has(self.workingDir) ? has(oldSelf.workingDir) && self.workingDir == oldSelf.workingDir : !has(oldSelf.workingDir)"
           status:
             description: The state of the run at the last reconcile.
             nullable: true
@@ -1612,7 +1896,7 @@ spec:
                 description: |-
                   The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
                   smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
-                maxProperties: 64
+                maxProperties: 1024
                 type: object
               runId:
                 description: Id of the run in the agents' cluster.

@@ -151,11 +151,12 @@ spec:
                       properties:
                         clock:
                           description: |-
-                            A clock for the whole game, in seconds: `10+0.1` begins with 10, and each move adds 0.1. Games cannot be repeated
-                            exactly.
-                          maxLength: 20
+                            A clock as `[MOVES/][MINUTES:]SECONDS[+INCREMENT]`: `10+0.1` begins with 10 seconds, and each move adds 0.1. Games
+                            cannot be repeated exactly.
+                          maxLength: 32
                           nullable: true
-                          pattern: ^[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
+                          pattern: >-
+                            ^([0-9]{1,3}/)?([0-9]{1,3}:)?[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
                           type: string
                         depth:
                           description: Search depth of each move, in plies. Games can be repeated exactly.
@@ -184,8 +185,8 @@ spec:
                       - message: exactly one of nodes, depth, moveTimeMilliseconds, clock must be set
                         rule: "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
                       - fieldPath: .clock
-                        message: clock must begin with more than 0 and at most 5400 seconds
-                        rule: "!has(self.clock) || double(self.clock.split('+')[0]) > 0.0 && double(self.clock.split('+')[0]) <= 5400.0"
+                        message: clock must have a time or an increment above 0
+                        rule: "!has(self.clock) || self.clock.matches('[1-9][^/]*$')"
                     moveTimeMilliseconds:
                       description: "Deprecated: use `limit.moveTimeMilliseconds`."
                       format: int64
@@ -218,6 +219,27 @@ spec:
                         rule: >-
                           self.all(name, name.matches('^\\P{Cc}{1,128}$') && name.matches('\\S') &&
                           !name.matches('(^|\\s)value(\\s|$)'))
+                    orderedOptions:
+                      description: Options that are sent after `options`, in this order. A name may repeat.
+                      items:
+                        description: One option of an engine.
+                        properties:
+                          name:
+                            description: Its name.
+                            maxLength: 128
+                            minLength: 1
+                            type: string
+                          value:
+                            description: Its value; empty for a button.
+                            maxLength: 1024
+                            type: string
+                        required:
+                        - name
+                        - value
+                        type: object
+                      maxItems: 64
+                      type: array
+                      x-kubernetes-list-type: atomic
                   required:
                   - name
                   type: object
@@ -285,11 +307,12 @@ spec:
                     properties:
                       clock:
                         description: |-
-                          A clock for the whole game, in seconds: `10+0.1` begins with 10, and each move adds 0.1. Games cannot be repeated
-                          exactly.
-                        maxLength: 20
+                          A clock as `[MOVES/][MINUTES:]SECONDS[+INCREMENT]`: `10+0.1` begins with 10 seconds, and each move adds 0.1. Games
+                          cannot be repeated exactly.
+                        maxLength: 32
                         nullable: true
-                        pattern: ^[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
+                        pattern: >-
+                          ^([0-9]{1,3}/)?([0-9]{1,3}:)?[0-9]{1,4}(\.[0-9]{1,3})?(\+[0-9]{1,3}(\.[0-9]{1,3})?)?$
                         type: string
                       depth:
                         description: Search depth of each move, in plies. Games can be repeated exactly.
@@ -318,8 +341,8 @@ spec:
                     - message: exactly one of nodes, depth, moveTimeMilliseconds, clock must be set
                       rule: "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
                     - fieldPath: .clock
-                      message: clock must begin with more than 0 and at most 5400 seconds
-                      rule: "!has(self.clock) || double(self.clock.split('+')[0]) > 0.0 && double(self.clock.split('+')[0]) <= 5400.0"
+                      message: clock must have a time or an increment above 0
+                      rule: "!has(self.clock) || self.clock.matches('[1-9][^/]*$')"
                   moveTimeMilliseconds:
                     description: "Deprecated: use `limit.moveTimeMilliseconds`."
                     format: int64
@@ -352,6 +375,27 @@ spec:
                       rule: >-
                         self.all(name, name.matches('^\\P{Cc}{1,128}$') && name.matches('\\S') &&
                         !name.matches('(^|\\s)value(\\s|$)'))
+                  orderedOptions:
+                    description: Options that are sent after `options`, in this order. A name may repeat.
+                    items:
+                      description: One option of an engine.
+                      properties:
+                        name:
+                          description: Its name.
+                          maxLength: 128
+                          minLength: 1
+                          type: string
+                        value:
+                          description: Its value; empty for a button.
+                          maxLength: 1024
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                 required:
                 - name
                 type: object
@@ -412,6 +456,40 @@ spec:
                   timeMarginMilliseconds: 10
                 description: How games are played.
                 properties:
+                  book:
+                    description: |-
+                      A book of any size, instead of `openings`: the digest of a stored EPD or PGN file, or the address that
+                      `ringrift data book` prints. `kubectl ringrift apply` also takes a path relative to the file, and uploads it.
+                    maxLength: 82
+                    nullable: true
+                    pattern: ^blake3:[0-9a-f]{64}(:[0-9]+)?$
+                    type: string
+                  draw:
+                    description: Ends a game as a draw when both engines score it near zero.
+                    nullable: true
+                    properties:
+                      moveCount:
+                        description: Consecutive moves of each engine, without a capture or pawn move.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      moveNumber:
+                        default: 0
+                        description: Full moves that must have been played, including those of the opening.
+                        format: int32
+                        maximum: 65535
+                        minimum: 0
+                        type: integer
+                      score:
+                        description: Largest distance from zero, in centipawns.
+                        format: int32
+                        minimum: 0
+                        type: integer
+                    required:
+                    - moveCount
+                    - score
+                    type: object
                   env:
                     description: >-
                       Environment variables of the game runner and the engines, in addition to those
@@ -492,6 +570,10 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  logDialogue:
+                    description: Whether each line to and from the engines goes to the pair's log.
+                    nullable: true
+                    type: boolean
                   openingPlies:
                     default: 8
                     description: |-
@@ -522,6 +604,15 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: atomic
+                  players:
+                    description: >-
+                      Players in one game of the runner. If given, each request to the runner has
+                      `seats`.
+                    format: int32
+                    maximum: 8
+                    minimum: 2
+                    nullable: true
+                    type: integer
                   pliesMax:
                     default: 400
                     description: A game that reaches this number of plies is a draw.
@@ -544,6 +635,29 @@ spec:
                     maximum: 3600
                     minimum: 1
                     type: integer
+                  resign:
+                    description: Ends a game when an engine scores it as lost.
+                    nullable: true
+                    properties:
+                      moveCount:
+                        description: Consecutive moves of the losing engine.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      score:
+                        description: Smallest disadvantage, in centipawns.
+                        format: int32
+                        minimum: 0
+                        type: integer
+                      twoSided:
+                        default: false
+                        description: Whether its opponent must score it as decided too.
+                        type: boolean
+                    required:
+                    - moveCount
+                    - score
+                    type: object
                   runner:
                     description: A custom game runner, for any game. The default plays chess between UCI engines.
                     nullable: true
@@ -576,6 +690,14 @@ spec:
                     required:
                     - command
                     type: object
+                  scaleNps:
+                    description: |-
+                      Nodes per second of the second engine on the machine that the time limits are meant for. Each node scales the limits
+                      to its own speed.
+                    format: int64
+                    minimum: 1
+                    nullable: true
+                    type: integer
                   seed:
                     description: |-
                       Seed that shuffles the openings. If absent, each object plays other openings. Give the seed from the
@@ -600,6 +722,16 @@ spec:
                     maximum: 10000
                     minimum: 0
                     type: integer
+                  unpinned:
+                    description: >-
+                      Files of contestants that may change during the run or differ between pods, as
+                      the contestants name them.
+                    items:
+                      maxLength: 256
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   upload:
                     description: |-
                       Digest of an uploaded directory that the programs run in. `kubectl ringrift apply` also takes
@@ -607,6 +739,13 @@ spec:
                     maxLength: 71
                     nullable: true
                     pattern: ^blake3:[0-9a-f]{64}$
+                    type: string
+                  variant:
+                    description: A kind of chess.
+                    enum:
+                    - Standard
+                    - Chess960
+                    nullable: true
                     type: string
                   window:
                     description: "Deprecated: use `parallelism`."
@@ -628,17 +767,15 @@ spec:
                 x-kubernetes-validations:
                 - message: pliesMax must be greater than openingPlies
                   rule: >-
-                    self.openingPlies < self.pliesMax || has(self.runner) || has(self.openings) &&
-                    size(self.openings) > 0
+                    self.openingPlies < self.pliesMax || has(self.runner) || has(self.book) ||
+                    has(self.openings) && size(self.openings) > 0
                 - message: openings must be left out with runner, since they are positions of chess
-                  rule: "!has(self.runner) || !has(self.openings) || size(self.openings) == 0"
+                  rule: "!has(self.runner) || !has(self.book) && (!has(self.openings) || size(self.openings) == 0)"
                 - message: workingDir must be left out with upload, and setup without it
                   rule: "has(self.upload) ? !has(self.workingDir) : !has(self.setup)"
               priority:
                 default: 50
-                description: >-
-                  Priority; larger numbers run first. Mutable, except in a Training or an
-                  Optimization.
+                description: Priority; larger numbers run first. Mutable, except in an Optimization.
                 format: int32
                 maximum: 100
                 minimum: 0
@@ -877,7 +1014,9 @@ spec:
                     type: string
                   pairsMax:
                     default: 2000
-                    description: After this number of pairs the match-up is inconclusive.
+                    description: >-
+                      After this number of pairs the match-up is inconclusive. In a Gauntlet it may
+                      be raised, also after an inconclusive end.
                     format: int32
                     maximum: 1000000
                     minimum: 1
@@ -930,7 +1069,7 @@ spec:
             - message: test.pairsMax must be at most 1000000 against all baselines together
               rule: self.test.pairsMax * size(self.baselines) <= 1000000
             - message: "test.pairsMax must not be more than there are openings: raise play.openingPlies or play.runner.openings, or give more play.openings"
-              rule: "(has(self.stop) && has(self.stop.pairsMax) ? self.stop.pairsMax : self.test.pairsMax) <= (has(self.play.runner) ? self.play.runner.openings : has(self.play.openings) && size(self.play.openings) > 0 ? size(self.play.openings) : [1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 3118756, 5672392, 10316944, 12128512, 14258176, 10391552, 7573504, 3082240, 1254400, 215040, 36864][self.play.openingPlies])"
+              rule: "has(self.play.book) || (has(self.stop) && has(self.stop.pairsMax) ? self.stop.pairsMax : self.test.pairsMax) <= (has(self.play.runner) ? self.play.runner.openings : has(self.play.openings) && size(self.play.openings) > 0 ? size(self.play.openings) : [1, 18, 324, 2538, 19881, 88830, 396900, 1112580, 3118756, 5672392, 10316944, 12128512, 14258176, 10391552, 7573504, 3082240, 1254400, 215040, 36864][self.play.openingPlies])"
             - message: test.baselines must name baselines of this gauntlet
               rule: "!has(self.test.baselines) || self.test.baselines.all(name, self.baselines.exists(one, one.name == name))"
             - message: moveTimeMilliseconds must be below play.replyTimeoutSeconds
@@ -1014,9 +1153,9 @@ spec:
               reason: FieldValueForbidden
               rule: "has(self.stop) ? has(oldSelf.stop) && self.stop == oldSelf.stop : !has(oldSelf.stop)"
             - fieldPath: .test
-              message: "test must not change: create a new Gauntlet"
+              message: "test must not change, except for a larger pairsMax: create a new Gauntlet"
               reason: FieldValueForbidden
-              rule: "has(self.test) ? has(oldSelf.test) && self.test == oldSelf.test : !has(oldSelf.test)"
+              rule: "(has(self.test.baselines) ? has(oldSelf.test.baselines) && self.test.baselines == oldSelf.test.baselines : !has(oldSelf.test.baselines)) && (has(self.test.elo0) ? has(oldSelf.test.elo0) && self.test.elo0 == oldSelf.test.elo0 : !has(oldSelf.test.elo0)) && (has(self.test.elo1) ? has(oldSelf.test.elo1) && self.test.elo1 == oldSelf.test.elo1 : !has(oldSelf.test.elo1)) && (has(self.test.falsePromotion) ? has(oldSelf.test.falsePromotion) && self.test.falsePromotion == oldSelf.test.falsePromotion : !has(oldSelf.test.falsePromotion)) && (has(self.test.falseRejection) ? has(oldSelf.test.falseRejection) && self.test.falseRejection == oldSelf.test.falseRejection : !has(oldSelf.test.falseRejection)) && (has(self.test.model) ? has(oldSelf.test.model) && self.test.model == oldSelf.test.model : !has(oldSelf.test.model)) && self.test.pairsMax >= oldSelf.test.pairsMax && (has(self.test.pairsMin) ? has(oldSelf.test.pairsMin) && self.test.pairsMin == oldSelf.test.pairsMin : !has(oldSelf.test.pairsMin))"
           status:
             description: The state of the run at the last reconcile.
             nullable: true
@@ -1239,7 +1378,7 @@ spec:
                 description: |-
                   The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
                   smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
-                maxProperties: 64
+                maxProperties: 1024
                 type: object
               runId:
                 description: Id of the run in the agents' cluster.
