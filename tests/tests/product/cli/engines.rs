@@ -20,7 +20,14 @@ async fn play(agent: &str, folder: &Path, flags: &[&str]) -> (String, usize) {
     assert!(output.status.success(), "{output:?}");
     let games = text(&ringrift(agent, &["games", "t"]).await);
     assert_eq!(games.matches("[White \"a\"]").count(), PAIRS, "{games}");
-    (games, std::fs::read_to_string(starts).unwrap().lines().count())
+    (without_times(&games), std::fs::read_to_string(starts).unwrap().lines().count())
+}
+
+/// The dates and the comments differ between two plays of a game.
+fn without_times(games: &str) -> String {
+    let lines = games.split(['{', '}']).step_by(2).flat_map(str::lines);
+    let words = lines.filter(|it| !it.starts_with("[Date ")).flat_map(str::split_whitespace);
+    Vec::from_iter(words).join(" ")
 }
 
 #[tokio::test]
