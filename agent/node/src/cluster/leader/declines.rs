@@ -6,7 +6,7 @@ use std::time::Duration;
 use ringrift_core::command::Command;
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
-use ringrift_core::run::Run;
+use ringrift_core::run::{Pair, Run};
 
 use crate::cluster::leader::leads;
 use crate::requests::Requests;
@@ -42,7 +42,11 @@ fn declined(requests: &Requests, machine: &Machine) -> Vec<(RunId, u32)> {
         return Vec::new();
     }
     let with_looks = |Run { id, ledger, .. }: &Run| {
-        let is_new = ledger.tasks_done == 0 && ledger.pairs.iter().all(|pairs| pairs.is_empty());
+        // The pairs of a node whose engine has changed since then prove nothing.
+        let pins = machine.pins_of(id);
+        let is_left_out = |pair: &Pair| pins.is_some_and(|it| it.left_out.contains_key(&pair.node));
+        let mut pairs = ledger.pairs.iter().flat_map(|it| it.iter());
+        let is_new = ledger.tasks_done == 0 && pairs.all(|(_, pair)| is_left_out(pair));
         (id.clone(), if is_new { LOOKS_OF_NEW_RUN } else { LOOKS_OF_PROVEN_RUN })
     };
     machine.explain(&requests.claimers(machine)).declined_by_all().map(with_looks).collect()
