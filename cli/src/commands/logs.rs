@@ -8,8 +8,9 @@ use std::time::Duration;
 use ringrift_client::{Client, ClientError};
 use ringrift_core::run::tasks::in_one_line;
 use ringrift_wire::problem::Code;
+use ringrift_wire::run::LedgerPage;
 use ringrift_wire::task::{Task, TaskPage, TaskStatus};
-use ringrift_wire::work::{ItemStatus, OutputStream, WorkItem};
+use ringrift_wire::work::{History, ItemStatus, OutputStream, WorkItem};
 use serde::Serialize;
 
 use super::get::is_work_id;
@@ -24,10 +25,13 @@ const POLL: Duration = Duration::from_millis(500);
 /// Tasks of one request.
 const PAGE: u32 = 1_000;
 
+/// Failed items of the cluster among which a run's unscored pairs are found.
+const RECENT_FAILURES: u32 = 200;
+
 const WAS_CUT: &str = "its node cut it at the size limit of a log";
 const DOWNLOAD_FAILED: &str = "its download failed";
 
-/// Print the output of a task, of all tasks of a run, or of a work item.
+/// Print the output of a task, of all tasks or pairs of a run, or of a work item.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Logs {
     /// Id of a task (`RUN/INDEX`), of a run, or of a work item (`w42`).
@@ -98,8 +102,8 @@ pub(crate) async fn run(client: &Client, args: &Logs, json: bool) -> Result<Exit
     let work_id = args.id.as_str();
     if !is_work_id(work_id) && !work_id.contains('/') {
         let status = client.run(work_id).await?;
-        if !status.kind.has_games() && (status.total > 1 || args.failed) {
-            return of_run(client, args, json).await;
+        if status.kind.has_games() || status.total > 1 || args.failed {
+            return of_run(client, args, status.kind.has_games(), json).await;
         }
     }
     if args.follow {
@@ -136,25 +140,68 @@ async fn item(client: &Client, id: &str) -> Result<WorkItem, ClientError> {
     client.get(&format!("/work/{}", in_path(id))).await
 }
 
-/// Prints the output of all tasks that have begun, one after another.
-async fn of_run(client: &Client, args: &Logs, json: bool) -> Result<ExitCode, Failure> {
+/// The id and the heading of each log on a page, and the offset of the next page.
+type LogPage = (Vec<(String, String)>, Option<u64>);
+
+async fn tasks(client: &Client, args: &Logs, offset: u64) -> Result<LogPage, ClientError> {
+    let which = if args.failed { "&status=failed" } else { "" };
+    let page: TaskPage =
+        client.get(&format!("/runs/{}/tasks?limit={PAGE}&offset={offset}{which}", args.id)).await?;
+    let begun = page.tasks.into_iter().filter(|task| task.work_id.is_some());
+    Ok((
+        begun.map(|it| (it.task, it.status.to_string())).collect(),
+        page.next_offset.map(u64::from),
+    ))
+}
+
+/// The ledger has only scored pairs, so the first page begins with the recent ones that failed.
+async fn pairs(client: &Client, args: &Logs, offset: u64) -> Result<LogPage, ClientError> {
+    let mut logs = Vec::new();
+    if offset == 0 {
+        let failed: History =
+            client.get(&format!("/work/history?status=failed&limit={RECENT_FAILURES}")).await?;
+        let own =
+            failed.history.into_iter().rev().filter(|it| it.run_id.as_ref() == Some(&args.id));
+        logs.extend(own.map(|it| (it.work_id, "failed".to_owned())));
+    }
+    if args.failed {
+        return Ok((logs, None));
+    }
+    let page: LedgerPage =
+        client.get(&format!("/runs/{}/ledger?limit={PAGE}&offset={offset}", args.id)).await?;
+    logs.extend(page.pairs.into_iter().map(|it| {
+        (it.work_id, format!("pair {} of match-up {} on {}", it.index, it.matchup, it.node))
+    }));
+    Ok((logs, page.next_offset))
+}
+
+/// Prints the output of all pairs that have ended or tasks that have begun, one after another.
+async fn of_run(
+    client: &Client,
+    args: &Logs,
+    has_games: bool,
+    json: bool,
+) -> Result<ExitCode, Failure> {
     let run_id = args.id.as_str();
+    let one = if has_games { "w42".to_owned() } else { format!("{run_id}/0") };
     if args.follow {
         return Err(Failure::usage(format!(
-            "--follow prints one task, such as {run_id}/0; `ringrift wait {run_id}` follows the run"
+            "--follow prints one task, such as {one}; `ringrift wait {run_id}` follows the run"
         )));
     }
     if args.attempt.is_some() {
-        return Err(Failure::usage(format!("--attempt is for one task, such as {run_id}/0")));
+        return Err(Failure::usage(format!("--attempt is for one task, such as {one}")));
     }
-    let which = if args.failed { "&status=failed" } else { "" };
     let (mut next, mut missing, mut gap) = (Some(0), 0, None);
     while let Some(offset) = next {
-        let path = format!("/runs/{run_id}/tasks?limit={PAGE}&offset={offset}{which}");
-        let page: TaskPage = client.get(&path).await?;
-        next = page.next_offset;
-        for task in page.tasks.iter().filter(|task| task.work_id.is_some()) {
-            let bytes = match args.read(client, &task.task).await {
+        let (logs, after) = if has_games {
+            pairs(client, args, offset).await?
+        } else {
+            tasks(client, args, offset).await?
+        };
+        next = after;
+        for (id, heading) in logs {
+            let bytes = match args.read(client, &id).await {
                 Ok(bytes) => bytes,
                 Err(ClientError::Refused(problem)) if problem.code == Code::NotFound => {
                     missing += 1;
@@ -162,16 +209,16 @@ async fn of_run(client: &Client, args: &Logs, json: bool) -> Result<ExitCode, Fa
                 }
                 // Its node may be down; the output of the others is of use all the same.
                 Err(error) => {
-                    output::note(&format!("{}: {error}", task.task));
+                    output::note(&format!("{id}: {error}"));
                     gap = Some(DOWNLOAD_FAILED);
                     continue;
                 }
             };
             gap = log::is_cut(&bytes).then_some(WAS_CUT).or(gap);
             if json {
-                output::json_line(&LogText::new(&task.task, &bytes))?;
+                output::json_line(&LogText::new(&id, &bytes))?;
             } else {
-                output::line(&format!("==> {} {} <==", task.task, task.status));
+                output::line(&format!("==> {id} {heading} <=="));
                 log::print(&output::whole_lines(&bytes));
             }
         }
