@@ -1,5 +1,6 @@
 //! Handles one item: from its config to an attempt, and from the attempt's end to a report.
 
+mod attempt;
 mod builds;
 mod checkpoints;
 mod conclude;
@@ -23,7 +24,6 @@ pub(crate) use prepare::prepare;
 use ringrift_core::id::WorkId;
 use ringrift_core::queue::work_type::{PAIR, PROCESS};
 use ringrift_wire::exact::ExactJson;
-use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::rows::RowFiles;
 use ringrift_wire::work;
 use tokio::sync::watch;
@@ -31,12 +31,10 @@ use tokio::sync::watch;
 use self::checkpoints::Uploads;
 use self::conclude::conclude;
 use self::log_copies::CopyBudget;
-use self::prepare::process_spec;
 use self::stopping::stop;
 use super::data::{Outputs, TaskData};
 use super::digests::DigestCache;
 use super::folders::Folders;
-use super::games;
 use super::gpus::{self, GpuAccess, GpuTasks};
 use super::lease::{Cause, Holding};
 use super::note::Note;
@@ -44,12 +42,11 @@ use super::report::Reporter;
 use super::secrets::{self, TaskSecrets};
 use super::slots::{Place, Slot};
 use super::spool::Spool;
-use super::threads;
 use super::user::OtherUser;
 use super::warm::WarmRuns;
 use super::workspace::Workspaces;
 use super::{PodConfig, StandIn, WorkerConfig};
-use crate::process::{self, Attempt, Ending, Finished, Interruption, Leashes, Returned, Underway};
+use crate::process::{self, Attempt, Ending, Finished, Leashes, Returned, Underway};
 
 /// Longest try to give an item back when the agent ends: several elections. Without a majority nobody takes it.
 const FAREWELL_MAX: Duration = Duration::from_secs(5);
@@ -129,126 +126,6 @@ impl Runners {
     pub(super) fn work_types(&self) -> BTreeSet<String> {
         let pair = self.match_program.as_ref().map(|_found| PAIR);
         [Some(PROCESS), pair].into_iter().flatten().map(ToOwned::to_owned).collect()
-    }
-
-    /// The program of an item, and its standard input. The program is persistent if it has a payload.
-    fn program(
-        &self,
-        work_id: WorkId,
-        item: &work::WorkItem,
-    ) -> Result<(ProcessSpec, Vec<u8>), String> {
-        let task = |process: &ProcessSpec| {
-            Some(line(work_id, item.last_start().saturating_add(1), process.payload.as_ref()?))
-        };
-        // The user's own game runner is a persistent program.
-        let is_of_own_runner = item.work_type == PAIR && item.config.get("payload").is_some();
-        let work_type = if is_of_own_runner { PROCESS } else { item.work_type.as_str() };
-        match (work_type, &self.match_program) {
-            (PROCESS, _) => {
-                let process = process_spec(&item.config)?;
-                let stdin = task(&process).unwrap_or_default();
-                Ok((process, stdin))
-            }
-            (PAIR, Some(program)) => {
-                let process = games::for_chess(program, item)?;
-                let stdin = task(&process).unwrap_or_else(|| item.config.to_string().into_bytes());
-                Ok((process, games::bounded(stdin)?))
-            }
-            (other, _) => Err(format!("work_type: this node cannot run {other:?}")),
-        }
-    }
-
-    /// Creates the attempt of an item, and its note. An error names the field at fault. [`Prepared::again_for`] must set
-    /// each field that differs between the tasks of a persistent program.
-    fn attempt(
-        &self,
-        work_id: WorkId,
-        token: &str,
-        (item, outputs): (&work::WorkItem, Option<Outputs>),
-        now: Duration,
-    ) -> Result<(Attempt, Note), String> {
-        let timeout = Duration::try_from_secs_f64(item.timeout_seconds)
-            .map_err(|error| format!("timeout_seconds: {error}"))?;
-        let (
-            ProcessSpec {
-                argv,
-                env: asked,
-                cwd,
-                payload,
-                retry_on,
-                on_disconnect,
-                grace_seconds,
-                ..
-            },
-            stdin,
-        ) = self.program(work_id, item)?;
-        let mut env = self.environment.clone();
-        env.extend(asked);
-        threads::limit(&mut env, milli(item.cpu));
-        let reply = payload.map(|_| start_of_reply(work_id));
-        let cwd = cwd.or_else(|| self.pod.as_ref()?.folder.clone());
-        // A persistent program has many items, one after the other.
-        if reply.is_none() {
-            env.extend(self.variables_of_task(work_id, token, item));
-        }
-        self.gpu_access
-            .borrow()
-            .as_ref()
-            .unwrap_or(&GpuAccess::default())
-            .grant(&item.devices, &mut env);
-        let note = Note {
-            work_id,
-            token: token.to_owned(),
-            work_type: item.work_type.clone(),
-            is_of_run: item.run_id.is_some(),
-            attempt: item.last_start().saturating_add(1),
-            timeout,
-            begun: now,
-            scratch: cwd.is_none().then(|| self.spool.attempt_directory(work_id, token)),
-            is_persistent: reply.is_some(),
-            interruption: Interruption { on_disconnect, grace_seconds },
-            retry_on,
-            secrets: secrets::names(&env),
-            files: None,
-            workspaces: Vec::new(),
-            training: item.training.clone(),
-            seats: returns::seats(item),
-            outputs,
-        };
-        let (memory_mib, cpu_milli) = (item.memory_mib, milli(item.cpu));
-        let is_awaited = reserves(item);
-        let user = self.user.as_ref().map(|user| user.numbers.clone());
-        let attempt = Attempt {
-            argv,
-            env: Arc::new(env),
-            cwd,
-            stdin,
-            reply,
-            memory_mib,
-            cpu_milli,
-            user,
-            is_awaited,
-            ..self.noted(&note)
-        };
-        Ok((attempt, note))
-    }
-
-    fn variables_of_task(
-        &self,
-        work_id: WorkId,
-        token: &str,
-        item: &work::WorkItem,
-    ) -> [(String, String); 4] {
-        [
-            ("RINGRIFT_WORK_ID", work_id.to_string()),
-            ("RINGRIFT_ATTEMPT", item.last_start().saturating_add(1).to_string()),
-            ("RINGRIFT_TOKEN", token.to_owned()),
-            (
-                result::VARIABLE,
-                self.spool.result_file(work_id, token).to_string_lossy().into_owned(),
-            ),
-        ]
-        .map(|(name, value)| (name.to_owned(), value))
     }
 
     /// Ends idle programs of Trainings when other work has taken their slots. `free` slots are left.
@@ -613,6 +490,7 @@ mod tests {
     use ringrift_support::specs::{self, Part};
     use serde_json::json;
 
+    use super::prepare::process_spec;
     use super::*;
 
     #[test]

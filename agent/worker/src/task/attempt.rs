@@ -136,4 +136,5 @@ impl Runners {
         ]
         .map(|(name, value)| (name.to_owned(), value))
     }
+
 }
