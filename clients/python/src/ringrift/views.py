@@ -86,6 +86,7 @@ class StandingView(Dict[str, Any]):
 class RunStatusView(Dict[str, Any]):
     def __init__(self, fields: wire.RunStatus) -> None:
         super().__init__(fields)
+        self.builds = fields.get("builds")
         self.command = fields.get("command")
         self.compared = fields.get("compared")
         self.cwd = fields.get("cwd")
@@ -124,6 +125,8 @@ class RunStatusView(Dict[str, Any]):
         self.waits = fields.get("waits", [])
 
     if TYPE_CHECKING:
+        @overload
+        def __getitem__(self, key: Literal["builds"]) -> Optional[wire.Builds]: ...
         @overload
         def __getitem__(self, key: Literal["command", "cwd", "declined", "pool", "setup", "submitted_by", "upload"]) -> Optional[str]: ...
         @overload

@@ -75,6 +75,31 @@ class RetryTasks(TypedDict, total=False):
     index: Optional[int]
 
 
+class _FileDigest(TypedDict):
+    digest: str
+    name: str
+
+
+class FileDigest(_FileDigest, total=False):
+    architecture: Optional[str]
+
+
+class ContestantBuild(TypedDict):
+    command: str
+    files: List[FileDigest]
+    limit: str
+    name: str
+    options: str
+
+
+class _Builds(TypedDict):
+    contestants: List[ContestantBuild]
+
+
+class Builds(_Builds, total=False):
+    left_out: Dict[str, str]
+
+
 class ComparedPairs(TypedDict):
     other: int
     same: int
@@ -212,6 +237,7 @@ class _RunStatus(TypedDict):
 
 
 class RunStatus(_RunStatus, total=False):
+    builds: Optional[Builds]
     command: Optional[str]
     compared: Optional[ComparedPairs]
     cwd: Optional[str]
@@ -437,7 +463,36 @@ class _Contestant(TypedDict):
 
 
 class Contestant(_Contestant, total=False):
-    options: Dict[str, str]
+    options: Union[Dict[str, str], List[Dict[str, Any]]]
+
+
+class _DrawRule(TypedDict):
+    move_count: int
+    score: int
+
+
+class DrawRule(_DrawRule, total=False):
+    move_number: int
+
+
+class _ResignRule(TypedDict):
+    move_count: int
+    score: int
+
+
+class ResignRule(_ResignRule, total=False):
+    two_sided: bool
+
+
+Variant = Literal["standard", "chess960"]
+
+
+class Rules(TypedDict, total=False):
+    draw: Optional[DrawRule]
+    log_dialogue: bool
+    resign: Optional[ResignRule]
+    scale_nps: Optional[int]
+    variant: Variant
 
 
 class _GameRunner(TypedDict):
@@ -449,19 +504,23 @@ class GameRunner(_GameRunner, total=False):
 
 
 class Play(TypedDict, total=False):
+    book: Optional[str]
     cwd: Optional[str]
     env: Dict[str, str]
     labels: Dict[str, str]
     opening_plies: int
     openings: List[str]
     output: List[str]
+    players: Optional[int]
     plies_max: int
     priority: int
     reply_timeout_seconds: int
+    rules: Rules
     runner: Optional[GameRunner]
     seed: Optional[int]
     setup: Optional[str]
     time_margin_ms: int
+    unpinned: List[str]
     upload: Optional[str]
     window: int
 
@@ -506,21 +565,30 @@ class TournamentSpec(_TournamentSpec, total=False):
     resources: Resources
 
 
+GateMode = Literal["better", "not_worse", "none"]
+
+
 class _Gate(TypedDict):
     limit: Limit
 
 
 class Gate(_Gate, total=False):
     argv: List[str]
-    options: Dict[str, str]
+    env: Dict[str, str]
+    labels: Dict[str, str]
+    mode: GateMode
+    options: Union[Dict[str, str], List[Dict[str, Any]]]
     play: Play
     resources: Resources
     stop: Stop
 
 
-class GenerationSize(TypedDict):
+class _GenerationSize(TypedDict):
     games: int
-    games_per_shard: int
+
+
+class GenerationSize(_GenerationSize, total=False):
+    games_per_shard: Optional[int]
 
 
 class _Program(TypedDict):
@@ -532,19 +600,17 @@ class Program(_Program, total=False):
     labels: Dict[str, str]
     max_attempts: int
     parallelism: Optional[int]
+    persistent: bool
     resources: Resources
+    state: bool
     timeout_seconds: Optional[int]
 
 
-class InitialModelProgram(TypedDict):
-    program: Program
-
-
-class InitialModelModel(TypedDict):
-    model: str
-
-
-InitialModel = Union[InitialModelProgram, InitialModelModel]
+class InitialModel(TypedDict, total=False):
+    games: List[str]
+    model: Optional[str]
+    positions: Optional[int]
+    program: Optional[Program]
 
 
 class Learning(TypedDict, total=False):
@@ -555,8 +621,19 @@ class Learning(TypedDict, total=False):
 TrainingOrder = Literal["lockstep", "free"]
 
 
+class _RatingBaseline(TypedDict):
+    name: str
+
+
+class RatingBaseline(_RatingBaseline, total=False):
+    argv: List[str]
+    limit: Optional[Limit]
+    options: Union[Dict[str, str], List[Dict[str, Any]]]
+
+
 class RatingSpec(TypedDict, total=False):
     back: List[int]
+    baselines: List[RatingBaseline]
     pairs: int
 
 
@@ -596,7 +673,6 @@ class Window(TypedDict, total=False):
 
 
 class _TrainingSpec(TypedDict):
-    gate: Gate
     generation: GenerationSize
     initial: InitialModel
     play: Program
@@ -605,6 +681,7 @@ class _TrainingSpec(TypedDict):
 
 class TrainingSpec(_TrainingSpec, total=False):
     cwd: Optional[str]
+    gate: Optional[Gate]
     generations: int
     grace_seconds: Optional[int]
     lag: Optional[int]
@@ -612,9 +689,12 @@ class TrainingSpec(_TrainingSpec, total=False):
     on_disconnect: Optional[Disconnect]
     order: TrainingOrder
     output: List[str]
+    priority: Optional[int]
     rating: RatingSpec
     react: React
     seed: int
+    seed_bits: Optional[int]
+    settings: Dict[str, Any]
     setup: Optional[str]
     upload: Optional[str]
     when: Optional[When]
@@ -627,7 +707,7 @@ class _TunedEngine(TypedDict):
 
 
 class TunedEngine(_TunedEngine, total=False):
-    options: Dict[str, str]
+    options: Union[Dict[str, str], List[Dict[str, Any]]]
 
 
 SearchMethod = Literal["spsa", "cmaes"]
