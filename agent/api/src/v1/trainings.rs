@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use ringrift_core::command::{Command, Reply};
+use ringrift_core::command::{Command, FORMAT_WITH_EXACT_VALUES, Reply};
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
 use ringrift_core::run::{Play, RunSpec, TournamentSpec, opening};
@@ -200,6 +200,12 @@ pub(crate) async fn order(
     let training = requests.view(|machine| find(machine, &id)).await??;
     let change =
         convert::training::change(action, &training, caller::current().map(|caller| caller.name))?;
+    // The controller sends the spec after each edit, also of `suspend`, and older formats refuse updates.
+    if matches!(&change, TrainingChange::Update(update) if update.spec == training.spec)
+        && requests.view_own(Machine::format)? < FORMAT_WITH_EXACT_VALUES
+    {
+        return summary(&requests, &id).await;
+    }
     requests.commit_in(session, Command::ChangeTraining { training: id.clone(), change }).await?;
     summary(&requests, &id).await
 }
