@@ -13,8 +13,8 @@ use axum::http::{HeaderMap, header};
 use axum::response::sse::{self, Sse};
 use axum::response::{IntoResponse as _, Response};
 use futures::{StreamExt as _, stream};
-use ringrift_core::event::{Event, EventKind};
-use ringrift_core::machine::Machine;
+use ringrift_core::event::EventKind;
+use ringrift_core::machine::{EventPage, Machine};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
 use ringrift_wire::event::{EventStreamQuery, Events, EventsQuery};
@@ -135,10 +135,7 @@ async fn page(requests: &Requests, query: EventsQuery) -> Result<Events, Failure
         let page = replica.read(|machine| {
             // The id of an event has the cluster's name in it.
             let max = if machine.cluster_id().is_empty() { 0 } else { max };
-            convert::event::page(
-                machine,
-                &machine.events_where(after, max, |event| filter.takes(machine, event)),
-            )
+            convert::event::page(machine, &filter.page(machine, after, max))
         });
         if !page.events.is_empty() || page.gap || wait.is_zero() {
             return Ok(page);
@@ -187,11 +184,22 @@ impl Filter {
         Ok(filter)
     }
 
-    fn takes(&self, machine: &Machine, event: &Event) -> bool {
-        self.kinds.is_empty() && self.originals.is_empty()
-            || self.kinds.contains(&event.kind())
-            || convert::event::original_name(machine, event)
-                .is_some_and(|name| self.originals.contains(name))
+    fn page<'a>(&self, machine: &'a Machine, after: u64, max: usize) -> EventPage<'a> {
+        if self.originals.is_empty() {
+            return machine.events(after, max, &self.kinds);
+        }
+        // A legacy name depends on the event's time, which the machine's filter does not see.
+        let names = convert::event::LegacyNames::default();
+        let mut page = machine.events_where(after, usize::MAX, |_| true);
+        page.events.retain(|it| {
+            self.kinds.contains(&it.event.kind())
+                || names.of(machine, it).is_some_and(|name| self.originals.contains(name))
+        });
+        if page.events.len() > max {
+            page.events.truncate(max);
+            page.next = page.events.last().map_or(after, |it| it.seq);
+        }
+        page
     }
 }
 

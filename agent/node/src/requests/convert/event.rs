@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::cell::OnceCell;
 use std::time::{Duration, UNIX_EPOCH};
 
 use ringrift_core::command::FORMAT_WITH_EXACT_VALUES;
@@ -17,6 +18,7 @@ use ringrift_core::queue::item::{Cause, Origin};
 use ringrift_core::queue::tenant::QueueSettings;
 use ringrift_core::run::change::RunChange;
 use ringrift_core::run::{RunOutcome, RunSpec, report};
+use ringrift_core::time::{Moment, Span};
 use ringrift_wire::event;
 use ringrift_wire::run::{Phase, RunKind, Verdict};
 use ringrift_wire::work::{DeathCause, ItemStatus};
@@ -27,13 +29,15 @@ use super::unix_seconds;
 
 /// Version of every kind's data; a kind whose data changes gets one of its own.
 const VERSION: u32 = 1;
+/// A new cluster records its leader well within this time. An upgraded one keeps its format for longer.
+const ANNOUNCEMENT_DELAY_MAX: Span = Span::seconds(60);
 
 /// A page, with what the consumer needs to go on.
 pub fn page(machine: &Machine, page: &EventPage<'_>) -> event::Events {
     let EventPage { events, next, first_kept, gap } = page;
-    let cluster_id = machine.cluster_id();
+    let (cluster_id, names) = (machine.cluster_id(), LegacyNames::default());
     event::Events {
-        events: events.iter().map(|recorded| one(machine, recorded)).collect(),
+        events: events.iter().map(|recorded| named(machine, recorded, &names)).collect(),
         next: *next,
         first_kept: *first_kept,
         gap: *gap,
@@ -43,6 +47,10 @@ pub fn page(machine: &Machine, page: &EventPage<'_>) -> event::Events {
 }
 
 pub fn one(machine: &Machine, recorded: &Recorded) -> event::Event {
+    named(machine, recorded, &LegacyNames::default())
+}
+
+fn named(machine: &Machine, recorded: &Recorded, names: &LegacyNames) -> event::Event {
     let Recorded { seq, at, event } = recorded;
     let (cluster_id, data) = (machine.cluster_id(), data(machine, event));
     event::Event {
@@ -50,7 +58,7 @@ pub fn one(machine: &Machine, recorded: &Recorded) -> event::Event {
         id: format!("{cluster_id}/{seq}"),
         time: unix_seconds(*at),
         kind: event.kind().to_string(),
-        original: original_name(machine, event).map(str::to_owned),
+        original: names.of(machine, recorded).map(str::to_owned),
         severity: event.severity().as_str().to_owned(),
         message: message(event, &data),
         version: VERSION,
@@ -59,11 +67,29 @@ pub fn one(machine: &Machine, recorded: &Recorded) -> event::Event {
     }
 }
 
-/// The legacy name of an event. From format 10 on, `leader_elected` and `agent_online` take over two of the names.
-pub fn original_name(machine: &Machine, event: &Event) -> Option<&'static str> {
-    let is_superseded = matches!(event.kind(), EventKind::TermBegan | EventKind::NodeJoined)
-        && machine.format() >= FORMAT_WITH_EXACT_VALUES;
-    event.original_name().filter(|_| !is_superseded)
+/// The legacy names of events. From format 10 on, `leader_elected` and `agent_online` take over two of them.
+#[derive(Debug, Default)]
+pub struct LegacyNames {
+    /// The time of the first such event. It stands for that of the upgrade, which is not stored.
+    takeover: OnceCell<Option<Moment>>,
+}
+
+impl LegacyNames {
+    /// The name of an event. One from before the upgrade keeps its name.
+    pub fn of(&self, machine: &Machine, recorded: &Recorded) -> Option<&'static str> {
+        let Recorded { at, event, .. } = recorded;
+        let is_superseded = matches!(event.kind(), EventKind::TermBegan | EventKind::NodeJoined)
+            && machine.format() >= FORMAT_WITH_EXACT_VALUES
+            && self.takeover(machine).is_none_or(|it| it.since(*at) <= ANNOUNCEMENT_DELAY_MAX);
+        event.original_name().filter(|_| !is_superseded)
+    }
+
+    fn takeover(&self, machine: &Machine) -> Option<Moment> {
+        *self.takeover.get_or_init(|| {
+            let kinds = [EventKind::LeaderElected, EventKind::AgentOnline].into();
+            machine.events(0, 1, &kinds).events.first().map(|it| it.at)
+        })
+    }
 }
 
 /// The sentence of an event. For a failed item it has the task's name and the cause in words, where the data have codes.
