@@ -18,6 +18,7 @@ SCHEMAS = GENERATOR["schemas"](GENERATOR["DOCUMENT"].read_text(encoding="utf-8")
 
 OMITTED_FOR_GAMES = [
     "play.opening_plies",
+    "play.players",
     "play.plies_max",
     "play.reply_timeout_seconds",
     "play.runner",

@@ -314,6 +314,8 @@ class Client:
         rules: Optional[Rules] = None,
         time_margin_ms: Optional[int] = None,
         openings: Optional[Sequence[str]] = None,
+        book: Optional[str] = None,
+        unpinned: Optional[Sequence[str]] = None,
         seed: Optional[int] = None,
         cwd: Union[str, os.PathLike[str], None] = None,
         scratch: bool = False,
@@ -340,6 +342,8 @@ class Client:
         - `rules`: such as `{"variant": "chess960", "resign": {"move_count": 3, "score": 600}}`.
         - `time_margin_ms`: the time by which an engine may exceed its clock.
         - `openings`: start positions as FEN or EPD; `seed`: shuffles the openings.
+        - `book`: the address of a stored book, or the digest of an EPD or PGN file from `put`.
+        - `unpinned`: files of the engines that may change, or differ between nodes.
         - `cwd`, `scratch`, `upload`, `setup`, `output`, `env`, `labels`: for the engines, as for `submit`.
         """
         if elo is not None:
@@ -356,7 +360,9 @@ class Client:
             baselines={name: hypotheses(*bounds) for name, bounds in (against or {}).items()},
         )
         workspace = self._workspace(cwd, scratch, upload, setup, output)
-        games = present(openings=openings, seed=seed, rules=rules, time_margin_ms=time_margin_ms)
+        games = present(
+            openings=openings, book=book, unpinned=unpinned, seed=seed, rules=rules, time_margin_ms=time_margin_ms
+        )
         gauntlet = present(
             candidate=candidate,
             baselines=list(baselines),
@@ -377,6 +383,8 @@ class Client:
         rules: Optional[Rules] = None,
         time_margin_ms: Optional[int] = None,
         openings: Optional[Sequence[str]] = None,
+        book: Optional[str] = None,
+        unpinned: Optional[Sequence[str]] = None,
         seed: Optional[int] = None,
         cwd: Union[str, os.PathLike[str], None] = None,
         scratch: bool = False,
@@ -395,7 +403,9 @@ class Client:
         The last status of the run has the `standings`, best first. The other options are those of `gauntlet`.
         """
         workspace = self._workspace(cwd, scratch, upload, setup, output)
-        games = present(openings=openings, seed=seed, rules=rules, time_margin_ms=time_margin_ms)
+        games = present(
+            openings=openings, book=book, unpinned=unpinned, seed=seed, rules=rules, time_margin_ms=time_margin_ms
+        )
         tournament = present(
             contestants=list(contestants),
             pairs=pairs,
