@@ -20,7 +20,7 @@ def reachable(start: object, schemas: Schema) -> set[str]:
 
 
 def linked(text: str) -> str:
-    return re.sub(r'(?<!["\w])[A-Z]\w+', lambda name: f"[{name[0]}](#{name[0].lower()})", text)
+    return re.sub(r'(?<!["\w-])[A-Z]\w+', lambda name: f"[{name[0]}](#{name[0].lower()})", text)
 
 
 def body(message: Schema) -> Entry:
