@@ -68,8 +68,11 @@ const TLS_HANDSHAKE: u8 = 0x16;
 /// When the TLS library refuses the settings.
 pub async fn serve(listener: TcpListener, doors: Doors, stop: CancellationToken) -> io::Result<()> {
     let tls = doors.port.guard.trust().server(Callers::Anybody).map_err(io::Error::other)?;
+    // On a busy machine, building the routes would hold up Raft's heartbeats.
+    let routed = doors.clone();
+    let service = tokio::task::spawn_blocking(move || crate::service(&routed)).await?;
     let port = Port {
-        service: crate::service(&doors),
+        service,
         tls,
         guard: doors.port.guard.clone(),
         consensus: doors.requests.consensus.clone(),
