@@ -8,6 +8,7 @@ mod pins;
 mod reactions;
 mod reservation;
 mod stored;
+mod tournament;
 mod training;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,12 +27,12 @@ use ringrift_core::queue::lock::RequestId;
 use ringrift_core::queue::resources::{Capacity, Demand, Gpu, ReportedBy};
 use ringrift_core::queue::tenant::QueueSettings;
 use ringrift_core::run::change::RunChange;
-use ringrift_core::run::rules::{DrawRule, ResignRule, Rules, Variant};
 use ringrift_core::run::{
     Braces, Contestant, Ending, GameResult, GauntletSpec, Hypotheses, JobSpec, Limit, Openings,
     Parameters, Play, RunSpec, Score, Sprt, SprtModel, Stop, Task, TournamentSpec,
 };
 use ringrift_core::time::{Moment, Span};
+use tournament::tournament;
 
 const LEASE: Span = Span(60_000);
 
@@ -512,28 +513,6 @@ fn gauntlet() -> RunSpec {
             },
             baselines: BTreeMap::from([("old".to_owned(), bounds)]),
         },
-    })
-}
-
-fn tournament() -> RunSpec {
-    let limit = Limit::MoveTime(Span(100));
-    let book = ["rnbqkbnr/pppppppp/8/8/8/8/PPPPPPPP/RNBQKBNR w KQkq - 0 1".to_owned()];
-    let rules = Rules {
-        variant: Variant::Chess960,
-        draw: Some(DrawRule { move_number: 34, move_count: 8, score: 20 }),
-        resign: Some(ResignRule { move_count: 3, score: 600, two_sided: true }),
-        scale_nps: Some(1_000_000),
-        log_dialogue: true,
-    };
-    let play = Play { rules, ..play(Openings::Book(book.into())) };
-    let mut right =
-        contestant("right", Limit::Clock { base: Span(60_000), increment: Span(600), moves: 40 });
-    right.options.push("Clear Hash".to_owned(), String::new());
-    RunSpec::Tournament(TournamentSpec {
-        has_duels: false,
-        contestants: vec![contestant("left", limit), right],
-        play,
-        pairs: 1,
     })
 }
 

@@ -1,0 +1,29 @@
+//! A tournament with all rules of engine tests.
+
+use ringrift_core::run::rules::{DrawRule, ResignRule, Rules, Variant};
+use ringrift_core::run::{Limit, Openings, Play, RunSpec, TournamentSpec};
+use ringrift_core::time::Span;
+
+use super::{contestant, play};
+
+pub(super) fn tournament() -> RunSpec {
+    let limit = Limit::MoveTime(Span(100));
+    let book = ["rnbqkbnr/pppppppp/8/8/8/8/PPPPPPPP/RNBQKBNR w KQkq - 0 1".to_owned()];
+    let rules = Rules {
+        variant: Variant::Chess960,
+        draw: Some(DrawRule { move_number: 34, move_count: 8, score: 20 }),
+        resign: Some(ResignRule { move_count: 3, score: 600, two_sided: true }),
+        scale_nps: Some(1_000_000),
+        log_dialogue: true,
+    };
+    let play = Play { rules, ..play(Openings::Book(book.into())) };
+    let mut right =
+        contestant("right", Limit::Clock { base: Span(60_000), increment: Span(600), moves: 40 });
+    right.options.push("Clear Hash".to_owned(), String::new());
+    RunSpec::Tournament(TournamentSpec {
+        has_duels: false,
+        contestants: vec![contestant("left", limit), right],
+        play,
+        pairs: 1,
+    })
+}
