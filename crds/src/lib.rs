@@ -104,7 +104,9 @@ fn freeze(
 }
 
 fn unchanged(path: &str) -> String {
-    format!("has(self.{path}) ? has(oldSelf.{path}) && self.{path} == oldSelf.{path} : !has(oldSelf.{path})")
+    format!(
+        "has(self.{path}) ? has(oldSelf.{path}) && self.{path} == oldSelf.{path} : !has(oldSelf.{path})"
+    )
 }
 
 /// Any other change of a test would void its error rates.

@@ -39,7 +39,7 @@ Submit = Callable[[Weights, range], Iterable[np.ndarray]]
 
 
 def play(weights: Weights, seed: int) -> np.ndarray:
-    net = zero.network()
+    net = zero.Network()
     net.load_state_dict({name: torch.tensor(array) for name, array in weights.items()})
     return zero.selfplay(net, loop.games_per_shard, loop.settings["simulations"], seed)
 
@@ -51,7 +51,7 @@ def play_packed(arguments: tuple[Weights, int]) -> np.ndarray:
 def by_script(submit: Submit, generations: int, games: int) -> tuple[float, int]:
     """The seconds and positions of a loop in memory. Like a Training, it plays a generation while it trains another."""
     torch.manual_seed(0)
-    net, shards, window = zero.network(), games // loop.games_per_shard, []
+    net, shards, window = zero.Network(), games // loop.games_per_shard, []
     adam = torch.optim.Adam(net.parameters(), loop.settings["lr"])
 
     def queue(generation: int) -> Iterable[np.ndarray]:
@@ -128,7 +128,7 @@ def of_ringrift(generations: int, games: int) -> tuple[float, int]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=1)
-    parser.add_argument("--generations", type=int, default=4)
+    parser.add_argument("--generations", type=int, default=5)
     parser.add_argument("--shards", type=int, default=loop.games // loop.games_per_shard)
     given = parser.parse_args()
     games = given.shards * loop.games_per_shard

@@ -19,8 +19,10 @@ pub(super) fn exceeded(
     let resumed = condition(&status.summary, ConditionType::Suspended)
         .filter(|it| it.status == "False" && !control.suspend)?;
     // The time of an object that is extended after its end begins anew.
-    let reopened = condition(&status.summary, ConditionType::Finished)
-        .map_or(Timestamp::MIN, |it| if it.status == "True" { now } else { it.last_transition_time.0 });
+    let reopened =
+        condition(&status.summary, ConditionType::Finished).map_or(Timestamp::MIN, |it| {
+            if it.status == "True" { now } else { it.last_transition_time.0 }
+        });
     let resumed = resumed.last_transition_time.0.max(reopened);
     let has_passed =
         |since: Timestamp, seconds: &i32| now.duration_since(since).as_secs() > i64::from(*seconds);

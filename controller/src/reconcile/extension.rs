@@ -22,7 +22,11 @@ pub(super) fn is_pending<K: Kind>(object: &K) -> bool {
 }
 
 /// A refusal only goes into the message. Failing the object would cancel its test.
-pub(super) async fn extend<K: Kind>(object: &K, run: RunStatus, context: &Context) -> Result<RunStatus, ClientError> {
+pub(super) async fn extend<K: Kind>(
+    object: &K,
+    run: RunStatus,
+    context: &Context,
+) -> Result<RunStatus, ClientError> {
     // As at the submission, a book limits the pairs.
     let openings = run.openings.and_then(|it| it.available.try_into().ok()).unwrap_or(u32::MAX);
     let pairs_max = object.pairs_max().unwrap_or(0).min(openings);
@@ -34,7 +38,8 @@ pub(super) async fn extend<K: Kind>(object: &K, run: RunStatus, context: &Contex
     let path = format!("/runs/{}/extend", run.run_id);
     match context.agents.post(&path, &ExtendRun { pairs_max, owner }).await {
         Err(ClientError::Refused(problem)) if matches!(problem.code.retry(), Retry::Never) => {
-            let message = format!("test.pairsMax is not applied: {}; {}", problem.error, run.message);
+            let message =
+                format!("test.pairsMax is not applied: {}; {}", problem.error, run.message);
             Ok(RunStatus { message, ..run })
         }
         extended => {

@@ -5,7 +5,7 @@
 
 use ringrift_wire::run::{Phase, RunFailure, RunStatus};
 
-use super::{Kind, StageError};
+use super::{Kind, StageError, extension};
 
 /// A key of `status.results`, since older CRDs refuse a new field during an upgrade.
 const APPLIED: &str = "appliedGeneration";
@@ -25,9 +25,10 @@ pub(super) fn is_pending<K: Kind>(object: &K) -> bool {
     object.generations().is_some() && object.meta().generation > Some(applied(object))
 }
 
-/// Whether the object asks for more generations than its run has. That reopens a complete one.
+/// Whether the object asks for more generations or pairs than its run has. That reopens a complete one.
 pub(super) fn is_extended<K: Kind>(object: &K) -> bool {
-    is_pending(object) && object.generations() > object.status().and_then(|it| it.desired)
+    extension::is_pending(object)
+        || is_pending(object) && object.generations() > object.status().and_then(|it| it.desired)
 }
 
 /// Adds the outcome of sending the spec to a run. A refused change must not fail the object,

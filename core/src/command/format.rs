@@ -170,7 +170,7 @@ impl Command {
             }
             Self::ChangeOptimization { change: OptimizationChange::Start { spec, .. }, .. } => {
                 !spec.braces.is_plain()
- || spec.parameters.len() + spec.engine.options.len() > OPTIONS_OF_FORMAT_9_MAX
+                    || spec.parameters.len() + spec.engine.options.len() > OPTIONS_OF_FORMAT_9_MAX
                     || play_needs_format_10(&spec.play)
                     || engine_needs_format_10(&spec.engine, &spec.play)
             }
@@ -230,7 +230,9 @@ fn engine_needs_format_10(engine: &Contestant, play: &Play) -> bool {
 }
 
 fn run_needs_format_10(spec: &RunSpec) -> bool {
-    if spec.players().any(|it| it.options.len() > OPTIONS_OF_FORMAT_9_MAX) || spec.play().is_some_and(|play| spec.players().any(|it| engine_needs_format_10(it, play))) {
+    if spec.players().any(|it| it.options.len() > OPTIONS_OF_FORMAT_9_MAX)
+        || spec.play().is_some_and(|play| spec.players().any(|it| engine_needs_format_10(it, play)))
+    {
         return true;
     }
     let RunSpec::Job(job) = spec else { return spec.play().is_some_and(play_needs_format_10) };

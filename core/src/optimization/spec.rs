@@ -289,8 +289,10 @@ impl OptimizationSpec {
         let ends = [self.each(|it| it.min), self.each(|it| it.max)];
         for values in &ends {
             self.gauntlet(values).validate().map_err(|SpecError { field, problem }| {
-                let field =
-                    field.replacen("candidate", "engine", 1).replacen("baselines[0]", "engine", 1).replacen("stop.", "confirm.", 1);
+                let field = field
+                    .replacen("candidate", "engine", 1)
+                    .replacen("baselines[0]", "engine", 1)
+                    .replacen("stop.", "confirm.", 1);
                 fault(&field, problem.replace("stop.", "confirm."))
             })?;
         }

@@ -13,6 +13,8 @@ const ALIASES: &[Field] = &[
     ("test", "stop", Ok),
     ("priority", "play.priority", Ok),
     ("priority", "gate.play.priority", Ok),
+    ("play", "play.rules", Ok),
+    ("gate.play", "gate.play.rules", Ok),
     ("initial", "initial.program", Ok),
     ("resources", "initial.program.resources", Ok),
     ("resources", "initial.resources", Ok),

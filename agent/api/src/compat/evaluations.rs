@@ -171,7 +171,7 @@ pub(super) async fn execute(order: LegacyOrder<'_>) -> Result<Response, Failure>
 fn result(run: &Run, number: u32, task: &GameTask) -> Option<Value> {
     let pair = run.ledger.pairs.first()?.get(&(number / 2))?;
     let game = pair.games.get(number as usize % 2)?;
-    let score = *game.score.as_ref().ok()?;
+    let score = game.score;
     Some(json!({
         "task_id": task.task_id,
         "model_id": task.model_id,

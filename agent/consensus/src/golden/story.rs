@@ -69,7 +69,6 @@ pub(super) fn tell() -> Story {
     story.artifacts();
     story.pins();
     story.reservation();
-    story.pins();
     story.declines();
     story
 }

@@ -60,7 +60,7 @@ async fn an_update_shows_in_the_metrics_the_history_and_the_spec() {
     );
     assert!(
         agent
-            .get("/runs/t.g1.train/tasks")
+            .get("/runs/t.g1.train/results")
             .await
             .text
             .contains("ringrift-output:a {ringrift_seed}")

@@ -136,5 +136,4 @@ impl Runners {
         ]
         .map(|(name, value)| (name.to_owned(), value))
     }
-
 }

@@ -57,6 +57,8 @@ impl<'a> PastedEngine<'a> {
                 }
             }
         }
+        // As in fastchess: an engine clears a large hash faster with all its threads.
+        engine.options.sort_by_key(|(name, _)| *name != "Threads");
         if engine.command.is_empty() {
             Err("each -engine needs cmd=".to_owned())
         } else {

@@ -103,5 +103,11 @@ fn loops_have_the_bounds_of_the_agents() {
         ("rating/pairs", "maximum", ITEMS),
     ];
     compare(&spec("Training"), &of_trainings);
-    compare(&spec("Optimization"), &[("confirm/pairsMax", "maximum", ITEMS), ("parameters", "maxItems", limits::SPSA_PARAMETERS_MAX as u64)]);
+    compare(
+        &spec("Optimization"),
+        &[
+            ("confirm/pairsMax", "maximum", ITEMS),
+            ("parameters", "maxItems", limits::SPSA_PARAMETERS_MAX as u64),
+        ],
+    );
 }

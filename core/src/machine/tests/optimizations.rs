@@ -219,7 +219,8 @@ fn spsa_finds_the_eight_of_a_thousand_parameters_that_matter() {
     let it = searched(spec);
     let left = -elo(it.run_spec().unwrap().players().next().unwrap());
     assert!(left < 6.0, "{left} of 60 Elo are left");
-    let covered = it.slopes().unwrap()[8..].iter().filter(|[elo, error]| elo.abs() < *error).count();
+    let covered =
+        it.slopes().unwrap()[8..].iter().filter(|[elo, error]| elo.abs() < *error).count();
     assert!((920..=965).contains(&covered), "{covered} of 992");
     assert!(serde_json::to_string(&it.search).unwrap().len() < 100_000);
 }

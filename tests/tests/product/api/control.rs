@@ -144,12 +144,16 @@ pub(crate) async fn the_work_queue_default_guards_every_installation(world: &Wor
     world.complete("rrj/outsider").await.map(drop)
 }
 
-pub(crate) async fn an_inconclusive_gauntlet_goes_on_with_a_larger_pairs_max(world: &World) -> Checked<()> {
+pub(crate) async fn an_inconclusive_gauntlet_goes_on_with_a_larger_pairs_max(
+    world: &World,
+) -> Checked<()> {
     let own = |name: &str| json!({ "name": name, "command": ["own"], "limit": { "nodes": 5 } });
-    let spec = |pairs: u32, elo1: &str| json!({
-        "candidate": own("a"), "baselines": [own("b")], "play": { "pliesMax": 20 },
-        "test": { "pairsMax": pairs, "elo0": "0.5", "elo1": elo1, "falseRejection": "10%" },
-    });
+    let spec = |pairs: u32, elo1: &str| {
+        json!({
+            "candidate": own("a"), "baselines": [own("b")], "play": { "pliesMax": 20 },
+            "test": { "pairsMax": pairs, "elo0": "0.5", "elo1": elo1, "falseRejection": "10%" },
+        })
+    };
     for pairs in [2, 5] {
         apply(world, "Gauntlet", "more", spec(pairs, "2.5")).await?;
         let has_ended = |it: &Value| {

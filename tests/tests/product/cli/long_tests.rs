@@ -87,10 +87,15 @@ async fn long_and_short_reports_share_a_blob_and_an_extension_adds_only_new_game
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = one_agent(dir.path()).await;
     let sgf = "'(;GN[%d]C[%s])' % (task['payload']['index'], task['payload']['index'] % 2 * 300000 * 'x')";
-    let runner = fixed_runner(dir.path(), &format!("'result': {{'games': 2 * [{{'score': 'win', 'sgf': {sgf}}}]}}"));
+    let runner = fixed_runner(
+        dir.path(),
+        &format!("'result': {{'games': 2 * [{{'score': 'win', 'sgf': {sgf}}}]}}"),
+    );
     let file = dir.path().join("games.sgf");
     let save = format!("--json --sgf {}", file.display());
-    let run = format!("gauntlet run --run-id g {runner} {TWO_PLAYERS} --pairs-max 20 --elo1 0.5 --beta 0.1 {save}");
+    let run = format!(
+        "gauntlet run --run-id g {runner} {TWO_PLAYERS} --pairs-max 20 --elo1 0.5 --beta 0.1 {save}"
+    );
     let first = super::json(&typed(&agent, &run).await);
     assert_eq!(first["verdict"], "inconclusive");
     let lower = first["matchups"][0]["llr_bounds"][0].as_f64().unwrap();
@@ -124,7 +129,8 @@ async fn each_of_a_thousand_parameters_reaches_the_engine() {
     let file = dir.path().join("tune.json");
     std::fs::write(&file, json!({ "optimization_id": "wide", "spec": spec }).to_string()).unwrap();
     let command = format!("optimization start --wait --json -f {}", file.display());
-    let ended = super::json(&tokio::time::timeout(PATIENCE, typed(&agent, &command)).await.unwrap());
+    let ended =
+        super::json(&tokio::time::timeout(PATIENCE, typed(&agent, &command)).await.unwrap());
     assert_eq!((&ended["pairs"], &ended["parameters"][999]["value"]), (&json!(64), &json!("5")));
     assert_eq!(cluster.stop().await, Vec::<String>::new());
 }

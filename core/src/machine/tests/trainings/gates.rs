@@ -42,11 +42,11 @@ fn the_mode_decides_which_candidates_pass_and_an_impassable_gate_is_named() {
 }
 
 #[test]
-fn an_undecided_candidate_is_not_worse_unless_its_interval_says_so() {
-    let verdict = |elo: [i32; 3]| GateMode::NotWorse.verdict(Verdict::Inconclusive, elo.map(Some));
+fn an_undecided_candidate_is_not_worse_unless_its_score_or_interval_says_so() {
+    let verdict = |(score, upper)| GateMode::NotWorse.verdict(Verdict::Inconclusive, score, upper);
     assert_eq!(
-        [[-10, -50, 30], [-90, -170, -10]].map(verdict),
-        [Verdict::Promote, Verdict::Reject]
+        [(0.45, Some(30)), (0.45, Some(-10)), (0.25, None)].map(verdict),
+        [Verdict::Promote, Verdict::Reject, Verdict::Reject]
     );
     let sprt = gated(GateMode::NotWorse, 20, 1).gate.unwrap().rule().sprt;
     assert_eq!([sprt.elo0_milli, sprt.elo1_milli], [-30_000, 0]);

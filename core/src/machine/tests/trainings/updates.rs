@@ -20,7 +20,7 @@ fn an_update_counts_from_the_next_generation_and_replays_keep_their_revision() {
     world.lose(vec![shard]);
     assert_eq!(revisions(world.rest()), [[0; 3], [0; 3], [1; 3]]);
     let settings =
-        ["t.g2.train", "t.g3.play", "t.g3.train"].map(|run| world.variable(run, "SETTINGS"));
+        ["t.g2.train", "t.g3.play", "t.g3.train"].map(|run| world.given(run, "SETTINGS"));
     assert_eq!(settings, [None, Some(FAST), Some(FAST)]);
     for generation in [2, 3] {
         world.change(TrainingChange::Replay { generation }).unwrap();
@@ -113,9 +113,9 @@ fn retraining_goes_on_from_an_older_model_with_its_state_and_all_games() {
         assert_eq!(world.generations_in_manifest(next).len(), next as usize);
         let run = format!("t.g{next}.train");
         assert_eq!(
-            world.variable(&run, "STATE").unwrap(),
-            world.variable("t.g2.train", "STATE").unwrap()
+            world.given(&run, "STATE").unwrap(),
+            world.given("t.g2.train", "STATE").unwrap()
         );
-        assert_eq!(world.variable(&run, "SAMPLES").unwrap(), (1_200 * (next - 1)).to_string());
+        assert_eq!(world.given(&run, "SAMPLES").unwrap(), (1_200 * (next - 1)).to_string());
     }
 }
