@@ -12,7 +12,7 @@ import fleet_workers
 
 PAGE = """# Large clusters
 
-`make bench-fleet` writes this page. Do not edit it. [Scale](../design/scale.md) draws conclusions from it.
+`make bench-fleet` writes this page. Do not edit it.
 
 Three voters with default settings and all workers share one machine with {cpus} CPUs and one disk. Each figure is \
 from one run.
