@@ -118,8 +118,8 @@ pub const RUN_ITEMS_MAX: u32 = 1_000_000;
 pub const DECLINE_PAUSE: Span = Span::seconds(600);
 /// Outstanding items of one run. The end of the run cancels all of them in one command.
 pub const RUN_OUTSTANDING_MAX: u32 = 20_000;
-/// Tasks of a Job that its planner lets wait, unless they are short. A run with a single task then comes soon, though
-/// another one has a million.
+/// Tasks of a Job that its planner lets wait, unless they are short or over a thousand run. A run with a single task then
+/// comes soon, though another one has a million.
 pub const JOB_WAITING_FEW: u64 = 64;
 /// Contestants of one run: a round robin of 64 has 2,016 match-ups.
 pub const CONTESTANTS_MAX: usize = 64;

@@ -2,7 +2,7 @@
 
 use alloc::format;
 
-use crate::command::{Refusal, Reply};
+use crate::command::{FORMAT_WITH_EXACT_VALUES, Refusal, Reply};
 use crate::event::Event;
 use crate::id::{DEFAULT_QUEUE, QueueName};
 use crate::limits;
@@ -16,6 +16,8 @@ use crate::run::{Run, RunSpec};
 const CLAIMED_PER_SPARE_MAX: u64 = 2;
 /// Its tasks count as short if at most this many wait for each one that has ended since its last step.
 const WAITING_PER_ENDED_MAX: u64 = 8;
+/// A wide Job keeps one task ready for so many that nodes hold. A newer run then waits a sixteenth of a task's time.
+const HELD_PER_READY: u64 = 16;
 
 impl Machine {
     /// Makes a queue or changes its settings. What it holds stays, even beyond a new limit.
@@ -140,7 +142,7 @@ impl Machine {
     ///
     /// Few tasks of a Job wait, so that those of a newer run come soon: [`limits::JOB_WAITING_FEW`], or twice as many as
     /// have ended since the planner last added some. Example: 500 tasks ended in the last 25 ms, so 1,000 may wait. New
-    /// ones are added when half of them have started or ended.
+    /// ones are added when half of them are claimed. Below format 10, they must have started or ended.
     ///
     /// Replicas call this when they apply a step, so another result needs a new [format](crate::command::FORMAT).
     fn room_to_plan(&self, run: &Run, ended: u32) -> u64 {
@@ -149,8 +151,14 @@ impl Machine {
         }
         let room = self.room_for(run);
         let RunSpec::Job(_) = run.spec else { return room };
-        let (waiting, _claimed) = self.waiting_and_claimed(run);
-        let most = limits::JOB_WAITING_FEW.max(u64::from(ended) * 2);
+        let (mut waiting, claimed) = self.waiting_and_claimed(run);
+        let mut most = limits::JOB_WAITING_FEW.max(u64::from(ended) * 2);
+        if self.facts.format >= FORMAT_WITH_EXACT_VALUES {
+            // A claimed task may need minutes for its setup and inputs, and other nodes must not wait for that.
+            waiting = waiting.saturating_sub(claimed);
+            let running = self.index.runs.get(&run.id).map_or(0, |of_run| of_run.running);
+            most = most.max((claimed + running) / HELD_PER_READY);
+        }
         if waiting > most / 2 {
             return 0;
         }

@@ -1,6 +1,7 @@
 //! How many tasks of a Job the leader lets wait.
 
 use super::{id, with_job, with_job_of};
+use crate::command::FORMAT_WITH_EXACT_VALUES;
 use crate::limits;
 
 #[test]
@@ -12,8 +13,9 @@ fn more_tasks_wait_while_they_end_fast() {
 }
 
 #[test]
-fn a_job_gets_more_tasks_before_its_nodes_run_out_of_them() {
+fn below_format_10_a_job_gets_more_tasks_before_its_nodes_run_out_of_them() {
     let mut bench = with_job_of(100_000, 10_000, None);
+    bench.machine.facts.format = FORMAT_WITH_EXACT_VALUES - 1;
     assert!(bench.step());
     bench.claim("gpu-1", 40);
     assert!(!bench.step_at_pace(8), "24 are left, which is more than half of 40");
@@ -57,4 +59,16 @@ fn long_tasks_that_run_do_not_let_more_tasks_wait() {
     assert_eq!(bench.machine.step_after(held[0].0), None);
     assert!(bench.step() && !bench.step());
     assert_eq!(bench.machine.run_items(&id()).outstanding, 64 + limits::JOB_WAITING_FEW);
+}
+
+#[test]
+fn a_job_fills_all_nodes_while_the_first_ones_still_set_its_tasks_up() {
+    let mut bench = with_job_of(100_000, 10_000, None);
+    for node in 0..500 {
+        bench.step();
+        assert_eq!(bench.claim(&format!("gpu-{node}"), 4).len(), 4, "node {node}");
+    }
+    bench.step();
+    let ready = bench.machine.counts().ready;
+    assert!((2_000 / 32..=2_000 / 16).contains(&ready), "a newer run waits behind {ready}");
 }
