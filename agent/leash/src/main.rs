@@ -267,7 +267,7 @@ impl Leash {
         let (until, successor) = (program.task.until, program.task.successor.take());
         let started = self.begin(&mut program.task).and_then(|()| {
             if self.alarm.has_rung() {
-                return Err(io::Error::other("its lease or its time was over before it began"));
+                return Err(rustix::io::Errno::TIME.into());
             }
             start::start(program, &mut self.settings)
         });

@@ -415,7 +415,7 @@ async fn nothing_begins_after_its_deadline() {
     let (_until, held) = watch::channel(since_boot());
     let attempt = bench.shell("touch $OUTSIDE/begun");
     let finished = run(&attempt, Deadline::new(held, Duration::ZERO), pending()).await;
-    assert!(matches!(finished.ending, Ending::NotStarted { .. }), "{:?}", finished.ending);
+    assert_eq!(finished.ending, Ending::LeaseEnded, "the task must not lose an attempt");
     assert!(!bench.at("begun").exists());
 }
 

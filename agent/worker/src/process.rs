@@ -294,7 +294,7 @@ async fn begin(
         return supervise(attempt, child, deadline, stop).await;
     }
     let cause = "its task supervisor did not accept it".to_owned();
-    end(attempt, child, deadline, Some((Ending::NotStarted { cause }, Duration::ZERO))).await
+    end(attempt, child, deadline, Some((Ending::NodeExhausted { cause }, Duration::ZERO))).await
 }
 
 /// Goes on with an attempt of the agent before, as [`run`] would.

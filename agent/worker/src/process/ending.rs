@@ -80,6 +80,8 @@ impl Ending {
     pub(super) fn not_begun(cause: String, errno: Option<i32>) -> Self {
         match errno.map(io::Error::from_raw_os_error) {
             Some(error) if exhaustion::shows(&error) => Self::NodeExhausted { cause },
+            // The supervisor found the deadline passed, which is no fault of the task.
+            Some(_) if errno == Some(rustix::io::Errno::TIME.raw_os_error()) => Self::LeaseEnded,
             Some(_) | None => Self::NotStarted { cause },
         }
     }
