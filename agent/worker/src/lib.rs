@@ -11,6 +11,7 @@ mod claim;
 mod claimed;
 mod completions;
 mod config;
+mod congestion;
 mod data;
 mod digests;
 mod folders;
@@ -319,6 +320,7 @@ impl Worker {
     fn claim_if_free(&mut self) {
         // Items whose result is on its way are held too.
         let room = limits::HEARTBEAT_CLAIMS_MAX.saturating_sub(self.held.len());
+        let room = room.min(self.contact.window.room(self.held.len()));
         let wanted = self.slots.wanted().min(u32::try_from(room).unwrap_or(u32::MAX));
         let now = self.clock.since_boot();
         if wanted == 0 || self.claiming.is_some() || now < self.claim_at.max(self.rests_until) {
@@ -419,6 +421,7 @@ impl Worker {
             self.note_outage();
         }
         self.claim_failures = 0;
+        self.contact.window.note_claim(now.saturating_sub(sent));
         self.is_work_scarce = !ask.is_filled_by(items.len());
         let is_early = items.is_empty() && now < sent.saturating_add(CLAIM_EMPTY_MAX);
         if items.is_empty() && !is_early {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ringrift_core::id::WorkId;
 use ringrift_wire::work;
 
+use super::congestion::CongestionWindow;
 use super::lease::{Cause, Lease, Timing};
 use super::process::Interruption;
 use super::{SLEEP_MAX, TaskOutput, Worker};
@@ -20,6 +21,7 @@ pub(super) struct Contact {
     pub(super) lease_asked: Duration,
     /// When the last successful heartbeat was sent.
     pub(super) renewed_at: Duration,
+    pub(super) window: CongestionWindow,
     /// When the loop last ran.
     awake_at: Duration,
     /// Until then, other nodes may not have noticed the end of an outage.
@@ -31,6 +33,7 @@ impl Contact {
         Self {
             lease_asked: timing.lease(),
             renewed_at: Duration::ZERO,
+            window: CongestionWindow::OPEN,
             awake_at: now,
             recovering_until: now,
         }
@@ -86,6 +89,11 @@ impl Worker {
     ) {
         self.renewing = None;
         let now = self.clock.since_boot();
+        self.contact.window.note_heartbeat(
+            now.saturating_sub(sent),
+            reply.is_some(),
+            self.held.len(),
+        );
         let Some(renewed) = reply else {
             self.renew_at = now.saturating_add(self.timing.renew_retry());
             return self.note_outage();
@@ -121,8 +129,10 @@ impl Worker {
     /// After a pause of the agent, a heartbeat gets its chance before a task is stopped. The supervisors keep the deadlines.
     pub(super) fn notice_pause(&mut self) {
         let now = self.clock.since_boot();
-        if now.saturating_sub(std::mem::replace(&mut self.contact.awake_at, now)) > 3 * SLEEP_MAX {
-            if let Some(stale) = self.renewing.take() {
+        let pause = now.saturating_sub(std::mem::replace(&mut self.contact.awake_at, now));
+        if pause > 3 * SLEEP_MAX {
+            // An overloaded agent pauses all the time, and its heartbeats would never be given the time to return.
+            if let Some(stale) = self.renewing.take_if(|_| pause > self.timing.request_wait()) {
                 stale.abort();
             }
             self.renew_at = now;
@@ -144,6 +154,7 @@ impl Worker {
             if stop_at <= now {
                 tracing::warn!(%work_id, "no heartbeat succeeded; stopping the attempt before its lease ends");
                 lease.stop(Cause::LeaseEnds);
+                self.contact.window.note_expiry();
             } else if lease.evict_at <= now {
                 tracing::info!(%work_id, "this machine ends soon; evicting the task and taking no others");
                 lease.stop(Cause::GivenBack);

@@ -232,13 +232,17 @@ impl Reporter {
     ) -> ClusterReply {
         let mut pause = RETRY_FIRST;
         loop {
+            let sent = self.now();
             let reply = self.once(path, body).await;
+            let has_timed_out = self.now().saturating_sub(sent) >= self.timing.request_wait();
             let is_over = self.clock.since_boot().saturating_add(pause) >= until();
             if is_over || !matches!(reply, ClusterReply::Unknown(_)) {
                 return reply;
             }
             tokio::time::sleep(with_jitter(pause)).await;
-            pause = pause.saturating_mul(2).min(RETRY_MAX);
+            // One timeout may mean a vanished leader. After the next, it is more likely overloaded.
+            pause =
+                if has_timed_out { self.timing.request_wait() } else { (2 * pause).min(RETRY_MAX) };
         }
     }
 
