@@ -14,6 +14,8 @@ use crate::output::{self, Failure};
 
 /// Failed agents that are named below the table. A rented fleet loses dozens in an hour.
 const GONE_NAMED_MAX: usize = 5;
+/// With more agents, a terminal gets no rows for healthy clients: they would scroll the summary and the problems away.
+const TERMINAL_ROWS_MAX: usize = 100;
 
 /// The output with `--json`.
 #[derive(Serialize)]
@@ -135,11 +137,17 @@ fn print_work(stats: &WorkStats, status: &Status) {
 /// A failed agent gets a row only while the log counts on it.
 fn print_agents(status: &Status) {
     let mut table = output::table(&["agent", "state", "part", "http", "swim", "raft", "facts"]);
-    let mut gone = Vec::new();
+    let is_brief = output::is_terminal() && status.alive_peers as usize > TERMINAL_ROWS_MAX;
+    let (mut gone, mut healthy) = (Vec::new(), 0);
     for (id, peer) in &status.peers {
         let part = part_in_log(status, id, peer);
         if part.is_none() && peer.state == PeerState::Failed {
             gone.push(id.as_str());
+            continue;
+        }
+        let is_healthy = peer.state == PeerState::Alive && peer.link != Some(PeerLink::Tcp);
+        if is_brief && part.is_none() && is_healthy {
+            healthy += 1;
             continue;
         }
         table.add_row([
@@ -153,6 +161,10 @@ fn print_agents(status: &Status) {
         ]);
     }
     output::print_table(&table);
+    if healthy > 0 {
+        let clients = output::amount(healthy, "healthy client");
+        output::line(&format!("and {clients}, which `ringrift status | less` lists"));
+    }
     let (named, others) = gone.split_at(gone.len().min(GONE_NAMED_MAX));
     let more = match others.len() {
         0 => String::new(),

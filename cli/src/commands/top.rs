@@ -5,7 +5,7 @@ mod look;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use look::{Look, Pane};
+use look::{Look, Pane, Viewport};
 use ratatui::Frame;
 use ratatui::crossterm::event::{self, Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use ratatui::layout::{Constraint, Layout};
@@ -58,6 +58,7 @@ struct Screen {
     input: Input,
     /// Only runs with this text in their id are listed.
     filter: String,
+    viewport: Viewport,
 }
 
 /// Shows the cluster until a key ends it. Without a terminal it prints one list.
@@ -132,17 +133,42 @@ impl Screen {
             return Wish::Leave;
         }
         match (std::mem::take(&mut self.input), key.code) {
+            (Input::Command, code) if self.pane.is_table() => return self.browse(code),
             (Input::Command, code) => return self.obey(code),
             (Input::Consent(run_id), KeyCode::Char('y')) => return Wish::Cancel(run_id),
             (Input::Consent(_), _) | (Input::Filter, KeyCode::Enter) => {}
-            (Input::Filter, KeyCode::Esc) => self.filter.clear(),
+            (Input::Filter, KeyCode::Esc) => self.filter_mut().clear(),
             (Input::Filter, code) => {
                 self.input = Input::Filter;
                 if code == KeyCode::Backspace {
-                    self.filter.pop();
-                } else if self.filter.len() < FILTER_LENGTH_MAX {
-                    self.filter.extend(code.as_char());
+                    self.filter_mut().pop();
+                } else if self.filter_mut().len() < FILTER_LENGTH_MAX {
+                    self.filter_mut().extend(code.as_char());
                 }
+            }
+        }
+        Wish::Stay
+    }
+
+    fn filter_mut(&mut self) -> &mut String {
+        if self.pane.is_table() { &mut self.viewport.filter } else { &mut self.filter }
+    }
+
+    /// Handles a key in a table.
+    fn browse(&mut self, code: KeyCode) -> Wish {
+        let Viewport { first, height, .. } = &mut self.viewport;
+        match code {
+            KeyCode::Down | KeyCode::Char('j') => *first += 1,
+            KeyCode::Up | KeyCode::Char('k') => *first = first.saturating_sub(1),
+            KeyCode::PageDown => *first += *height,
+            KeyCode::PageUp => *first = first.saturating_sub(*height),
+            KeyCode::Char('/') => self.input = Input::Filter,
+            _ => {
+                let (before, wish) = (self.pane.clone(), self.obey(code));
+                if self.pane != before {
+                    self.viewport = Viewport::default();
+                }
+                return wish;
             }
         }
         Wish::Stay
@@ -185,11 +211,12 @@ impl Screen {
 
     /// The last line: a question, or the keys.
     fn foot(&self) -> Line<'static> {
+        let filter = if self.pane.is_table() { &self.viewport.filter } else { &self.filter };
         match &self.input {
             Input::Consent(run_id) => Line::from(shown(&format!("cancel {run_id}? [y/N]"))).bold(),
-            Input::Filter => Line::from(format!("/{}_", self.filter)),
-            Input::Command if self.filter.is_empty() => Line::from(HELP).dim(),
-            Input::Command => Line::from(format!("/{}  {HELP}", self.filter)).dim(),
+            Input::Filter => Line::from(format!("/{filter}_")),
+            Input::Command if filter.is_empty() => Line::from(HELP).dim(),
+            Input::Command => Line::from(format!("/{filter}  {HELP}")).dim(),
         }
     }
 
@@ -205,8 +232,9 @@ impl Screen {
         frame.render_widget(self.foot(), help);
         if let Some(look) = self.look.as_ref().filter(|_| self.pane != Pane::Runs) {
             let area = list.union(detail);
+            self.viewport.height = area.height.saturating_sub(1).into();
             let text =
-                if look.pane == self.pane { look.lines(area.height.into()) } else { String::new() };
+                if look.pane == self.pane { look.lines(&mut self.viewport) } else { String::new() };
             return frame.render_widget(Paragraph::new(shown(&text)), area);
         }
         let rows: Vec<Row<'_>> = self.runs().into_iter().map(row).collect();
@@ -243,6 +271,9 @@ impl Screen {
                 problem.map_or_else(|| Line::from("connecting to the cluster"), Line::from),
             ];
         };
+        // Few of them fit into the line.
+        let count =
+            if lost.len() > 1 { format!("{} warnings: ", lost.len()) } else { String::new() };
         vec![
             Line::from(format!(
                 "leader {leader}   voters {alive}/{voters}   agents {agents}   GPUs {used}/{gpus}"
@@ -251,7 +282,10 @@ impl Screen {
                 "running {}   waiting {}   done {}   failed {}",
                 work.running, work.pending, work.completed, work.failed
             )),
-            problem.map_or_else(|| Line::from(shown(&lost.join(", ")).yellow()), Line::from),
+            problem.map_or_else(
+                || Line::from(shown(&(count + &lost.join(", "))).yellow()),
+                Line::from,
+            ),
         ]
     }
 
@@ -372,6 +406,23 @@ mod tests {
         later.runs.reverse();
         view.take(Ok(later));
         assert_eq!(type_in(&mut view, "cy"), Some(Wish::Cancel("sweep1".to_owned())));
+    }
+
+    #[test]
+    fn each_of_many_nodes_is_reached_by_scrolling_or_by_the_filter() {
+        let mut view = Screen::default();
+        type_in(&mut view, "n");
+        let rows = Vec::from_iter((0..2_000).map(|at| format!("w{at:04}"))).join("\n");
+        view.take(Ok(Look { pane: Pane::Nodes, text: format!("NODE\n{rows}"), ..look() }));
+        assert!(text(&mut view).contains("w0012"));
+        view.press(KeyCode::PageDown.into());
+        type_in(&mut view, "j");
+        let shown = text(&mut view);
+        assert!(shown.contains("NODE") && shown.contains("w0014") && !shown.contains("w0013"));
+        type_in(&mut view, "/1999\n");
+        assert!(text(&mut view).contains("w1999"));
+        type_in(&mut view, "r");
+        assert!(text(&mut view).contains("sweep1"), "the runs have their own filter");
     }
 
     #[test]

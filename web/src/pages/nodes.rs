@@ -8,15 +8,21 @@ use ringrift_wire::tenancy::{NodeCapacity, Nodes};
 use super::action::Action;
 use crate::figures::{amount, count, or_dash, part, percent, thousandths};
 use crate::frame::{Made, Page, Section};
-use crate::parts::Mark;
 use crate::parts::table::{Cell, CellPlot, Table};
+use crate::parts::{Link, Mark, Part};
 
-/// Nodes on the page. `ringrift nodes` lists all.
+/// Nodes on one page.
 const SHOWN_MAX: usize = 200;
 
-/// `held` has the number of tasks of each node.
+/// `held` has the number of tasks of each node. The table leaves out the first `offset` nodes.
 #[must_use]
-pub fn page(status: &Status, nodes: &Nodes, held: &BTreeMap<String, u64>, made: Made) -> Page {
+pub fn page(
+    status: &Status,
+    nodes: &Nodes,
+    held: &BTreeMap<String, u64>,
+    offset: usize,
+    made: Made,
+) -> Page {
     let capacities: BTreeMap<&String, &NodeCapacity> =
         nodes.nodes.iter().map(|it| (&it.node_id, it)).collect();
     let names: BTreeSet<&String> = status.peers.keys().chain(capacities.keys().copied()).collect();
@@ -49,11 +55,17 @@ pub fn page(status: &Status, nodes: &Nodes, held: &BTreeMap<String, u64>, made: 
         "No node has a GPU.".to_owned()
     };
     let lead = format!("The nodes hold {}. {gpus}", amount(held.values().sum(), "task"));
-    let remark = if rows.len() > SHOWN_MAX {
-        format!("the first {SHOWN_MAX}")
-    } else {
-        "those that need attention first".to_owned()
-    };
+    // Nodes may have left since the link was made.
+    let offset = offset.min(rows.len().saturating_sub(1) / SHOWN_MAX * SHOWN_MAX);
+    let end = rows.len().min(offset + SHOWN_MAX);
+    let link = |text, offset: usize| Link::new(text, format!("/ui/nodes?offset={offset}"));
+    let previous = (offset > 0).then(|| link("Previous nodes", offset.saturating_sub(SHOWN_MAX)));
+    let next = (end < rows.len()).then(|| link("Next nodes", end));
+    let links: Vec<Link> = previous.into_iter().chain(next).collect();
+    let mut remark = "those that need attention first".to_owned();
+    if !links.is_empty() {
+        remark = format!("{} to {}; {remark}", count(offset as u64 + 1), count(end as u64));
+    }
     let columns = [
         ("Node", ""),
         ("State", ""),
@@ -66,7 +78,8 @@ pub fn page(status: &Status, nodes: &Nodes, held: &BTreeMap<String, u64>, made: 
         ("Action", "n"),
     ];
     Page::new(Section::Nodes, answer, lead)
-        .with(Table::new(columns, rows.into_iter().take(SHOWN_MAX)).under("Nodes", remark))
+        .with((!links.is_empty()).then_some(Part::Buttons(links)))
+        .with(Table::new(columns, rows.drain(offset..end)).under("Nodes", remark))
 }
 
 /// The reserved GPUs as text, such as `2.5`, and the number of all GPUs.

@@ -139,9 +139,24 @@ fn a_busy_node_shows_its_load_and_slots() {
         &status,
         &read(json!({ "nodes": [node(&[])] })),
         &[("a1".to_owned(), 2)].into(),
+        0,
         MADE,
     );
     assert_says(&sound(&page, MADE), &[">1.9<", ">2 <small>2 slots<"]);
+}
+
+#[test]
+fn every_node_of_a_large_cluster_is_on_some_page() {
+    let mut status = status(json!({}));
+    let peer = status.peers["a1"].clone();
+    status.peers = (0..450).map(|at| (format!("w{at:03}"), peer.clone())).collect();
+    let from = |offset| {
+        let none = read(json!({ "nodes": [] }));
+        sound(&nodes::page(&status, &none, &[].into(), offset, MADE), MADE)
+    };
+    assert_says(&from(200), &["201 to 400", "w200", "w399", "offset=0", "offset=400"]);
+    assert_says(&from(usize::MAX), &["401 to 450", "w449", "offset=200"]);
+    assert!(!from(0).contains("Previous nodes") && !from(400).contains("Next nodes"));
 }
 
 #[test]

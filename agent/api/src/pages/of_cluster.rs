@@ -101,7 +101,17 @@ pub(crate) async fn events(
     shown(events::page(&list, only_trouble, &receivers, made))
 }
 
-pub(crate) async fn nodes(State(doors): State<Doors>, Extension(made): Extension<Made>) -> Shown {
+#[derive(serde::Deserialize)]
+pub(crate) struct NodesChoice {
+    #[serde(default)]
+    offset: usize,
+}
+
+pub(crate) async fn nodes(
+    State(doors): State<Doors>,
+    Extension(made): Extension<Made>,
+    Query(NodesChoice { offset }): Query<NodesChoice>,
+) -> Shown {
     let status = status::status(State(doors.clone())).await.0;
     let (all, held) = doors.requests.view_own(|machine| {
         let all = Nodes { nodes: tenancy::capacities(machine), drained: tenancy::drained(machine) };
@@ -111,7 +121,7 @@ pub(crate) async fn nodes(State(doors): State<Doors>, Extension(made): Extension
             .collect();
         (all, held)
     })?;
-    shown(nodes::page(&status, &all, &held, made))
+    shown(nodes::page(&status, &all, &held, offset, made))
 }
 
 pub(crate) async fn queues(

@@ -20,9 +20,10 @@ const EVENT_PAGES_MAX: usize = 100;
 const EVENTS_SHOWN: u64 = 200;
 const LOG_BYTES_SHOWN: u64 = 64 * 1024;
 const KEYS: &str = "\
-up, down   choose a run; also k and j
+up, down   choose a run, or scroll the nodes or queues; also k and j
+PgUp PgDn  scroll them by a screen
 a          list all runs, or the active ones
-/          list the runs whose id has this text; Enter keeps it, Esc clears it
+/          list the runs, nodes or queues with this text; Enter keeps it, Esc clears it
 w          show why the chosen run waits
 l          show the output of one of its tasks: a running one, else a failed one
 c          cancel it, after confirmation
@@ -41,6 +42,23 @@ pub(super) enum Pane {
     /// The output of a task of this run.
     Log(String),
     Keys,
+}
+
+impl Pane {
+    /// Whether its text is a table that can be scrolled and filtered.
+    pub(super) const fn is_table(&self) -> bool {
+        matches!(self, Self::Nodes | Self::Queues)
+    }
+}
+
+/// The part of a table that is shown.
+#[derive(Default)]
+pub(super) struct Viewport {
+    /// Only rows with this text count.
+    pub(super) filter: String,
+    pub(super) first: usize,
+    /// Rows below the title.
+    pub(super) height: usize,
 }
 
 /// Where the next look begins to read.
@@ -108,12 +126,18 @@ impl Look {
         })
     }
 
-    /// The text for so many rows. Of events and logs, the end matters.
-    pub(super) fn lines(&self, rows: usize) -> String {
+    /// The text in a viewport, which is moved back if it is past the end. Of events and logs, the end matters.
+    pub(super) fn lines(&self, view: &mut Viewport) -> String {
         match (&self.pane, self.text.split_once('\n')) {
             (Pane::Events | Pane::Log(_), Some((title, rest))) => {
-                let end = last_lines(rest.as_bytes(), Some(rows.saturating_sub(1)));
+                let end = last_lines(rest.as_bytes(), Some(view.height));
                 format!("{title}\n{}", String::from_utf8_lossy(end))
+            }
+            (pane, Some((title, rest))) if pane.is_table() => {
+                let rows = Vec::from_iter(rest.lines().filter(|row| row.contains(&view.filter)));
+                view.first = view.first.min(rows.len().saturating_sub(view.height));
+                let end = rows.len().min(view.first + view.height);
+                format!("{title}\n{}", rows[view.first..end].join("\n"))
             }
             _ => self.text.clone(),
         }
