@@ -194,6 +194,13 @@ async fn a_lock_that_is_granted_while_its_caller_goes_away_is_given_back() {
     })
     .await;
 
+    // Only two small entries can be uncommitted, and this event must not be one of them.
+    until("n2 is announced", || async {
+        let page = first.get("/events").await?;
+        let mut events = page["events"].as_array()?.iter();
+        events.any(|it| it["kind"] == "agent_online" && it["data"]["node_id"] == "n2").then_some(())
+    })
+    .await;
     let before = until_beyond(&first, 0).await;
     second.signal(Signal::STOP);
     let release = tokio::spawn(send(http.delete(&lock).json(&json!({ "token": held["token"] }))));
