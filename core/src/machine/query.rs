@@ -1,6 +1,7 @@
 //! Reads the state of the machine.
 
 use alloc::collections::BTreeMap;
+use core::ops::RangeBounds;
 
 use super::state::line::Merge;
 use super::{Counts, Machine, QueueLoad, Totals};
@@ -134,7 +135,15 @@ impl Machine {
 
     /// Nodes with known capacity, and how much of it is reserved.
     pub fn capacities(&self) -> impl Iterator<Item = (&NodeId, &ReportedCapacity, Reserved)> {
-        self.facts.capacities.iter().map(|(node, stated)| {
+        self.capacities_in(..)
+    }
+
+    /// The same for a range of names.
+    pub fn capacities_in(
+        &self,
+        names: impl RangeBounds<NodeId>,
+    ) -> impl Iterator<Item = (&NodeId, &ReportedCapacity, Reserved)> {
+        self.facts.capacities.range(names).map(|(node, stated)| {
             let of_node = self.index.nodes.get(node);
             (node, stated, of_node.map(|of| of.reserved.clone()).unwrap_or_default())
         })

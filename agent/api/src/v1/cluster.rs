@@ -82,10 +82,8 @@ pub(crate) async fn join(
 /// Refuses a name while another agent bears it. An agent that started again at another address no
 /// longer answers at its old one.
 async fn must_be_free(doors: &Doors, node_id: &NodeId, http_address: &str) -> Result<(), Failure> {
-    let members = doors.requests.gossip.members();
-    let mut direct = members.iter().filter(|member| member.link != Link::Relay);
-    let bearer =
-        direct.find(|member| member.node_id == *node_id && member.http_address != http_address);
+    let bearer = doors.requests.gossip.member(node_id);
+    let bearer = bearer.filter(|it| it.link != Link::Relay && it.http_address != http_address);
     // Gossip may be behind, so the bearer itself is asked.
     let place = match bearer {
         Some(bearer) if forward::answers_at(doors, node_id, &bearer.http_address).await => {

@@ -32,10 +32,9 @@ pub(crate) async fn list(State(requests): State<Arc<Requests>>) -> Answer<Cluste
     let replica = requests.replica()?;
     let seen = replica.electorate().ok_or(Failure::NotLeader)?;
     let status = replica.status();
-    let gossip = requests.gossip.members();
     let view = |progress: MemberProgress| {
         let MemberProgress { raft_id, member, votes, silent_for, behind } = progress;
-        let known = gossip.iter().find(|known| known.node_id == member.node_id);
+        let known = requests.gossip.member(&member.node_id);
         let part = match (raft_id == seen.leader, votes) {
             (true, _) => Part::Leader,
             (false, true) => Part::Voter,
@@ -113,8 +112,7 @@ pub(crate) async fn add(
     JsonBody(AddMember { node_id }): JsonBody<AddMember>,
 ) -> Answer<AddedMember> {
     let node_id: NodeId = convert::id("node_id", &node_id)?;
-    let known = requests.gossip.members().into_iter().find(|known| known.node_id == node_id);
-    let known = known.ok_or_else(|| {
+    let known = requests.gossip.member(&node_id).ok_or_else(|| {
         let text = format!("{node_id} is not known here; start it with --join first");
         Failure::problem(Code::NotFound, text).at("node_id")
     })?;

@@ -1,5 +1,6 @@
 //! Tenants' queues, and what nodes have.
 
+use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use axum::Json;
@@ -113,19 +114,23 @@ pub(crate) async fn nodes(
     let runner = caller::current().filter(|caller| caller.role == Role::Runner);
     let node_id = runner.map(|runner| runner.name.to_string()).or(node_id);
     let only = node_id.map(|name| convert::id::<NodeId>("node_id", &name)).transpose()?;
-    let nodes = requests.view(|machine| {
-        let is_wanted = |name: &String| only.as_ref().is_none_or(|only| only.as_str() == name);
-        let mut nodes = capacities(machine);
-        nodes.retain(|node| is_wanted(&node.node_id));
-        let mut drained = drained(machine);
-        drained.retain(|node| is_wanted(&node.node_id));
-        Nodes { nodes, drained }
+    let nodes = requests.view(|machine| match &only {
+        // Every agent asks for itself twice a minute, so this must not read the other nodes.
+        Some(node) => Nodes {
+            nodes: capacities_in(machine, node..=node),
+            drained: Vec::from_iter(drain_of(machine, node)),
+        },
+        None => Nodes { nodes: capacities(machine), drained: drained(machine) },
     });
     Ok(Json(nodes.await?))
 }
 
 pub(crate) fn drained(machine: &Machine) -> Vec<DrainedNode> {
-    let drains = machine.drains().map(|(node, drain)| DrainedNode {
+    machine.drains().filter_map(|(node, _)| drain_of(machine, node)).collect()
+}
+
+fn drain_of(machine: &Machine, node: &NodeId) -> Option<DrainedNode> {
+    machine.drain_of(node).map(|drain| DrainedNode {
         node_id: node.to_string(),
         reason: drain.request.reason.clone(),
         since: convert::unix_seconds(drain.since),
@@ -133,8 +138,7 @@ pub(crate) fn drained(machine: &Machine) -> Vec<DrainedNode> {
         deadline: drain.ends().map(convert::unix_seconds),
         leave: drain.request.leave,
         held: machine.held_by(node).count() as u64,
-    });
-    drains.collect()
+    })
 }
 
 /// Gives a node no new work. What it holds goes on.
@@ -153,8 +157,7 @@ pub(crate) async fn drain(
     let deadline = deadline_seconds.map(|it| convert::span("deadline_seconds", it)).transpose()?;
     let drain = Some(DrainRequest { reason, deadline, leave });
     let node: NodeId = convert::id("node_id", &name)?;
-    let members = requests.gossip.members();
-    if node != requests.node_id && members.iter().all(|member| member.node_id != node) {
+    if node != requests.node_id && requests.gossip.member(&node).is_none() {
         let text = format!("no agent has the name {node}; `ringrift nodes` lists them");
         return Err(Failure::problem(Code::NotFound, text).at("node_id"));
     }
@@ -180,7 +183,11 @@ pub(crate) async fn undrain(
 
 /// The known capacity of each node, and what is reserved of it.
 pub(crate) fn capacities(machine: &Machine) -> Vec<NodeCapacity> {
-    let nodes = machine.capacities().map(|(node, stated, reserved)| NodeCapacity {
+    capacities_in(machine, ..)
+}
+
+fn capacities_in(machine: &Machine, names: impl RangeBounds<NodeId>) -> Vec<NodeCapacity> {
+    let nodes = machine.capacities_in(names).map(|(node, stated, reserved)| NodeCapacity {
         node_id: node.to_string(),
         capacity: convert::capacity::told(&stated.capacity),
         said_by: convert::capacity::teller(stated.by),

@@ -9,7 +9,7 @@ use ringrift_trust::{Standing, Trust};
 use ringrift_wire::access::KeysInForce;
 
 use super::identity::{IdentityError, OwnIdentity};
-use crate::net::peers::{Peers, Revoked};
+use crate::net::peers::{ASK_BACKOFF, ASK_PATIENCE, Peers, Revoked};
 use crate::requests::Requests;
 
 /// Time between two questions of a client. A step of a rotation takes a minute, so two questions in a row may fail.
@@ -101,12 +101,14 @@ async fn follow_replicas(
             requests.any_replica().or(in_turn)
         };
         let Some(address) = address else { break };
+        let asked = requests.clock.monotonic();
         let keys = peers.ask_or_revoked::<KeysInForce>(&address, "/ca/keys").await;
         let keys = keys.map_err(|Revoked| IdentityError::Revoked)?;
         let keys = keys.filter(|keys| keys.log_index >= log_index);
         has_failed = keys.is_none();
         let Some(keys) = keys else {
-            tokio::time::sleep(SHORT_PAUSE).await;
+            let took = requests.clock.monotonic().saturating_sub(asked).min(ASK_PATIENCE);
+            tokio::time::sleep(SHORT_PAUSE + ASK_BACKOFF * took).await;
             continue;
         };
         log_index = keys.log_index;

@@ -10,7 +10,7 @@ use ringrift_core::mode::{ModeChange, ModeState};
 use ringrift_wire::mode::AgentModes;
 
 use crate::net::gossip::State;
-use crate::net::peers::Peers;
+use crate::net::peers::{ASK_BACKOFF, ASK_PATIENCE, Peers};
 use crate::requests::{Requests, convert};
 
 /// Time between two questions of a client to a replica. Agents of different modes work together meanwhile.
@@ -58,6 +58,7 @@ async fn follow_replicas(requests: &Requests, peers: &Peers) {
     let mut changes = requests.gossip.changes();
     let suspects_replica = || !requests.gossip.replicas(State::Suspected).is_empty();
     loop {
+        let asked = requests.clock.monotonic();
         let told = match requests.any_replica() {
             Some(address) => ask(peers, &address).await,
             None => None,
@@ -67,7 +68,8 @@ async fn follow_replicas(requests: &Requests, peers: &Peers) {
             requests.learned_mode.send_replace(state);
             run_membership(requests, state).await;
         }
-        tokio::time::sleep(ASK_PAUSE).await;
+        let took = requests.clock.monotonic().saturating_sub(asked).min(ASK_PATIENCE);
+        tokio::time::sleep(ASK_PAUSE + ASK_BACKOFF * took).await;
         if state.is_some() {
             let suspicion = changes.wait_for(|_| suspects_replica());
             let _due = tokio::time::timeout(CLIENT_PAUSE, suspicion).await.is_ok();

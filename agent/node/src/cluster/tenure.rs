@@ -25,12 +25,22 @@ use crate::settings::config::Config;
 
 /// Time between two reports, and the timeout of one. A new leader waits ten seconds for them.
 const REPORT_INTERVAL: Duration = Duration::from_secs(3);
+/// Clients report less often for each so many members, to spare the leader.
+const MEMBERS_PER_INTERVAL: usize = 100;
+/// A client learns of `drain --leave` within so many intervals.
+const INTERVALS_MAX: u32 = 10;
 /// Time between two steps of leaving. A provider's notice may be half a minute.
 const LEAVING_INTERVAL: Duration = Duration::from_millis(500);
 /// Time between two log lines about why the agent has not left.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(15);
 /// Time for joining, before an agent takes its cluster for gone. One that exits meanwhile could be given a vote.
 const SEARCH_TIME: Duration = Duration::from_secs(15);
+
+/// Time between two reports of a client that stays.
+pub fn client_report_interval(members: usize) -> Duration {
+    REPORT_INTERVAL
+        * u32::try_from(members / MEMBERS_PER_INTERVAL).unwrap_or(u32::MAX).clamp(1, INTERVALS_MAX)
+}
 
 /// Why an agent's present role ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -114,7 +124,8 @@ impl TenureWatch<'_> {
             if must_report && self.report(is_told).await.is_ok_and(|reply| reply.invited) {
                 return;
             }
-            sleep(REPORT_INTERVAL).await;
+            let of_client = || client_report_interval(self.requests.gossip.count_living());
+            sleep(if consensus.is_some() { REPORT_INTERVAL } else { of_client() }).await;
         }
     }
 

@@ -100,11 +100,11 @@ impl SharedFacts {
     }
 
     fn partner(&self) -> Option<String> {
-        let mut members = self.requests.gossip.members();
         // Suspected members count, or overload would start the exchange in a large cluster.
-        if members.iter().filter(|member| member.state != State::Failed).count() > NODES_MAX {
+        if self.requests.gossip.count_living() > NODES_MAX {
             return None;
         }
+        let mut members = self.requests.gossip.members();
         members.retain(|member| member.state == State::Alive);
         members
             .retain(|member| member.link != Link::Relay && member.node_id != self.requests.node_id);

@@ -251,6 +251,12 @@ impl Gossip {
         roster.iter().filter(|it| it.raft_address.is_some() && it.state == state).cloned().collect()
     }
 
+    /// The number of members that are alive or suspected.
+    #[must_use]
+    pub fn count_living(&self) -> usize {
+        self.roster.borrow().iter().filter(|member| member.state != State::Failed).count()
+    }
+
     /// One member.
     #[must_use]
     pub fn member(&self, node_id: &NodeId) -> Option<Member> {

@@ -20,7 +20,7 @@ use super::connect_timeout::ConnectTimeout;
 /// so that slow links need one setting, and at least this.
 const CONNECT_PATIENCE_MIN: Duration = Duration::from_millis(500);
 /// The longest request is a claim that waits 60 s for work.
-pub(crate) const CALL_PATIENCE: Duration = Duration::from_secs(70);
+pub const CALL_PATIENCE: Duration = Duration::from_secs(70);
 /// The largest reply: 256 claimed items with full payloads, and their escapes.
 pub const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The memory that a reply gets before its bytes arrive. It holds one block of a blob.
@@ -28,6 +28,8 @@ const RESERVED_BYTES_MAX: usize = 4 << 20;
 
 /// A question that this agent asks for itself, such as for a status view.
 pub const ASK_PATIENCE: Duration = Duration::from_secs(1);
+/// Before a question is repeated, so many times its duration is added to the pause. Each one may cost a slow agent a handshake.
+pub(crate) const ASK_BACKOFF: u32 = 8;
 
 /// The name of the TLS alert that refuses a new connection of a revoked node.
 const REVOKED_ALERT: &str = "CertificateRevoked";

@@ -9,7 +9,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use reqwest::Method;
 use ringrift_core::id::NodeId;
-use ringrift_wire::status::Status;
+use ringrift_wire::status::ClusterMembers;
 
 use super::gossip::Gossip;
 use super::peers::Peers;
@@ -42,12 +42,15 @@ pub async fn wait_for_leader(peers: &Peers, own: &NodeId, contacts: &[String]) {
 
 /// The address of the leader according to the first contact that replies; `None` if no other agent leads.
 async fn leader_address(peers: &Peers, own: &NodeId, contacts: &[String]) -> Option<String> {
-    let mut replies: FuturesUnordered<_> =
-        contacts.iter().map(|contact| peers.ask::<Status>(contact, "/status")).collect();
+    // `/status` would list every agent, for every agent that starts.
+    let mut replies: FuturesUnordered<_> = contacts
+        .iter()
+        .map(|contact| peers.ask::<ClusterMembers>(contact, "/cluster/members"))
+        .collect();
     loop {
-        if let Some(mut status) = replies.next().await? {
-            let leader = status.leader_id.filter(|leader| leader != own.as_str())?;
-            return Some(status.peers.remove(&leader)?.http_address);
+        if let Some(ClusterMembers { leader_id, members, .. }) = replies.next().await? {
+            let leader = members.into_iter().find(|member| member.node_id == leader_id)?;
+            return (leader_id != own.as_str()).then_some(leader.http_address);
         }
     }
 }

@@ -12,9 +12,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use futures::StreamExt as _;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, Fuse, FusedFuture as _};
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use known::Known;
 use ringrift_consensus::{Committed, Consensus, ProposeError};
 use ringrift_core::command::{Claim, Command, Refusal, Reply};
@@ -46,6 +46,8 @@ const SHARE_MIN: u64 = 32;
 /// Pause after a look that found ready work which fits nobody in line: a busy queue changes hundreds
 /// of times a second, and readers hold up `apply`.
 const FUTILE_PAUSE: Duration = Duration::from_millis(2);
+/// Such a look asks about each wish, so the pause grows with their number. On a busy GPU cluster, each node has one.
+const FUTILE_PAUSE_PER_WISH: Duration = Duration::from_micros(50);
 
 /// The items that a claim got, and its place in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -473,10 +475,13 @@ async fn serve(consensus: Consensus, mut arriving: mpsc::Receiver<Waiter>) {
     let (line, rounds) = (Line::default(), FuturesUnordered::new());
     let mut server = ClaimServer { consensus, line, rounds, promised: 0 };
     let mut arrived = Vec::new();
+    let mut pause = std::pin::pin!(Fuse::<tokio::time::Sleep>::terminated());
+    let mut is_look_due = false;
     // Ends with the last handle, or with consensus.
     loop {
-        let look = tokio::select! {
+        is_look_due |= tokio::select! {
             biased;
+            () = &mut pause => false,
             Some((waiters, outcome)) = server.rounds.next() => {
                 server.settle(waiters, outcome);
                 true
@@ -494,7 +499,7 @@ async fn serve(consensus: Consensus, mut arriving: mpsc::Receiver<Waiter>) {
                 }
                 false
             }
-            changed = applied.changed(), if server.line.length > 0 => {
+            changed = applied.changed(), if server.line.length > 0 && !is_look_due => {
                 if changed.is_err() {
                     return;
                 }
@@ -512,8 +517,9 @@ async fn serve(consensus: Consensus, mut arriving: mpsc::Receiver<Waiter>) {
                 // The caller may have given up.
                 let _ = answer.send(Err(Unserved::Propose(error)));
             }
-        } else if look && !server.look() {
-            tokio::time::sleep(FUTILE_PAUSE).await;
+        } else if pause.is_terminated() && std::mem::take(&mut is_look_due) && !server.look() {
+            let wishes = u32::try_from(server.line.wishes.len()).unwrap_or(u32::MAX);
+            pause.set(tokio::time::sleep(FUTILE_PAUSE.max(FUTILE_PAUSE_PER_WISH * wishes)).fuse());
         }
     }
 }

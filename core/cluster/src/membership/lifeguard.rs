@@ -110,16 +110,19 @@ impl Lifeguard {
         }
     }
 
-    /// Sends the present probe by TCP, unless it has a reply. A member that doubts itself while UDP works leaves it to the witnesses:
-    /// the TLS handshakes of a busy cluster would make more probes late.
+    /// A member that doubts itself while UDP works relies on witnesses: the TLS handshakes of a busy cluster would make more
+    /// probes late.
+    fn may_call(&self, member: &Identity) -> bool {
+        self.figures.doubt == 0 || !self.hears_udp || self.tcp_probes.contains_key(&member.key())
+    }
+
+    /// Sends the present probe by TCP, unless it has a reply.
     pub(super) fn repeat_probe(&mut self, out: &mut Effects) -> Result<(), CodecError> {
+        let may_call = self.probe.as_ref().is_some_and(|probe| self.may_call(&probe.target));
         if let Some(probe) = self.probe.as_mut().filter(|probe| !probe.has_reply) {
             self.figures.probes_repeated += 1;
             probe.is_late = true;
-            if self.figures.doubt > 0
-                && self.hears_udp
-                && !self.tcp_probes.contains_key(&probe.target.key())
-            {
+            if !may_call {
                 return Ok(());
             }
             out.calls
@@ -145,7 +148,10 @@ impl Lifeguard {
                 codec::packet(&header, core::slice::from_ref(member))
             };
             let packet = packet_to(member.id(), Message::Ping(probe_number))?;
-            out.calls.push((member.id().http_address().into(), Call::Packet(&packet).encode()?));
+            if self.may_call(member.id()) {
+                out.calls
+                    .push((member.id().http_address().into(), Call::Packet(&packet).encode()?));
+            }
             out.datagrams.push((member.id().swim_address(), packet));
             if let Some(witness) = witness {
                 let request = Message::PingReq { target: member.id().clone(), probe_number };

@@ -254,8 +254,7 @@ impl Data {
     pub async fn sync(&self, id: BlobId, node: &NodeId) -> Result<bool, DataError> {
         let requests = &self.ways().requests;
         if *node != requests.node_id {
-            let member =
-                requests.gossip.members().into_iter().find(|member| member.node_id == *node);
+            let member = requests.gossip.member(node);
             let member =
                 member.ok_or_else(|| DataError::Refused(format!("there is no node {node}")))?;
             return Ok(self.ask_to_sync(id, &member).await?.done);

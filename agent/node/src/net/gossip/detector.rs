@@ -26,6 +26,8 @@ const FIRE_BATCH: usize = 64;
 /// Shortest time between two comparisons of the roster with the published one. A suspicion changes the roster without an
 /// event, so the detector compares after steps. It does not wake for this alone.
 const COMPARE_PERIOD: Duration = Duration::from_millis(100);
+/// A longer roster waits for that comparison even after an event: a copy for each member of a wave would take quadratic time.
+const PROMPT_ROSTER_MAX: usize = 100;
 /// Attempts to join without an answer between two lines in the log.
 const ATTEMPTS_PER_WARNING: u32 = 16;
 
@@ -260,7 +262,9 @@ impl Detector {
         }
         if !events.is_empty() {
             events.into_iter().for_each(Self::tell);
-            self.publish_roster();
+            if self.publish.roster.borrow().len() <= PROMPT_ROSTER_MAX {
+                self.publish_roster();
+            }
         }
         reply
     }
@@ -322,7 +326,9 @@ impl Detector {
         let now = self.now();
         if self.has_stepped && now >= self.compare_at {
             self.has_stepped = false;
-            self.compare_at = now.saturating_add(COMPARE_PERIOD);
+            // Under overload, suspicions change the roster all the time.
+            let slowness = self.machine.health().swim.map_or(1, |swim| swim.doubt + 1);
+            self.compare_at = now.saturating_add(COMPARE_PERIOD * slowness);
             self.publish_roster();
         }
     }
