@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import tempfile
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import fleet_agents
 import fleet_workers
 
+Measure = Callable[[Path, int], dict[str, str]]
+
 PAGE = """# Large clusters
 
 `make bench-fleet` writes this page. Do not edit it.
 
-Three voters with default settings and all workers share one machine with {cpus} CPUs and one disk. Each figure is \
-from one run.
+Three voters with default settings and all workers share one machine with {cpus} CPUs ({model}) and one disk. Each \
+figure is from one run. [Scale](../design/scale.md) derives the limits of a cluster from them.
 """
 
 
@@ -26,24 +31,32 @@ def table(columns: dict[str, dict[str, str]]) -> str:
     return "".join(f"| {' | '.join(row)} |\n" for row in rows)
 
 
+def of_sizes(measure: Measure, sizes: list[int], kind: str = "workers") -> dict[str, tuple[Measure, int]]:
+    return {f"{size:,} {kind}": (measure, size) for size in sizes}
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("page", type=Path)
     parser.add_argument("driver", type=Path, help="the example `fleet` of ringrift-agent")
-    parser.add_argument("--workers", type=int, nargs="*", default=[20, 200, 2000], help="simulated workers")
+    parser.add_argument("--workers", type=int, nargs="*", default=[20, 200, 1000, 2000], help="simulated workers")
+    parser.add_argument("--reserving", type=int, nargs="*", default=[1000], help="such workers with spare slots")
     parser.add_argument("--agents", type=int, nargs="*", default=[400], help="real agents under overload")
     parser.add_argument("--peers", type=int, nargs="*", default=[100], help="real workers beside HyperQueue")
     args = parser.parse_args()
-    page = PAGE.format(cpus=os.cpu_count())
-    for text, sizes, measure in [
-        (fleet_workers.METHOD, args.workers, lambda home, size: fleet_workers.measure(home, size, args.driver)),
-        (fleet_agents.OVERLOAD_METHOD, args.agents, fleet_agents.overload),
-        (fleet_agents.PEER_METHOD, args.peers, fleet_agents.beside_hyperqueue),
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    page = PAGE.format(cpus=os.cpu_count(), model=model[1] if model else os.uname().machine)
+    simulated = partial(fleet_workers.measure, driver=args.driver)
+    reserving = of_sizes(partial(simulated, reserves=True), args.reserving, "reserving")
+    for text, measurements in [
+        (fleet_workers.METHOD, of_sizes(simulated, args.workers) | reserving),
+        (fleet_agents.OVERLOAD_METHOD, of_sizes(fleet_agents.overload, args.agents)),
+        (fleet_agents.PEER_METHOD, of_sizes(fleet_agents.beside_hyperqueue, args.peers)),
     ]:
         columns = {}
-        for size in sizes:
+        for title, (measure, size) in measurements.items():
             with tempfile.TemporaryDirectory() as home:
-                columns[f"{size:,} workers"] = measure(Path(home), size)
+                columns[title] = measure(Path(home), size)
             print(table(columns), flush=True)
         if columns:
             page += f"\n{text}\n{table(columns)}"

@@ -10,21 +10,26 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from nodes import NODES, Agents, wait_for
+from nodes import NODES, Agents, processor_seconds, wait_for
 
 OVERLOAD_SLOTS = 8
 WAVES = 3
 TASK_SECONDS = 10
-RUN_SECONDS_MAX = 200
+SETTLE_SECONDS = 5
+# Two leases.
+ONSET_SECONDS = 60
+RUN_SECONDS_MAX = 120
 PEER_SLOTS = 2
 PEER_WAVES = 15
 # Agents that start together.
-GROUP = 20
+GROUP = 100
 
 OVERLOAD_METHOD = f"""## Overload
 
 Real agents with SWIM and {OVERLOAD_SLOTS} slots each run {WAVES} waves of `sleep {TASK_SECONDS}`, which saturates \
-the machine. Ideally that takes {WAVES * TASK_SECONDS} s. `ringrift status` is run every two seconds.
+the machine. Ideally that takes {WAVES * TASK_SECONDS} s. `ringrift status` is run every two seconds. The voters \
+get no larger share of the CPUs than any worker. The first {ONSET_SECONDS} s are the onset, and the run is followed \
+for at most {RUN_SECONDS_MAX} s afterwards.
 """
 PEER_METHOD = f"""## Beside HyperQueue
 
@@ -44,7 +49,7 @@ def cluster(home: Path, size: int, slots: int) -> Iterator[Agents]:
                 for number in range(len(clients), min(len(clients) + GROUP, size)):
                     own = [f"--token-file={voters.token}", f"--node-id=w{number}", f"--data-dir={home}/w{number}"]
                     clients.append(subprocess.Popen(command + own, stdout=log, stderr=log))
-                wait_for("the agents join", 120, lambda: len(voters.client.status()["peers"]) >= NODES + len(clients))
+                wait_for("the agents join", 240, lambda: len(voters.client.status()["peers"]) >= NODES + len(clients))
             yield voters
         finally:
             for client in clients:
@@ -53,33 +58,63 @@ def cluster(home: Path, size: int, slots: int) -> Iterator[Agents]:
                 client.wait()
 
 
+def connections_opened() -> int:
+    """By all processes in this network namespace."""
+    names, values = (it.split() for it in Path("/proc/net/snmp").read_text().splitlines() if it.startswith("Tcp:"))
+    return int(values[names.index("ActiveOpens")])
+
+
+def idle_seconds() -> float:
+    return float(Path("/proc/uptime").read_text().split()[1]) / (os.cpu_count() or 1)
+
+
+def watch(voters: Agents, count: int, seconds: float) -> dict[str, str]:
+    """Follows a run of `count` tasks until it ends, or for so many seconds."""
+    log, pids = voters.folder / "clients.log", [it.pid for it in voters.running]
+    begin, connections, used = time.monotonic(), connections_opened(), processor_seconds(pids)
+    logged, elected = len(log.read_text()), leaders_elected(voters)
+    done, failed, calls, errors, slowest = 0, 0, 0, 0, 0.0
+    while done + failed < count and time.monotonic() < begin + seconds:
+        time.sleep(2)
+        asked = time.monotonic()
+        reply = voters.type("status", "--json")
+        calls, slowest = calls + 1, max(slowest, time.monotonic() - asked)
+        if reply.returncode == 0:
+            work = json.loads(reply.stdout)["work"]
+            done, failed = work["completed"], work["failed"]
+        else:
+            assert reply.stderr, "`status` must say why it failed"
+            errors += 1
+    took, news = time.monotonic() - begin, log.read_text()[logged:]
+    return {
+        "duration": f"{took:.0f} s",
+        "tasks done by its end, and failed": f"{done:,} of {count:,}, {failed:,}",
+        "tasks stopped for lack of a heartbeat": f"{news.count('no heartbeat succeeded'):,}",
+        "living agents declared failed": f"{news.count('had declared this agent failed'):,}",
+        "new TCP connections a second": f"{(connections_opened() - connections) / took:,.0f}",
+        "CPUs of all voters": f"{(processor_seconds(pids) - used) / took:.2f}",
+        "new leaders": str(leaders_elected(voters) - elected),
+        "slowest `status`, and its errors": f"{slowest:.1f} s, {errors} of {calls}",
+    }
+
+
+def leaders_elected(voters: Agents) -> int:
+    """By their logs, since starved voters may not reply."""
+    return sum((voters.folder / f"{number}/log").read_text().count('role="leader"') for number in range(NODES))
+
+
 def overload(home: Path, size: int) -> dict[str, str]:
     count = size * OVERLOAD_SLOTS * WAVES
     with cluster(home, size, OVERLOAD_SLOTS) as voters:
-        voters.client.submit(["sleep", str(TASK_SECONDS)], count=count, scratch=True)
-        begin = time.monotonic()
-        done, failed, refusals, slowest = 0, 0, 0, 0.0
-        dead: set[str] = set()
-        while done + failed < count and time.monotonic() < begin + RUN_SECONDS_MAX:
-            time.sleep(2)
-            asked = time.monotonic()
-            reply = voters.type("status", "--json")
-            slowest = max(slowest, time.monotonic() - asked)
-            if reply.returncode != 0:
-                refusals += 1
-                continue
-            report = json.loads(reply.stdout)
-            done, failed = report["work"]["completed"], report["work"]["failed"]
-            dead |= {name for name, peer in report["status"]["peers"].items() if peer["state"] == "failed"}
-        log = (home / "clients.log").read_text()
-        return {
-            "Tasks done": f"{done:,} of {count:,} in {time.monotonic() - begin:.0f} s",
-            "Tasks failed": str(failed),
-            "Tasks stopped for lack of a heartbeat": str(log.count("no heartbeat succeeded")),
-            "Agents that `status` showed as failed": str(len(dead)),
-            "Times that any agent declared a living one failed": str(log.count("had declared this agent failed")),
-            "Slowest `status`, and its errors": f"{slowest:.1f} s, {refusals}",
-        }
+        time.sleep(2 * SETTLE_SECONDS)
+        begin, idle = time.monotonic(), idle_seconds()
+        time.sleep(SETTLE_SECONDS)
+        busy = 1 - (idle_seconds() - idle) / (time.monotonic() - begin)
+        task = ["sleep", str(TASK_SECONDS)]
+        wait_for("a run", 120, lambda: bool(voters.client.submit(task, count=count, run_id="waves", scratch=True)))
+        phases = {"Onset": watch(voters, count, ONSET_SECONDS), "Afterwards": watch(voters, count, RUN_SECONDS_MAX)}
+    figures = {f"{phase}: {title}": value for phase, of_phase in phases.items() for title, value in of_phase.items()}
+    return {"Machine busy without tasks": f"{busy:.0%}"} | figures
 
 
 def beside_hyperqueue(home: Path, size: int) -> dict[str, str]:
@@ -96,7 +131,7 @@ def beside_hyperqueue(home: Path, size: int) -> dict[str, str]:
         return f"{PEER_WAVES / (max(times) + 1 - min(times)):.1%}"
 
     with cluster(home, size, PEER_SLOTS) as voters:
-        time.sleep(5)
+        time.sleep(SETTLE_SECONDS)
         voters.client.submit(task, count=count, scratch=True).wait()
     figures = {"Slots busy, RingRift": slot_use()}
     with contextlib.ExitStack() as stack:
@@ -105,7 +140,7 @@ def beside_hyperqueue(home: Path, size: int) -> dict[str, str]:
         peer = stack.enter_context(LocalCluster())
         for _ in range(size):
             peer.start_worker(WorkerConfig(cores=PEER_SLOTS))
-        time.sleep(5)
+        time.sleep(SETTLE_SECONDS)
         client, job = peer.client(), hyperqueue.Job()
         for _ in range(count):
             job.program(task, stdout=None, stderr=None)

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import json
+import os
 import statistics
 import subprocess
+import tempfile
 import threading
 import time
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from nodes import Agents, processor_seconds, wait_for
 from pages import Reader
@@ -22,19 +25,27 @@ AWAY_SECONDS = 5
 FULL = 0.95
 RECOVERY_SECONDS_MAX = 90
 DRIVERS = 3
+# The workers leave more CPU to the voters if they use huge pages and keep freed memory.
+DRIVER_ENVIRONMENT = {"_RJEM_MALLOC_CONF": "thp:always,dirty_decay_ms:-1"}
 
 METHOD = f"""## Simulated workers
 
-Each worker has {SLOTS} slots and runs the agent's own code for claims, heartbeats and reports, over TLS connections \
+Each worker has {SLOTS} slots and runs the agent's own code for claims, heartbeats and reports, over a TLS connection \
 of its own. {DRIVERS} processes hold them all, and a timer of {TASK_SECONDS} s replaces each task's process. **Gossip \
 is only simulated at this size**: the workers send membership heartbeats, and SWIM has [its own \
-figures](membership.md).
+figures](membership.md). In the column "reserving", each task reserves one of a worker's {SLOTS} CPUs, and the worker \
+has spare slots. So every worker always has a claim waiting, as on a busy GPU cluster. The CPUs of a killed worker \
+stay reserved until its leases end.
 
 Claim latency is the time from the end of a task to the start of the next in its slot. Steady work is measured for \
 {STEADY_SECONDS} s. Then one of the processes is killed and started again {AWAY_SECONDS} s later, and then the leader \
 is killed. Each fault is measured from the kill until {FULL:.0%} of the slots are busy, and at least for \
 {TASK_SECONDS} s after the return or the kill.
 """
+
+
+def raft_status(voters: Agents) -> Any:
+    return voters.client._agents.get("/raft/status")
 
 
 @dataclass
@@ -48,8 +59,10 @@ class Sample:
 
 
 class Fleet:
-    def __init__(self, voters: Agents, size: int, driver: Path) -> None:
-        self.voters, self.size, self.driver = voters, size, driver
+    def __init__(self, voters: Agents, size: int, driver: Path, slots: int) -> None:
+        self.voters, self.size, self.driver, self.slots = voters, size, driver, slots
+        # Real workers do not share a disk with the log.
+        self.spools = tempfile.TemporaryDirectory(dir="/dev/shm")
         self.busy = [0] * DRIVERS
         self.samples: list[Sample] = []
         self.processes = [self.start(part) for part in range(DRIVERS)]
@@ -57,8 +70,9 @@ class Fleet:
     def start(self, part: int) -> subprocess.Popen[bytes]:
         first, end = (self.size * it // DRIVERS for it in (part, part + 1))
         command = [str(self.driver), f"--voters={','.join(self.voters.addresses)}", f"--token-file={self.voters.token}"]
-        command += [f"--data-dir={self.voters.folder}", f"--first={first}", f"--count={end - first}"]
-        process = subprocess.Popen([*command, f"--slots={SLOTS}", f"--seconds={TASK_SECONDS}"], stdout=subprocess.PIPE)
+        command += [f"--data-dir={self.spools.name}", f"--first={first}", f"--count={end - first}"]
+        command += [f"--cpus={SLOTS}", f"--slots={self.slots}", f"--seconds={TASK_SECONDS}", f"--total={self.size}"]
+        process = subprocess.Popen(command, env=os.environ | DRIVER_ENVIRONMENT, stdout=subprocess.PIPE)
 
         def read() -> None:
             for line in process.stdout or []:
@@ -72,8 +86,8 @@ class Fleet:
         return process
 
     def leader(self) -> int:
-        wait_for("a leader", 60, lambda: self.voters.client.status()["leader_id"] is not None)
-        return int(str(self.voters.client.status()["leader_id"])[1:])
+        wait_for("a leader", 60, lambda: raft_status(self.voters)["leader_id"] is not None)
+        return int(raft_status(self.voters)["leader_id"][1:])
 
     def cpu_seconds(self) -> list[float]:
         return [processor_seconds([it.pid]) for it in self.voters.running + self.processes]
@@ -92,6 +106,7 @@ class Window:
     """A measurement that begins now."""
 
     def __init__(self, fleet: Fleet) -> None:
+        self.term = raft_status(fleet.voters)["term"]
         self.fleet, self.begin, self.before = fleet, time.monotonic(), fleet.cpu_seconds()
 
     def figures(self, name: str) -> dict[str, str]:
@@ -101,14 +116,16 @@ class Window:
         busy = sum(a.busy * (b.at - a.at) for a, b in zip(samples, samples[1:])) / (samples[-1].at - samples[0].at)
         done = sum(it.done for it in samples)
         claims = statistics.quantiles([1000 * s for it in samples for s in it.claims], n=100, method="inclusive")
-        peak = Path(f"/proc/{fleet.voters.running[leader].pid}/status").read_text().split("VmHWM:")[1].split()[0]
+        process = Path(f"/proc/{fleet.voters.running[leader].pid}")
+        peak, files = (process / "status").read_text().split("VmHWM:")[1].split()[0], os.listdir(process / "fd")
         figures = {
             "slots busy": f"{busy / SLOTS / fleet.size:.1%}",
             "tasks a second": f"{done / seconds:.0f}",
             "tasks stopped on living workers": str(sum(it.stopped for it in samples)),
             "claim latency, median and p99": f"{claims[49]:,.0f} and {claims[98]:,.0f} ms",
             "leader's CPUs, and time per task": f"{used / seconds:.2f}, {1000 * used / done:.2f} ms",
-            "leader's peak memory": f"{int(peak) // 1024} MiB",
+            "leader's peak memory, and open files": f"{int(peak) // 1024} MiB, {len(files):,}",
+            "elections": str(raft_status(fleet.voters)["term"] - self.term),
         }
         return {f"{name}: {title}": value for title, value in figures.items()}
 
@@ -129,10 +146,11 @@ def views(voters: Agents, leader: int) -> dict[str, str]:
     return figures
 
 
-def measure(home: Path, size: int, driver: Path) -> dict[str, str]:
+def measure(home: Path, size: int, driver: Path, *, reserves: bool = False) -> dict[str, str]:
     with Agents(home, slots=0) as voters:
-        voters.client.submit(["sleep", str(TASK_SECONDS)], count=1_000_000, run_id="fleet", scratch=True)
-        fleet = Fleet(voters, size, driver)
+        task = ["sleep", str(TASK_SECONDS)]
+        voters.client.submit(task, count=1_000_000, run_id="fleet", scratch=True, cpu=int(reserves))
+        fleet = Fleet(voters, size, driver, 2 * SLOTS if reserves else SLOTS)
         try:
             fleet.recovery()
             window = Window(fleet)
@@ -159,3 +177,4 @@ def measure(home: Path, size: int, driver: Path) -> dict[str, str]:
             for process in fleet.processes:
                 process.kill()
                 process.wait()
+            fleet.spools.cleanup()

@@ -9,8 +9,9 @@
 mod linger;
 
 use std::io;
+use std::mem::MaybeUninit;
 use std::net::SocketAddr;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,18 +31,20 @@ use rustix::process::{Resource, getrlimit};
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::server::TlsStream;
+use tokio_rustls::{LazyConfigAcceptor, StartHandshake};
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
+use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use tower::ServiceExt as _;
+use tower::util::Oneshot;
 
 use crate::Doors;
 use crate::middleware::auth::{Caller, Certificate};
+use crate::multiplex::server as multiplex;
 
-/// Time for the first byte, for the TLS handshake, and for the head of each request. It is also how long
+/// Time for the first byte, for each half of the TLS handshake, and for the head of each request. It is also how long
 /// an unused connection stays open; our own clients close theirs a little sooner.
 pub const REQUEST_PATIENCE: Duration = Duration::from_secs(10);
 /// After a secret was withdrawn, requests of callers that may have used it get this much time. Then they are cut
@@ -73,6 +76,7 @@ pub async fn serve(listener: TcpListener, doors: Doors, stop: CancellationToken)
     let service = tokio::task::spawn_blocking(move || crate::service(&routed)).await?;
     let port = Port {
         service,
+        multiplex: Arc::new(multiplex::Server::new(ServerConfig::clone(&tls))),
         tls,
         guard: doors.port.guard.clone(),
         consensus: doors.requests.consensus.clone(),
@@ -128,6 +132,7 @@ fn places() -> usize {
 struct Port {
     service: Router,
     tls: Arc<ServerConfig>,
+    multiplex: Arc<multiplex::Server>,
     guard: Guard,
     consensus: Option<Consensus>,
     stop: CancellationToken,
@@ -161,25 +166,22 @@ impl Port {
         if first != [TLS_HANDSHAKE] {
             return self.requests(stream, person).await;
         }
-        let (stream, is_for_log) =
-            tokio::time::timeout(REQUEST_PATIENCE, self.shake_hands(stream, from)).await??;
-        // A certificate that was shown was checked by the handshake.
-        let certificate = match stream.get_ref().1.peer_certificates().and_then(<[_]>::first) {
-            None => Certificate::None,
-            Some(shown) => key_of_node(shown).map_or(Certificate::OfSecret, Certificate::OfNode),
-        };
-        if certificate != Certificate::None {
-            place.keep();
+        let greeting = LazyConfigAcceptor::new(Acceptor::default(), stream);
+        let greeted = tokio::time::timeout(REQUEST_PATIENCE, greeting).await??;
+        if multiplex::is_offered(&greeted.client_hello()) {
+            return self.serve_multiplexed(greeted, from, person).await;
         }
+        let is_for_log = is_for_log(&greeted.client_hello());
+        let (stream, caller) = self.shake_hands(greeted, &self.tls, from, person).await?;
         if is_for_log {
             if let Some(consensus) =
-                self.consensus.as_ref().filter(|_| certificate == Certificate::OfSecret)
+                self.consensus.as_ref().filter(|_| caller.certificate == Certificate::OfSecret)
             {
-                consensus.take_connection(stream, from, &person.withdrawn);
+                consensus.take_connection(stream, from, &caller.withdrawn);
             }
             return Ok(());
         }
-        self.requests(stream, Caller { certificate, is_encrypted: true, ..person }).await
+        self.requests(stream, caller).await
     }
 
     /// Serves a stream that this agent has opened itself. The replica has shown its certificate then.
@@ -199,22 +201,55 @@ impl Port {
         .await
     }
 
-    /// Also returns whether the caller wants the log and not HTTP.
+    async fn serve_multiplexed(
+        self,
+        greeted: StartHandshake<TcpStream>,
+        from: SocketAddr,
+        caller: Caller,
+    ) -> io::Result<()> {
+        let (accepted, socket) = (greeted.accepted, greeted.io.into_std()?);
+        let served = self.multiplex.runtime()?.spawn(async move {
+            let greeted = StartHandshake::from_parts(accepted, TcpStream::from_std(socket)?);
+            let (stream, caller) =
+                self.shake_hands(greeted, &self.multiplex.tls, from, caller).await?;
+            if caller.certificate == Certificate::None {
+                return Err(io::Error::other("only agents may multiplex their requests"));
+            }
+            let service = service_fn(handler(self.service.clone(), caller.clone()));
+            let connection = multiplex::builder().serve_connection(TokioIo::new(stream), service);
+            self.drive(connection, |it| it.graceful_shutdown(), &caller).await
+        });
+        AbortOnDropHandle::new(served).await?
+    }
+
     async fn shake_hands(
         &self,
-        stream: TcpStream,
+        greeted: StartHandshake<TcpStream>,
+        tls: &Arc<ServerConfig>,
         from: SocketAddr,
-    ) -> io::Result<(TlsStream<TcpStream>, bool)> {
-        let greeted = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+        caller: Caller,
+    ) -> io::Result<(TlsStream<TcpStream>, Caller)> {
+        // Under overload, most callers in the backlog have given up, and their handshakes would make the next ones give up too.
+        if matches!(SockRef::from(&greeted.io).peek(&mut [MaybeUninit::uninit()]), Ok(0)) {
+            return Err(io::ErrorKind::ConnectionAborted.into());
+        }
         let is_own_client = is_own_client(&greeted.client_hello());
-        let is_for_log = is_for_log(&greeted.client_hello());
-        let stream = greeted.into_stream(Arc::clone(&self.tls)).await;
-        stream.map(|stream| (stream, is_for_log)).inspect_err(|error| {
+        let stream = tokio::time::timeout(REQUEST_PATIENCE, greeted.into_stream(Arc::clone(tls)));
+        let stream = stream.await?.inspect_err(|error| {
             // A browser that does not know the certificate refuses it too, and holds no secret.
             if is_own_client && is_other_secret(error) {
                 self.guard.turn_away(from.ip(), Door::Http);
             }
-        })
+        })?;
+        // A certificate that was shown was checked by the handshake.
+        let certificate = match stream.get_ref().1.peer_certificates().and_then(<[_]>::first) {
+            None => Certificate::None,
+            Some(shown) => key_of_node(shown).map_or(Certificate::OfSecret, Certificate::OfNode),
+        };
+        if certificate != Certificate::None {
+            caller.place.keep();
+        }
+        Ok((stream, Caller { certificate, is_encrypted: true, ..caller }))
     }
 
     async fn requests(
@@ -222,31 +257,46 @@ impl Port {
         io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         caller: Caller,
     ) -> io::Result<()> {
-        let Self { service, tls: _, guard: _, consensus: _, stop } = self;
-        let withdrawn = caller.withdrawn.clone();
-        let service = service_fn(move |request: hyper::Request<Incoming>| {
-            let mut request = request.map(linger::lingering);
-            request.extensions_mut().insert(caller.clone());
-            service.clone().oneshot(request)
-        });
+        let service = service_fn(handler(self.service.clone(), caller.clone()));
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(REQUEST_PATIENCE)
             .max_buf_size(HEAD_BYTES_MAX)
             .serve_connection(TokioIo::new(io), service)
             .with_upgrades();
+        self.drive(connection, |it| it.graceful_shutdown(), &caller).await
+    }
+
+    /// Runs a connection, and shuts it down when the agent stops or the caller's secret may be withdrawn.
+    async fn drive<C: Future<Output = hyper::Result<()>>>(
+        &self,
+        connection: C,
+        shut_down: fn(Pin<&mut C>),
+        caller: &Caller,
+    ) -> io::Result<()> {
         let mut connection = pin!(connection);
         let served = tokio::select! {
             served = connection.as_mut() => served,
-            () = stop.cancelled() => {
-                connection.as_mut().graceful_shutdown();
+            () = self.stop.cancelled() => {
+                shut_down(connection.as_mut());
                 connection.await
             }
-            () = withdrawn.cancelled() => {
-                connection.as_mut().graceful_shutdown();
+            () = caller.withdrawn.cancelled() => {
+                shut_down(connection.as_mut());
                 tokio::time::timeout(WITHDRAWAL_PATIENCE, connection).await?
             }
         };
         served.map_err(io::Error::other)
+    }
+}
+
+fn handler(
+    routes: Router,
+    caller: Caller,
+) -> impl Fn(hyper::Request<Incoming>) -> Oneshot<Router, axum::extract::Request> {
+    move |request| {
+        let mut request = request.map(linger::lingering);
+        request.extensions_mut().insert(caller.clone());
+        routes.clone().oneshot(request)
     }
 }

@@ -1,8 +1,9 @@
 //! Many workers in one process, for `make bench-fleet`. It prints their figures as JSON lines until it is killed.
 //!
-//! Each node runs the agent's own worker and capacity reports, over TLS connections of its own. A timer stands in for each
+//! Each node runs the agent's own worker and capacity reports, over a connection of its own. A timer stands in for each
 //! task's process, and membership heartbeats stand in for SWIM.
 
+mod forwarder;
 mod timer;
 
 use std::io::Write as _;
@@ -12,15 +13,18 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use clap::Parser;
+use forwarder::Forwarder;
 use ringrift_client::Client;
 use ringrift_cluster::membership::{self, Identity, Profile};
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
 use ringrift_guard::Guard;
+use ringrift_node::cluster::tenure::client_report_interval;
 use ringrift_node::local::capacity::Offer;
 use ringrift_node::local::gpus::Found;
 use ringrift_node::net::gossip::{Gossip, GossipConfig};
 use ringrift_node::net::peers::Peers;
+use ringrift_node::settings::config::Given;
 use ringrift_system::clock::Clock;
 use ringrift_trust::{Secrets, Trust};
 use ringrift_wire::status::ClusterMembers;
@@ -37,7 +41,6 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 const SAMPLE_PERIOD: Duration = Duration::from_millis(250);
 /// As in the agent.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-const TENURE_PERIOD: Duration = Duration::from_secs(3);
 /// Half of the time after which a silent member has failed.
 const HEARTBEAT_PERIOD: Duration = Duration::from_secs(30);
 /// The nodes serve no HTTP.
@@ -57,6 +60,13 @@ struct FleetArgs {
     first: u16,
     #[arg(long)]
     count: u16,
+    /// Nodes of all processes
+    #[arg(long)]
+    total: usize,
+    /// CPUs that each node reports, and tasks that it runs at once
+    #[arg(long)]
+    cpus: u32,
+    /// More slots than CPUs need tasks that reserve a CPU
     #[arg(long)]
     slots: u32,
     /// Length of a task
@@ -82,9 +92,9 @@ impl Fleet {
     }
 
     fn worker(&self, number: u32, node_id: NodeId) -> WorkerConfig {
-        let FleetArgs { slots, seconds, ref data_dir, .. } = self.args;
+        let FleetArgs { cpus, slots, seconds, ref data_dir, .. } = self.args;
         let length = Duration::from_secs_f64(seconds);
-        let first = (0..slots).map(|slot| length.mul_f64(0.1 + phase(number * slots + slot)));
+        let first = (0..cpus).map(|cpu| length.mul_f64(0.1 + phase(number * cpus + cpu)));
         let timer = Timer {
             length,
             first: Mutex::new(first.collect()),
@@ -114,13 +124,17 @@ impl Fleet {
         }
     }
 
-    /// Starts a node, and returns its client.
-    fn start(&self, number: u32, node_id: &NodeId) -> anyhow::Result<Client> {
-        let (client, clock) = (self.client()?, self.guard.clock());
+    fn peers(&self) -> anyhow::Result<Peers> {
+        Peers::new(self.guard.clone(), Profile::default()).map_err(anyhow::Error::from_boxed)
+    }
+
+    fn start(&self, number: u32, node_id: &NodeId, cluster: &ClusterMembers) -> anyhow::Result<()> {
+        let forwarder = Arc::new(Forwarder::new(self.peers()?, cluster));
+        let (client, clock) = (self.client()?.through(forwarder), self.guard.clock());
         let offer = Offer {
             node_id: node_id.clone(),
             works: true,
-            given: Default::default(),
+            given: Given { cpu_milli: Some(1_000 * self.args.cpus), ..Given::default() },
             disk_limit: 100,
             gpus: watch::channel(Some(Found::default())).1,
             restarts_within: Duration::ZERO,
@@ -131,24 +145,24 @@ impl Fleet {
         tokio::spawn(offer.run(CancellationToken::new()));
         let worker = self.worker(number, node_id.clone());
         tokio::spawn(ringrift_worker::run(worker, client.clone(), clock, CancellationToken::new()));
-        let (reporter, path) = (client.clone(), format!("/nodes/{node_id}/tenure"));
+        let interval = client_report_interval(self.args.total);
+        let path = format!("/nodes/{node_id}/tenure");
         tokio::spawn(async move {
-            sleep(TENURE_PERIOD.mul_f64(phase(number))).await;
+            sleep(interval.mul_f64(phase(number))).await;
             loop {
-                drop(reporter.post::<_, TenureReply>(&path, &TenureReport::default()).await);
-                sleep(TENURE_PERIOD).await;
+                drop(client.post::<_, TenureReply>(&path, &TenureReport::default()).await);
+                sleep(interval).await;
             }
         });
-        Ok(client)
+        Ok(())
     }
 
     /// Keeps the nodes in the voters' lists of members.
-    async fn send_heartbeats(&self, members: &[Identity]) -> anyhow::Result<()> {
-        let cluster: ClusterMembers = self.client()?.get("/cluster/members").await?;
+    async fn send_heartbeats(&self, cluster: String, members: &[Identity]) -> anyhow::Result<()> {
         // It never joins, and only seals the calls.
         let config = GossipConfig {
             node_id: "fleet".parse()?,
-            cluster: cluster.cluster_id,
+            cluster,
             listen: (Ipv4Addr::LOCALHOST, 0).into(),
             advertise: None,
             http_address: CLOSED_PORT.to_owned(),
@@ -156,9 +170,7 @@ impl Fleet {
             generation: 1,
             profile: Profile::default(),
         };
-        let peers =
-            Peers::new(self.guard.clone(), config.profile).map_err(anyhow::Error::from_boxed)?;
-        let calls = Gossip::start(config, peers)?.calls;
+        let calls = Gossip::start(config, self.peers()?)?.calls;
         let mut turns = tokio::time::interval(HEARTBEAT_PERIOD / u32::from(self.args.count));
         for member in members.iter().cycle() {
             turns.tick().await;
@@ -168,20 +180,6 @@ impl Fleet {
             }
         }
         Ok(())
-    }
-
-    /// A client agent sends each request to the leader that has answered the last one.
-    async fn follow_leader(&self, clients: &[Client]) -> anyhow::Result<()> {
-        let own = self.client()?;
-        loop {
-            if let Ok(cluster) = own.get::<ClusterMembers>("/cluster/members").await
-                && let Some(leader) =
-                    cluster.members.iter().find(|it| it.node_id == cluster.leader_id)
-            {
-                clients.iter().for_each(|client| client.prefer(&leader.http_address));
-            }
-            sleep(SAMPLE_PERIOD).await;
-        }
     }
 
     async fn print_samples(&self) -> anyhow::Result<()> {
@@ -203,17 +201,14 @@ async fn main() -> anyhow::Result<()> {
         &[Ipv4Addr::LOCALHOST.to_string()],
     )?;
     let fleet = Fleet { args, guard: Guard::of(trust, clock), sample: Arc::default() };
-    let (mut clients, mut members) = (Vec::new(), Vec::new());
+    let cluster: ClusterMembers = fleet.client()?.get("/cluster/members").await?;
+    let mut members = Vec::new();
     for number in fleet.args.first..fleet.args.first + fleet.args.count {
         let node_id = format!("w{number}").parse()?;
-        clients.push(fleet.start(number.into(), &node_id)?);
+        fleet.start(number.into(), &node_id, &cluster)?;
         let swim = (Ipv4Addr::new(127, 0, 0, 2), number + 1).into();
         members.push(Identity::new(node_id, clock.wall().0, swim, CLOSED_PORT.to_owned(), None)?);
     }
-    tokio::try_join!(
-        fleet.send_heartbeats(&members),
-        fleet.follow_leader(&clients),
-        fleet.print_samples()
-    )?;
+    tokio::try_join!(fleet.send_heartbeats(cluster.cluster_id, &members), fleet.print_samples())?;
     Ok(())
 }

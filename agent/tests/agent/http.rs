@@ -25,6 +25,7 @@ mod legacy;
 mod locks;
 mod membership;
 mod modes;
+mod multiplex;
 mod notify;
 mod own_worker;
 mod pages;

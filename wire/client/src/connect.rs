@@ -4,6 +4,7 @@ use std::error::Error;
 use std::io;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ringrift_trust::tls::is_other_secret;
 use ringrift_trust::{Secrets, Trust, TrustError};
 
@@ -13,6 +14,12 @@ const IDLE_MAX: Duration = Duration::from_secs(8);
 
 /// The cause when an agent is there, and one side does not accept the other's certificate.
 pub const OTHER_SECRET: &str = "it has another secret";
+
+/// Stands in for the agent that a client calls, so that a benchmark can run thousands of workers without theirs.
+pub trait Transport: std::fmt::Debug + Send + Sync {
+    /// Returns the reply, or why there is none.
+    fn send(&self, request: reqwest::Request) -> BoxFuture<'_, Result<reqwest::Response, String>>;
+}
 
 /// Creates a builder of HTTP clients. Over TLS they accept agents with the secret of `trust`; without
 /// `trust` they accept none.

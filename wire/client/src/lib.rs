@@ -21,7 +21,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-pub use connect::{OTHER_SECRET, http, http_to_any_node, root_cause};
+pub use connect::{OTHER_SECRET, Transport, http, http_to_any_node, root_cause};
 pub use error::ClientError;
 use reqwest::Method;
 use ringrift_trust::Trust;
@@ -49,6 +49,7 @@ const SESSIONS_OF_REQUEST_MAX: usize = 2;
 #[derive(Debug, Clone)]
 pub struct Client {
     http: reqwest::Client,
+    transport: Option<Arc<dyn Transport>>,
     addresses: Arc<[String]>,
     preferred: Arc<AtomicUsize>,
     /// All copies of the client share it.
@@ -188,6 +189,7 @@ impl Client {
         let http = http.map_err(|error| unreachable(error.to_string()))?;
         Ok(Self {
             http,
+            transport: None,
             addresses,
             preferred: Arc::default(),
             token: token.map(|token| Arc::new(RwLock::new(token))),
@@ -234,13 +236,10 @@ impl Client {
         preferred.map(String::as_str).unwrap_or_default()
     }
 
-    /// Asks this one of its addresses first from now on.
-    pub fn prefer(&self, address: &str) {
-        if let Some(at) =
-            self.addresses.iter().position(|url| url.rsplit('/').next() == Some(address))
-        {
-            self.preferred.store(at, Ordering::Relaxed);
-        }
+    /// Returns a client that opens no connections, and hands its requests to `transport`.
+    #[must_use]
+    pub fn through(self, transport: Arc<dyn Transport>) -> Self {
+        Self { transport: Some(transport), ..self }
     }
 
     /// Closes the client's session, if it opened one. Without this it ends by itself ten minutes later.
@@ -557,6 +556,10 @@ impl Client {
             builder = place.mark(builder);
         } else if let Some(fixed) = &self.fixed {
             builder = fixed.mark(builder);
+        }
+        if let Some(transport) = &self.transport {
+            let sent = transport.send(builder.build().map_err(|error| Lost::of(&error))?).await;
+            return Ok((address, sent.map_err(|cause| Lost { sent: true, cause })?));
         }
         match builder.send().await {
             Ok(response) => Ok((address, response)),

@@ -18,7 +18,7 @@ use ringrift_consensus::{Consensus, Leadership};
 use ringrift_core::access::Principal;
 use ringrift_core::id::NodeId;
 use ringrift_node::net::gossip::{Link, State as MemberState};
-use ringrift_node::net::peers::{ASK_PATIENCE, Lost, Peers, collect_reply};
+use ringrift_node::net::peers::{ASK_PATIENCE, Lost, collect_reply};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::over_http::Untouched;
 use ringrift_wire::problem::Code;
@@ -152,8 +152,7 @@ async fn lead_to_answer(
                 // A request that waits there waits here too.
                 let waits = observe::asks_to_wait(&parts, &body);
                 let _place = waits.then(|| doors.requests.place_to_wait()).transpose()?;
-                let mut passing =
-                    Box::pin(pass_on(doors, &doors.port.peers, address.clone(), &parts, &body));
+                let mut passing = Box::pin(pass_on(doors, address.clone(), &parts, &body));
                 let passed = tokio::select! {
                     passed = &mut passing => passed,
                     () = another_leads(leadership.clone(), &address) => {
@@ -307,12 +306,17 @@ fn among(headers: &HeaderMap, names: impl IntoIterator<Item = HeaderName>) -> He
 
 async fn pass_on(
     doors: &Doors,
-    peers: &Peers,
     address: String,
     parts: &Parts,
     body: &Bytes,
 ) -> Result<Response, Lost> {
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
+    let (method, headers) = (parts.method.clone(), onward_headers(doors, parts));
+    let reply = doors.port.multiplexer.send(method, &address, path, headers, body.clone()).await?;
+    pass_back(doors, reply).await
+}
+
+fn onward_headers(doors: &Doors, parts: &Parts) -> HeaderMap {
     let mut headers = among(&parts.headers, REQUEST_HEADERS);
     // The agent at the other end of a connection over SSH only passes requests on.
     let counts = u16::from(doors.requests.upstream.is_none());
@@ -324,9 +328,10 @@ async fn pass_on(
         headers.insert(ASKED_HEADER, value);
     }
     headers.extend(parts.extensions.get().map(auth::caller_header));
-    let reply = peers
-        .send(parts.method.clone(), &address, path, |it| it.headers(headers).body(body.clone()))
-        .await?;
+    headers
+}
+
+async fn pass_back(doors: &Doors, reply: reqwest::Response) -> Result<Response, Lost> {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = reply.status();
     *response.headers_mut() = among(reply.headers(), REPLY_HEADERS);
@@ -378,7 +383,7 @@ pub(crate) async fn ask_node(
     let mut request = Request::new(Body::empty());
     *request.uri_mut() = path.parse().map_err(|_bad| unreachable("its path is not valid"))?;
     *request.method_mut() = method;
-    // A stream sends the header as it is, and `pass_on` makes its own from the extension.
+    // A stream sends the header as it is, and `onward_headers` makes its own from the extension.
     request.headers_mut().extend(caller.as_ref().map(auth::caller_header));
     if let Some(caller) = caller {
         request.extensions_mut().insert(caller);
@@ -386,7 +391,14 @@ pub(crate) async fn ask_node(
     let reply = match member {
         Some(member) if member.link != Link::Relay => {
             let (peers, parts) = (doors.port.peers.any_node(), request.into_parts().0);
-            pass_on(doors, &peers, member.http_address, &parts, &Bytes::new()).await
+            let headers = onward_headers(doors, &parts);
+            match peers
+                .send(parts.method, &member.http_address, path, |it| it.headers(headers))
+                .await
+            {
+                Ok(reply) => pass_back(doors, reply).await,
+                Err(lost) => Err(lost),
+            }
         }
         // After a restart of this agent, the stream of a node comes before its next heartbeat.
         None if !doors.port.relay.has_stream(node_id) => {
