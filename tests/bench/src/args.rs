@@ -62,7 +62,7 @@ pub(crate) struct Args {
     #[arg(long, value_enum, default_value_t)]
     pub(crate) transport: Way,
     /// Profile of our agents' timers
-    #[arg(long, value_name = "PROFILE", default_value = "fast")]
+    #[arg(long, value_name = "PROFILE", default_value = "safe")]
     pub(crate) timing: String,
     /// Where the figures go
     #[arg(long, value_name = "PATH", default_value = "target/bench/queue.json")]
