@@ -35,8 +35,8 @@ pub fn check(
         }
     }
     let mut seen = String::new();
-    let mut format = 1;
-    while let Ok(bytes) = fs::read(folder.join(format!("{kind}-{format}.bin"))) {
+    for format in formats(&folder, kind) {
+        let bytes = fs::read(folder.join(format!("{kind}-{format}.bin"))).unwrap();
         let path = folder.join(format!("{kind}-{format}.txt"));
         let text = fs::read_to_string(&path).unwrap();
         let now = read(&bytes);
@@ -50,15 +50,22 @@ pub fn check(
         }
         assert_eq!(now.lines().count(), text.lines().count(), "{}", path.display());
         seen.push_str(&text);
-        format += 1;
     }
-    assert!(format > 1, "there is no golden file of kind {kind}");
+    assert!(!seen.is_empty(), "there is no golden file of kind {kind}");
     let missing: Vec<_> =
         words.iter().filter(|word| !seen.contains(&format!("\"{word}\""))).collect();
     assert!(
         missing.is_empty(),
         "no golden file of kind {kind} holds {missing:?}; CONTRIBUTING.md says how to add one"
     );
+}
+
+/// The formats that have a file of this kind. A kind may skip formats, and format 0 has a reader of its own.
+fn formats(folder: &Path, kind: &str) -> BTreeSet<u16> {
+    let format =
+        |name: &str| name.strip_prefix(&format!("{kind}-"))?.strip_suffix(".bin")?.parse().ok();
+    let names = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name());
+    names.filter_map(|name| format(name.to_str()?)).filter(|format| *format > 0).collect()
 }
 
 /// The names of an enum's variants: serde lists them when it meets an unknown one.
