@@ -3,7 +3,9 @@
 //! acknowledged is completed exactly once, and what users stored stays whole.
 #![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
+mod resumed;
 mod stored;
+mod user;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -17,7 +19,9 @@ use ringrift_core::id::{Token, WorkId};
 use ringrift_tests::agents::{Binaries, Cluster, SECRET, wait_for};
 use ringrift_wire::run::{JobSpec, Phase, RunSpec, Submit, default_queue};
 use ringrift_wire::stream::message::{Completion, NewWork, WorkClaim};
+use stored::Stored;
 use tokio::task::JoinSet;
+use user::User;
 
 const START_LIMIT: Duration = Duration::from_secs(60);
 /// Until two agents have a leader after the third has stopped.
@@ -39,6 +43,8 @@ const ADD_PAUSE: Duration = Duration::from_millis(20);
 const LEASE_MS: u64 = 3_000;
 /// Tasks that the agents' own workers carry out meanwhile.
 const TASKS: u32 = 200;
+/// Two trainers and a long task hold three of the slots while they wait.
+const SLOTS: usize = 2;
 const JOB: &str = "upgrade";
 
 fn previous() -> Binaries {
@@ -143,12 +149,19 @@ async fn replace_all(cluster: &mut Cluster, binaries: &Binaries, version: &str) 
 async fn a_cluster_is_upgraded_rolled_back_and_upgraded_again_under_load() {
     let (old, new) = (previous(), Binaries::locate(None).unwrap());
     let dir = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start(old.clone(), dir.path(), 3, 1).unwrap();
+    let store = format!("--store={}", dir.path().join("bucket").display());
+    let mut cluster =
+        Cluster::start_with(old.clone(), dir.path(), 3, SLOTS, std::slice::from_ref(&store))
+            .unwrap();
     cluster.wait_until_agreed(3, START_LIMIT).await.unwrap();
     let client = cluster.client().unwrap();
     client.submit(&job()).await.unwrap();
 
-    let mut stored = stored::Stored::begin(&old, &cluster, dir.path()).await;
+    let user = User::of_release(&old, &cluster, dir.path());
+    user.begin_round(1);
+    let mut stored = Stored::begin(&user).await;
+    resumed::begin(&user).await;
+    let released_backup = user.back_up().await;
 
     let addresses = cluster.addresses();
     let ended = Arc::new(AtomicBool::new(false));
@@ -162,11 +175,13 @@ async fn a_cluster_is_upgraded_rolled_back_and_upgraded_again_under_load() {
         workers.spawn(work(stream, worker, Arc::clone(&accepted)));
     }
 
-    for (binaries, version) in
-        [(&new, "the upgrade"), (&old, "the way back"), (&new, "the second upgrade")]
-    {
+    let versions = [(&new, "the upgrade"), (&old, "the way back"), (&new, "the second upgrade")];
+    for (round, (binaries, version)) in (2..).zip(versions) {
         replace_all(&mut cluster, binaries, version).await;
-        stored.check_and_add().await;
+        stored.check_and_add(&user).await;
+        user.begin_round(round);
+        stored::check_round(&user, round).await;
+        resumed::check_round(&user, round).await;
     }
 
     ended.store(true, Ordering::Relaxed);
@@ -194,6 +209,24 @@ async fn a_cluster_is_upgraded_rolled_back_and_upgraded_again_under_load() {
     let run = run.await.unwrap();
     assert_eq!((run.phase, run.done, run.failed), (Phase::Succeeded, u64::from(TASKS), 0));
     workers.shutdown().await;
-    stored.finish().await;
+    stored::finish(&user).await;
+    let models = resumed::finish(&user, "1 2 3 4").await;
+    assert_eq!(models, resumed::undisturbed_models(&user).await);
+    let last_backup = user.back_up().await;
     assert_eq!(cluster.stop().await, Vec::<String>::new(), "every agent stops when asked");
+
+    let (_cluster, user) = user.restore(&store, &released_backup).await;
+    assert_eq!(resumed::finish(&user, "1 4").await, models);
+    // Both versions have uploaded the blobs of this one.
+    let (_cluster, user) = user.restore(&store, &last_backup).await;
+    stored.check_blobs(&user).await;
+}
+
+#[test]
+fn the_golden_bytes_of_the_last_release_are_unchanged() {
+    let diff = r#"git diff --name-only --no-renames --diff-filter=a "$(cat tests/previous)" -- 'tests/golden/*.bin'"#;
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let changed = Command::new("sh").args(["-c", diff]).current_dir(root).output().unwrap();
+    assert!(changed.status.success(), "the test needs the whole git history: {changed:?}");
+    assert_eq!(String::from_utf8_lossy(&changed.stdout), "", "a change needs a new format");
 }

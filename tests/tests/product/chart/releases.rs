@@ -90,11 +90,21 @@ async fn one_command_installs_the_crds_and_a_secret_that_lasts() -> Checked<()> 
 
 #[tokio::test]
 async fn the_previous_release_upgrades_with_its_token_and_its_objects() -> Checked<()> {
+    upgrade_from(std::fs::read_to_string(root().join("tests/previous"))?.trim()).await
+}
+
+#[tokio::test]
+async fn the_release_of_format_9_upgrades_with_its_token_and_its_objects() -> Checked<()> {
+    upgrade_from("ef9f38eaec1ac6ea7dcff3a01f13452b6e62cca5").await
+}
+
+async fn upgrade_from(commit: &str) -> Checked<()> {
     let api = ApiServer::start().await?;
-    let extract = r#"git archive "$(cat tests/previous)" charts examples | tar -x -C "$0""#;
+    let extract = r#"git archive "$1" charts examples | tar -x -C "$0""#;
     let status = Command::new("sh")
         .args(["-c", extract])
         .arg(api.dir())
+        .arg(commit)
         .current_dir(root())
         .status()
         .await?;
