@@ -5,8 +5,8 @@ use std::io::{self, Write as _};
 
 use clap::Arg;
 use clap::parser::ValueSource;
+use ringrift_auth::SecretSource;
 use ringrift_core::mode::Modes;
-use ringrift_guard::SecretSource;
 use ringrift_node::requests::convert;
 use ringrift_node::settings::args::Args;
 use ringrift_node::settings::cluster_file::ParsedArgs;

@@ -11,11 +11,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use ringrift_auth::{Guard, SecretFileError};
 use ringrift_client::ClientError;
 use ringrift_consensus::{Consensus, ConsensusConfig, ConsensusError};
 use ringrift_core::command::FORMAT;
 use ringrift_core::id::NodeId;
-use ringrift_guard::{Guard, SecretFileError};
 use ringrift_node::cluster::clones::{self, ClonedDirectory};
 use ringrift_node::cluster::identity::{IdentityError, OwnIdentity};
 use ringrift_node::cluster::join::{JoinError, Joiner};

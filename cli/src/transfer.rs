@@ -8,7 +8,7 @@ use std::path::Path;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
-use ringrift_tree::{Access, Part, Selection, SendError, Snapshot, Tree};
+use ringrift_snapshot::{Access, Part, Selection, SendError, Snapshot, Tree};
 use ringrift_wire::data::BlobStatus;
 use tempfile::NamedTempFile;
 

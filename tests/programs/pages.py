@@ -16,7 +16,7 @@ from nodes import NODES, SLOTS, Agents, processor_seconds, wait_for
 PAIRS = 10_000
 TASKS = 1_000_000
 OPEN = 200
-# The pause of `web/assets/live.js`, the rounds of one measurement, and the turns of all of them.
+# The pause of `crates/web/assets/live.js`, the rounds of one measurement, and the turns of all of them.
 PAUSE_SECONDS = 2
 ROUNDS = 6
 TURNS = 5

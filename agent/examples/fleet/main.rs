@@ -14,11 +14,11 @@ use std::time::Duration;
 
 use clap::Parser;
 use forwarder::Forwarder;
+use ringrift_auth::Guard;
 use ringrift_client::Client;
 use ringrift_cluster::membership::{self, Identity, Profile};
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
-use ringrift_guard::Guard;
 use ringrift_node::cluster::tenure::client_report_interval;
 use ringrift_node::local::capacity::Offer;
 use ringrift_node::local::gpus::Found;

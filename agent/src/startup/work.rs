@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ringrift_auth::Guard;
 use ringrift_client::Client;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
-use ringrift_guard::Guard;
 use ringrift_node::cluster::ssh::SshMachines;
 use ringrift_node::local::capacity::Offer;
 use ringrift_node::local::data::Data;

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use ringrift_guard::Guard;
+use ringrift_auth::Guard;
 use ringrift_node::net::gossip::{Gossip, GossipConfig, GossipError, Profile, State};
 use ringrift_node::net::peers::Peers;
 use ringrift_system::clock::Clock;

@@ -11,7 +11,7 @@ use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::{NodeId, QueueName};
 use ringrift_match::book::BookSettings;
-use ringrift_tree::Selection;
+use ringrift_snapshot::Selection;
 use ringrift_wire::data::{
     BlobName, BlobPage, BlobStatus, Digests, QueueUploads, Synced, UploadQuota,
 };

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use futures::StreamExt as _;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
-use ringrift_tree::{Selection, Snapshot};
+use ringrift_snapshot::{Selection, Snapshot};
 use ringrift_wire::task::{OutputPage, StoredOutput};
 
 use crate::output::{self, Failure};

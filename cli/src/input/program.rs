@@ -7,7 +7,7 @@ use clap::Args;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::queue::process;
-use ringrift_tree::{Patterns, Selection};
+use ringrift_snapshot::{Patterns, Selection};
 use ringrift_wire::run::{JobSpec, Play};
 use ringrift_wire::training::TrainingSpec;
 

@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 
 use ringrift_core::run::pins::IN_DIRECTORY;
 use ringrift_core::run::validate::pair::OWN_ENGINE;
-use ringrift_tree::Selection;
+use ringrift_snapshot::Selection;
 use ringrift_wire::pair::Contestant;
 use tempfile::TempDir;
 
@@ -62,7 +62,7 @@ impl Exports {
 
     fn add_working_tree(&mut self, project: &Path) -> Result<String, String> {
         if self.directories.insert(WORKING_TREE.to_owned()) {
-            ringrift_tree::copy(
+            ringrift_snapshot::copy(
                 project,
                 &Selection::Project,
                 &self.root.path().join(WORKING_TREE),

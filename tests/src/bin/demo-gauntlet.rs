@@ -27,7 +27,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Three agents, a gauntlet of real engines, the leader killed half way, the verdict.
 #[derive(Debug, Parser)]
 struct Args {
-    /// The engine: Debian's Stockfish, or the small one of `match/`.
+    /// The engine: Debian's Stockfish, or the small one of `crates/match/`.
     #[arg(long, env = "DEMO_ENGINE", value_enum, default_value = "stockfish")]
     engine: Engine,
     /// Leave the leader alone.
@@ -46,7 +46,7 @@ struct Args {
 enum Engine {
     /// Debian's package `stockfish`.
     Stockfish,
-    /// The small engine of `match/`.
+    /// The small engine of `crates/match/`.
     Own,
 }
 

@@ -19,7 +19,7 @@ use tokio::process::{Child, Command};
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
-const SPEC: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../hexzero/training.yaml");
+const SPEC: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/hexzero/training.yaml");
 /// The shards and the games of one generation in that file.
 const SHARDS: usize = 4;
 const GAMES: u64 = 1_024;

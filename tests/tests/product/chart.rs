@@ -209,7 +209,7 @@ fn the_dashboard_and_the_alerts_ask_for_metrics_that_exist() {
     let read = |file: &str| std::fs::read_to_string(root().join(file)).unwrap();
     let (dashboard, alerts) =
         (read("charts/ringrift/files/dashboard.json"), read("charts/ringrift/files/alerts.yaml"));
-    let code = read("agent/node/src/requests/metrics.rs") + &read("controller/src/metrics.rs");
+    let code = read("crates/node/src/requests/metrics.rs") + &read("controller/src/metrics.rs");
     let words = [&dashboard, &alerts]
         .into_iter()
         .flat_map(|text| text.split(|it: char| !it.is_ascii_lowercase() && it != '_'));

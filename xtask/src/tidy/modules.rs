@@ -13,8 +13,8 @@ type Arrows = BTreeMap<String, BTreeSet<String>>;
 
 /// Directories that only group modules. Those in one of them point one way too.
 const GROUPS: &[(&str, &[&str])] = &[
-    ("agent/api", &["compat", "middleware", "v1"]),
-    ("agent/node", &["cluster", "local", "net", "requests", "settings"]),
+    ("crates/api", &["compat", "middleware", "v1"]),
+    ("crates/node", &["cluster", "local", "net", "requests", "settings"]),
     ("cli", &["commands", "input", "output"]),
 ];
 
@@ -43,7 +43,7 @@ pub(crate) fn circles(tree: &Tree) -> Vec<Violation> {
     broken
 }
 
-/// Folders of crates, such as `agent/consensus`.
+/// Folders of crates, such as `crates/consensus`.
 fn roots(tree: &Tree) -> Vec<&str> {
     let crate_root = |path: &'static str| tree.ending(path);
     let (libraries, programs) = (crate_root("/src/lib.rs"), crate_root("/src/main.rs"));

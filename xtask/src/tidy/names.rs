@@ -32,13 +32,16 @@ mod tests {
     #[test]
     fn finds_the_empty_name() {
         let tree = Tree::of(&[
-            ("core/src/queue.rs", ""),
-            ("core/src/utils.rs", ""),
+            ("crates/core/src/queue.rs", ""),
+            ("crates/core/src/utils.rs", ""),
             ("agent/src/common/net.rs", ""),
             ("cli/src/view/mod.rs", ""),
             ("docs/utils.md", ""),
         ]);
         let paths: Vec<String> = check(&tree).into_iter().map(|broken| broken.path).collect();
-        assert_eq!(paths, ["agent/src/common/net.rs", "cli/src/view/mod.rs", "core/src/utils.rs"]);
+        assert_eq!(
+            paths,
+            ["agent/src/common/net.rs", "cli/src/view/mod.rs", "crates/core/src/utils.rs"]
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! The crates under `core/` only make decisions.
+//! The crates `core`, `cluster` and `stats` only make decisions.
 
 use super::source::{Source, Token};
 use super::{Tree, Violation};
@@ -9,7 +9,7 @@ const WORLD: &[&str] = &["env", "fs", "io", "net", "os", "process", "thread", "t
 const CLOCKS: &[&str] = &["Instant", "SystemTime"];
 
 /// Where the sources of these crates are.
-const PURE: &[&str] = &["core/src/", "core/cluster/src/", "core/stats/src/"];
+const PURE: &[&str] = &["crates/core/src/", "crates/cluster/src/", "crates/stats/src/"];
 
 /// These crates are `no_std`, and their code outside of tests names nothing that touches the world.
 pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
@@ -51,18 +51,18 @@ mod tests {
     #[test]
     fn finds_the_clock_and_the_file() {
         let tree = Tree::of(&[
-            ("core/src/lib.rs", "#![no_std]\n"),
+            ("crates/core/src/lib.rs", "#![no_std]\n"),
             (
-                "core/src/a.rs",
+                "crates/core/src/a.rs",
                 "// std::fs\nuse std::fs;\nfn f(at: Instant) {}\n#[cfg(test)]\nmod tests { use std::fs; }\n",
             ),
-            ("core/src/a/tests.rs", "use std::fs;\n"),
+            ("crates/core/src/a/tests.rs", "use std::fs;\n"),
             ("agent/src/a.rs", "use std::fs;\n"),
         ]);
         let places: Vec<usize> = check(&tree).into_iter().map(|broken| broken.line).collect();
         assert_eq!(places, [2, 3]);
         let without_no_std =
-            ["core/src/lib.rs", "core/stats/src/lib.rs"].map(|path| (path, "mod a;\n"));
+            ["crates/core/src/lib.rs", "crates/stats/src/lib.rs"].map(|path| (path, "mod a;\n"));
         assert_eq!(check(&Tree::of(&without_no_std)).len(), 2);
     }
 }

@@ -4,7 +4,7 @@ use super::source::{Source, Token};
 use super::{Tree, Violation};
 
 /// The asynchronous code that the simulation runs.
-const SIMULATED: &[&str] = &["agent/consensus/src/", "tests/sim/src/"];
+const SIMULATED: &[&str] = &["crates/consensus/src/", "tests/sim/src/"];
 
 /// Each `select!` is biased. Any other one draws the order of its branches at random.
 pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
@@ -30,8 +30,8 @@ mod tests {
     #[test]
     fn finds_the_select_that_draws_at_random() {
         let file = "fn f() {\n select! { biased; () = a => {} }\n select! { () = a => {} }\n}\n";
-        let tree = Tree::of(&[("agent/consensus/src/a.rs", file), ("cli/src/a.rs", file)]);
+        let tree = Tree::of(&[("crates/consensus/src/a.rs", file), ("cli/src/a.rs", file)]);
         let places: Vec<_> = check(&tree).into_iter().map(|it| (it.path, it.line)).collect();
-        assert_eq!(places, [("agent/consensus/src/a.rs".to_owned(), 3)]);
+        assert_eq!(places, [("crates/consensus/src/a.rs".to_owned(), 3)]);
     }
 }

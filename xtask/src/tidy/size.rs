@@ -142,11 +142,13 @@ mod tests {
         let code = "const A: u8 = 1;\n".repeat(500);
         let tests = format!("#[cfg(test)]\nmod tests {{\n{code}}}\n");
         let fits = format!("//! Docs.\n\n// Why.\n{code}{tests}");
-        let tree =
-            Tree::of(&[("core/src/a.rs", &fits), ("core/src/b.rs", &format!("{fits}struct A;\n"))]);
+        let tree = Tree::of(&[
+            ("crates/core/src/a.rs", &fits),
+            ("crates/core/src/b.rs", &format!("{fits}struct A;\n")),
+        ]);
         let broken = files(&tree);
         assert_eq!(broken.len(), 1);
-        assert_eq!(broken[0].path, "core/src/b.rs");
+        assert_eq!(broken[0].path, "crates/core/src/b.rs");
     }
 
     #[test]

@@ -73,17 +73,20 @@ mod tests {
         let note = ["# a FIX", "ME here\nXX", "XX is a template"].concat();
         let tree = Tree::of(&[
             ("docs/a.md", &note),
-            ("core/src/a.rs", "// todo!() in a comment is a comment\nfn f() {\n    dbg!(1);\n}\n"),
+            (
+                "crates/core/src/a.rs",
+                "// todo!() in a comment is a comment\nfn f() {\n    dbg!(1);\n}\n",
+            ),
         ]);
         let places: Vec<(String, usize)> =
             leftovers(&tree).into_iter().map(|broken| (broken.path, broken.line)).collect();
-        assert_eq!(places, [("core/src/a.rs".to_owned(), 3), ("docs/a.md".to_owned(), 1)]);
+        assert_eq!(places, [("crates/core/src/a.rs".to_owned(), 3), ("docs/a.md".to_owned(), 1)]);
     }
 
     #[test]
     fn finds_the_test_that_is_switched_off() {
         let file = "#[test]\n#[ignore = \"slow\"]\nfn f() {}\n// #[ignore]\n";
-        let broken = ignored_tests(&Tree::of(&[("core/src/a.rs", file)]));
+        let broken = ignored_tests(&Tree::of(&[("crates/core/src/a.rs", file)]));
         assert_eq!(broken.len(), 1);
         assert_eq!(broken[0].line, 2);
     }

@@ -65,14 +65,14 @@ mod tests {
 
     const FILES: &[(&str, &str)] = &[
         (
-            "wire/src/lock.rs",
+            "crates/wire/src/lock.rs",
             "pub struct Released;\nimpl Iterator for Released { type Item = u8; }\n",
         ),
-        ("wire/src/work.rs", "words! { pub enum Change {} }\npub type Item = u8;\n"),
-        ("wire/src/work/tests.rs", "struct Released;\n"),
-        ("wire/src/word.rs", "#[cfg(test)]\nmod tests { struct Released; }\n"),
-        ("wire/tests/http.rs", "struct Released;\n"),
-        ("wire/client/src/lib.rs", "struct Released;\n"),
+        ("crates/wire/src/work.rs", "words! { pub enum Change {} }\npub type Item = u8;\n"),
+        ("crates/wire/src/work/tests.rs", "struct Released;\n"),
+        ("crates/wire/src/word.rs", "#[cfg(test)]\nmod tests { struct Released; }\n"),
+        ("crates/wire/tests/http.rs", "struct Released;\n"),
+        ("crates/client/src/lib.rs", "struct Released;\n"),
     ];
 
     #[test]
@@ -84,19 +84,19 @@ mod tests {
     fn finds_the_second_type_of_a_name() {
         for second in ["enum Released {}", "type Released = u8;", "words! { pub enum Change {} }"] {
             let mut files = FILES.to_vec();
-            files.push(("wire/src/x.rs", second));
+            files.push(("crates/wire/src/x.rs", second));
             let broken = check(&Tree::of(&files));
             assert_eq!(broken.len(), 1, "{second}: {broken:?}");
-            assert_eq!((broken[0].path.as_str(), broken[0].line), ("wire/src/x.rs", 1));
+            assert_eq!((broken[0].path.as_str(), broken[0].line), ("crates/wire/src/x.rs", 1));
         }
     }
 
     #[test]
     fn the_ratchet_excepts_a_name_and_forgets_what_is_gone() {
         let mut files = FILES.to_vec();
-        files.push((REPEATED, "# why\nwire Released\n"));
+        files.push((REPEATED, "# why\ncrates/wire Released\n"));
         assert_eq!(check(&Tree::of(&files)).len(), 1, "it is defined once");
-        files.push(("wire/src/x.rs", "struct Released;\n"));
+        files.push(("crates/wire/src/x.rs", "struct Released;\n"));
         assert_eq!(check(&Tree::of(&files)), []);
     }
 }

@@ -62,7 +62,7 @@ mod tests {
 
     #[test]
     fn finds_the_comment_without_a_subject() {
-        let broken = openings(&Tree::of(&[("core/src/a.rs", FILE)]));
+        let broken = openings(&Tree::of(&[("crates/core/src/a.rs", FILE)]));
         let lines: Vec<usize> = broken.iter().map(|broken| broken.line).collect();
         assert_eq!(lines, [1, 3], "later lines and code are free");
         assert!(broken[1].what.contains("`Whose`"), "{broken:?}");

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
+use ringrift_auth::Guard;
 use ringrift_cluster::bully::BullyTimes;
 use ringrift_consensus::{
     Committed, Consensus, ConsensusConfig, ConsensusError, Member, ModeSettings, Part, Timing,
@@ -14,7 +15,6 @@ use ringrift_core::command::{Command, FORMAT, Reply};
 use ringrift_core::id::{NodeId, Position, QueueName, WorkId};
 use ringrift_core::queue::item::{Needs, NewItem, Payload};
 use ringrift_core::time::Span;
-use ringrift_guard::Guard;
 use ringrift_system::clock::Clock;
 use ringrift_trust::tls::Callers;
 use ringrift_trust::{Secrets, Trust};

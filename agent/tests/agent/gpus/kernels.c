@@ -1,4 +1,4 @@
-// A stand-in for the part of CUDA's driver API that `agent/carried/gpu_test.c` uses. It has four cards, whose UUIDs end in
+// A stand-in for the part of CUDA's driver API that `crates/embedded/gpu_test.c` uses. It has four cards, whose UUIDs end in
 // their numbers in PCI order. Card 3 is the fastest, so CUDA counts from it by default. It also computes wrongly.
 #include <stdint.h>
 #include <stdlib.h>

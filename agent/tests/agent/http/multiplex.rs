@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 use reqwest::Method;
 use ringrift_api::Multiplexer;
-use ringrift_guard::Guard;
+use ringrift_auth::Guard;
 use ringrift_node::net::gossip::Profile;
 use ringrift_node::net::peers::{Lost, Peers};
 use ringrift_system::clock::Clock;

@@ -148,10 +148,10 @@ async fn each_route_has_its_rules() {
         ruled.difference(&served).filter(|(_, path)| !path.starts_with("/ui/")).collect();
     assert!(
         unserved.is_empty(),
-        "no agent serves {unserved:?}, which wire/src/routes/table.rs lists"
+        "no agent serves {unserved:?}, which crates/wire/src/routes/table.rs lists"
     );
     let unruled: Vec<_> = served.difference(&ruled).collect();
-    assert!(unruled.is_empty(), "wire/src/routes/table.rs lacks {unruled:?}");
+    assert!(unruled.is_empty(), "crates/wire/src/routes/table.rs lacks {unruled:?}");
     agent.stop().await;
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::RunId;
-use ringrift_tree::Selection;
+use ringrift_snapshot::Selection;
 use ringrift_wire::manifest;
 use ringrift_wire::training::{
     TrainingAction, TrainingSpec, TrainingSummary, TrainingUpdate, merge_diff,

@@ -187,7 +187,7 @@ fn contestants_take_what_they_lack_from_their_engines() {
 #[test]
 fn a_trainer_with_resources_or_secrets_gets_pods_of_its_own() {
     let example: ringrift_crds::Training =
-        object(include_str!("../../../../hexzero/kubernetes.yaml"));
+        object(include_str!("../../../../examples/hexzero/kubernetes.yaml"));
     kube::core::cel::validate_cel(&example).expect("the rules hold");
     let built = |change: fn(&mut ringrift_crds::training::Trainer)| {
         let mut training = example.clone();

@@ -11,7 +11,7 @@ use crate::e2e::lab::{Checked, LIMIT, Lab, holds};
 const WHOLE: Duration = Duration::from_secs(900);
 
 pub(crate) fn an_outage_and_a_drain_change_no_model(lab: &Lab) -> Checked<()> {
-    lab.show("anna apply --filename hexzero/kubernetes.yaml")?;
+    lab.show("anna apply --filename examples/hexzero/kubernetes.yaml")?;
     let status = lab.wait("rrtr/hex", LIMIT, |status| status["succeeded"].as_u64() >= Some(2))?;
     let run = status["runId"].as_str().ok_or("no run")?;
     lab.show("anna get rrtr,rrp")?;
@@ -43,7 +43,9 @@ pub(crate) fn an_outage_and_a_drain_change_no_model(lab: &Lab) -> Checked<()> {
     lab.shell(&format!("kubectl uncordon {node}; kubectl rollout status --namespace ringrift statefulset/ringrift-voter"))?;
     lab.show(&format!("{} training show {run}", lab.command_line()?))?;
 
-    lab.shell("sed 's/name: hex$/name: calm/' hexzero/kubernetes.yaml | anna apply --filename -")?;
+    lab.shell(
+        "sed 's/name: hex$/name: calm/' examples/hexzero/kubernetes.yaml | anna apply --filename -",
+    )?;
     assert_eq!(champion(lab, "calm")?, rough, "the same seed without faults");
     let cli = lab.command_line()?;
     lab.show(&format!("anna get rrtr; anna delete rrtr --all; {cli} data ls | grep training-; {cli} data get {rough} $STATE/champion; test -s $STATE/champion"))?;

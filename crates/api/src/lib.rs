@@ -1,0 +1,198 @@
+//! The HTTP surface: one resource a file, one list of routes, one error shape.
+//!
+//! Handlers translate between the wire and the core and call [`Requests`]; they do not decide. The list of
+//! routes says who may call and which agent carries the request out.
+#![expect(missing_docs, reason = "items are public for the other crates of the agent alone")]
+
+mod compat;
+mod middleware;
+mod multiplex;
+mod openapi;
+mod pages;
+mod routes;
+pub mod serve;
+mod stream;
+pub mod v1;
+
+use std::path::PathBuf;
+use std::sync::{Arc, LazyLock, OnceLock};
+
+use axum::Router;
+use axum::extract::{FromRef, Request};
+use axum::http::Method;
+use axum::middleware::{from_fn, from_fn_with_state};
+use ringrift_auth::Guard;
+use ringrift_auth::places::Places;
+use ringrift_client::Client;
+use ringrift_node::cluster::leader::Archiver;
+use ringrift_node::cluster::notify::Notifier;
+use ringrift_node::local::capacity::Offer;
+use ringrift_node::local::checkout::Checkout;
+use ringrift_node::local::data::{Data, Ways};
+use ringrift_node::local::facts::SharedFacts;
+use ringrift_node::net::peers::Peers;
+use ringrift_node::requests::Requests;
+use ringrift_node::requests::failure::Failure;
+use ringrift_node::requests::relay::Relay;
+use ringrift_node::settings::config::{Config, LegacyPrograms};
+use ringrift_system::data_dir::DataDir;
+use ringrift_wire::problem::Code;
+use ringrift_wire::rows::RowFiles;
+use tokio::sync::{Mutex, Semaphore};
+use tower_http::catch_panic::CatchPanicLayer;
+
+pub use crate::compat::claims::renew_legacy_claims;
+use crate::middleware::{auth, forward, observe, reply};
+pub use crate::multiplex::Multiplexer;
+use crate::pages::login;
+use crate::stream::Streams;
+
+/// Version of the agent, as it shows it.
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+type MakeDocument = Box<dyn FnOnce() -> String + Send>;
+
+/// The state that handlers get. Most of them ask for the [`Requests`] alone.
+#[derive(Clone)]
+pub struct Doors {
+    pub requests: Arc<Requests>,
+    pub port: Arc<HttpPort>,
+}
+
+/// The parts that only the HTTP port needs.
+pub struct HttpPort {
+    /// Decides which callers are let in.
+    pub guard: Guard,
+    /// The names by which people may call.
+    pub(crate) hosts: auth::Hosts,
+    /// For requests to other agents.
+    pub peers: Peers,
+    /// For requests that are forwarded to the leader.
+    pub(crate) multiplexer: Multiplexer,
+    pub(crate) last_answerer: forward::LastAnswerer,
+    /// For requests to agents behind NAT.
+    pub relay: Arc<Relay>,
+    /// For requests that this agent makes as any client would.
+    pub own_client: Client,
+    pub facts: SharedFacts,
+    /// One request at a time uses it.
+    pub(crate) checkout: Option<Mutex<Checkout>>,
+    /// Present with `--legacy-api`.
+    pub(crate) legacy: Option<Box<LegacyPrograms>>,
+    /// Where the output of attempts lies.
+    pub spool: PathBuf,
+    pub data: Data,
+    pub archiver: Archiver,
+    pub match_program: Option<PathBuf>,
+    /// The binary streams that began here.
+    pub streams: Arc<Streams>,
+    /// Places for requests in progress.
+    pub(crate) places: observe::Places,
+    pub notifier: Notifier,
+    /// The pages of the last seconds.
+    pages: pages::Recent,
+    known_outputs: v1::uploads::KnownOutputs,
+    row_files: RowFiles,
+    pub(crate) surveys: v1::reports::jobs::Surveys,
+    /// Codes that have logged a browser in.
+    pub(crate) used_codes: login::UsedCodes,
+    /// Places for login forms that are being read.
+    pub(crate) logins: Places,
+    /// The OpenAPI document, made from the list of routes. Most agents are never asked for it.
+    pub(crate) openapi: OnceLock<LazyLock<String, MakeDocument>>,
+}
+
+impl Doors {
+    /// `names` are those by which people may call, and `data` is that of the agent's previous role.
+    pub fn new(
+        requests: Requests,
+        config: &Config,
+        names: &[String],
+        data_dir: &DataDir,
+        peers: Peers,
+        offer: &Offer,
+        data: Option<&Data>,
+    ) -> Self {
+        let (own_client, gpus) = (offer.client.clone(), offer.gpus.clone());
+        let requests = Arc::new(requests);
+        let relay = Arc::<Relay>::default();
+        let ways = Ways {
+            requests: Arc::clone(&requests),
+            peers: peers.clone(),
+            relay: Arc::clone(&relay),
+            own_client: own_client.clone(),
+        };
+        let port = HttpPort {
+            guard: peers.guard().clone(),
+            hosts: auth::Hosts::new(names, &config.allowed_hosts),
+            peers: peers.clone(),
+            multiplexer: Multiplexer::new(peers.clone()),
+            last_answerer: forward::LastAnswerer::default(),
+            relay,
+            own_client,
+            facts: SharedFacts::new(Arc::clone(&requests), peers, config, gpus),
+            checkout: config.checkout.clone().map(Checkout).map(Mutex::new),
+            legacy: config.legacy.clone(),
+            spool: data_dir.spool(),
+            data: match data {
+                Some(data) => data.reconnect(ways),
+                None => Data::new(ways, data_dir.data(), config),
+            },
+            archiver: Archiver::new(config.store.clone(), requests.clock),
+            match_program: config.match_program.clone(),
+            streams: Arc::new(Streams::new()),
+            places: observe::Places::new(),
+            logins: Places::new(Semaphore::MAX_PERMITS, login::LOGINS_MAX),
+            notifier: Notifier::new(config.receivers.clone()),
+            pages: pages::Recent::default(),
+            row_files: RowFiles::default(),
+            known_outputs: v1::uploads::KnownOutputs::default(),
+            surveys: v1::reports::jobs::Surveys::default(),
+            used_codes: login::UsedCodes::default(),
+            openapi: OnceLock::new(),
+        };
+        Self { requests, port: Arc::new(port) }
+    }
+}
+
+impl FromRef<Doors> for Arc<Requests> {
+    fn from_ref(doors: &Doors) -> Self {
+        Self::clone(&doors.requests)
+    }
+}
+
+/// The whole service.
+pub fn service(doors: &Doors) -> Router {
+    let (router, openapi) = routes::table(doors).split_for_parts();
+    let derived = openapi.to_json();
+    let complete: MakeDocument = Box::new(move || {
+        derived.and_then(|json| openapi::complete(&json)).unwrap_or_else(|error| {
+            tracing::error!(%error, "openapi document cannot be written");
+            "{}".to_owned()
+        })
+    });
+    // Set once: a port has one service.
+    let _ = doors.port.openapi.set(LazyLock::new(complete));
+    let pages = routes::pages(doors, router.clone().with_state(doors.clone()));
+    router
+        .route_layer(from_fn(pages::instead))
+        .merge(pages)
+        .fallback(unknown_path)
+        .method_not_allowed_fallback(wrong_method)
+        .layer(CatchPanicLayer::custom(reply::of_panic))
+        .layer(from_fn_with_state(doors.clone(), auth::check_host))
+        .layer(from_fn_with_state(doors.clone(), observe::request))
+        .with_state(doors.clone())
+}
+
+async fn unknown_path(request: Request) -> Failure {
+    let text = format!("there is nothing at {}; GET / lists what there is", request.uri().path());
+    Failure::problem(Code::NotFound, text)
+}
+
+async fn wrong_method(method: Method, request: Request) -> Failure {
+    let path = request.uri().path();
+    let text =
+        format!("{path} does not answer to {method}; GET /openapi.json says to what it does");
+    Failure::problem(Code::MethodNotAllowed, text)
+}

@@ -1,0 +1,302 @@
+//! The HTTP port: plain HTTP and TLS on the same number, told apart by the first byte.
+//!
+//! Agents call each other by TLS and show a certificate of their cluster. People and programs may use
+//! either, and send the token. With Bully, the connections of the log come here too, and say so in the handshake.
+//!
+//! A caller that says nothing, or half a request, is cut off after
+//! [`REQUEST_PATIENCE`]. One that never shows the secret loses its place when others need it ([`Places`]).
+
+mod linger;
+
+use std::io;
+use std::mem::MaybeUninit;
+use std::net::SocketAddr;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use ringrift_auth::places::{Place, Places};
+use ringrift_auth::{Door, Guard};
+use ringrift_consensus::Consensus;
+use ringrift_node::net::gossip::Mode;
+use ringrift_node::requests::relay;
+use ringrift_trust::identity::key_of_node;
+use ringrift_trust::tls::{Callers, is_for_log, is_other_secret, is_own_client};
+use rustix::process::{Resource, getrlimit};
+use socket2::SockRef;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::server::Acceptor;
+use tokio_rustls::server::TlsStream;
+use tokio_rustls::{LazyConfigAcceptor, StartHandshake};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::{AbortOnDropHandle, TaskTracker};
+use tower::ServiceExt as _;
+use tower::util::Oneshot;
+
+use crate::Doors;
+use crate::middleware::auth::{Caller, Certificate};
+use crate::multiplex::server as multiplex;
+
+/// Time for the first byte, for each half of the TLS handshake, and for the head of each request. It is also how long
+/// an unused connection stays open; our own clients close theirs a little sooner.
+pub const REQUEST_PATIENCE: Duration = Duration::from_secs(10);
+/// After a secret was withdrawn, requests of callers that may have used it get this much time. Then they are cut
+/// off.
+const WITHDRAWAL_PATIENCE: Duration = Duration::from_secs(10);
+/// Bytes of responses that the system keeps for a caller that does not read them. Without this bound it
+/// keeps up to 4 MB.
+const UNSENT_BYTES_MAX: u32 = 128 * 1024;
+/// The head of a request. A stranger can hold this much in each connection, so all of them take 256 MiB.
+const HEAD_BYTES_MAX: usize = 16 * 1024;
+/// Connections at once, if the system allows so many open files.
+const CONNECTIONS_MAX: usize = 16_384;
+/// Of the files that this process may open, the part that connections may take, in quarters. The log, the
+/// links to other voters and the tasks need the rest.
+const QUARTERS_OF_FILES: u64 = 3;
+/// Pause after the listener failed, for example for want of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// The first byte of every TLS connection: a handshake record.
+const TLS_HANDSHAKE: u8 = 0x16;
+
+/// Serves until `stop` is cancelled, then lets requests in progress end.
+///
+/// # Errors
+/// When the TLS library refuses the settings.
+pub async fn serve(listener: TcpListener, doors: Doors, stop: CancellationToken) -> io::Result<()> {
+    let tls = doors.port.guard.trust().server(Callers::Anybody).map_err(io::Error::other)?;
+    // On a busy machine, building the routes would hold up Raft's heartbeats.
+    let routed = doors.clone();
+    let service = tokio::task::spawn_blocking(move || crate::service(&routed)).await?;
+    let port = Port {
+        service,
+        multiplex: Arc::new(multiplex::Server::new(ServerConfig::clone(&tls))),
+        tls,
+        guard: doors.port.guard.clone(),
+        consensus: doors.requests.consensus.clone(),
+        stop: stop.clone(),
+    };
+    // Strangers may have them all, as long as nobody else needs one.
+    let places = Places::new(places(), usize::MAX);
+    let connections = TaskTracker::new();
+    let accept = async {
+        loop {
+            let place = Arc::new(places.enter().await);
+            match listener.accept().await {
+                Ok((stream, from)) => {
+                    let port = port.clone();
+                    connections.spawn(async move {
+                        let served = place.hold(port.serve(stream, from, &place));
+                        if let Err(error) = served.await {
+                            tracing::debug!(%from, %error, "http connection ended");
+                        }
+                    });
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "cannot accept http connections");
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                }
+            }
+        }
+    };
+    let is_behind_nat = doors.requests.gossip.profile().mode == Mode::BehindNat;
+    let relayed = relay::keep_streams(&doors.requests, &doors.port.peers, |stream| {
+        port.clone().serve_replica(stream, &places)
+    });
+    tokio::select! {
+        () = stop.cancelled() => {}
+        () = accept => {}
+        () = relayed, if is_behind_nat => {}
+    }
+    drop(listener);
+    connections.close();
+    connections.wait().await;
+    Ok(())
+}
+
+/// Connections at once, within the bound of open files.
+fn places() -> usize {
+    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let part = files / 4 * QUARTERS_OF_FILES;
+    usize::try_from(part).unwrap_or(CONNECTIONS_MAX).clamp(1, CONNECTIONS_MAX)
+}
+
+/// The parts that every connection needs.
+#[derive(Clone)]
+struct Port {
+    service: Router,
+    tls: Arc<ServerConfig>,
+    multiplex: Arc<multiplex::Server>,
+    guard: Guard,
+    consensus: Option<Consensus>,
+    stop: CancellationToken,
+}
+
+impl Port {
+    async fn serve(
+        self,
+        stream: TcpStream,
+        from: SocketAddr,
+        place: &Arc<Place>,
+    ) -> io::Result<()> {
+        // Small requests and responses are urgent; those that belong together are written together.
+        stream.set_nodelay(true)?;
+        SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
+        // Taken before the secret is shown, so that no change of it is missed.
+        let withdrawn = self.guard.withdrawal();
+        let (certificate, is_encrypted) = (Certificate::None, false);
+        let person = Caller {
+            certificate,
+            is_encrypted,
+            withdrawn,
+            place: Arc::clone(place),
+            share: Arc::default(),
+        };
+        let mut first = [0];
+        let read = tokio::time::timeout(REQUEST_PATIENCE, stream.peek(&mut first)).await??;
+        if read == 0 {
+            return Ok(());
+        }
+        if first != [TLS_HANDSHAKE] {
+            return self.requests(stream, person).await;
+        }
+        let greeting = LazyConfigAcceptor::new(Acceptor::default(), stream);
+        let greeted = tokio::time::timeout(REQUEST_PATIENCE, greeting).await??;
+        if multiplex::is_offered(&greeted.client_hello()) {
+            return self.serve_multiplexed(greeted, from, person).await;
+        }
+        let is_for_log = is_for_log(&greeted.client_hello());
+        let (stream, caller) = self.shake_hands(greeted, &self.tls, from, person).await?;
+        if is_for_log {
+            if let Some(consensus) =
+                self.consensus.as_ref().filter(|_| caller.certificate == Certificate::OfSecret)
+            {
+                consensus.take_connection(stream, from, &caller.withdrawn);
+            }
+            return Ok(());
+        }
+        self.requests(stream, caller).await
+    }
+
+    /// Serves a stream that this agent has opened itself. The replica has shown its certificate then.
+    async fn serve_replica(self, stream: reqwest::Upgraded, places: &Places) -> io::Result<()> {
+        let (place, withdrawn) = (Arc::new(places.enter().await), self.guard.withdrawal());
+        place.keep();
+        self.requests(
+            stream,
+            Caller {
+                certificate: Certificate::OfSecret,
+                is_encrypted: true,
+                withdrawn,
+                place,
+                share: Arc::default(),
+            },
+        )
+        .await
+    }
+
+    async fn serve_multiplexed(
+        self,
+        greeted: StartHandshake<TcpStream>,
+        from: SocketAddr,
+        caller: Caller,
+    ) -> io::Result<()> {
+        let (accepted, socket) = (greeted.accepted, greeted.io.into_std()?);
+        let served = self.multiplex.runtime()?.spawn(async move {
+            let greeted = StartHandshake::from_parts(accepted, TcpStream::from_std(socket)?);
+            let (stream, caller) =
+                self.shake_hands(greeted, &self.multiplex.tls, from, caller).await?;
+            if caller.certificate == Certificate::None {
+                return Err(io::Error::other("only agents may multiplex their requests"));
+            }
+            let service = service_fn(handler(self.service.clone(), caller.clone()));
+            let connection = multiplex::builder().serve_connection(TokioIo::new(stream), service);
+            self.drive(connection, |it| it.graceful_shutdown(), &caller).await
+        });
+        AbortOnDropHandle::new(served).await?
+    }
+
+    async fn shake_hands(
+        &self,
+        greeted: StartHandshake<TcpStream>,
+        tls: &Arc<ServerConfig>,
+        from: SocketAddr,
+        caller: Caller,
+    ) -> io::Result<(TlsStream<TcpStream>, Caller)> {
+        // Under overload, most callers in the backlog have given up, and their handshakes would make the next ones give up too.
+        if matches!(SockRef::from(&greeted.io).peek(&mut [MaybeUninit::uninit()]), Ok(0)) {
+            return Err(io::ErrorKind::ConnectionAborted.into());
+        }
+        let is_own_client = is_own_client(&greeted.client_hello());
+        let stream = tokio::time::timeout(REQUEST_PATIENCE, greeted.into_stream(Arc::clone(tls)));
+        let stream = stream.await?.inspect_err(|error| {
+            // A browser that does not know the certificate refuses it too, and holds no secret.
+            if is_own_client && is_other_secret(error) {
+                self.guard.turn_away(from.ip(), Door::Http);
+            }
+        })?;
+        // A certificate that was shown was checked by the handshake.
+        let certificate = match stream.get_ref().1.peer_certificates().and_then(<[_]>::first) {
+            None => Certificate::None,
+            Some(shown) => key_of_node(shown).map_or(Certificate::OfSecret, Certificate::OfNode),
+        };
+        if certificate != Certificate::None {
+            caller.place.keep();
+        }
+        Ok((stream, Caller { certificate, is_encrypted: true, ..caller }))
+    }
+
+    async fn requests(
+        self,
+        io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+        caller: Caller,
+    ) -> io::Result<()> {
+        let service = service_fn(handler(self.service.clone(), caller.clone()));
+        let connection = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .header_read_timeout(REQUEST_PATIENCE)
+            .max_buf_size(HEAD_BYTES_MAX)
+            .serve_connection(TokioIo::new(io), service)
+            .with_upgrades();
+        self.drive(connection, |it| it.graceful_shutdown(), &caller).await
+    }
+
+    /// Runs a connection, and shuts it down when the agent stops or the caller's secret may be withdrawn.
+    async fn drive<C: Future<Output = hyper::Result<()>>>(
+        &self,
+        connection: C,
+        shut_down: fn(Pin<&mut C>),
+        caller: &Caller,
+    ) -> io::Result<()> {
+        let mut connection = pin!(connection);
+        let served = tokio::select! {
+            served = connection.as_mut() => served,
+            () = self.stop.cancelled() => {
+                shut_down(connection.as_mut());
+                connection.await
+            }
+            () = caller.withdrawn.cancelled() => {
+                shut_down(connection.as_mut());
+                tokio::time::timeout(WITHDRAWAL_PATIENCE, connection).await?
+            }
+        };
+        served.map_err(io::Error::other)
+    }
+}
+
+fn handler(
+    routes: Router,
+    caller: Caller,
+) -> impl Fn(hyper::Request<Incoming>) -> Oneshot<Router, axum::extract::Request> {
+    move |request| {
+        let mut request = request.map(linger::lingering);
+        request.extensions_mut().insert(caller.clone());
+        routes.clone().oneshot(request)
+    }
+}

@@ -1,0 +1,262 @@
+//! Reports to the leader how long this agent stays, and finds out when its present role ends: a client is
+//! invited to become a learner, a member has lost its place, or the agent [leaves](ringrift_cluster::departure).
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use rand::seq::IteratorRandom as _;
+use ringrift_auth::Guard;
+use ringrift_client::{Client, ClientError};
+use ringrift_cluster::departure::{Departure, Lifetime, Ties};
+use ringrift_cluster::voters::Tenure;
+use ringrift_core::data::BlobId;
+use ringrift_wire::status::{Join, Joined, Part};
+use ringrift_wire::tenancy::{Drain, Set};
+use ringrift_wire::tenure::{self as wire, TenureReply, TenureReport};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::join::join_path;
+use crate::local::data::Data;
+use crate::requests::Requests;
+use crate::settings::config::Config;
+
+/// Time between two reports, and the timeout of one. A new leader waits ten seconds for them.
+const REPORT_INTERVAL: Duration = Duration::from_secs(3);
+/// Clients report less often for each so many members, to spare the leader.
+const MEMBERS_PER_INTERVAL: usize = 100;
+/// A client learns of `drain --leave` within so many intervals.
+const INTERVALS_MAX: u32 = 10;
+/// Time between two steps of leaving. A provider's notice may be half a minute.
+const LEAVING_INTERVAL: Duration = Duration::from_millis(500);
+/// Time between two log lines about why the agent has not left.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(15);
+/// Time for joining, before an agent takes its cluster for gone. One that exits meanwhile could be given a vote.
+const SEARCH_TIME: Duration = Duration::from_secs(15);
+
+/// Time between two reports of a client that stays.
+pub fn client_report_interval(members: usize) -> Duration {
+    REPORT_INTERVAL
+        * u32::try_from(members / MEMBERS_PER_INTERVAL).unwrap_or(u32::MAX).clamp(1, INTERVALS_MAX)
+}
+
+/// Why an agent's present role ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RoleChange {
+    /// The log has no place for it.
+    Client,
+    /// The leader has invited it.
+    Learner,
+    /// It has handed everything over and may exit.
+    Leave,
+}
+
+/// Follows the tenure of this agent in one role.
+pub struct TenureWatch<'a> {
+    pub config: &'a Config,
+    pub requests: &'a Requests,
+    /// A client of this agent itself.
+    pub client: &'a Client,
+    pub guard: &'a Guard,
+    pub data: &'a Data,
+    /// The request with which this agent joined.
+    pub own: Join,
+    /// The monotonic time since which the worker has held no item.
+    pub idle_since: watch::Receiver<Option<Duration>>,
+    /// The monotonic time from which this client offers to become a learner.
+    pub standby_from: Option<Duration>,
+    /// The monotonic time at which this role began.
+    pub begun: Duration,
+}
+
+impl TenureWatch<'_> {
+    /// Returns when the role is to change.
+    pub async fn run(self) -> RoleChange {
+        let is_told = watch::Sender::new(false);
+        tokio::select! {
+            () = self.until_invited(&is_told) => RoleChange::Learner,
+            () = self.until_displaced() => RoleChange::Client,
+            () = self.until_free(&is_told) => RoleChange::Leave,
+        }
+    }
+
+    fn lifetime(&self, is_told: &watch::Sender<bool>) -> Lifetime {
+        let clock = self.requests.clock;
+        let idle_for =
+            self.idle_since.borrow().map(|since| clock.monotonic().saturating_sub(since));
+        Lifetime {
+            time_left: self.config.given.until.map(|until| until.since(clock.wall())),
+            is_idle: self.config.exit_when_idle.map(|limit| idle_for >= Some(limit)),
+            is_told: *is_told.borrow(),
+        }
+    }
+
+    async fn report(&self, is_told: &watch::Sender<bool>) -> Result<TenureReply, String> {
+        let tenure = match self.lifetime(is_told).tenure() {
+            Tenure::Lasting => wire::Tenure::Lasting,
+            Tenure::Temporary => wire::Tenure::Temporary,
+            Tenure::Leaving => wire::Tenure::Leaving,
+        };
+        let standby = self.standby_from.is_some_and(|from| from <= self.requests.clock.monotonic());
+        let report = TenureReport {
+            tenure,
+            standby,
+            zone: self.config.zone.as_ref().map(ToString::to_string),
+        };
+        let path = format!("/nodes/{}/tenure", self.requests.node_id);
+        let reply: TenureReply = in_time(self.client.post(&path, &report)).await?;
+        is_told.send_if_modified(|known| std::mem::replace(known, reply.leave) != reply.leave);
+        Ok(reply)
+    }
+
+    async fn until_invited(&self, is_told: &watch::Sender<bool>) {
+        let Requests { node_id, consensus, .. } = self.requests;
+        // Leaders assume that a member lasts, so most members never need to report.
+        let mut must_report = consensus.is_none() || self.config.is_temporary();
+        loop {
+            if let Some(consensus) = consensus {
+                consensus.note_tenure(node_id, self.lifetime(is_told).tenure());
+                must_report |= consensus
+                    .read(|it| it.drain_of(node_id).is_some_and(|drain| drain.request.leave));
+            }
+            if must_report && self.report(is_told).await.is_ok_and(|reply| reply.invited) {
+                return;
+            }
+            let of_client = || client_report_interval(self.requests.gossip.count_living());
+            sleep(if consensus.is_some() { REPORT_INTERVAL } else { of_client() }).await;
+        }
+    }
+
+    /// A member that was replaced or displaced only notices that the leader is silent, so it asks to join again.
+    async fn until_displaced(&self) {
+        let Some(consensus) = &self.requests.consensus else { return std::future::pending().await };
+        let mut chance = StdRng::seed_from_u64(self.requests.clock.wall().0);
+        loop {
+            sleep(REPORT_INTERVAL).await;
+            if consensus.out_of_touch().is_none() {
+                continue;
+            }
+            let mut others = self.requests.replicas_alive();
+            others.retain(|it| it.node_id != self.requests.node_id);
+            let Some(other) = others.into_iter().choose(&mut chance) else { continue };
+            let joined = in_time(async {
+                let client =
+                    Client::of_agent(&[other.http_address], self.guard.trust(), REPORT_INTERVAL)?;
+                client.post::<_, Joined>(join_path(self.config.is_temporary()), &self.own).await
+            });
+            if joined.await.is_ok_and(|joined| joined.part == Part::Client) {
+                return;
+            }
+        }
+    }
+
+    async fn until_free(&self, is_told: &watch::Sender<bool>) {
+        let (clock, mut orders) = (self.requests.clock, is_told.subscribe());
+        let (mut handed_over, mut remind_at) = (BTreeSet::new(), None);
+        loop {
+            let lifetime = self.lifetime(is_told);
+            if lifetime.tenure() != Tenure::Leaving {
+                (handed_over, remind_at) = (BTreeSet::new(), None);
+                self.data.cancel_handover();
+                let _either = timeout(REPORT_INTERVAL, orders.changed()).await;
+                continue;
+            }
+            let remind_at = remind_at.get_or_insert_with(|| {
+                tracing::info!(?lifetime, "preparing to leave the cluster");
+                clock.monotonic() + REMINDER_INTERVAL
+            });
+            match self.step(is_told, &mut handed_over).await {
+                Ok(true) => return,
+                Err(reason) if *remind_at <= clock.monotonic() => {
+                    *remind_at = clock.monotonic() + REMINDER_INTERVAL;
+                    tracing::warn!(reason, "this agent cannot leave yet");
+                }
+                Ok(false) | Err(_) => {}
+            }
+            sleep(LEAVING_INTERVAL).await;
+        }
+    }
+
+    /// Takes one step of leaving. Returns whether the agent may exit, or the obstacle.
+    async fn step(
+        &self,
+        is_told: &watch::Sender<bool>,
+        handed_over: &mut BTreeSet<BlobId>,
+    ) -> Result<bool, String> {
+        let ties = self.ties(is_told).await?;
+        let step = self.lifetime(is_told).next_step(ties);
+        if ties.votes {
+            // The last voter keeps the log, so the blobs belong on its disk too.
+            handed_over.clear();
+            self.data.cancel_handover();
+        } else if step != Departure::Stay {
+            self.data.hand_over(handed_over).await.map_err(|error| error.to_string())?;
+        }
+        match step {
+            Departure::Stay | Departure::HandOver => Ok(false),
+            Departure::AwaitDemotion => {
+                Err("other agents need its vote, and none can take it over".to_owned())
+            }
+            Departure::Drain | Departure::Exit => {
+                // The handover may have taken long.
+                let ties = self.ties(is_told).await?;
+                let holds = self.lifetime(is_told).next_step(ties) == step;
+                if holds && step == Departure::Drain {
+                    let reason = "its agent is about to exit".to_owned();
+                    let drain = Drain { reason, deadline_seconds: None, leave: false };
+                    let path = format!("/nodes/{}/drain?by=agent", self.requests.node_id);
+                    let _: Set = in_time(self.client.put(&path, &drain)).await?;
+                }
+                Ok(holds && step == Departure::Exit)
+            }
+        }
+    }
+
+    /// Whether no leader can be expected to reply.
+    fn is_deserted(&self) -> bool {
+        let Requests { node_id, clock, upstream, .. } = self.requests;
+        let is_alone = upstream.is_none()
+            && self.requests.replicas_alive().iter().all(|it| it.node_id == *node_id);
+        clock.monotonic() >= self.begun + SEARCH_TIME
+            && (is_alone || self.requests.missing_majority().is_some())
+    }
+
+    async fn ties(&self, is_told: &watch::Sender<bool>) -> Result<Ties, String> {
+        let Requests { node_id, consensus, .. } = self.requests;
+        let reply = self.report(is_told).await;
+        let voters = consensus.as_ref().map(|it| it.status().voters).unwrap_or_default();
+        let is_busy = self.idle_since.borrow().is_none();
+        match reply {
+            Ok(TenureReply { votes, drained, has_work, .. }) => Ok(Ties {
+                votes,
+                is_alone: voters.len() == 1 && self.data.alive().iter().all(|it| it == node_id),
+                is_drained: drained,
+                has_work: has_work || is_busy,
+            }),
+            // A machine whose cluster is gone, or was never found, must not run up a bill.
+            Err(_) if self.is_deserted() => {
+                let votes = voters.iter().any(|it| it.node_id == *node_id);
+                Ok(Ties { votes, is_alone: false, is_drained: true, has_work: is_busy })
+            }
+            Err(error) => Err(format!("no reply from the leader: {error}")),
+        }
+    }
+}
+
+/// Removes the capacity and the drain of an agent that has left, so that it is not reported as lost.
+pub async fn sign_off(requests: &Requests, client: &Client) {
+    for record in ["capacity", "drain"] {
+        let path = format!("/nodes/{}/{record}?by=agent", requests.node_id);
+        if let Err(error) = in_time::<Set>(client.delete(&path, &())).await {
+            tracing::debug!(record, error, "cannot remove a record of this node");
+        }
+    }
+    tracing::info!("this agent has left the cluster");
+}
+
+async fn in_time<T>(call: impl Future<Output = Result<T, ClientError>>) -> Result<T, String> {
+    let reply = timeout(REPORT_INTERVAL, call).await.map_err(|late| late.to_string())?;
+    reply.map_err(|error| error.to_string())
+}

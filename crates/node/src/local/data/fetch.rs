@@ -1,0 +1,391 @@
+//! Brings blobs to this node, and asks other nodes to fetch theirs.
+//!
+//! Example: a model has 30 blocks and three holders. Four blocks are on their way at once, each from the next holder. A block that
+//! does not come, or is wrong, is asked of the others.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use axum::http::{Method, Request};
+use futures::future::BoxFuture;
+use futures::{StreamExt as _, TryStreamExt as _};
+use ringrift_client::chunks;
+use ringrift_core::data::BlobId;
+use ringrift_core::id::NodeId;
+use ringrift_core::limits;
+use ringrift_snapshot::{Part, Selection, Summary};
+use ringrift_wire::data::{BlobStatus, Synced};
+use ringrift_wire::problem::{Code, Problem};
+use ringrift_worker::{Input, InputError, TaskData};
+use tokio_util::io::StreamReader;
+
+use super::blocks::Blocks;
+use super::store::Store;
+use super::{AT_ONCE_MAX, Data, DataError, SYNC_ROUNDS_MAX, Source, Ways, insist, trees};
+use crate::net::gossip::{Link, Member, State};
+use crate::net::peers::{CALL_PATIENCE, REPLY_BYTES_MAX, collect_reply};
+
+/// Nodes that are asked for a further copy, one after the other.
+const CANDIDATES_MAX: usize = 4;
+/// A request for a copy gets a reply after this time, and the copy goes on.
+const SYNC_WAIT: Duration = Duration::from_secs(10);
+
+impl Data {
+    /// Sends a request without a body to another node, and returns the body of its success.
+    pub(super) async fn ask(
+        &self,
+        member: &Member,
+        method: Method,
+        path: &str,
+    ) -> Result<Bytes, String> {
+        let Ways { peers, relay, .. } = &*self.ways();
+        let exchange = async {
+            if member.link == Link::Relay {
+                let request = Request::builder().method(method).uri(path).body(Body::empty())?;
+                let (head, body) = relay.send(&member.node_id, request).await?.into_parts();
+                return Ok((head.status, axum::body::to_bytes(body, REPLY_BYTES_MAX).await?));
+            }
+            let reply = peers.any_node().send(method, &member.http_address, path, |it| it).await?;
+            Ok::<_, Box<dyn std::error::Error + Send + Sync>>((
+                reply.status(),
+                collect_reply(reply).await?.into(),
+            ))
+        };
+        let problem = match tokio::time::timeout(CALL_PATIENCE, exchange).await {
+            Ok(Ok((status, body))) if status.is_success() => return Ok(body),
+            Ok(Ok((status, body))) => serde_json::from_slice::<Problem>(&body)
+                .map_or_else(|_| status.to_string(), |it| it.error),
+            Ok(Err(error)) => error.to_string(),
+            Err(late) => late.to_string(),
+        };
+        Err(format!("{}: {problem}", member.node_id))
+    }
+
+    /// Asks one holder after the other, from `turn` on, until a reply passes the check.
+    pub(super) async fn ask_holders<T>(
+        &self,
+        holders: &[Member],
+        turn: usize,
+        path: &str,
+        check: impl Fn(Bytes) -> Option<T>,
+    ) -> Result<T, DataError> {
+        let mut problem = "no holder is alive".to_owned();
+        for holder in holders.iter().cycle().skip(turn % holders.len().max(1)).take(holders.len()) {
+            match self.ask(holder, Method::GET, path).await.map(&check) {
+                Ok(Some(checked)) => return Ok(checked),
+                Ok(None) => problem = format!("{} sent wrong bytes", holder.node_id),
+                Err(cause) => problem = cause,
+            }
+        }
+        Err(DataError::Unavailable(format!("cannot fetch {path}: {problem}")))
+    }
+
+    /// The other holders that are alive, in an order of chance, and whether the record has room for one more.
+    pub(super) async fn holders(&self, id: BlobId) -> Result<(Vec<Member>, bool), DataError> {
+        let Ways { requests, own_client, .. } = &*self.ways();
+        // A replica spares the leader a request. If its copy is out of date, the fetch fails, and a later try has a newer copy.
+        let own = requests.replica().ok().and_then(|replica| {
+            replica.read(|machine| Some(machine.catalog().blobs().get(&id)?.holders.clone()))
+        });
+        let own = Vec::from_iter(own.iter().flatten().map(ToString::to_string));
+        let (holders, has_room) = self.holders_among(&own);
+        if !holders.is_empty() {
+            return Ok((holders, has_room));
+        }
+        let names = match own_client.get::<BlobStatus>(&format!("/data/{id}")).await {
+            Err(error) if error.problem().is_some_and(|it| it.code == Code::NotFound) => {
+                return Err(DataError::Unknown(id));
+            }
+            Ok(status) if status.holders.is_empty() => return Err(DataError::Lost(id)),
+            status => status?.holders,
+        };
+        if names == [requests.node_id.as_str()] {
+            return self.report(vec![id]).await.and(Err(DataError::Lost(id)));
+        }
+        Ok(self.holders_among(&names))
+    }
+
+    /// The agent that has started this one over SSH. No other is in reach, and gossip does not know its name.
+    pub(super) fn upstream(&self) -> Option<Member> {
+        let requests = &self.ways().requests;
+        let http_address = requests.upstream.clone()?;
+        Some(Member {
+            node_id: "upstream".parse().ok()?,
+            http_address,
+            ..requests.gossip.members().pop()?
+        })
+    }
+
+    /// As [`Self::holders`], but a machine of `--ssh` lets its upstream agent fetch the blob and copies it from there.
+    async fn sources(&self, id: BlobId) -> Result<(Vec<Member>, bool), DataError> {
+        let (holders, has_room) = self.holders(id).await?;
+        let Some(upstream) = self.upstream() else { return Ok((holders, has_room)) };
+        for _ in 0..SYNC_ROUNDS_MAX {
+            if self.ask_to_sync(id, &upstream).await?.done {
+                break;
+            }
+        }
+        Ok((vec![upstream], has_room))
+    }
+
+    pub(super) async fn ask_to_sync(
+        &self,
+        id: BlobId,
+        member: &Member,
+    ) -> Result<Synced, DataError> {
+        let reply = self.ask(member, Method::POST, &format!("/data/{id}/sync")).await;
+        Ok(serde_json::from_slice(&reply.map_err(DataError::Unavailable)?)
+            .map_err(io::Error::other)?)
+    }
+
+    /// The result of [`Self::holders`] for a record with these names.
+    fn holders_among(&self, names: &[String]) -> (Vec<Member>, bool) {
+        let requests = &self.ways().requests;
+        let mut holders = requests.gossip.members();
+        holders.retain(|it| {
+            it.state != State::Failed
+                && it.node_id != requests.node_id
+                && names.iter().any(|name| name == it.node_id.as_str())
+        });
+        holders.sort_by_cached_key(|it| (it.state != State::Alive, getrandom::u32().ok()));
+        (holders, names.len() < limits::HOLDERS_MAX)
+    }
+
+    /// Waits until so many more bytes keep to the rate of this node.
+    pub(super) async fn pace(&self, bytes: u64) {
+        let Some((rate, next)) = &self.0.pace else { return };
+        let now = self.ways().requests.clock.monotonic();
+        let until = {
+            let mut next = next.lock().unwrap_or_else(PoisonError::into_inner);
+            *next = now.max(*next) + Duration::from_secs(bytes) / (1 << 20) / rate.get();
+            *next
+        };
+        tokio::time::sleep(until - now).await;
+    }
+
+    /// Brings a blob to this node, unless it is here. The caller does not wait until the catalog knows the new copy.
+    pub async fn fetch(&self, id: BlobId) -> Result<PathBuf, DataError> {
+        if self.copy_to_disk(id).await? {
+            let (place, data) = (Arc::clone(&self.0.reports).acquire_owned().await, self.clone());
+            tokio::spawn(async move {
+                let _compared_later = data.report(vec![id]).await;
+                drop(place);
+            });
+        }
+        Ok(self.0.store.path(id))
+    }
+
+    /// Returns whether the catalog should learn of a new copy.
+    async fn copy_to_disk(&self, id: BlobId) -> Result<bool, DataError> {
+        let _alone = self.0.locks.take(id).await;
+        if self.0.store.bytes(id).is_some() {
+            return Ok(false);
+        }
+        let from_holders = async {
+            let (holders, has_room) = self.sources(id).await?;
+            self.copy_from(id, holders).await.map(|()| has_room)
+        };
+        match from_holders.await {
+            Err(cause @ (DataError::Lost(_) | DataError::Unavailable(_))) => {
+                Box::pin(self.copy_from_store(id, cause)).await.map(|()| true)
+            }
+            outcome => outcome,
+        }
+    }
+
+    pub(super) async fn copy_from(
+        &self,
+        id: BlobId,
+        holders: Vec<Member>,
+    ) -> Result<(), DataError> {
+        let blocks = self
+            .ask_holders(&holders, 0, &format!("/data/{id}/blocks"), |list| Blocks::read(id, &list))
+            .await?;
+        let (blocks, percent) = (Arc::new(blocks), self.0.disk_limit);
+        let (partial, missing) = self
+            .on_disk({
+                let blocks = Arc::clone(&blocks);
+                move |store| {
+                    let partial = store.partial(id.digits())?;
+                    let missing = partial.missing(&blocks);
+                    store.check_room(
+                        missing.iter().map(|number| blocks.length(*number)).sum(),
+                        percent,
+                    )?;
+                    Ok((Arc::new(partial), missing))
+                }
+            })
+            .await?;
+        let one = |(turn, number): (usize, u64)| {
+            let (holders, blocks, partial) = (&holders, &blocks, Arc::clone(&partial));
+            async move {
+                self.pace(blocks.length(number)).await;
+                let _place = self.0.fetching.acquire().await;
+                let path = format!("/data/{id}/blocks/{number}");
+                let block = self
+                    .ask_holders(holders, turn, &path, |block| {
+                        blocks.has(number, &block).then_some(block)
+                    })
+                    .await?;
+                // Other fetches and tasks fill the disk too.
+                let write = move |store: &Store| {
+                    store
+                        .check_room(block.len() as u64, percent)
+                        .inspect_err(|_full| partial.discard())?;
+                    partial.write(number, &block)
+                };
+                Ok::<_, DataError>(self.on_disk(write).await?)
+            }
+        };
+        futures::stream::iter(missing)
+            .enumerate()
+            .map(Ok)
+            .try_for_each_concurrent(AT_ONCE_MAX, one)
+            .await?;
+        self.on_disk(move |store| store.keep(&partial, &blocks)).await?;
+        Ok(())
+    }
+
+    /// Lets a node fetch a blob. Returns whether it has it within some seconds.
+    pub async fn sync(&self, id: BlobId, node: &NodeId) -> Result<bool, DataError> {
+        let requests = &self.ways().requests;
+        if *node != requests.node_id {
+            let member = requests.gossip.member(node);
+            let member =
+                member.ok_or_else(|| DataError::Refused(format!("there is no node {node}")))?;
+            return Ok(self.ask_to_sync(id, &member).await?.done);
+        }
+        tokio::time::timeout(SYNC_WAIT, self.copy_here(id))
+            .await
+            .map_or(Ok(false), |copied| copied.map(|()| true))
+    }
+
+    /// Fetches a blob. A copy that has begun goes on if the caller leaves.
+    async fn copy_here(&self, id: BlobId) -> Result<(), DataError> {
+        // Callers ask again and again during a long copy. They wait here, so that each blob takes one place at most.
+        let turn = self.0.sync_turns.take(id).await;
+        let place = Arc::clone(&self.0.syncs).try_acquire_owned();
+        let (place, data) = (
+            place.map_err(|_full| {
+                DataError::Unavailable("too many copies are on their way".to_owned())
+            })?,
+            self.clone(),
+        );
+        let copy = tokio::spawn(async move {
+            let _held = (turn, place);
+            // The catalog may not know a copy that was here before.
+            let should_report = data.0.store.bytes(id).is_some() || data.copy_to_disk(id).await?;
+            if should_report { data.report(vec![id]).await } else { Ok(()) }
+        });
+        copy.await.map_err(io::Error::other)?
+    }
+
+    /// Copies a blob to one node that lacks it, if there is one. After `rounds` times [`SYNC_WAIT`], the copy goes on by itself.
+    pub(crate) async fn spread(
+        &self,
+        id: BlobId,
+        holders: &BTreeSet<NodeId>,
+        rounds: u32,
+    ) -> Result<(), DataError> {
+        let mut members = self.ways().requests.gossip.members();
+        // Only replicas have a way to a node behind NAT.
+        let is_hidden = members
+            .iter()
+            .filter(|it| holders.contains(&it.node_id) && it.state != State::Failed)
+            .all(|it| it.link == Link::Relay);
+        members.retain(|it| {
+            it.state == State::Alive
+                && it.link != Link::Relay
+                && (!is_hidden || it.raft_address.is_some())
+        });
+        let mut candidates: Vec<NodeId> = members
+            .into_iter()
+            .map(|it| it.node_id)
+            .filter(|node| !holders.contains(node))
+            .collect();
+        id.rank(&mut candidates);
+        let copy = |node: NodeId| async move {
+            for _ in 0..rounds {
+                if self.sync(id, &node).await? {
+                    break;
+                }
+            }
+            Ok(())
+        };
+        let mut outcome = Ok(());
+        for node in candidates.into_iter().take(CANDIDATES_MAX) {
+            outcome = copy(node).await;
+            if outcome.is_ok() {
+                break;
+            }
+        }
+        outcome
+    }
+}
+
+impl From<DataError> for InputError {
+    fn from(error: DataError) -> Self {
+        let text = error.to_string();
+        match error {
+            DataError::Unknown(_) | DataError::Refused(_) => Self::Wrong(text),
+            DataError::Disk(error) if error.kind() == io::ErrorKind::StorageFull => {
+                Self::NoRoom(text)
+            }
+            DataError::Lost(_) | DataError::Unavailable(_) | DataError::Disk(_) => {
+                Self::Unavailable(text)
+            }
+        }
+    }
+}
+
+impl TaskData for Data {
+    fn input(&self, blob: BlobId) -> BoxFuture<'_, Result<PathBuf, InputError>> {
+        Box::pin(async move { Ok(insist(|| self.fetch(blob)).await?) })
+    }
+
+    fn resolve(&self, blob: BlobId) -> BoxFuture<'_, Result<Input, InputError>> {
+        Box::pin(self.0.trees.resolve(self, blob))
+    }
+
+    fn list(&self, blob: BlobId) -> BoxFuture<'_, Result<Input, InputError>> {
+        Box::pin(self.0.trees.list(self, blob))
+    }
+
+    fn unpack(
+        &self,
+        tree: BlobId,
+        into: PathBuf,
+        owner: Option<(u32, u32)>,
+    ) -> BoxFuture<'_, Result<(), InputError>> {
+        Box::pin(self.0.trees.unpack(self, tree, into, owner))
+    }
+
+    fn store_directory(
+        &self,
+        directory: PathBuf,
+        selection: Selection,
+        owner: Option<u32>,
+    ) -> BoxFuture<'_, Result<Summary, String>> {
+        let store = move |part: Part| {
+            self.store(StreamReader::new(Box::pin(chunks(part.reader()))), Source::Task)
+        };
+        Box::pin(async move {
+            trees::store_directory(&self.ways().own_client, (directory, selection, owner), store)
+                .await
+        })
+    }
+
+    fn renew(&self, blobs: Vec<BlobId>) -> BoxFuture<'_, ()> {
+        Box::pin(async move { drop(self.ways().own_client.missing_blobs(&blobs).await) })
+    }
+
+    fn outputs(&self, files: Vec<tokio::fs::File>) -> BoxFuture<'_, Result<Vec<BlobId>, String>> {
+        Box::pin(async move {
+            self.store_all(files, Source::Task).await.map_err(|error| error.to_string())
+        })
+    }
+}

@@ -1,0 +1,192 @@
+//! Calls to other agents: by TLS, with bounded replies, and through a [circuit breaker](ringrift_cluster::breaker).
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use reqwest::{ClientBuilder, Method, RequestBuilder, Response};
+use ringrift_auth::Guard;
+use ringrift_client::root_cause;
+use ringrift_cluster::breaker::{Breakers, Circuit};
+use ringrift_cluster::membership::Profile;
+use ringrift_wire::problem::Problem;
+use serde::de::DeserializeOwned;
+
+use super::connect_timeout::ConnectTimeout;
+
+/// A machine that vanished does not refuse a connection; it stays silent. The wait for it is a tenth of the failure timeout,
+/// so that slow links need one setting, and at least this.
+const CONNECT_PATIENCE_MIN: Duration = Duration::from_millis(500);
+/// The longest request is a claim that waits 60 s for work.
+pub const CALL_PATIENCE: Duration = Duration::from_secs(70);
+/// The largest reply: 256 claimed items with full payloads, and their escapes.
+pub const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// The memory that a reply gets before its bytes arrive. It holds one block of a blob.
+const RESERVED_BYTES_MAX: usize = 4 << 20;
+
+/// A question that this agent asks for itself, such as for a status view.
+pub const ASK_PATIENCE: Duration = Duration::from_secs(1);
+/// Before a question is repeated, so many times its duration is added to the pause. Each one may cost a slow agent a handshake.
+pub(crate) const ASK_BACKOFF: u32 = 8;
+
+/// The name of the TLS alert that refuses a new connection of a revoked node.
+const REVOKED_ALERT: &str = "CertificateRevoked";
+/// The field of the problem that refuses a revoked node on a connection that is open already.
+pub const REVOKED_FIELD: &str = "certificate";
+
+/// The cluster has revoked the identity of this agent.
+#[derive(Debug)]
+pub(crate) struct Revoked;
+
+/// The way to other agents; cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Peers {
+    http: reqwest::Client,
+    /// It accepts nodes with an identity too.
+    to_any_node: reqwest::Client,
+    guard: Guard,
+    breakers: Arc<Mutex<Breakers>>,
+}
+
+/// Why another agent did not reply.
+#[derive(Debug, thiserror::Error)]
+pub enum Lost {
+    /// No program listens at the address. The request may be sent again.
+    #[error("{0}")]
+    Refused(String),
+    /// The request never left for another reason. It may be sent again.
+    #[error("{0}")]
+    Unsent(String),
+    /// It left, and no reply came.
+    #[error("{0}")]
+    Unanswered(String),
+}
+
+impl From<reqwest::Error> for Lost {
+    fn from(error: reqwest::Error) -> Self {
+        let causes = std::iter::successors(error.source(), |cause| (*cause).source());
+        let mut kinds = causes.filter_map(|cause| cause.downcast_ref().map(io::Error::kind));
+        let cause = root_cause(&error);
+        match error.is_connect() {
+            true if kinds.any(|kind| kind == io::ErrorKind::ConnectionRefused) => {
+                Self::Refused(cause)
+            }
+            true => Self::Unsent(cause),
+            false => Self::Unanswered(cause),
+        }
+    }
+}
+
+impl Peers {
+    /// The JSON reply of an agent to a `GET`; `None` if it refuses, or does not reply soon.
+    pub async fn ask<T: DeserializeOwned>(&self, address: &str, path: &str) -> Option<T> {
+        self.ask_or_revoked(address, path).await.ok()?
+    }
+
+    /// As [`Peers::ask`], but it tells a refusal of this agent's identity from other failures.
+    pub(crate) async fn ask_or_revoked<T: DeserializeOwned>(
+        &self,
+        address: &str,
+        path: &str,
+    ) -> Result<Option<T>, Revoked> {
+        let reply = match self.send(Method::GET, address, path, |it| it.timeout(ASK_PATIENCE)).await
+        {
+            Ok(reply) => reply,
+            // The other agent has proved itself by then. Anybody could send an alert during the handshake.
+            Err(Lost::Unanswered(cause)) if cause.ends_with(REVOKED_ALERT) => return Err(Revoked),
+            Err(_) => return Ok(None),
+        };
+        let is_success = reply.status().is_success();
+        let body = collect_reply(reply).await.unwrap_or_default();
+        if is_success {
+            return Ok(serde_json::from_slice(&body).ok());
+        }
+        let field = serde_json::from_slice::<Problem>(&body).ok().and_then(|it| it.field);
+        if field.as_deref() == Some(REVOKED_FIELD) { Err(Revoked) } else { Ok(None) }
+    }
+
+    /// Calls with the certificate that comes from the guard's secret.
+    ///
+    /// # Errors
+    /// When no TLS or TCP stack can be set up.
+    pub fn new(guard: Guard, membership: Profile) -> Result<Self, Box<dyn Error + Send + Sync>> {
+        Self::connecting_within(guard, (membership.failure_timeout / 10).max(CONNECT_PATIENCE_MIN))
+    }
+
+    /// As [`Peers::new`], with a given timeout for connecting.
+    pub fn connecting_within(
+        guard: Guard,
+        patience: Duration,
+    ) -> Result<Self, Box<dyn Error + Send + Sync>> {
+        let build = |http: ClientBuilder| {
+            http.connector_layer(ConnectTimeout::new(patience, guard.clock()))
+                .timeout(CALL_PATIENCE)
+                .build()
+        };
+        let http = build(ringrift_client::http(Some(guard.trust()))?)?;
+        let to_any_node = build(ringrift_client::http_to_any_node(guard.trust())?)?;
+        Ok(Self { http, to_any_node, guard, breakers: Arc::default() })
+    }
+
+    /// Returns peers that also call nodes with an identity. Such a node may lie, so it gets no requests for the leader.
+    pub fn any_node(&self) -> Self {
+        Self { http: self.to_any_node.clone(), ..self.clone() }
+    }
+
+    pub fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    /// The addresses whose last call timed out.
+    pub fn circuits(&self) -> BTreeMap<String, Circuit> {
+        self.breakers().circuits(self.guard.clock().monotonic()).clone()
+    }
+
+    /// Sends a request, unless the circuit of the address is open. `fill` adds headers and a body.
+    pub async fn send(
+        &self,
+        method: Method,
+        address: &str,
+        path: &str,
+        fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
+    ) -> Result<Response, Lost> {
+        if !self.breakers().allows(address, self.guard.clock().monotonic()) {
+            return Err(Lost::Unsent("the last calls to it timed out".to_owned()));
+        }
+        self.send_ignoring_breaker(method, address, path, fill).await
+    }
+
+    /// Sends a request even if the circuit is open. Gossip does this, since it must find out which agents are alive.
+    pub async fn send_ignoring_breaker(
+        &self,
+        method: Method,
+        address: &str,
+        path: &str,
+        fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
+    ) -> Result<Response, Lost> {
+        let outcome =
+            fill(self.http.request(method, format!("https://{address}{path}"))).send().await;
+        let timed_out = outcome.as_ref().is_err_and(reqwest::Error::is_timeout);
+        self.breakers().record(address, timed_out, self.guard.clock().monotonic());
+        Ok(outcome?)
+    }
+
+    fn breakers(&self) -> MutexGuard<'_, Breakers> {
+        self.breakers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The body of a reply.
+pub async fn collect_reply(mut reply: Response) -> Result<Vec<u8>, Lost> {
+    let announced = reply.content_length().and_then(|bytes| usize::try_from(bytes).ok());
+    let mut collected = Vec::with_capacity(announced.unwrap_or(0).min(RESERVED_BYTES_MAX));
+    while let Some(chunk) = reply.chunk().await? {
+        if collected.len().saturating_add(chunk.len()) > REPLY_BYTES_MAX {
+            return Err(Lost::Unanswered(format!("its reply exceeds {REPLY_BYTES_MAX} bytes")));
+        }
+        collected.extend_from_slice(&chunk);
+    }
+    Ok(collected)
+}

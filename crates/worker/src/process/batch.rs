@@ -1,0 +1,191 @@
+//! Gives a leash several tasks by one message: `docs/design/execution.md`.
+
+use std::future::Future;
+use std::pin::pin;
+use std::time::Duration;
+
+use ringrift_supervisor::{BATCH_TIME_MAX, Order, Report, Task};
+use ringrift_system::clock::since_boot;
+use rustix::process::Pid;
+
+use super::captured::Captured;
+use super::child::Child;
+use super::idle::ProgramKey;
+use super::leash::Leash;
+use super::{
+    Attempt, Deadline, Ending, Finished, GIVE_WAIT_MAX, clear, make_folder, reply, run, supervise,
+};
+
+/// A batch is not stopped before this time. It usually ends long before, and its program can stay.
+const HANGS_AFTER: Duration = Duration::from_millis(500);
+
+/// The longest time for removing the folders of a batch while its last program runs.
+const CLEARING_MAX: Duration = Duration::from_secs(1);
+
+/// The result of a batch, in the order of its attempts. The remaining attempts did not start, or the leash died before it
+/// reported them. They can be [run] as usual.
+#[derive(Debug, Default)]
+pub struct BatchResult {
+    /// The first attempts.
+    pub finished: Vec<Finished>,
+    /// The attempt after them, if the program is still working at it.
+    pub underway: Option<Underway>,
+}
+
+/// An attempt that a batch has begun.
+#[derive(Debug)]
+pub struct Underway(Leash);
+
+/// Lets one leash do these attempts one after the other, for at most [`BATCH_TIME_MAX`]. Tasks of a persistent
+/// program begin only if that program is idle. If the leash hangs, it is killed with its program when `stop` completes or the
+/// time of an attempt is over. The attempts must not need GPUs.
+pub async fn run_batch(
+    attempts: Vec<(&Attempt, Deadline)>,
+    stop: impl Future<Output = ()> + Send,
+) -> BatchResult {
+    match attempts.first() {
+        None => BatchResult::default(),
+        Some(&(first, _)) if first.reply.is_some() => {
+            of_persistent_program(first, attempts, stop).await
+        }
+        Some(&(first, _)) => of_programs(first, attempts, stop).await,
+    }
+}
+
+async fn of_persistent_program(
+    first: &Attempt,
+    attempts: Vec<(&Attempt, Deadline)>,
+    stop: impl Future<Output = ()> + Send,
+) -> BatchResult {
+    let Some(leash) = first.leashes.take_idle(first) else { return BatchResult::default() };
+    let command = ProgramKey::of(first);
+    let alike = attempts.into_iter().take_while(|(attempt, _)| command.is_of(attempt));
+    let tasks: Vec<Task> = alike.map(|(it, mut deadline)| it.task(deadline.at())).collect();
+    let until = tasks.iter().map(|task| task.until).min();
+    let keep = |leash| first.leashes.keep_idle(first, leash);
+    carry_out(leash, (Order::GiveBatch(tasks), until), stop, keep).await
+}
+
+/// If a leash or a folder cannot be made, the remaining attempts run singly and report the error.
+async fn of_programs(
+    first: &Attempt,
+    attempts: Vec<(&Attempt, Deadline)>,
+    stop: impl Future<Output = ()> + Send,
+) -> BatchResult {
+    let Ok(leash) = first.leashes.take().and_then(|it| it.ready_for(first)) else {
+        return BatchResult::default();
+    };
+    let (mut prepared, mut programs) = (Vec::new(), Vec::new());
+    let late = since_boot().saturating_add(BATCH_TIME_MAX);
+    for (attempt, mut deadline) in attempts.into_iter().take_while(|(it, _)| it.reply.is_none()) {
+        prepared.push(attempt);
+        // A slow disk must not use up the time of the attempts.
+        if since_boot() > late || make_folder(attempt).await.is_err() {
+            break;
+        }
+        programs.push(attempt.program(deadline.at(), leash.checkpoint.as_deref()));
+    }
+    let until = programs.iter().map(|program| program.task.until).min();
+    let keep = |leash| first.leashes.put_back(leash);
+    let result = carry_out(leash, (Order::StartBatch(programs), until), stop, keep).await;
+    let is_underway = result.underway.is_some();
+    if is_underway && result.finished.len() < prepared.len() {
+        prepared.remove(result.finished.len());
+    }
+    let cleared = async {
+        for attempt in prepared {
+            clear(attempt).await;
+        }
+    };
+    // The running program needs its deadlines, also if the disk hangs. The next agent removes the folders that are left.
+    let _is_cleared =
+        tokio::time::timeout(if is_underway { CLEARING_MAX } else { Duration::MAX }, cleared).await;
+    result
+}
+
+/// Gives the order of a batch, whose first deadline is `until`. `keep` gets the leash if it is free afterwards.
+async fn carry_out(
+    mut leash: Leash,
+    (order, until): (Order, Option<Duration>),
+    stop: impl Future<Output = ()> + Send,
+    keep: impl FnOnce(Leash) + Send,
+) -> BatchResult {
+    let patience =
+        until.map_or(GIVE_WAIT_MAX, |it| it.saturating_sub(since_boot()).min(GIVE_WAIT_MAX));
+    let must_end = async {
+        tokio::time::sleep(HANGS_AFTER).await;
+        stop.await;
+    };
+    let mut finished = Vec::new();
+    let state = tokio::select! {
+        biased;
+        state = exchange(&mut leash, order, &mut finished) => state,
+        _ = tokio::time::timeout(patience, must_end) => LeashState::Lost,
+    };
+    match state {
+        LeashState::Busy => return BatchResult { finished, underway: Some(Underway(leash)) },
+        LeashState::Free => {
+            drop(leash.checkpoint.as_ref().and_then(|it| it.take_files()));
+            keep(leash);
+        }
+        LeashState::Lost => {
+            tracing::warn!("a task supervisor died or hangs in a batch; its tasks will run singly");
+            leash.kill_with_session();
+        }
+    }
+    BatchResult { finished, underway: None }
+}
+
+/// The state of a leash after a batch.
+enum LeashState {
+    Free,
+    Busy,
+    Lost,
+}
+
+async fn exchange(leash: &mut Leash, order: Order, finished: &mut Vec<Finished>) -> LeashState {
+    if let Err(error) = leash.order(&order).await {
+        tracing::debug!(%error, "tasks are too large for a batch; running them singly");
+        return LeashState::Free;
+    }
+    let mut finish = |ending, captured| {
+        finished.push(Finished { ending, is_gone: true, captured, _inherited: None }.checked())
+    };
+    // Bounded by the number of tasks.
+    while let Some(report) = leash.report().await {
+        match report {
+            Report::Started { group } => leash.group = Pid::from_raw(group),
+            Report::Ended { end, stdout, stderr, usage } => {
+                finish(end.into(), Captured { stdout, stderr, usage })
+            }
+            Report::Replied { line, stdout, stderr, usage } => {
+                finish(reply::read(&line), Captured { stdout, stderr, usage })
+            }
+            // `BatchOver` follows. The program is tried singly, and its error is reported then.
+            Report::NotStarted { .. } => {}
+            Report::BatchOver { is_busy: true } => return LeashState::Busy,
+            Report::BatchOver { is_busy: false } => return LeashState::Free,
+            Report::Returned { .. } => break,
+        }
+    }
+    LeashState::Lost
+}
+
+impl Underway {
+    /// Goes on with the attempt, as [`run`] would.
+    pub async fn finish(
+        self,
+        attempt: &Attempt,
+        deadline: Deadline,
+        stop: impl Future<Output = Duration> + Send,
+    ) -> Finished {
+        let mut stop = pin!(stop);
+        let finished =
+            supervise(attempt, Child::new(self.0, attempt), deadline.clone(), stop.as_mut()).await;
+        // The program may have ended before it read the task.
+        if matches!(finished.ending, Ending::NotStarted { .. }) {
+            return Box::pin(run(attempt, deadline, stop)).await;
+        }
+        finished
+    }
+}

@@ -1,0 +1,204 @@
+//! The checkpoint directories of running tasks.
+//!
+//! ```text
+//! checkpoints/4711/checkpoint   RINGRIFT_CHECKPOINT of the task under the supervisor with this process id
+//! checkpoints/4711/agent.sock   where that task asks for a checkpoint
+//! checkpoints/staged-7          a checkpoint on its way to or from the cluster
+//! ```
+//!
+//! A supervisor runs one task at a time, so its tasks share one path. A persistent program can therefore keep the variable, and
+//! a task that ignores it costs no new directory.
+
+mod calls;
+
+use std::fs::{self, File, Permissions};
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use ringrift_supervisor::checkpoint::{is_unused, mark_unused};
+use ringrift_wire::artifact::{CHECKPOINT_SOCKET, CheckpointOutcome};
+use rustix::process::Signal;
+use tokio::net::UnixListener;
+use tokio::sync::{mpsc, oneshot};
+
+use super::ending::Ending;
+use super::trash::Trash;
+
+/// Shells and other wrappers exit with this plus the number of the signal that ended their program.
+const SIGNAL_EXIT_BASE: i32 = 128;
+
+/// The parent of all checkpoint directories of this node.
+#[derive(Debug)]
+pub(crate) struct CheckpointRoot {
+    path: PathBuf,
+    trash: Trash,
+    /// The user and group id of tasks, if they are not the agent's.
+    pub(crate) owner: Option<(u32, u32)>,
+    tasks_outlive_agent: bool,
+    staged: AtomicU64,
+}
+
+/// A directory that no task writes to. Dropping it removes it.
+#[derive(Debug)]
+pub(crate) struct Staged {
+    pub(crate) path: PathBuf,
+    trash: Trash,
+}
+
+/// Connects an attempt with the stored checkpoints of its task. With the default, it has none and can store none.
+#[derive(Debug, Clone, Default)]
+pub struct CheckpointLink {
+    /// The checkpoint that it starts with.
+    pub(crate) restored: Option<Arc<Staged>>,
+    /// Needs room for two: one of a call, and one of the task's end.
+    pub(crate) uploads: Option<mpsc::Sender<NewCheckpoint>>,
+}
+
+/// A checkpoint to store.
+#[derive(Debug)]
+pub(crate) struct NewCheckpoint {
+    pub(crate) files: Staged,
+    /// The user id that the files must belong to.
+    pub(crate) owner: Option<u32>,
+    pub(crate) is_whole: bool,
+    pub(crate) caller: Option<oneshot::Sender<CheckpointOutcome>>,
+}
+
+/// The checkpoint directory of one supervisor.
+#[derive(Debug)]
+pub(super) struct CheckpointDir {
+    root: Arc<CheckpointRoot>,
+    pub(super) path: PathBuf,
+    listener: UnixListener,
+    has_task: AtomicBool,
+}
+
+impl CheckpointRoot {
+    /// Creates the directory, and clears it of all but the directories of living supervisors.
+    pub(crate) fn open(
+        path: PathBuf,
+        trash: Trash,
+        owner: Option<(u32, u32)>,
+        tasks_outlive_agent: bool,
+    ) -> io::Result<Arc<Self>> {
+        fs::create_dir_all(&path)?;
+        fs::set_permissions(&path, Permissions::from_mode(0o711))?;
+        for entry in fs::read_dir(&path)? {
+            let entry = entry?;
+            if !Path::new("/proc").join(entry.file_name()).exists() {
+                trash.take_now(&entry.path())?;
+            }
+        }
+        Ok(Arc::new(Self { path, trash, owner, tasks_outlive_agent, staged: AtomicU64::new(0) }))
+    }
+
+    /// Reserves a path that does not exist yet.
+    pub(crate) fn stage(&self) -> Staged {
+        let number = self.staged.fetch_add(1, Ordering::Relaxed);
+        Staged { path: self.path.join(format!("staged-{number}")), trash: self.trash.clone() }
+    }
+
+    /// Listens for the tasks of a supervisor. Their directory keeps its files, since the supervisor may be an adopted one.
+    pub(super) fn directory_of(self: &Arc<Self>, supervisor: u32) -> io::Result<CheckpointDir> {
+        let parent = self.path.join(supervisor.to_string());
+        fs::create_dir_all(&parent)?;
+        fs::set_permissions(&parent, Permissions::from_mode(0o755))?;
+        // The full path may be too long for a socket address.
+        let opened = File::open(&parent)?;
+        let new = PathBuf::from(format!("/proc/self/fd/{}/new.sock", opened.as_raw_fd()));
+        let _usually_missing = fs::remove_file(&new);
+        let listener = UnixListener::bind(&new)?;
+        self.give_to_tasks(&new)?;
+        fs::rename(new, parent.join(CHECKPOINT_SOCKET))?;
+        let (root, path) = (Arc::clone(self), parent.join("checkpoint"));
+        Ok(CheckpointDir { root, path, listener, has_task: AtomicBool::new(true) })
+    }
+
+    fn give_to_tasks(&self, path: &Path) -> io::Result<()> {
+        fs::set_permissions(path, Permissions::from_mode(0o700))?;
+        self.owner.map_or(Ok(()), |(uid, gid)| std::os::unix::fs::chown(path, Some(uid), Some(gid)))
+    }
+}
+
+impl CheckpointDir {
+    /// Prepares the directory for a task.
+    pub(super) fn begin(&self, link: &CheckpointLink) -> io::Result<()> {
+        if link.restored.is_some() || !is_unused(&self.path) {
+            self.root.trash.take_now(&self.path)?;
+            match &link.restored {
+                Some(restored) => fs::rename(&restored.path, &self.path)?,
+                None => fs::create_dir(&self.path).and_then(|()| mark_unused(&self.path))?,
+            }
+            self.root.give_to_tasks(&self.path)?;
+        }
+        self.has_task.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Takes the files of an ended task out, and has them stored if it `is_evicted`.
+    pub(super) fn end(&self, link: &CheckpointLink, ending: Option<&Ending>, is_evicted: bool) {
+        let Some(files) = self.take_files() else { return };
+        if let (Some(Ending::NotStarted { .. }), Some(restored)) = (ending, &link.restored) {
+            // Another supervisor may get the task.
+            let _reported_there = fs::rename(&files.path, &restored.path);
+        } else if let Some(uploads) = link.uploads.as_ref().filter(|_| is_evicted)
+            && let Some(is_whole) = ending.and_then(is_whole_after)
+            && fs::read_dir(&files.path).is_ok_and(|mut entries| entries.next().is_some())
+        {
+            let owner = self.root.owner.map(|(uid, _gid)| uid);
+            let _closed = uploads.try_send(NewCheckpoint { files, owner, is_whole, caller: None });
+        }
+    }
+
+    /// Moves the directory away, unless the task has left it unused.
+    pub(super) fn take_files(&self) -> Option<Staged> {
+        self.has_task.store(false, Ordering::Relaxed);
+        let files = (!is_unused(&self.path)).then(|| self.root.stage())?;
+        fs::rename(&self.path, &files.path).ok().map(|()| files)
+    }
+}
+
+/// Whether an evicted task that ended so has finished writing; `None` if its files must not be stored at all.
+fn is_whole_after(ending: &Ending) -> Option<bool> {
+    let signal = match ending {
+        Ending::Done { .. }
+        | Ending::Failed { .. }
+        | Ending::Exited { code: ..=SIGNAL_EXIT_BASE } => return Some(true),
+        Ending::Exited { code } => code - SIGNAL_EXIT_BASE,
+        Ending::Signalled { signal } => *signal,
+        _ => return None,
+    };
+    (signal == Signal::TERM.as_raw()).then_some(false)
+}
+
+impl Drop for CheckpointDir {
+    fn drop(&mut self) {
+        let is_inherited = self.root.tasks_outlive_agent && *self.has_task.get_mut();
+        if let Some(parent) = self.path.parent().filter(|_| !is_inherited) {
+            let _cleared_at_next_start = self.root.trash.take_now(parent);
+        }
+    }
+}
+
+impl Drop for Staged {
+    fn drop(&mut self) {
+        let _cleared_at_next_start = self.trash.take_now(&self.path);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_task_that_exits_by_itself_has_certainly_finished_writing() {
+        let exits = [0, 75, 143, 137].map(|code| is_whole_after(&Ending::Exited { code }));
+        assert_eq!(exits, [Some(true), Some(true), Some(false), None]);
+        let signals = [15, 9, 11].map(|signal| is_whole_after(&Ending::Signalled { signal }));
+        assert_eq!(signals, [Some(false), None, None]);
+    }
+}

@@ -1,0 +1,172 @@
+//! A program on its leash.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ringrift_supervisor::{Order, Report};
+use rustix::process::Pid;
+
+use super::captured::Captured;
+use super::checkpoint::CheckpointDir;
+use super::leash::Leash;
+use super::{Attempt, Deadline, Ending, object, reply};
+
+/// Dropping it leaves the program to the next agent if there will be one, or kills it with all its processes.
+#[derive(Debug)]
+pub(super) struct Child {
+    leash: Leash,
+    ending: Option<Ending>,
+    captured: Captured,
+    /// Whether it was asked to end. Then it may do so after its reply.
+    is_asked: bool,
+    /// Whether `NaN` and infinities in its reply become strings instead of null.
+    keeps_non_finite: bool,
+}
+
+impl Child {
+    pub(super) fn new(leash: Leash, attempt: &Attempt) -> Self {
+        Self {
+            leash,
+            ending: None,
+            captured: Captured::default(),
+            is_asked: false,
+            keeps_non_finite: attempt.training.is_some(),
+        }
+    }
+
+    /// Gives a program to the leash, or the next task to its persistent program. [`Child::ended`] reports what came of it.
+    pub(super) async fn begin(&mut self, order: Order) {
+        if let Err(error) = self.leash.order(&order).await {
+            self.ending = Some(Ending::NotStarted { cause: error.to_string() });
+        }
+    }
+
+    /// Waits until the program has ended, with all its processes. May be dropped and asked again.
+    pub(super) async fn ended(&mut self) {
+        while self.ending.is_none() {
+            self.ending = match self.leash.report().await {
+                Some(Report::Started { group }) => {
+                    self.leash.group = Pid::from_raw(group);
+                    None
+                }
+                Some(Report::NotStarted { cause, errno }) => Some(Ending::not_begun(cause, errno)),
+                Some(Report::Ended { end, stdout, stderr, usage }) => {
+                    self.captured = Captured { stdout, stderr, usage };
+                    Some(end.into())
+                }
+                Some(Report::Replied { line, stdout, stderr, usage }) => {
+                    self.captured = Captured { stdout, stderr, usage };
+                    let line =
+                        if self.keeps_non_finite { object::quote_non_finite(&line) } else { line };
+                    Some(reply::read(&line))
+                }
+                // These come before a child is made.
+                Some(Report::Returned { .. } | Report::BatchOver { .. }) => None,
+                None => Some(Ending::Lost),
+            };
+        }
+    }
+
+    pub(super) fn checkpoint(&self) -> Option<Arc<CheckpointDir>> {
+        self.leash.checkpoint.clone()
+    }
+
+    /// Takes the task's files out of the checkpoint directory, and has them stored if it `is_evicted`.
+    pub(super) fn end_checkpoint(&self, attempt: &Attempt, is_evicted: bool) {
+        if let Some(directory) = &self.leash.checkpoint {
+            directory.end(&attempt.checkpoint, self.ending.as_ref(), is_evicted);
+        }
+    }
+
+    pub(super) fn supervisor(&self) -> Option<u32> {
+        self.leash.pid()
+    }
+
+    pub(super) fn keep_until(&self, deadline: Duration) {
+        self.leash.tell(&Order::KeepUntil(deadline));
+    }
+
+    /// Sends SIGTERM, and returns whether the program has ended within the grace. A grace can outlast a lease, so the
+    /// deadline keeps moving, up to `latest`.
+    pub(super) async fn terminate(
+        &mut self,
+        grace: Duration,
+        deadline: &mut Deadline,
+        latest: Duration,
+    ) -> bool {
+        self.is_asked = true;
+        let ended = async {
+            let _short = self.leash.order(&Order::AskToEnd).await;
+            loop {
+                tokio::select! {
+                    () = self.ended() => return,
+                    at = deadline.moved() => self.keep_until(at.min(latest)),
+                }
+            }
+        };
+        tokio::time::timeout(grace, ended).await.is_ok()
+    }
+
+    /// Kills the program and its processes. Returns false when there may be some left after `patience`.
+    pub(super) async fn kill(&mut self, patience: Duration) -> bool {
+        let ended = async {
+            let _short = self.leash.order(&Order::Kill).await;
+            self.ended().await;
+        };
+        tokio::time::timeout(patience, ended).await.is_ok()
+    }
+
+    /// Returns how the program ended, with the end of its output. The leash waits for the next program if it can.
+    pub(super) async fn finish(
+        mut self,
+        attempt: &Attempt,
+    ) -> (Ending, Captured, Option<EarlierLeash>) {
+        let mut inherited = None;
+        match &self.ending {
+            Some(
+                Ending::Exited { .. }
+                | Ending::Signalled { .. }
+                | Ending::OutOfMemory { .. }
+                | Ending::TooManyProcesses { .. }
+                | Ending::LeaseEnded,
+            ) if self.leash.is_own() => {
+                attempt.leashes.put_back(self.leash);
+            }
+            // An error may last, as those of CUDA do, and no later run would replace this process.
+            Some(Ending::Failed { .. }) if self.leash.is_own() && attempt.keeps_programs() => {
+                drop(self.leash.order(&Order::Kill).await);
+            }
+            Some(Ending::Done { .. } | Ending::Failed { .. })
+                if self.leash.is_own() && !self.is_asked =>
+            {
+                attempt.leashes.keep_idle(attempt, self.leash);
+            }
+            Some(
+                Ending::Exited { .. }
+                | Ending::Signalled { .. }
+                | Ending::OutOfMemory { .. }
+                | Ending::TooManyProcesses { .. }
+                | Ending::Done { .. }
+                | Ending::Failed { .. },
+            ) => {
+                inherited = Some(EarlierLeash(self.leash));
+            }
+            // It was killed from outside, or does not get rid of the program: all that is known is killed.
+            None | Some(Ending::Lost) => self.leash.kill(),
+            // It may have ended too, if it was the one that could not start. Without this order it could look for the
+            // next agent.
+            Some(_) => drop(self.leash.order(&Order::Kill).await),
+        }
+        (self.ending.unwrap_or(Ending::Lost), self.captured, inherited)
+    }
+}
+
+/// The leash of an earlier agent after its program. Until this is dropped, it keeps the result for the next agent.
+#[derive(Debug)]
+pub(super) struct EarlierLeash(Leash);
+
+impl Drop for EarlierLeash {
+    fn drop(&mut self) {
+        self.0.tell(&Order::Kill);
+    }
+}

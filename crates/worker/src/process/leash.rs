@@ -1,0 +1,387 @@
+//! The agent's side of the leashes.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use ringrift_embedded::Carried;
+use ringrift_supervisor::{Inbox, Order, Report, Successor, pack};
+use ringrift_system::clock::since_boot;
+use rustix::process::{Pid, Signal, kill_process_group};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::UnixStream;
+use tokio::process::Child;
+
+use super::checkpoint::{CheckpointDir, CheckpointRoot};
+use super::idle::IdlePrograms;
+use super::pod_memory::{MemoryLevel, PodMemory};
+use super::{Attempt, DISCONNECTED_MAX, Interruption, KILL_WAIT_MAX};
+
+/// Idle residents end when less than this part of the memory is free.
+const MEMORY_SPARE_PART: u64 = 10;
+
+/// The leashes that wait for a program, and what new ones are started from. There are as many as programs that ever
+/// ran at the same time. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Leashes {
+    /// Where the next agent will listen, and how long its leashes look for it; `None` if programs end with this agent.
+    successor: Option<(PathBuf, Duration)>,
+    /// Whether this agent ends when it loses contact, as on a machine of `--ssh`.
+    pub(crate) is_tethered: bool,
+    /// Made with the first leash: an idle agent does not need it.
+    program: Arc<OnceLock<Carried>>,
+    ready: Arc<Mutex<Vec<Leash>>>,
+    idle: Arc<Mutex<IdlePrograms<Leash>>>,
+    /// `None` outside a pod.
+    pub(super) pod_memory: Option<PodMemory>,
+    /// `None` if tasks get no checkpoint directories.
+    pub(crate) checkpoints: Option<Arc<CheckpointRoot>>,
+}
+
+impl Leashes {
+    /// None yet; the first one starts with the first program. If `successor` names a folder, programs outlive this
+    /// agent for that time, and look there for the [next one](super::Successor).
+    ///
+    /// The node's `slots` bound the persistent programs that are kept for their next task.
+    #[must_use]
+    pub fn new(successor: Option<(PathBuf, Duration)>, slots: usize) -> Self {
+        let (program, ready) = <(Arc<_>, Arc<_>)>::default();
+        Self {
+            successor,
+            is_tethered: false,
+            program,
+            ready,
+            idle: Arc::new(Mutex::new(IdlePrograms::new(slots))),
+            pod_memory: None,
+            checkpoints: None,
+        }
+    }
+
+    /// Ends the largest program whenever the pod is about to reach this limit.
+    pub(crate) fn watch_pod_memory(&mut self, limit_mib: u32, suspect: PathBuf) {
+        match PodMemory::start(limit_mib, suspect) {
+            Ok(memory) => self.pod_memory = Some(memory),
+            Err(error) => tracing::warn!(%error, "cannot watch the memory of this pod"),
+        }
+    }
+
+    /// Whether programs go on when this agent ends, and wait for the next one.
+    pub(crate) fn programs_outlive_agent(&self) -> bool {
+        self.successor.is_some()
+    }
+
+    /// Tells a leash how to find the next agent, and what to say there.
+    pub(super) fn successor(&self, note: &[u8], interruption: Interruption) -> Option<Successor> {
+        let (folder, patience) = self.successor.clone()?;
+        let patience =
+            if self.is_tethered && interruption.continues() { DISCONNECTED_MAX } else { patience };
+        Some(Successor {
+            folder,
+            patience,
+            grace: interruption.grace_without_agent(),
+            note: note.to_vec(),
+        })
+    }
+
+    /// A leash that waits for a program.
+    pub(super) fn take(&self) -> io::Result<Leash> {
+        // Each turn takes one away.
+        loop {
+            let ready = self.ready.lock().unwrap_or_else(PoisonError::into_inner).pop();
+            match ready {
+                Some(mut leash) => {
+                    if leash.is_ready() {
+                        return Ok(leash);
+                    }
+                }
+                None => return Leash::start(&self.program()?.path()),
+            }
+        }
+    }
+
+    fn program(&self) -> io::Result<&Carried> {
+        if let Some(program) = self.program.get() {
+            return Ok(program);
+        }
+        let program = Carried::leash()?;
+        // Another thread may have made one meanwhile; then this one is closed.
+        Ok(self.program.get_or_init(|| program))
+    }
+
+    fn idle(&self) -> MutexGuard<'_, IdlePrograms<Leash>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The leash of a persistent program that has the command of this attempt and waits for a task.
+    pub(super) fn take_idle(&self, attempt: &Attempt) -> Option<Leash> {
+        loop {
+            let mut leash = self.idle().take_for(attempt)?;
+            if leash.is_ready() {
+                return leash.ready_for(attempt).ok();
+            }
+            leash.tell(&Order::Kill);
+        }
+    }
+
+    /// Ends the persistent program of an attempt that no other task will follow.
+    pub(crate) async fn end_idle(&self, attempt: &Attempt) {
+        end_all(Vec::from_iter(self.take_idle(attempt))).await;
+    }
+
+    /// Keeps a persistent program for its next task. Beyond the bounds an older one ends.
+    pub(super) fn keep_idle(&self, attempt: &Attempt, leash: Leash) {
+        let displaced = self.idle().keep(attempt, leash);
+        if let Some(displaced) = displaced {
+            // Without this order it would look for the next agent.
+            displaced.tell(&Order::Kill);
+        }
+    }
+
+    /// Ends the idle programs that hold the GPUs or the memory which a new program needs, and waits for that.
+    pub(super) async fn make_room(&self, attempt: &Attempt) {
+        let on_gpus = self.idle().take_on_gpus_of(attempt);
+        end_all(on_gpus).await;
+        self.free_memory(u64::from(attempt.memory_mib) << 20).await;
+    }
+
+    /// Ends idle residents until so many bytes are free, and at least the spare part of the memory.
+    pub(crate) async fn free_memory(&self, bytes: u64) {
+        let is_short = || {
+            let MemoryLevel { used, limit } =
+                self.pod_memory.as_ref().map_or_else(MemoryLevel::of_machine, PodMemory::level);
+            limit.saturating_sub(used) < bytes.max(limit / MEMORY_SPARE_PART)
+        };
+        loop {
+            let Some(leash) = self.idle().take_resident_if(is_short) else { return };
+            tracing::info!("memory is short; ending an idle program of a Training");
+            end_all(vec![leash]).await;
+        }
+    }
+
+    /// Ends the idle residents that have no slot any more, since other work leaves only so many free.
+    pub async fn yield_slots(&self, free: usize) {
+        let displaced = self.idle().take_beyond(free);
+        end_all(displaced).await;
+    }
+
+    /// Lets the idle residents live for so long from now on, and returns the keys of their Trainings.
+    #[must_use]
+    pub fn renew_residents(&self, time: Duration) -> BTreeSet<String> {
+        let (idle, order) = (self.idle(), Order::KeepUntil(since_boot().saturating_add(time)));
+        idle.residents().for_each(|leash| leash.tell(&order));
+        idle.programs_keys()
+    }
+
+    /// Ends the idle residents of a Training.
+    pub(crate) async fn end_residents(&self, key: &str) {
+        let residents = self.idle().take_residents_of(key);
+        end_all(residents).await;
+    }
+
+    /// Keeps a leash for the next program. The one before has ended, with all its processes.
+    pub(super) fn put_back(&self, mut leash: Leash) {
+        leash.group = None;
+        self.ready.lock().unwrap_or_else(PoisonError::into_inner).push(leash);
+    }
+}
+
+async fn end_all(leashes: Vec<Leash>) {
+    leashes.iter().for_each(|leash| leash.tell(&Order::Kill));
+    for leash in leashes {
+        if tokio::time::timeout(KILL_WAIT_MAX, leash.close()).await.is_err() {
+            tracing::warn!("an idle program does not end, and may still use memory or a GPU");
+        }
+    }
+}
+
+/// A process that runs programs, one after the other. When this is dropped, the socket closes. The process then looks
+/// for the next agent if there will be one, or kills its program with all that the program has started, and ends.
+#[derive(Debug)]
+pub(super) struct Leash {
+    /// `None` if an earlier agent started it.
+    process: Option<Child>,
+    socket: UnixStream,
+    inbox: Inbox,
+    /// The process group of its program, once that runs.
+    pub(super) group: Option<Pid>,
+    pub(super) checkpoint: Option<Arc<CheckpointDir>>,
+}
+
+impl Leash {
+    fn start(program: &Path) -> io::Result<Self> {
+        let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
+        ours.set_nonblocking(true)?;
+        let process = tokio::process::Command::new(program)
+            .arg0("ringrift-leash")
+            .env_clear()
+            .current_dir("/")
+            .stdin(Stdio::from(OwnedFd::from(theirs)))
+            .stdout(Stdio::null())
+            .spawn()?;
+        Ok(Self { process: Some(process), ..Self::at(UnixStream::from_std(ours)?) })
+    }
+
+    /// The leash at the other end of a socket. Without a `process` it counts as one of an earlier agent.
+    pub(super) fn at(socket: UnixStream) -> Self {
+        Self { process: None, socket, inbox: Inbox::default(), group: None, checkpoint: None }
+    }
+
+    /// Its process id, if this agent started it.
+    pub(super) fn pid(&self) -> Option<u32> {
+        self.process.as_ref()?.id()
+    }
+
+    /// Opens its checkpoint directory, unless that was done before.
+    pub(super) fn open_checkpoint(&mut self, leashes: &Leashes) -> io::Result<()> {
+        if let (None, Some(root)) = (&self.checkpoint, &leashes.checkpoints) {
+            let of_adopted = || self.socket.peer_cred().ok()?.pid()?.try_into().ok();
+            let pid = self.pid().or_else(of_adopted).ok_or(io::ErrorKind::NotConnected)?;
+            self.checkpoint = Some(Arc::new(root.directory_of(pid)?));
+        }
+        Ok(())
+    }
+
+    /// Prepares its checkpoint directory for an attempt. On an error the leash ends.
+    pub(super) fn ready_for(mut self, attempt: &Attempt) -> io::Result<Self> {
+        let opened = self.open_checkpoint(&attempt.leashes);
+        let begin = |()| self.checkpoint.iter().try_for_each(|it| it.begin(&attempt.checkpoint));
+        opened.and_then(begin).inspect_err(|_| self.tell(&Order::Kill))?;
+        Ok(self)
+    }
+
+    /// Whether this agent started it. Others may have another version, so they get no more programs.
+    pub(super) fn is_own(&self) -> bool {
+        self.process.is_some()
+    }
+
+    /// Whether it is alive, and has nothing more to say about its last program.
+    fn is_ready(&mut self) -> bool {
+        // The socket alone does not tell: the runtime may not have looked at it since.
+        let is_alive = self.process.as_mut().is_some_and(|it| matches!(it.try_wait(), Ok(None)));
+        let read = self.socket.try_read(&mut [0]);
+        is_alive && read.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+    }
+
+    /// Gives an order. If the leash has died, [`Self::report`] says so.
+    pub(super) async fn order(&mut self, order: &Order) -> io::Result<()> {
+        let packed = pack(order)?;
+        let _leash_gone = self.socket.write_all(&packed).await;
+        Ok(())
+    }
+
+    /// Gives a short order without waiting. If the leash does not read it, the program lives on until its deadline.
+    pub(super) fn tell(&self, order: &Order) {
+        // This few bytes are written completely or not at all.
+        let sent = pack(order).and_then(|packed| self.socket.try_write(&packed));
+        if let Err(error) = sent {
+            tracing::debug!(%error, ?order, "cannot send a command to a task supervisor");
+        }
+    }
+
+    /// Waits for the next report; `None` when the leash has died. May be dropped and asked again.
+    pub(super) async fn report(&mut self) -> Option<Report> {
+        loop {
+            match self.inbox.take() {
+                Ok(Some(report)) => return Some(report),
+                Ok(None) => {}
+                Err(error) => {
+                    tracing::error!(%error, "a task supervisor sent an invalid message");
+                    return None;
+                }
+            }
+            match self.socket.read_buf(self.inbox.bytes()).await {
+                Ok(1..) => {}
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                // It may have died with an order unread.
+                Ok(0) | Err(_) => return None,
+            }
+        }
+    }
+
+    /// Returns when the leash has ended after its killed program.
+    async fn close(self) {
+        let Self { process, socket, .. } = self;
+        drop(socket);
+        if let Some(mut process) = process {
+            let _gone = process.wait().await;
+        }
+    }
+
+    /// Kills this process and the program's group, without waiting. For a leash that died or hangs.
+    pub(super) fn kill(mut self) {
+        let own = self.process.as_ref().and_then(Child::id).and_then(|id| i32::try_from(id).ok());
+        if let Some(group) = self.group {
+            // A persistent program can end while it waits, and its number may then belong to others. The processes of
+            // a leash are in its session.
+            let leader = group_and_session(&Path::new("/proc").join(group.to_string()));
+            let is_of_other = own.zip(leader).is_some_and(|(own, (_, session))| session != own);
+            if !is_of_other {
+                let _gone = kill_process_group(group, Signal::KILL);
+            }
+        }
+        if let Some(process) = &mut self.process {
+            let _gone = process.start_kill();
+        }
+    }
+
+    /// The same in a batch, where the leash may not have reported its program yet. All its programs are in its session.
+    pub(super) fn kill_with_session(self) {
+        let session =
+            self.process.as_ref().and_then(Child::id).and_then(|id| i32::try_from(id).ok());
+        // First the leash, so that it starts no further program.
+        self.kill();
+        for group in session.map(groups_in_session).unwrap_or_default() {
+            let _gone = kill_process_group(group, Signal::KILL);
+        }
+    }
+}
+
+/// The process groups of a session. The kernel does not give its number to others while it has a process.
+fn groups_in_session(session: i32) -> Vec<Pid> {
+    let group_of = |entry: std::fs::DirEntry| {
+        let (group, its_session) = group_and_session(&entry.path())?;
+        Pid::from_raw(group).filter(|_| its_session == session)
+    };
+    std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(group_of).collect()
+}
+
+/// Reads a process's directory in `/proc`. A group or session that began outside this PID namespace is 0, which
+/// rustix's `getsid` cannot return.
+fn group_and_session(process: &Path) -> Option<(i32, i32)> {
+    let stat = std::fs::read(process.join("stat")).ok()?;
+    // The name of a program may hold any bytes. After it come its state, its parent, its group and its session.
+    let stat = String::from_utf8_lossy(&stat);
+    let mut numbers = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(2);
+    let mut next = || numbers.next()?.parse().ok();
+    Some((next()?, next()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::process::ExitStatusExt as _;
+
+    use rustix::process::kill_process;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_number_that_belongs_to_others_now_is_not_killed() {
+        let mut leash = Leashes::new(None, 1).take().unwrap();
+        // It has the number that a program of the leash had before it ended.
+        let mut other = tokio::process::Command::new("sleep")
+            .arg("600")
+            .process_group(0)
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+        let pid = Pid::from_raw(other.id().unwrap().try_into().unwrap()).unwrap();
+        leash.group = Some(pid);
+        leash.kill();
+        kill_process(pid, Signal::TERM).unwrap();
+        assert_eq!(other.wait().await.unwrap().signal(), Some(Signal::TERM.as_raw()));
+    }
+}

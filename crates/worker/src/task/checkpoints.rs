@@ -1,0 +1,246 @@
+//! Moves the checkpoints of an attempt between its node and the cluster.
+
+use std::collections::BTreeMap;
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ringrift_core::data::BlobId;
+use ringrift_core::id::WorkId;
+use ringrift_snapshot::Selection;
+use ringrift_wire::artifact::{CheckpointOutcome, KeepCheckpoint};
+use ringrift_wire::work::WorkItem;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::{ItemEnd, Runners, find_program, give_up};
+use crate::data::{InputError, TaskData};
+use crate::lease::{Cause, Holding};
+use crate::process::{Attempt, CheckpointLink, Finished, NewCheckpoint};
+use crate::reply::ClusterReply;
+use crate::report::Reporter;
+
+/// A task's call stops waiting for a leader after this time, which is longer than an election.
+const LEADER_WAIT_MAX: Duration = Duration::from_secs(3);
+/// Time between two checks of the claim while a checkpoint is on its way.
+const CHECK_PERIOD: Duration = Duration::from_secs(1);
+/// The checkpoint of a stopped task waits for a leader for this time.
+const LAST_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// Lets tasks run `ringrift checkpoint` where the CLI is not installed: the agent has that command under that name.
+pub(super) fn provide_command(spool: &Path, environment: &mut BTreeMap<String, String>) {
+    let (directory, path) = (spool.join("bin"), environment.entry("PATH".to_owned()).or_default());
+    if find_program(Path::new("ringrift"), path).is_some() {
+        return;
+    }
+    let link = || -> io::Result<()> {
+        fs::create_dir_all(&directory)?;
+        fs::set_permissions(&directory, Permissions::from_mode(0o755))?;
+        let _usually_missing = fs::remove_file(directory.join("new"));
+        std::os::unix::fs::symlink(std::env::current_exe()?, directory.join("new"))?;
+        fs::rename(directory.join("new"), directory.join("ringrift"))
+    };
+    match link() {
+        Ok(()) => *path = format!("{path}:{}", directory.display()),
+        Err(error) => tracing::warn!(%error, "tasks on this node lack `ringrift checkpoint`"),
+    }
+}
+
+/// Fetches the checkpoint that an attempt starts with. On an error, the cluster has been told.
+pub(super) async fn restore(
+    work_id: WorkId,
+    item: &WorkItem,
+    holding: &Holding,
+    (runners, reporter): (&Runners, &Reporter),
+) -> Result<CheckpointLink, ItemEnd> {
+    let (Some(tree), Some(data), Some(root)) =
+        (item.checkpoint, &runners.data, &runners.leashes.checkpoints)
+    else {
+        return Ok(CheckpointLink::default());
+    };
+    // The unpacking cannot be interrupted, and its directory must be removed after it.
+    let (files, data, owner) = (root.stage(), Arc::clone(data), root.owner);
+    let unpacking =
+        tokio::spawn(
+            async move { data.unpack(tree, files.path.clone(), owner).await.map(|()| files) },
+        );
+    let unpacked = tokio::select! {
+        unpacked = unpacking => unpacked.unwrap_or_else(|error| Err(InputError::Wrong(error.to_string()))),
+        cause = holding.stopped() => {
+            give_up(work_id, holding, cause, reporter).await;
+            return Err(ItemEnd::Settled);
+        }
+    };
+    match unpacked {
+        Ok(files) => Ok(CheckpointLink { restored: Some(Arc::new(files)), uploads: None }),
+        Err(InputError::Wrong(cause)) => {
+            reporter
+                .fail(work_id, holding, &format!("cannot restore the checkpoint: {cause}"), true)
+                .await;
+            Err(ItemEnd::Settled)
+        }
+        // If its holders stay away, the leader offers the task without it.
+        Err(InputError::Unavailable(cause) | InputError::NoRoom(cause)) => {
+            tracing::warn!(%work_id, cause, "cannot restore a checkpoint; giving the item back");
+            reporter.release(work_id, holding.token(), holding.until()).await;
+            Err(ItemEnd::NodeExhausted)
+        }
+    }
+}
+
+/// The uploads of one attempt. Dropping it abandons them.
+pub(super) struct Uploads(JoinSet<()>);
+
+impl Uploads {
+    pub(super) fn begin(
+        work_id: WorkId,
+        attempt: &mut Attempt,
+        holding: &Holding,
+        (runners, reporter): (&Runners, &Reporter),
+    ) -> Self {
+        let mut task = JoinSet::new();
+        if let Some(data) = runners.data.clone() {
+            let (uploads, queue) = mpsc::channel(2);
+            attempt.checkpoint.uploads = Some(uploads);
+            task.spawn(
+                Uploader { work_id, holding: holding.clone(), data, reporter: reporter.clone() }
+                    .run(queue),
+            );
+        }
+        Self(task)
+    }
+
+    /// Waits for the checkpoints that the next attempt needs. It must come before the report, which ends the claim.
+    pub(super) async fn finish(mut self, attempt: &mut Attempt, finished: &Finished) {
+        attempt.checkpoint = CheckpointLink::default();
+        if finished.ending.has_failed() != Some(false) {
+            let _abandoned = timeout(attempt.time_to_spare(), self.0.join_next()).await;
+        }
+    }
+}
+
+struct Uploader {
+    work_id: WorkId,
+    holding: Holding,
+    data: Arc<dyn TaskData>,
+    reporter: Reporter,
+}
+
+impl Uploader {
+    async fn run(self, mut queue: mpsc::Receiver<NewCheckpoint>) {
+        let work_id = self.work_id;
+        let mut next = queue.recv().await;
+        while let Some(mut checkpoint) = next {
+            // These futures are large, and most tasks never get here.
+            let outcome =
+                Box::pin(self.store(&checkpoint)).await.err().unwrap_or(CheckpointOutcome::Stored);
+            tell(&mut checkpoint, outcome.clone());
+            if outcome != CheckpointOutcome::Stored && !self.is_over() {
+                tracing::warn!(%work_id, %outcome, "a checkpoint was not stored");
+            }
+            next = if outcome == CheckpointOutcome::Deferred {
+                Box::pin(self.await_leader(checkpoint, &mut queue)).await
+            } else {
+                drop(checkpoint);
+                queue.recv().await
+            };
+        }
+    }
+
+    /// Replies to further calls at once during an outage, and returns the latest checkpoint when it is over.
+    async fn await_leader(
+        &self,
+        mut latest: NewCheckpoint,
+        queue: &mut mpsc::Receiver<NewCheckpoint>,
+    ) -> Option<NewCheckpoint> {
+        let mut contact = pin!(async {
+            while self.check_after_pause().await == Err(CheckpointOutcome::Deferred) {}
+        });
+        loop {
+            let newer = tokio::select! {
+                () = &mut contact => return Some(latest),
+                newer = queue.recv() => newer,
+            };
+            let Some(mut newer) = newer else {
+                // The report of a failure would wait for the leader too.
+                tokio::select! {
+                    () = &mut contact => return Some(latest),
+                    _cause = self.holding.stopped() => {}
+                }
+                return timeout(LAST_WAIT_MAX, contact).await.ok().map(|()| latest);
+            };
+            tell(&mut newer, CheckpointOutcome::Deferred);
+            if newer.is_whole {
+                latest = newer;
+            }
+        }
+    }
+
+    async fn store(&self, checkpoint: &NewCheckpoint) -> Result<(), CheckpointOutcome> {
+        self.commit(None, true).await?;
+        let NewCheckpoint { files, owner, is_whole, caller: _ } = checkpoint;
+        // The upload itself would wait for a leader for minutes.
+        let interrupted = async {
+            loop {
+                if let Err(outcome) = self.check_after_pause().await {
+                    return outcome;
+                }
+            }
+        };
+        let stored = tokio::select! {
+            stored = self.data.store_directory(files.path.clone(), Selection::All, *owner) => stored,
+            outcome = interrupted => return Err(outcome),
+        };
+        // After an error this tells whether an outage was the cause.
+        self.commit(stored.as_ref().ok().map(|it| it.id), *is_whole).await?;
+        stored.map(drop).map_err(|error| CheckpointOutcome::Failed { error })
+    }
+
+    async fn check_after_pause(&self) -> Result<(), CheckpointOutcome> {
+        sleep(CHECK_PERIOD).await;
+        self.commit(None, true).await
+    }
+
+    fn is_over(&self) -> bool {
+        matches!(self.holding.cause(), Some(Cause::Lost | Cause::Cancelled | Cause::LeaseEnds))
+    }
+
+    /// Makes a stored directory the task's checkpoint, or only checks the claim.
+    async fn commit(&self, digest: Option<BlobId>, whole: bool) -> Result<(), CheckpointOutcome> {
+        if self.is_over() {
+            let error = "this attempt no longer holds its task".to_owned();
+            return Err(CheckpointOutcome::Failed { error });
+        }
+        let body = KeepCheckpoint {
+            work_id: self.work_id.to_string(),
+            token: self.holding.token().to_owned(),
+            digest,
+            // The time since boot also grows across a restart of the agent.
+            sequence: u64::try_from(self.reporter.now().as_micros()).unwrap_or(u64::MAX),
+            whole,
+        };
+        match timeout(
+            LEADER_WAIT_MAX,
+            self.reporter.insist("/work/checkpoint", &body, || Duration::MAX),
+        )
+        .await
+        {
+            Ok(ClusterReply::Accepted) => Ok(()),
+            Ok(ClusterReply::Refused(problem)) => {
+                Err(CheckpointOutcome::Failed { error: problem.error })
+            }
+            Ok(ClusterReply::Unknown(_)) | Err(_) => Err(CheckpointOutcome::Deferred),
+        }
+    }
+}
+
+fn tell(checkpoint: &mut NewCheckpoint, outcome: CheckpointOutcome) {
+    if let Some(caller) = checkpoint.caller.take() {
+        let _task_ended = caller.send(outcome);
+    }
+}

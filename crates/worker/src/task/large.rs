@@ -1,0 +1,170 @@
+//! Stores a result that is too large for the log as a blob. The cluster gets its address and its short fields.
+
+mod json;
+
+use std::fs::File;
+use std::io::{self, Cursor, Read, Seek as _};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::Path;
+
+use ringrift_core::limits::{PAIR_REPORT_BYTES_MAX, RESULT_BYTES_MAX, STORED_RESULT_BYTES_MAX};
+use ringrift_core::queue::work_type::PAIR;
+use ringrift_core::run::stored::StoredResult;
+use ringrift_supervisor::{LONG_LINE_BYTES_MAX, LONG_LINE_EXTENSION};
+use ringrift_wire::exact::{ExactJson, Fields};
+use ringrift_wire::pair::WARM_REPORT_FIELD;
+
+use self::json::{CopyError, JsonCopy};
+use super::Runners;
+use crate::games;
+use crate::note::Note;
+use crate::process::{Ending, Finished};
+use crate::report::Reporter;
+use crate::secrets::TaskSecrets;
+
+const _: () = assert!(LONG_LINE_BYTES_MAX == STORED_RESULT_BYTES_MAX);
+
+/// Replaces [`Ending::Oversized`] with the final ending. `secrets` is `None` if they are no longer known.
+/// A `result_file` takes the place of the line.
+pub(super) async fn store(
+    finished: &mut Finished,
+    result_file: Option<File>,
+    note: &Note,
+    secrets: Option<&TaskSecrets>,
+    (runners, reporter): (&Runners, &Reporter),
+) {
+    let Ending::Oversized { line } = &mut finished.ending else { return };
+    finished.ending = match Box::pin(record(
+        line.take(),
+        result_file,
+        note,
+        secrets,
+        (runners, reporter),
+    ))
+    .await
+    {
+        Ok(result) => Ending::Done { result },
+        // The last line was ordinary output.
+        Err(CopyError::Syntax) if !note.is_persistent => Ending::Exited { code: 0 },
+        Err(error) => {
+            let retry = matches!(error, CopyError::Io(_) | CopyError::Failed { retry: true, .. });
+            Ending::Failed { error: error.to_string(), retry }
+        }
+    };
+}
+
+async fn record(
+    line: Option<Vec<u8>>,
+    result_file: Option<File>,
+    note: &Note,
+    secrets: Option<&TaskSecrets>,
+    (runners, reporter): (&Runners, &Reporter),
+) -> Result<ExactJson, CopyError> {
+    let secrets =
+        secrets.ok_or_else(|| io::Error::other("the secrets to hide in it are unknown"))?;
+    let (hidden, is_reply) = (secrets.lines().map(str::to_owned).collect(), note.is_persistent);
+    let path =
+        runners.spool.log_path(note.work_id, note.attempt).with_extension(LONG_LINE_EXTENSION);
+    let keeps_non_finite = result_file.is_some() || note.training.is_some();
+    let copying = tokio::task::spawn_blocking(move || {
+        copy(line, result_file, &path, hidden, is_reply, keeps_non_finite)
+    });
+    let (file, bytes, fields) = copying.await.map_err(io::Error::from)??;
+    // Only a run retains the blobs of its results.
+    if !note.is_of_run {
+        return Err(CopyError::TooLong(RESULT_BYTES_MAX as u64));
+    }
+    if note.work_type == PAIR {
+        let reading = tokio::task::spawn_blocking(move || read_report(file, bytes, is_reply));
+        return reading.await.map_err(io::Error::from)?;
+    }
+    upload((file, bytes), fields, (runners, reporter)).await
+}
+
+/// The report on a pair, as if a persistent runner had replied with it. It is checked before [`fit_pair`] stores it.
+fn read_report(file: File, bytes: u64, is_reply: bool) -> Result<ExactJson, CopyError> {
+    if bytes > PAIR_REPORT_BYTES_MAX {
+        return Err(CopyError::TooLong(PAIR_REPORT_BYTES_MAX));
+    }
+    let report: ExactJson = io::read_to_string(file)?.parse().map_err(io::Error::other)?;
+    Ok(match is_reply {
+        true => report,
+        false => ExactJson::of(&Fields::from([(WARM_REPORT_FIELD.to_owned(), report)])),
+    })
+}
+
+/// Replaces a pair's result that is too long for the log with its scores, its moves and the address of the whole.
+pub(super) async fn fit_pair(
+    result: ExactJson,
+    log: &Path,
+    (runners, reporter): (&Runners, &Reporter),
+) -> Result<ExactJson, String> {
+    let bytes = result.json().len() as u64;
+    if bytes <= RESULT_BYTES_MAX as u64 {
+        return Ok(result);
+    }
+    if bytes > PAIR_REPORT_BYTES_MAX {
+        return Err(CopyError::TooLong(PAIR_REPORT_BYTES_MAX).to_string());
+    }
+    let (fields, path) = (games::summary(&result)?, log.with_extension(LONG_LINE_EXTENSION));
+    let writing = tokio::task::spawn_blocking(move || {
+        let file = unnamed_file(&path)?;
+        file.write_all_at(result.json().as_bytes(), 0).map(|()| file)
+    });
+    let stored = async {
+        let file = writing.await.map_err(io::Error::from)??;
+        upload((file, bytes), fields, (runners, reporter)).await
+    };
+    match Box::pin(stored).await.map_err(|error| error.to_string())? {
+        short if short.json().len() <= RESULT_BYTES_MAX => Ok(short),
+        _ => Err(format!("the moves of the pair are longer than {RESULT_BYTES_MAX} bytes")),
+    }
+}
+
+/// Stores a file as a blob, and returns the fields with its address.
+async fn upload(
+    (file, bytes): (File, u64),
+    mut fields: Fields,
+    (runners, reporter): (&Runners, &Reporter),
+) -> Result<ExactJson, CopyError> {
+    let data = runners.data.as_ref().ok_or(CopyError::TooLong(RESULT_BYTES_MAX as u64))?;
+    for blob in data.outputs(vec![file.into()]).await.map_err(io::Error::other)? {
+        reporter.retain(blob).await.map_err(io::Error::other)?;
+        let address = StoredResult { blob, at: 0, bytes }.to_string();
+        fields.insert(StoredResult::FIELD.to_owned(), ExactJson::of(&address));
+    }
+    Ok(ExactJson::of(&fields))
+}
+
+fn unnamed_file(path: &Path) -> io::Result<File> {
+    let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(path)?;
+    std::fs::remove_file(path).map(|()| file)
+}
+
+/// Writes the result in a line to a file without a name. Also returns its length and its short fields.
+fn copy(
+    line: Option<Vec<u8>>,
+    result_file: Option<File>,
+    path: &Path,
+    hidden: Vec<String>,
+    is_reply: bool,
+    keeps_non_finite: bool,
+) -> Result<(File, u64, Fields), CopyError> {
+    let spilled = File::open(path).and_then(|file| std::fs::remove_file(path).map(|()| file));
+    let source: Box<dyn Read> = match (line, result_file.map_or(spilled, Ok)) {
+        (Some(line), _) => Box::new(Cursor::new(line)),
+        (None, Ok(file)) if file.metadata()?.len() <= STORED_RESULT_BYTES_MAX => Box::new(file),
+        (None, Ok(_)) => return Err(CopyError::TooLong(STORED_RESULT_BYTES_MAX)),
+        (None, Err(error)) => {
+            let text = format!("its supervisor has not written it; the disk may be full ({error})");
+            return Err(io::Error::other(text).into());
+        }
+    };
+    let mut file = unnamed_file(path)?;
+    let mut copy = JsonCopy::new(source, &mut file, hidden);
+    copy.keeps_non_finite = keeps_non_finite;
+    let fields = copy.line(is_reply)?;
+    let bytes = file.stream_position()?;
+    file.rewind()?;
+    Ok((file, bytes, fields))
+}
