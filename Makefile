@@ -20,29 +20,29 @@ help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' Makefile
 
 demo: ## three agents learn Hex while two of them are killed; SEED=7, GENERATIONS=40, SIDE=5 for a smaller board
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-tests -p hexzero $(if $(filter 5,$(SIDE)),--features hexzero/five)
+	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-demo -p hexzero $(if $(filter 5,$(SIDE)),--features hexzero/five)
 	@$(RELEASE)/demo
 
 demo-gauntlet: ## three agents and a gauntlet of chess engines; DEMO_ENGINE=own needs no package
-	@[ "$(DEMO_ENGINE)" = own ] || tests/packages stockfish
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-tests -p hexzero
+	@[ "$(DEMO_ENGINE)" = own ] || tests/scripts/packages stockfish
+	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-demo -p hexzero
 	@$(RELEASE)/demo-gauntlet
 
 demo-torch: ## AlphaZero with PyTorch and OpenSpiel on three agents, until it beats plain MCTS (needs micromamba)
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-tests -p hexzero
-	@tests/programs/run-torch $(RELEASE) demo_torch.py $(TARGET)/demo-torch.png
+	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-demo -p hexzero
+	@tests/scripts/programs/run-torch $(RELEASE) tests/scripts/programs/demo_torch.py $(TARGET)/demo-torch.png
 
 check: ## format, lints and unit tests
-	@tests/all check
+	@tests/scripts/all check
 
 test: ## what CI runs: check, simulation, real processes, the upgrade, a real API server, the chart; a part: STAGES="sim api"
-	@tests/all test $(STAGES)
+	@tests/scripts/all test $(STAGES)
 
 test-full: ## test, then the slow ones: Kubernetes, network namespaces, the browser, receivers, installs; needs root and hours
-	@tests/all full $(STAGES)
+	@tests/scripts/all full $(STAGES)
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
-	@tests/all verify
+	@tests/scripts/all verify
 
 fix: ## rewrite what can be rewritten: format, lints, generated files
 	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
@@ -54,12 +54,12 @@ e2e: tools image debug ## a real three-node Kubernetes: the chart, the examples,
 	$(LONG_TESTS) e2e::beyond_ci::pools
 
 e2e-long: tools image debug ## 10,000 objects; then Kueue, an upgrade and back, a new secret, an eviction, five minutes without the API server
-	@tests/cluster/build-kubernetes neighbours >/dev/null
+	@tests/scripts/cluster/build-kubernetes neighbours >/dev/null
 	export RINGRIFT_BIN_DIR=$(abspath $(STATIC)); $(LONG_TESTS) api::beyond_ci
 	export DISK_LIMITS=true; $(LONG_TESTS) e2e::beyond_ci::day_two
 
 e2e-platform: tools image debug ## Argo CD and Flux install the charts and wait for verdicts; network and image policies hold
-	@tests/packages git redis-server iptables && tests/cluster/build-kubernetes neighbours >/dev/null && tests/cluster/build-platform >/dev/null
+	@tests/scripts/packages git redis-server iptables && tests/scripts/cluster/build-kubernetes neighbours >/dev/null && tests/scripts/cluster/build-platform >/dev/null
 	$(LONG_TESTS) e2e::beyond_ci::platform
 
 e2e-training: tools image debug ## a Training in pods, through an outage of the API server and a drained node; the OpenSpiel example, changed by kubectl apply (needs micromamba)
@@ -70,7 +70,7 @@ sim: ## the core, and consensus under it, in seeded worlds; SEEDS=200
 	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)
 
 chaos: ## real agents under faults and load, ten minutes each with three and five, then switches of the modes and losses of voters; CHAOS="--minutes 1 --agents 3 --seed 7"
-	@tests/packages util-linux mount e2fsprogs iproute2 nftables
+	@tests/scripts/packages util-linux mount e2fsprogs iproute2 nftables
 	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-chaos
 	@$(RELEASE)/ringrift-chaos $(CHAOS)
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
@@ -79,69 +79,69 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 bench: bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages kills ## all seven of these
 
 bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part, no page: BENCH="--only ours --part failover"
-	@tests/packages rabbitmq-server
-	@tests/bench/build-peers >/dev/null
+	@tests/scripts/packages rabbitmq-server
+	@benches/queue/build-peers >/dev/null
 	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-bench --features ringrift-bench/peers
-	@RINGRIFT_PEERS_DIR=$$(tests/bench/build-peers) $(RELEASE)/ringrift-bench $(BENCH)
+	@RINGRIFT_PEERS_DIR=$$(benches/queue/build-peers) $(RELEASE)/ringrift-bench $(BENCH)
 	@$(if $(BENCH),,$(RELEASE)/ringrift-bench --docs docs)
 
 bench-tasks: wheel ## programs, functions and transfers beside HyperQueue, Ray and GNU parallel, then their page
-	@tests/packages python3-venv parallel
+	@tests/scripts/packages python3-venv parallel
 	packaging/build-static $(MACHINE) --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
-	@tests/programs/run $(TARGET)/wheel peers.py docs/benchmarks/tasks.md $(STATIC)/examples/programs
+	@tests/scripts/programs/run $(TARGET)/wheel benches/peers.py docs/benchmarks/tasks.md $(STATIC)/examples/programs
 
 bench-games: wheel ## one-second games of Stockfish through three agents, beside the game runner alone and FASTCHESS=PATH, then their page
-	@tests/packages python3-venv stockfish
-	@tests/programs/run $(TARGET)/wheel games.py docs/benchmarks/games.md
+	@tests/scripts/packages python3-venv stockfish
+	@tests/scripts/programs/run $(TARGET)/wheel benches/games.py docs/benchmarks/games.md
 
 bench-training: wheel debug ## the delays of a Training, the errors of its gate, large ratings, five demos, and self-play beside Ray (needs micromamba), then their page
-	@tests/packages python3-venv util-linux iproute2
+	@tests/scripts/packages python3-venv util-linux iproute2
 	packaging/build-static $(MACHINE) --bins -p hexzero
-	@tests/programs/run $(TARGET)/wheel training.py docs/benchmarks/training.md $(DEBUG)/demo $(abspath $(STATIC))
+	@tests/scripts/programs/run $(TARGET)/wheel benches/training.py docs/benchmarks/training.md $(DEBUG)/demo $(abspath $(STATIC))
 
 bench-fleet: wheel ## up to 2,000 simulated workers under faults, 400 real agents in overload, 100 beside HyperQueue, then their page
-	@tests/packages python3-venv
+	@tests/scripts/packages python3-venv
 	packaging/build-static $(MACHINE) --example fleet -p ringrift-agent -p ringrift-cli -p ringrift-match
-	@tests/programs/run $(TARGET)/wheel fleet.py docs/benchmarks/fleet.md $(STATIC)/examples/fleet
+	@tests/scripts/programs/run $(TARGET)/wheel benches/fleet.py docs/benchmarks/fleet.md $(STATIC)/examples/fleet
 
 bench-pages: test-wheel ## the time and the size of large pages, and the cost of 200 open ones, then their page
-	@tests/programs/run $(TARGET)/test-wheel pages.py docs/benchmarks/pages.md
+	@tests/scripts/programs/run $(TARGET)/test-wheel benches/pages.py docs/benchmarks/pages.md
 
 browser: test-wheel ## each page in Chromium, with axe-core; writes docs/pages/*.png, and all pictures into target/pictures
-	@tests/packages chromium-headless-shell fonts-dejavu-core
-	@tests/programs/run $(TARGET)/test-wheel browser.py $(DEBUG)/hexzero $(TARGET)/pictures docs/pages
+	@tests/scripts/packages chromium-headless-shell fonts-dejavu-core
+	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/browser.py $(DEBUG)/hexzero $(TARGET)/pictures docs/pages
 
 receivers: test-wheel ## notifications over TLS, their signatures, and the alarm of a cluster without a majority
-	@tests/packages openssl
-	@tests/programs/run $(TARGET)/test-wheel receivers.py
+	@tests/scripts/packages openssl
+	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/receivers.py
 
 debug:
 	cargo build --workspace --bins --tests
 
 test-wheel: debug
-	@tests/packages python3-venv
+	@tests/scripts/packages python3-venv
 	@rm -f $(TARGET)/test-wheel/*.whl && clients/python/wheel $(DEBUG) $(TARGET)/test-wheel
 
 soak: wheel ## a Training for an hour, and whether memory or disk grow; MINUTES=60
-	@tests/packages python3-venv
-	@tests/programs/run $(TARGET)/wheel soak.py $(or $(MINUTES),60)
+	@tests/scripts/packages python3-venv
+	@tests/scripts/programs/run $(TARGET)/wheel tests/scripts/programs/soak.py $(or $(MINUTES),60)
 
 spot: ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
-	@tests/packages python3
+	@tests/scripts/packages python3
 	cargo build --workspace --bins
-	@tests/spot/run $(DEBUG) $(TARGET)/spot
+	@tests/scripts/spot/run $(DEBUG) $(TARGET)/spot
 
 kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, leashes and programs get SIGKILL; KILLS="--minutes 5"
-	@tests/packages python3-venv
-	@tests/programs/run $(TARGET)/wheel kills.py $(if $(KILLS),$(TARGET)/kills,docs/benchmarks) $(KILLS)
+	@tests/scripts/packages python3-venv
+	@tests/scripts/programs/run $(TARGET)/wheel benches/kills.py $(if $(KILLS),$(TARGET)/kills,docs/benchmarks) $(KILLS)
 
 gossip: wheel ## thirty agents in network namespaces under faults, beside Serf
-	@tests/packages python3 util-linux mount iproute2 nftables serf
-	@tests/network/run thirty.py $(STATIC)
+	@tests/scripts/packages python3 util-linux mount iproute2 nftables serf
+	@tests/scripts/network/run thirty.py $(STATIC)
 
 systemd: wheel ## the agent under a real systemd with cgroup v2, in an emulated machine: limits of tasks, restarts of the agent
-	@tests/packages qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs util-linux binutils
-	@tests/systemd/run $(STATIC)
+	@tests/scripts/packages qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs util-linux binutils
+	@tests/scripts/systemd/run $(STATIC)
 
 static:
 	packaging/build-static $(MACHINE) --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
@@ -154,11 +154,11 @@ release: image ## an archive, wheels, the image, the charts, licences and checks
 	@packaging/release $(STATIC) $(TARGET)/dist
 
 empty-root: release ## install that release as the tutorial says, into a root directory without any library
-	@tests/packages util-linux mount iproute2 python3-venv
-	@tests/empty-root $(TARGET)/dist
+	@tests/scripts/packages util-linux mount iproute2 python3-venv
+	@tests/scripts/empty-root $(TARGET)/dist
 
 installs: wheel ## install the wheel and the git URL, by pip and uv, and run a first Job with each
-	@tests/install $(TARGET)/wheel
+	@tests/scripts/install $(TARGET)/wheel
 
 site: ## the documents as a site, in target/site
 	@packaging/site $(TARGET)/site
@@ -170,18 +170,18 @@ bench-docs: ## docs/benchmarks.md and its plots, from the figures of the last be
 crds: ## write the custom resources' YAML from their Rust types, and the chart's README from its values
 	cargo xtask crds
 
-image: static ## target/image/ringrift.tar, without a container engine (with one: tests/image/Dockerfile)
+image: static ## target/image/ringrift.tar, without a container engine (with one: packaging/image/Dockerfile)
 	packaging/build-static $(MACHINE) --bins -p ringrift-controller
 	@mkdir -p $(TARGET)/image
-	@tests/image/build $(TARGET)/image/ringrift.tar docker.io/local/ringrift:dev $(STATIC)
+	@packaging/image/build $(TARGET)/image/ringrift.tar docker.io/local/ringrift:dev $(STATIC)
 
 push: $(if $(REGISTRY),image) ## build the image and push it as REGISTRY/ringrift:TAG; TAG=dev
 	@packaging/push $(TARGET)/image/ringrift.tar "$(or $(REGISTRY),$(error name a registry: make push REGISTRY=HOST/PROJECT))" "$(or $(TAG),dev)"
 
 tools: ## what the tests need and this machine lacks; the cache is outside of the repository
-	@tests/packages stockfish containerd runc containernetworking-plugins iproute2 nftables openssl curl prometheus python3
-	@tests/cluster/build-kubernetes >/dev/null
-	@tests/cargo-tool cargo-deny --version >/dev/null
+	@tests/scripts/packages stockfish containerd runc containernetworking-plugins iproute2 nftables openssl curl prometheus python3
+	@tests/scripts/cluster/build-kubernetes >/dev/null
+	@tests/scripts/cargo-tool cargo-deny --version >/dev/null
 
 clean-tools: ## remove that cache
 	rm -rf "$(CACHE)"

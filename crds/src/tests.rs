@@ -1,4 +1,4 @@
-//! Tests of the schemas without a server. `tests/tests/product/api.rs` installs them in a real one.
+//! Tests of the schemas without a server. `tests/product/tests/api.rs` installs them in a real one.
 
 use serde_json::{Value, json};
 

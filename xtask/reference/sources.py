@@ -20,6 +20,7 @@ OTHER_LIMITS = ["BODY_BYTES_MAX", "BATCH_BODY_BYTES_MAX", "BLOB_BYTES_MAX", "LOG
 OTHER_LIMITS += ["PROJECT_BYTES_MAX", "TREE_ENTRIES_MAX", "IDLE_TREES_BYTES_MAX"]
 TIME_UNITS = {"days": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1_000, "ms": 1}
 BYTE_UNITS = {"TiB": 1 << 40, "GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10, "bytes": 1}
+NOT_PRODUCT = ("benches", "demo", "harness", "target", "tests", "xtask")
 
 
 @functools.cache
@@ -27,7 +28,7 @@ def files() -> list[str]:
     """The product's source files, without their tests."""
     paths = []
     for directory, children, names in os.walk(ROOT):
-        children[:] = [it for it in children if it not in ("target", "tests", "xtask") and not it.startswith(".")]
+        children[:] = [it for it in children if it not in NOT_PRODUCT and not it.startswith(".")]
         paths += [Path(directory, name) for name in names if name.endswith(".rs") and name != "tests.rs"]
     return [path.read_text().partition("#[cfg(test)]\nmod tests {")[0] for path in sorted(paths)]
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_client::Client;
-use ringrift_tests::agents::Binaries;
+use ringrift_harness::agents::Binaries;
 use ringrift_wire::status::{RaftStatus, Snapshotted};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ringrift_core::limits;
-use ringrift_tests::agents::Binaries;
+use ringrift_harness::agents::Binaries;
 
 use crate::agents::Agents;
 use crate::args::Args;

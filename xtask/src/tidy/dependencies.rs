@@ -141,10 +141,12 @@ const SUPPORT: &str = "ringrift-support";
 const FREE: &[&str] = &[
     "ringrift-bench",
     "ringrift-chaos",
+    "ringrift-demo",
+    "ringrift-harness",
     "ringrift-model",
+    "ringrift-product",
     "ringrift-sim",
     SUPPORT,
-    "ringrift-tests",
     "xtask",
 ];
 
@@ -310,7 +312,7 @@ mod tests {
     fn finds_the_wrong_arrow_and_the_crate_without_a_place() {
         let mut workspace = Workspace::from([
             ("ringrift-agent".to_owned(), names(&["ringrift-core", "ringrift-wire"])),
-            ("ringrift-tests".to_owned(), names(&["ringrift-agent"])),
+            ("ringrift-product".to_owned(), names(&["ringrift-agent"])),
         ]);
         assert_eq!(arrows(&workspace), []);
         workspace.insert("ringrift-core".to_owned(), names(&["ringrift-wire"]));

@@ -21,7 +21,9 @@ const GROUPS: &[(&str, &[&str])] = &[
 /// No product crate has modules that use each other in a circle.
 pub(crate) fn circles(tree: &Tree) -> Vec<Violation> {
     let mut broken = Vec::new();
-    let crates = roots(tree).into_iter().filter(|root| !root.starts_with("tests"));
+    let crates = roots(tree)
+        .into_iter()
+        .filter(|root| !root.starts_with("tests") && !root.starts_with("benches"));
     let groups =
         GROUPS.iter().flat_map(|(root, groups)| groups.iter().map(|it| (*root, Some(*it))));
     for (root, group) in crates.map(|root| (root, None)).chain(groups) {

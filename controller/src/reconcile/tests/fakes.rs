@@ -1,5 +1,5 @@
 //! A small API server with Jobs of one namespace, and small agents, both in this process. The API server
-//! knows versions of objects, which is what claims rest on. `tests/tests/product/api.rs` has the real ones.
+//! knows versions of objects, which is what claims rest on. `tests/product/tests/api.rs` has the real ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};

@@ -1,0 +1,154 @@
+"""Games an hour of examples/openspiel as a Training, on Ray actors and with multiprocessing.
+
+It prints a section for the page of training.py.
+"""
+
+from __future__ import annotations
+
+import argparse
+import multiprocessing
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any, Callable
+
+import numpy as np
+import torch
+from nodes import NODES, SLOTS, Agents, wait_for
+from transfers import keep_ray_local
+
+HERE = Path(__file__).resolve().parent
+EXAMPLE = HERE.parent / "examples/openspiel"
+sys.path.insert(0, str(EXAMPLE))
+
+import zero  # noqa: E402
+from loop import loop  # noqa: E402
+
+REUSE = 4
+WAIT_SECONDS = 900
+
+Weights = dict[str, np.ndarray]
+Submit = Callable[[Weights, range], Iterable[np.ndarray]]
+"""Queues a shard for each seed. Iterating waits for them."""
+
+
+def play(weights: Weights, seed: int) -> np.ndarray:
+    net = zero.Network()
+    net.load_state_dict({name: torch.tensor(array) for name, array in weights.items()})
+    return zero.selfplay(net, loop.games_per_shard, loop.settings["simulations"], seed)
+
+
+def play_packed(arguments: tuple[Weights, int]) -> np.ndarray:
+    return play(*arguments)
+
+
+def by_script(submit: Submit, generations: int, games: int) -> tuple[float, int]:
+    """The seconds and positions of a loop in memory. Like a Training, it plays a generation while it trains another."""
+    torch.manual_seed(0)
+    net, shards, window = zero.Network(), games // loop.games_per_shard, []
+    adam = torch.optim.Adam(net.parameters(), loop.settings["lr"])
+
+    def queue(generation: int) -> Iterable[np.ndarray]:
+        weights = {name: tensor.numpy().copy() for name, tensor in net.state_dict().items()}
+        return submit(weights, range(generation * shards, (generation + 1) * shards))
+
+    def learn(played: Iterable[np.ndarray]) -> None:
+        window.append(np.concatenate(list(played)))
+        zero.learn(net, adam, np.concatenate(window), REUSE * len(window[-1]), len(window))
+
+    learn(queue(0))
+    begin = time.perf_counter()
+    playing = queue(1)
+    for generation in range(2, generations + 1):
+        played, playing = playing, queue(generation)
+        learn(played)
+    learn(playing)
+    return time.perf_counter() - begin, sum(map(len, window[1:]))
+
+
+def of_multiprocessing(generations: int, games: int) -> tuple[float, int]:
+    with multiprocessing.get_context("spawn").Pool(NODES) as pool:
+        return by_script(lambda net, seeds: pool.imap(play_packed, [(net, seed) for seed in seeds]), generations, games)
+
+
+def of_ray(generations: int, games: int) -> tuple[float, int]:
+    """Ray runs in a network namespace with only a loopback interface, since its ports have no authentication."""
+    code = f"import selfplay; print(*selfplay.on_ray_actors({generations}, {games}))"
+    command = ["unshare", "--net", *(["--map-root-user"] if os.geteuid() else [])]
+    command += ["sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-c", code]
+    env = {**os.environ, "PYTHONPATH": f"{HERE}:{os.environ['PYTHONPATH']}"}
+    seconds, positions = subprocess.check_output(command, env=env, text=True, timeout=WAIT_SECONDS).split()[-2:]
+    return float(seconds), int(positions)
+
+
+class Player:
+    def play(self, weights: Weights, seed: int) -> np.ndarray:
+        return play(weights, seed)
+
+
+def on_ray_actors(generations: int, games: int) -> tuple[float, int]:
+    with tempfile.TemporaryDirectory(prefix="ray") as directory:
+        keep_ray_local(Path(directory))
+        import ray
+
+        def submit(weights: Any, seeds: range) -> Iterable[np.ndarray]:
+            weights = ray.put(weights)
+            return map(ray.get, [players[seed % NODES].play.remote(weights, seed) for seed in seeds])
+
+        ray.init("local", num_cpus=NODES, include_dashboard=False, log_to_driver=False, _temp_dir=directory)
+        try:
+            players = [ray.remote(num_cpus=1)(Player).remote() for _ in range(NODES)]
+            return by_script(submit, generations, games)
+        finally:
+            ray.shutdown()
+
+
+def of_ringrift(generations: int, games: int) -> tuple[float, int]:
+    changes = {"games": games, "generations": 1, "rating.back": [], "rating.baselines": []}
+    with tempfile.TemporaryDirectory(prefix="bench") as directory, Agents(Path(directory), slots=1) as agents:
+        file = Path(shutil.copytree(EXAMPLE, Path(directory, "project")), "loop.py")
+        # The first optimizer of a process imports for seconds. As in the scripts, that belongs to the warm-up.
+        file.write_text(file.read_text() + "torch.optim.Adam([torch.zeros(1)])\n")
+        training = agents.client.train(file, settings={**changes, "learning.reuse_milli": 1_000 * REUSE})
+        training.wait(timeout=WAIT_SECONDS)
+        begin = time.perf_counter()
+        training.resume(1 + generations)
+        training.wait(timeout=WAIT_SECONDS, generation=generations)
+        wait_for("the last model", WAIT_SECONDS, lambda: training.status()["settled"] > generations)
+        seconds = time.perf_counter() - begin
+        return seconds, sum(int(row["play/positions"]) for row in training.metrics() if row["generation"] > 1)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--rounds", type=int, default=1)
+    parser.add_argument("--generations", type=int, default=5)
+    parser.add_argument("--shards", type=int, default=loop.games // loop.games_per_shard)
+    given = parser.parse_args()
+    games = given.shards * loop.games_per_shard
+    systems = {"RingRift": of_ringrift, "Ray actors": of_ray, "`multiprocessing`": of_multiprocessing}
+    rounds = [{name: run(given.generations, games) for name, run in systems.items()} for _ in range(given.rounds)]
+    rates = {name: [round(3_600 * given.generations * games / it[name][0]) for it in rounds] for name in systems}
+    print(
+        "## Self-play with PyTorch\n\n"
+        f"The research code of `examples/openspiel`, in {NODES} processes on {SLOTS} CPUs. After one generation to "
+        f"warm up, {given.generations} generations of {games} games are played and trained, without rating matches. "
+        "The two scripts keep everything in memory; RingRift stores each shard, checkpoint and model on two agents. "
+        "Its seeds differ from theirs, and so do the lengths of its games.\n\n"
+        "| Loop | Games an hour, median | Each round | Positions a second | RingRift's games, relative |\n"
+        "|---|---|---|---|---|"
+    )
+    ours = statistics.median(rates["RingRift"])
+    for name, each in rates.items():
+        rate, positions = statistics.median(each), statistics.median(it[name][1] / it[name][0] for it in rounds)
+        print(f"| {name} | {rate:,.0f} | {each} | {positions:.0f} | {ours / rate:.2f} |")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,118 @@
+//! A Training by `kubectl apply`, whose programs run in pods.
+
+use std::time::Duration;
+
+use ringrift_product::cluster::Look;
+use serde_json::{Value, json};
+
+use crate::e2e::lab::{Checked, LIMIT, Lab, holds};
+
+/// Sixteen generations on a machine that also has three nodes and the control plane.
+const WHOLE: Duration = Duration::from_secs(900);
+
+pub(crate) fn an_outage_and_a_drain_change_no_model(lab: &Lab) -> Checked<()> {
+    lab.show("anna apply --filename examples/hexzero/kubernetes.yaml")?;
+    let status = lab.wait("rrtr/hex", LIMIT, |status| status["succeeded"].as_u64() >= Some(2))?;
+    let run = status["runId"].as_str().ok_or("no run")?;
+    lab.show("anna get rrtr,rrp")?;
+    let cli = lab.command_line()?;
+    let settled = || -> Checked<u64> {
+        let run: Value = serde_json::from_str(&lab.shell(&format!("{cli} --json get {run}"))?)?;
+        Ok(run["done"].as_u64().ok_or("no count")?)
+    };
+    lab.cluster.stop_api_server()?;
+    let first = settled()?;
+    assert!(lab.shell("kubectl get nodes").is_err(), "the API server must be away");
+    let last = lab.cluster.wait_for("three more generations", LIMIT, |_| {
+        Ok(match settled() {
+            Ok(last) if last >= first + 3 => Look::Found(last),
+            other => Look::NotYet(format!("{other:?}")),
+        })
+    })?;
+    println!("without the API server, the settled generations went from {first} to {last}");
+    lab.cluster.start_api_server()?;
+    lab.wait("rrtr/hex", LIMIT, |status| status["succeeded"].as_u64() >= Some(last))?;
+
+    let node = lab.shell(
+        "anna get pods --selector ringrift.dev/pool --output jsonpath='{.items[0].spec.nodeName}'",
+    )?;
+    lab.show(&format!("kubectl drain {node} --delete-emptydir-data --timeout 120s | tail -n 8"))?;
+    let status = lab.wait("rrtr/hex", LIMIT, |_| true)?;
+    assert_eq!(status["state"], "Running", "the drain must be over before the work is");
+    let rough = champion(lab, "hex")?;
+    lab.shell(&format!("kubectl uncordon {node}; kubectl rollout status --namespace ringrift statefulset/ringrift-voter"))?;
+    lab.show(&format!("{} training show {run}", lab.command_line()?))?;
+
+    lab.shell(
+        "sed 's/name: hex$/name: calm/' examples/hexzero/kubernetes.yaml | anna apply --filename -",
+    )?;
+    assert_eq!(champion(lab, "calm")?, rough, "the same seed without faults");
+    let cli = lab.command_line()?;
+    lab.show(&format!("anna get rrtr; anna delete rrtr --all; {cli} data ls | grep training-; {cli} data get {rough} $STATE/champion; test -s $STATE/champion"))?;
+    assert!(
+        !lab.shell(&format!("{cli} training ls"))?.contains(run),
+        "a deleted Training is forgotten"
+    );
+    Ok(())
+}
+
+pub(crate) fn pytorch_trains_in_an_automatic_pool(lab: &Lab) -> Checked<()> {
+    let template =
+        json!({ "image": "docker.io/local/pytorch:1", "command": ["python3", "/train.py"] });
+    lab.apply("Job", "torch", &json!({ "template": template, "resources": { "memory": "1Gi" } }))?;
+    lab.complete("rrj/torch")?;
+    let output = lab.show("kubectl ringrift -n lab logs job/torch/0 | grep '^{'")?;
+    let result: Value = serde_json::from_str(&output)?;
+    assert_eq!(result["user"], "ringrift");
+    assert_eq!(result["cache"], "/ringrift/work/home/.cache/torch/hub");
+    assert!(result["gain"].as_f64() > Some(100.0), "the net has learnt nothing: {result}");
+    Ok(())
+}
+
+pub(crate) fn the_openspiel_example_runs_and_is_changed(lab: &Lab) -> Checked<()> {
+    let printed = lab.shell(
+        "PATH=$(tests/scripts/programs/openspiel-env)/bin:$PATH PYTHONPATH=$PWD/clients/python/src \
+         kubectl ringrift training manifest examples/openspiel/loop.py --id zero --json \
+         --image docker.io/local/pytorch:1",
+    )?;
+    let mut spec = serde_json::from_str::<Value>(&printed)?["spec"].take();
+    spec["generation"] = json!({ "games": 4, "gamesPerShard": 4 });
+    spec["rating"]["pairs"] = 2.into();
+    spec["gate"]["parallelism"] = 1.into();
+    lab.apply("Training", "zero", &spec)?;
+    lab.wait("rrtr/zero", WHOLE, |status| status["succeeded"].as_u64() >= Some(1))?;
+    spec["settings"]["lr"] = 0.000_5.into();
+    spec["train"]["resources"] = json!({ "memory": "1Gi" });
+    lab.apply("Training", "zero", &spec)?;
+    lab.wait("rrtr/zero", LIMIT, |status| status["results"]["appliedGeneration"] == "2")?;
+
+    let ask = |command: &str| {
+        lab.show(&format!("kubectl ringrift -n lab training {command} training/zero"))
+    };
+    assert!(ask("history")?.contains("settings.lr"));
+    let is_revised = |row: Value| row["revision"] == 1 && row["values"]["score/mcts"].is_number();
+    lab.cluster.wait_for("a model of the new spec has played the baseline", WHOLE, |_| {
+        let rows = lab.shell("kubectl ringrift -n lab training metrics training/zero --json");
+        let rows = rows.unwrap_or_else(|error| error.to_string());
+        let is_there = rows.lines().any(|row| serde_json::from_str(row).is_ok_and(is_revised));
+        Ok(if is_there { Look::Found(()) } else { Look::NotYet(rows) })
+    })?;
+    ask("metrics")?;
+    assert_eq!(
+        lab.show("anna get rrp --no-headers")?.lines().count(),
+        2,
+        "the trainer has its own pool"
+    );
+    ask("model --output $STATE/champion")?;
+    lab.shell("test -s $STATE/champion/net.pt").map(drop)
+}
+
+fn champion(lab: &Lab, name: &str) -> Checked<String> {
+    let status = lab.wait(&format!("rrtr/{name}"), WHOLE, |status| holds(status, "Finished"))?;
+    println!("{name}: {} {}", status["message"], status["results"]);
+    assert_eq!(
+        (&status["reason"], &status["progress"]),
+        (&"GenerationsSettled".into(), &"16/16".into())
+    );
+    Ok(status["results"]["digest"].as_str().ok_or("no champion")?.to_owned())
+}

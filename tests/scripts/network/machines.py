@@ -1,0 +1,100 @@
+"""Machines in network namespaces. Machine 7 has the address 10.1.7.2, and all its packets pass this process's namespace."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import subprocess
+import tempfile
+import time
+import urllib.request
+from pathlib import Path
+from typing import Any, Callable, Iterator
+
+SECRET = "secret-of-this-test"
+HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def shell(script: str) -> None:
+    subprocess.run(["sh", "-ec", script], check=True)
+
+
+def firewall(*rules: str) -> None:
+    """Replaces the rules for packets between machines."""
+    lines = ["flush chain ip test between", *(f"add rule ip test between {rule}" for rule in rules)]
+    subprocess.run(["nft", "-f", "-"], input="\n".join(lines).encode(), check=True)
+
+
+def wait_for(what: str, condition: Callable[[], object], seconds: float = 60) -> float:
+    """Returns the seconds that it took."""
+    begin = time.monotonic()
+    while time.monotonic() < begin + seconds:
+        with contextlib.suppress(OSError, KeyError):
+            if condition():
+                return time.monotonic() - begin
+        time.sleep(0.1)
+    raise AssertionError(f"not within {seconds} s: {what}")
+
+
+class Machine:
+    def __init__(self, number: int, folder: Path) -> None:
+        self.name, self.address, self.folder = f"m{number}", f"10.1.{number}.2", folder / f"m{number}"
+        self.folder.mkdir()
+        shell(f"""ip netns add {self.name}
+            ip link add {self.name} up type veth peer name eth0 netns {self.name}
+            ip address add 10.1.{number}.1/24 dev {self.name}
+            ip -n {self.name} address add {self.address}/24 dev eth0
+            ip -n {self.name} link set eth0 up
+            ip -n {self.name} link set lo up
+            ip -n {self.name} route add default via 10.1.{number}.1""")
+
+    def spawn(self, *command: str) -> None:
+        with (self.folder / "log").open("wb") as log:
+            self.process = subprocess.Popen(["nsenter", f"--net=/run/netns/{self.name}", *command], stdout=log, stderr=log)
+
+    def start_agent(self, *flags: str) -> None:
+        own = ["--node-id", self.name, "--label", f"machine={self.name}", "--data-dir", str(self.folder / "data")]
+        join = [] if self.name == "m0" else ["--join", "10.1.0.2:8770"]
+        self.spawn("ringrift-agent", *own, *join, "--listen", f"{self.address}:8770", "--disk-limit", "100", *flags)
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def log(self) -> str:
+        return (self.folder / "log").read_text()
+
+    def get(self, path: str) -> Any:
+        request = urllib.request.Request(f"http://{self.address}:8770{path}", headers={"X-RingRift-Auth": SECRET})
+        with HTTP.open(request, timeout=5) as reply:
+            return json.load(reply)
+
+    def peer(self, other: Machine) -> Any:
+        return self.get("/status")["peers"][other.name]
+
+    def ringrift(self, *words: str) -> str:
+        command = ["ringrift", "--agent", f"{self.address}:8770", *words]
+        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=60).stdout
+
+
+@contextlib.contextmanager
+def network(count: int) -> Iterator[list[Machine]]:
+    assert os.getpid() == 1, "start this by tests/scripts/network/run"
+    os.environ["RINGRIFT_CLUSTER_AUTH_TOKEN"] = SECRET
+    shell("""mount -t tmpfs names /run
+        ip link set lo up
+        echo 1 >/proc/sys/net/ipv4/ip_forward
+        nft add table ip test
+        nft 'add chain ip test between { type filter hook forward priority 0; }'""")
+    with tempfile.TemporaryDirectory(prefix="network") as folder:
+        machines = [Machine(number, Path(folder)) for number in range(count)]
+        try:
+            yield machines
+        except BaseException:
+            shell(f"tail -n 12 {folder}/m[0-4]/log")
+            raise
+        finally:
+            for machine in machines:
+                if hasattr(machine, "process"):
+                    machine.kill()
