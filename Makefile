@@ -1,7 +1,6 @@
 # The only front door. Anything longer than three lines is a script or `cargo xtask`.
 # `verify` writes nothing, `fix` rewrites; `test` is what CI runs.
 
-.PHONY: demo demo-gauntlet demo-torch check test test-full installs debug verify fix e2e e2e-long e2e-platform e2e-training static chaos bench bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages browser receivers test-wheel soak spot kills gossip systemd bench-docs wheel release empty-root site crds image push tools sim clean-tools help
 .DEFAULT_GOAL := help
 
 TARGET = $(or $(CARGO_TARGET_DIR),target)
@@ -16,8 +15,8 @@ FORMAT = cargo fmt --all -- --config group_imports=StdExternalCrate
 # The tests on Kubernetes measure the static programs. They need no optimised build of their own.
 LONG_TESTS = RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) cargo test --workspace --test product -- --nocapture --test-threads 1
 
-help: ## this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' Makefile
+##@ First steps
+.PHONY: demo demo-gauntlet demo-torch check test fix wheel image push site
 
 demo: ## three agents learn Hex while two of them are killed; SEED=7, GENERATIONS=40, SIDE=5 for a smaller board
 	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-demo -p hexzero $(if $(filter 5,$(SIDE)),--features hexzero/five)
@@ -38,17 +37,80 @@ check: ## format, lints and unit tests
 test: ## what CI runs: check, simulation, real processes, the upgrade, a real API server, the chart; a part: STAGES="sim api"
 	@tests/scripts/all test $(STAGES)
 
-test-full: ## test, then the slow ones: Kubernetes, network namespaces, the browser, receivers, installs; needs root and hours
-	@tests/scripts/all full $(STAGES)
-
-verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
-	@tests/scripts/all verify
-
 fix: ## rewrite what can be rewritten: format, lints, generated files
 	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	$(FORMAT)
 	cargo xtask crds
 	cargo build --workspace --bins && xtask/reference/run $(DEBUG) write
+
+wheel: static ## a Python package with the three static programs inside, in target/wheel
+	@rm -f $(TARGET)/wheel/ringrift-*.whl
+	@clients/python/wheel $(STATIC) $(TARGET)/wheel
+
+image: static ## target/image/ringrift.tar, without a container engine (with one: packaging/image/Dockerfile)
+	packaging/build-static $(MACHINE) --bins -p ringrift-controller
+	@mkdir -p $(TARGET)/image
+	@packaging/image/build $(TARGET)/image/ringrift.tar docker.io/local/ringrift:dev $(STATIC)
+
+push: $(if $(REGISTRY),image) ## build the image and push it as REGISTRY/ringrift:TAG; TAG=dev
+	@packaging/push $(TARGET)/image/ringrift.tar "$(or $(REGISTRY),$(error name a registry: make push REGISTRY=HOST/PROJECT))" "$(or $(TAG),dev)"
+
+site: ## the documents as a site, in target/site
+	@packaging/site $(TARGET)/site
+
+##@ Longer checks
+.PHONY: verify test-full sim chaos spot soak gossip systemd browser receivers installs empty-root
+
+verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
+	@tests/scripts/all verify
+
+test-full: ## test, then the slow ones: Kubernetes, network namespaces, the browser, receivers, installs; needs root and hours
+	@tests/scripts/all full $(STAGES)
+
+sim: ## the core, and consensus under it, in seeded worlds; SEEDS=200
+	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)
+
+chaos: ## real agents under faults and load, ten minutes each with three and five, then switches of the modes and losses of voters; CHAOS="--minutes 1 --agents 3 --seed 7"
+	@tests/scripts/packages util-linux mount e2fsprogs iproute2 nftables
+	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-chaos
+	@$(RELEASE)/ringrift-chaos $(CHAOS)
+	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
+	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 7 --voters 3 --minutes 5 --turnover 8)
+
+spot: ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
+	@tests/scripts/packages python3
+	cargo build --workspace --bins
+	@tests/scripts/spot/run $(DEBUG) $(TARGET)/spot
+
+soak: wheel ## a Training for an hour, and whether memory or disk grow; MINUTES=60
+	@tests/scripts/packages python3-venv
+	@tests/scripts/programs/run $(TARGET)/wheel tests/scripts/programs/soak.py $(or $(MINUTES),60)
+
+gossip: wheel ## thirty agents in network namespaces under faults, beside Serf
+	@tests/scripts/packages python3 util-linux mount iproute2 nftables serf
+	@tests/scripts/network/run thirty.py $(STATIC)
+
+systemd: wheel ## the agent under a real systemd with cgroup v2, in an emulated machine: limits of tasks, restarts of the agent
+	@tests/scripts/packages qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs util-linux binutils
+	@tests/scripts/systemd/run $(STATIC)
+
+browser: test-wheel ## each page in Chromium, with axe-core; writes docs/pages/*.png, and all pictures into target/pictures
+	@tests/scripts/packages chromium-headless-shell fonts-dejavu-core
+	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/browser.py $(DEBUG)/hexzero $(TARGET)/pictures docs/pages
+
+receivers: test-wheel ## notifications over TLS, their signatures, and the alarm of a cluster without a majority
+	@tests/scripts/packages openssl
+	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/receivers.py
+
+installs: wheel ## install the wheel and the git URL, by pip and uv, and run a first Job with each
+	@tests/scripts/install $(TARGET)/wheel
+
+empty-root: release ## install that release as the tutorial says, into a root directory without any library
+	@tests/scripts/packages util-linux mount iproute2 python3-venv
+	@tests/scripts/empty-root $(TARGET)/dist
+
+##@ Checks on Kubernetes
+.PHONY: e2e e2e-long e2e-platform e2e-training
 
 e2e: tools image debug ## a real three-node Kubernetes: the chart, the examples, tenants, GPUs, the rate of a pool, drains and kills
 	$(LONG_TESTS) e2e::beyond_ci::pools
@@ -66,117 +128,24 @@ e2e-training: tools image debug ## a Training in pods, through an outage of the 
 	packaging/build-static $(MACHINE) --bins -p hexzero
 	$(LONG_TESTS) e2e::beyond_ci::training
 
-sim: ## the core, and consensus under it, in seeded worlds; SEEDS=200
-	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)
-
-chaos: ## real agents under faults and load, ten minutes each with three and five, then switches of the modes and losses of voters; CHAOS="--minutes 1 --agents 3 --seed 7"
-	@tests/scripts/packages util-linux mount e2fsprogs iproute2 nftables
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-chaos
-	@$(RELEASE)/ringrift-chaos $(CHAOS)
-	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
-	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 7 --voters 3 --minutes 5 --turnover 8)
-
-bench: bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages kills ## all seven of these
-
-bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part, no page: BENCH="--only ours --part failover"
-	@tests/scripts/packages rabbitmq-server
-	@benches/queue/build-peers >/dev/null
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-bench --features ringrift-bench/peers
-	@RINGRIFT_PEERS_DIR=$$(benches/queue/build-peers) $(RELEASE)/ringrift-bench $(BENCH)
-	@$(if $(BENCH),,$(RELEASE)/ringrift-bench --docs docs)
-
-bench-tasks: wheel ## programs, functions and transfers beside HyperQueue, Ray and GNU parallel, then their page
-	@tests/scripts/packages python3-venv parallel
-	packaging/build-static $(MACHINE) --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
-	@tests/scripts/programs/run $(TARGET)/wheel benches/peers.py docs/benchmarks/tasks.md $(STATIC)/examples/programs
-
-bench-games: wheel ## one-second games of Stockfish through three agents, beside the game runner alone and FASTCHESS=PATH, then their page
-	@tests/scripts/packages python3-venv stockfish
-	@tests/scripts/programs/run $(TARGET)/wheel benches/games.py docs/benchmarks/games.md
-
-bench-training: wheel debug ## the delays of a Training, the errors of its gate, large ratings, five demos, and self-play beside Ray (needs micromamba), then their page
-	@tests/scripts/packages python3-venv util-linux iproute2
-	packaging/build-static $(MACHINE) --bins -p hexzero
-	@tests/scripts/programs/run $(TARGET)/wheel benches/training.py docs/benchmarks/training.md $(DEBUG)/demo $(abspath $(STATIC))
-
-bench-fleet: wheel ## up to 2,000 simulated workers under faults, 400 real agents in overload, 100 beside HyperQueue, then their page
-	@tests/scripts/packages python3-venv
-	packaging/build-static $(MACHINE) --example fleet -p ringrift-agent -p ringrift-cli -p ringrift-match
-	@tests/scripts/programs/run $(TARGET)/wheel benches/fleet.py docs/benchmarks/fleet.md $(STATIC)/examples/fleet
-
-bench-pages: test-wheel ## the time and the size of large pages, and the cost of 200 open ones, then their page
-	@tests/scripts/programs/run $(TARGET)/test-wheel benches/pages.py docs/benchmarks/pages.md
-
-browser: test-wheel ## each page in Chromium, with axe-core; writes docs/pages/*.png, and all pictures into target/pictures
-	@tests/scripts/packages chromium-headless-shell fonts-dejavu-core
-	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/browser.py $(DEBUG)/hexzero $(TARGET)/pictures docs/pages
-
-receivers: test-wheel ## notifications over TLS, their signatures, and the alarm of a cluster without a majority
-	@tests/scripts/packages openssl
-	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/receivers.py
+##@ Builds and tools
+.PHONY: debug static test-wheel release crds tools clean-tools help
 
 debug:
 	cargo build --workspace --bins --tests
+
+static:
+	packaging/build-static $(MACHINE) --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
 
 test-wheel: debug
 	@tests/scripts/packages python3-venv
 	@rm -f $(TARGET)/test-wheel/*.whl && clients/python/wheel $(DEBUG) $(TARGET)/test-wheel
 
-soak: wheel ## a Training for an hour, and whether memory or disk grow; MINUTES=60
-	@tests/scripts/packages python3-venv
-	@tests/scripts/programs/run $(TARGET)/wheel tests/scripts/programs/soak.py $(or $(MINUTES),60)
-
-spot: ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
-	@tests/scripts/packages python3
-	cargo build --workspace --bins
-	@tests/scripts/spot/run $(DEBUG) $(TARGET)/spot
-
-kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, leashes and programs get SIGKILL; KILLS="--minutes 5"
-	@tests/scripts/packages python3-venv
-	@tests/scripts/programs/run $(TARGET)/wheel benches/kills.py $(if $(KILLS),$(TARGET)/kills,docs/benchmarks) $(KILLS)
-
-gossip: wheel ## thirty agents in network namespaces under faults, beside Serf
-	@tests/scripts/packages python3 util-linux mount iproute2 nftables serf
-	@tests/scripts/network/run thirty.py $(STATIC)
-
-systemd: wheel ## the agent under a real systemd with cgroup v2, in an emulated machine: limits of tasks, restarts of the agent
-	@tests/scripts/packages qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs util-linux binutils
-	@tests/scripts/systemd/run $(STATIC)
-
-static:
-	packaging/build-static $(MACHINE) --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
-
-wheel: static ## a Python package with the three static programs inside, in target/wheel
-	@rm -f $(TARGET)/wheel/ringrift-*.whl
-	@clients/python/wheel $(STATIC) $(TARGET)/wheel
-
 release: image ## an archive, wheels, the image, the charts, licences and checksums, in target/dist
 	@packaging/release $(STATIC) $(TARGET)/dist
 
-empty-root: release ## install that release as the tutorial says, into a root directory without any library
-	@tests/scripts/packages util-linux mount iproute2 python3-venv
-	@tests/scripts/empty-root $(TARGET)/dist
-
-installs: wheel ## install the wheel and the git URL, by pip and uv, and run a first Job with each
-	@tests/scripts/install $(TARGET)/wheel
-
-site: ## the documents as a site, in target/site
-	@packaging/site $(TARGET)/site
-
-bench-docs: ## docs/benchmarks.md and its plots, from the figures of the last bench
-	cargo build --release -p ringrift-bench
-	@$(RELEASE)/ringrift-bench --docs docs
-
 crds: ## write the custom resources' YAML from their Rust types, and the chart's README from its values
 	cargo xtask crds
-
-image: static ## target/image/ringrift.tar, without a container engine (with one: packaging/image/Dockerfile)
-	packaging/build-static $(MACHINE) --bins -p ringrift-controller
-	@mkdir -p $(TARGET)/image
-	@packaging/image/build $(TARGET)/image/ringrift.tar docker.io/local/ringrift:dev $(STATIC)
-
-push: $(if $(REGISTRY),image) ## build the image and push it as REGISTRY/ringrift:TAG; TAG=dev
-	@packaging/push $(TARGET)/image/ringrift.tar "$(or $(REGISTRY),$(error name a registry: make push REGISTRY=HOST/PROJECT))" "$(or $(TAG),dev)"
 
 tools: ## what the tests need and this machine lacks; the cache is outside of the repository
 	@tests/scripts/packages stockfish containerd runc containernetworking-plugins iproute2 nftables openssl curl prometheus python3
@@ -185,3 +154,8 @@ tools: ## what the tests need and this machine lacks; the cache is outside of th
 
 clean-tools: ## remove that cache
 	rm -rf "$(CACHE)"
+
+help: ## this list
+	@awk -F ':.*## ' '/^##@ /{print gap substr($$0, 5); gap = "\n"} /^[a-z0-9-]+:.*## /{printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+include benches/Makefile
