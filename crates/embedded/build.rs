@@ -7,10 +7,11 @@ use std::{fs, io};
 
 const STATIC_FLAGS: &str = include_str!("../../packaging/static-flags");
 const GPU_TEST: &str = "crates/embedded/gpu_test.c";
+const PROFILES: &str = "crates/embedded/profiles.toml";
 
 fn main() -> io::Result<()> {
     let workspace = PathBuf::from(variable("CARGO_MANIFEST_DIR")?).join("../..").canonicalize()?;
-    for source in ["crates/supervisor", "crates/gpu-probe", GPU_TEST, "Cargo.toml", "Cargo.lock"] {
+    for source in ["crates/supervisor", "crates/gpu-probe", GPU_TEST, PROFILES, "Cargo.lock"] {
         println!("cargo::rerun-if-changed={}", workspace.join(source).display());
     }
     let flags: Vec<&str> = STATIC_FLAGS.lines().filter(|line| !line.starts_with('#')).collect();
@@ -38,10 +39,11 @@ fn build(workspace: &Path, name: &str, flags: &[&str]) -> io::Result<()> {
     let (out, target) = (PathBuf::from(variable("OUT_DIR")?), variable("TARGET")?);
     // The usual directories are locked by the cargo that waits for this. Clippy and each set of features have
     // their own `OUT_DIR`, and share this build.
-    let built = out.join("../../carried");
+    let built = out.join("../../embedded");
+    let profile = format!("embedded-{}", variable("PROFILE")?.display());
     let status = Command::new(variable("CARGO")?)
         .args(["rustc", "--quiet", "--locked", "--package", name, "--bin", name])
-        .args(["--profile", "carried", "--target"])
+        .args(["--config", PROFILES, "--profile", &profile, "--target"])
         .arg(&target)
         .arg("--target-dir")
         .arg(&built)
@@ -61,7 +63,7 @@ fn build(workspace: &Path, name: &str, flags: &[&str]) -> io::Result<()> {
              libc6-dev on Debian, glibc-static on Fedora"
         )));
     }
-    fs::copy(built.join(target).join("carried").join(name), out.join(name)).map(drop)
+    fs::copy(built.join(target).join(profile).join(name), out.join(name)).map(drop)
 }
 
 /// One of the variables that cargo sets for build scripts.
