@@ -65,6 +65,7 @@ const RULES: &[(&str, Rule)] = &[
     ("inherited versions", manifests::versions),
     ("sorted dependencies", manifests::sorted),
     ("used dependencies", manifests::used),
+    ("unified features", manifests::unified),
     ("clear comments", wording::openings),
     ("links", docs::links),
     ("reachable pages", docs::reachable),

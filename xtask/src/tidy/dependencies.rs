@@ -135,18 +135,19 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
 ];
-/// The tests of every crate may use this one.
-const SUPPORT: &str = "ringrift-support";
+/// The tests of every crate may use these.
+const SUPPORT: &[&str] = &["ringrift-features", "ringrift-support"];
 /// Crates that are no part of the product.
 const FREE: &[&str] = &[
     "ringrift-bench",
     "ringrift-chaos",
     "ringrift-demo",
+    "ringrift-features",
     "ringrift-harness",
     "ringrift-model",
     "ringrift-product",
     "ringrift-sim",
-    SUPPORT,
+    "ringrift-support",
     "xtask",
 ];
 
@@ -226,7 +227,9 @@ fn workspace(root: &Path) -> Result<Workspace, String> {
         package
             .dependencies
             .iter()
-            .filter(|it| it.name != SUPPORT || it.kind != DependencyKind::Development)
+            .filter(|it| {
+                !SUPPORT.contains(&it.name.as_str()) || it.kind != DependencyKind::Development
+            })
             .map(|it| it.name.clone())
             .filter(|name| ours.contains(name))
             .collect()

@@ -2,6 +2,10 @@
 
 use super::{Tree, Violation};
 
+/// The crate that unifies features for tests.
+const FEATURES: &str = "ringrift-features";
+const FEATURES_MANIFEST: &str = "tests/features/Cargo.toml";
+
 /// The lines of each section, with their numbers.
 fn sections(text: &str) -> Vec<(&str, Vec<(usize, &str)>)> {
     let mut sections = vec![("", Vec::new())];
@@ -34,23 +38,59 @@ pub(crate) fn lints(tree: &Tree) -> Vec<Violation> {
         .collect()
 }
 
+/// The lines that declare a dependency of any kind, with their numbers.
+fn dependencies(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let lists = sections(text).into_iter().filter(|(name, _)| name.ends_with("dependencies"));
+    lists
+        .flat_map(|(_, lines)| lines)
+        .filter(|(_, line)| line.contains('=') && !line.starts_with([' ', '#', ']']))
+}
+
+fn name_in(line: &str) -> &str {
+    line.split(['=', '.', ' ']).next().unwrap_or_default()
+}
+
 /// Every version stands in the workspace's manifest, once.
 pub(crate) fn versions(tree: &Tree) -> Vec<Violation> {
     let mut broken = Vec::new();
     for (path, text) in crates(tree) {
-        for (name, lines) in sections(text) {
-            if !name.ends_with("dependencies") {
-                continue;
-            }
-            for (number, line) in lines {
-                let is_entry = line.contains('=') && !line.starts_with([' ', '#', ']']);
-                if is_entry && !line.contains("workspace = true") {
-                    let what = "name the version in the workspace's Cargo.toml and write `.workspace = true`";
-                    broken.push(Violation::at(path, number, what));
-                }
+        for (number, _) in dependencies(text).filter(|(_, line)| !line.contains("workspace = true"))
+        {
+            let what =
+                "name the version in the workspace's Cargo.toml and write `.workspace = true`";
+            broken.push(Violation::at(path, number, what));
+        }
+    }
+    broken
+}
+
+/// [`FEATURES`] has exactly the other crates' outside dependencies, and every crate with tests depends on it.
+pub(crate) fn unified(tree: &Tree) -> Vec<Violation> {
+    let listed: Vec<_> = dependencies(tree.text(FEATURES_MANIFEST).unwrap_or_default()).collect();
+    let (mut broken, mut unused) = (Vec::new(), listed.clone());
+    for (path, text) in crates(tree).filter(|(path, _)| *path != FEATURES_MANIFEST) {
+        let has_tests = code_of(tree, path).any(|code| code.contains("test]"));
+        if has_tests && !text.contains(FEATURES) {
+            broken.push(Violation::of_file(path, format!("add the dev-dependency `{FEATURES}`")));
+        }
+        for (number, line) in dependencies(text) {
+            let is_alike = |other: &str| {
+                other == line || (name_in(other) == name_in(line) && !line.contains("features"))
+            };
+            unused.retain(|(_, other)| !is_alike(other));
+            let is_exempt = line.starts_with("ringrift-") || line.contains("optional = true");
+            if !is_exempt && !listed.iter().any(|(_, other)| is_alike(other)) {
+                broken.push(Violation::at(
+                    path,
+                    number,
+                    format!("add this line to {FEATURES_MANIFEST}"),
+                ));
             }
         }
     }
+    broken.extend(unused.iter().map(|(number, _)| {
+        Violation::at(FEATURES_MANIFEST, *number, "no crate uses this: remove it")
+    }));
     broken
 }
 
@@ -71,7 +111,7 @@ pub(crate) fn sorted(tree: &Tree) -> Vec<Violation> {
                 if line.starts_with([' ', '#', ']']) {
                     continue;
                 }
-                let entry = line.split(['=', '.', ' ']).next().unwrap_or_default();
+                let entry = name_in(line);
                 if entry < before {
                     let what = format!("`{entry}` belongs before `{before}`");
                     broken.push(Violation::at(path, number, what));
@@ -85,34 +125,26 @@ pub(crate) fn sorted(tree: &Tree) -> Vec<Violation> {
 
 /// Every dependency of a crate is named in its code.
 pub(crate) fn used(tree: &Tree) -> Vec<Violation> {
-    let folders: Vec<&str> =
-        crates(tree).filter_map(|(path, _)| path.strip_suffix("Cargo.toml")).collect();
     let mut broken = Vec::new();
-    for (path, text) in crates(tree) {
-        let folder = path.trim_end_matches("Cargo.toml");
-        let is_inner = |file: &str| {
-            folders.iter().any(|other| other.len() > folder.len() && file.starts_with(other))
-        };
-        let code: Vec<&str> = tree
-            .ending(".rs")
-            .filter(|(file, _)| file.starts_with(folder) && !is_inner(file))
-            .map(|(_, code)| code)
-            .collect();
-        for (name, lines) in sections(text) {
-            if !name.ends_with("dependencies") {
-                continue;
-            }
-            for (number, line) in lines {
-                let entry = line.split(['=', '.', ' ', '#']).next().unwrap_or_default();
-                let word = entry.replace('-', "_");
-                if !entry.is_empty() && !code.iter().any(|code| names(code, &word)) {
-                    let what = format!("`{entry}` is not used: remove it");
-                    broken.push(Violation::at(path, number, what));
-                }
+    for (path, text) in crates(tree).filter(|(path, _)| *path != FEATURES_MANIFEST) {
+        for (number, line) in dependencies(text) {
+            let entry = name_in(line);
+            let word = entry.replace('-', "_");
+            if entry != FEATURES && !code_of(tree, path).any(|code| names(code, &word)) {
+                broken.push(Violation::at(
+                    path,
+                    number,
+                    format!("`{entry}` is not used: remove it"),
+                ));
             }
         }
     }
     broken
+}
+
+fn code_of<'a>(tree: &'a Tree, manifest: &'a str) -> impl Iterator<Item = &'a str> {
+    let directory = manifest.trim_end_matches("Cargo.toml");
+    tree.ending(".rs").filter(move |(file, _)| file.starts_with(directory)).map(|(_, code)| code)
 }
 
 /// Whether the code uses this crate: as `word::` or `use word`, and not in a comment.
@@ -158,6 +190,21 @@ mod tests {
         let other = SOUND.replace("b.workspace", "d.workspace");
         assert_eq!(sorted(&Tree::of(&[("a/Cargo.toml", &other)])).len(), 1);
     }
+
+    #[test]
+    fn finds_what_would_compile_a_dependency_again() {
+        let broken = |listed: &str, code: &str| {
+            let files =
+                [("a/Cargo.toml", SOUND), ("a/src/lib.rs", code), (FEATURES_MANIFEST, listed)];
+            Vec::from_iter(unified(&Tree::of(&files)).into_iter().map(|it| it.line))
+        };
+        assert_eq!(broken(SOUND, ""), [0; 0]);
+        assert_eq!(broken(SOUND, "#[test]"), [0]);
+        assert_eq!(broken(&SOUND.replace("b.workspace = true", ""), ""), [8]);
+        assert_eq!(broken(&SOUND.replace("\"x\"", ""), ""), [9, 9]);
+        assert_eq!(broken(&format!("{SOUND}d.workspace = true"), ""), [13]);
+    }
+
     #[test]
     fn finds_the_dependency_that_no_code_names() {
         let broken =
