@@ -12,6 +12,9 @@ CACHE = $(or $(RINGRIFT_CACHE),$(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ringrift)
 SEEDS ?= 200
 # Import groups are unstable in rustfmt.toml; as an argument they work on the stable toolchain.
 FORMAT = cargo fmt --all -- --config group_imports=StdExternalCrate
+# The demos select the same packages, so that they share one build. Incremental state would only cost time.
+DEMO_BUILD = CARGO_INCREMENTAL=0 cargo build --no-default-features -p ringrift-agent -p ringrift-cli -p ringrift-match \
+	-p ringrift-demo -p hexzero --bin ringrift-agent --bin ringrift --bin ringrift-match
 # The tests on Kubernetes measure the static programs. They need no optimised build of their own.
 LONG_TESTS = RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) cargo test --workspace --test product -- --nocapture --test-threads 1
 
@@ -19,17 +22,19 @@ LONG_TESTS = RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) cargo test --workspace
 .PHONY: demo demo-gauntlet demo-torch check test fix wheel image push site
 
 demo: ## three agents learn Hex while two of them are killed; SEED=7, GENERATIONS=40, SIDE=5 for a smaller board
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-demo -p hexzero $(if $(filter 5,$(SIDE)),--features hexzero/five)
-	@$(RELEASE)/demo
+	@echo "This compiles RingRift, and then three local agents learn Hex while two of them are killed."
+	@echo "On two cores, that takes roughly a quarter of an hour the first time, most of it for the build."
+	$(DEMO_BUILD) --bin demo --bin hexzero $(if $(filter 5,$(SIDE)),--features hexzero/five)
+	@$(DEBUG)/demo
 
 demo-gauntlet: ## three agents and a gauntlet of chess engines; DEMO_ENGINE=own needs no package
 	@[ "$(DEMO_ENGINE)" = own ] || tests/scripts/packages stockfish
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-demo -p hexzero
-	@$(RELEASE)/demo-gauntlet
+	$(DEMO_BUILD) --bin demo-gauntlet
+	@$(DEBUG)/demo-gauntlet
 
 demo-torch: ## AlphaZero with PyTorch and OpenSpiel on three agents, until it beats plain MCTS (needs micromamba)
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-demo -p hexzero
-	@tests/scripts/programs/run-torch $(RELEASE) tests/scripts/programs/demo_torch.py $(TARGET)/demo-torch.png
+	$(DEMO_BUILD)
+	@tests/scripts/programs/run-torch $(DEBUG) tests/scripts/programs/demo_torch.py $(TARGET)/demo-torch.png
 
 check: ## format, lints and unit tests
 	@tests/scripts/all check
@@ -41,7 +46,7 @@ fix: ## rewrite what can be rewritten: format, lints, generated files
 	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	$(FORMAT)
 	cargo xtask crds
-	cargo build --workspace --bins && xtask/reference/run $(DEBUG) write
+	$(MAKE) debug && xtask/reference/run $(DEBUG) write
 
 wheel: static ## a Python package with the three static programs inside, in target/wheel
 	@rm -f $(TARGET)/wheel/ringrift-*.whl
@@ -77,9 +82,8 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 7 --voters 3 --minutes 5 --turnover 8)
 
-spot: ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
+spot: debug ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
 	@tests/scripts/packages python3
-	cargo build --workspace --bins
 	@tests/scripts/spot/run $(DEBUG) $(TARGET)/spot
 
 soak: wheel ## a Training for an hour, and whether memory or disk grow; MINUTES=60
@@ -131,8 +135,8 @@ e2e-training: tools image debug ## a Training in pods, through an outage of the 
 ##@ Builds and tools
 .PHONY: debug static test-wheel release crds tools clean-tools help
 
-debug:
-	cargo build --workspace --bins --tests
+debug: ## all programs as the tests use them, in target/debug
+	cargo build --profile test --workspace --bins
 
 static:
 	packaging/build-static $(MACHINE) --bins -p ringrift-agent -p ringrift-cli -p ringrift-match

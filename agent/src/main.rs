@@ -15,6 +15,7 @@ use ringrift_telemetry::logging;
 
 /// A queue allocates and frees small texts by the hundred thousand a second, many of them on another
 /// thread than they came from. Why this one: `docs/design/builds.md`.
+#[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

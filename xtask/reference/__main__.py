@@ -42,7 +42,7 @@ def main() -> int:
     parser.add_argument("action", choices=["check", "write", "release"])
     args = parser.parse_args()
     if not (args.programs / "ringrift-agent").is_file():
-        parser.error(f"{args.programs} has no ringrift-agent; run `cargo build --workspace`")
+        parser.error(f"{args.programs} has no ringrift-agent; run `make debug`")
 
     pages = read_product(args.programs.resolve())
     if args.action == "write":

@@ -26,7 +26,7 @@ const STOP_LIMIT: Duration = Duration::from_secs(45);
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
     /// A program was not built.
-    #[error("{path} is missing; run `cargo build --workspace`")]
+    #[error("{path} is missing; run `make debug`")]
     NotBuilt {
         /// Where it should be.
         path: PathBuf,

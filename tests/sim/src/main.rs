@@ -223,7 +223,7 @@ fn report(summary: &Summary, verdicts: usize, failed: &[&Played], json: bool, ga
         let why = failure.as_deref().unwrap_or_default();
         let arguments = game.arguments(*seed);
         eprintln!("seed {seed}: {why}");
-        eprintln!("  replay: cargo run -p ringrift-sim -- {arguments}");
+        eprintln!("  replay: cargo run --profile test -p ringrift-sim -- {arguments}");
     }
     if json {
         let line = serde_json::to_string(summary).unwrap_or_default();

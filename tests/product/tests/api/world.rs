@@ -120,7 +120,7 @@ impl World {
             return Ok(path);
         }
         let path = path.display();
-        Err(format!("{path} is missing; run `cargo build --workspace --bins`").into())
+        Err(format!("{path} is missing; run `make debug`").into())
     }
 
     /// A file of the repository.
