@@ -28,7 +28,7 @@ const CALL_LIMIT: Duration = Duration::from_secs(120);
 pub enum ApiServerError {
     /// The programs are missing.
     #[error(
-        "{looked_for} is missing; run `make tools`, which builds it, and name its folder in {FOLDER_VARIABLE}"
+        "{looked_for} is missing; run `make tools`, which installs it, and name its folder in {FOLDER_VARIABLE}"
     )]
     NotBuilt {
         /// The missing program.
@@ -66,7 +66,7 @@ fn system(action: impl Into<String>) -> impl FnOnce(std::io::Error) -> ApiServer
     |cause| ApiServerError::System { action, cause }
 }
 
-/// The programs that `make tools` builds.
+/// The programs that `make tools` installs.
 #[derive(Debug, Clone)]
 pub struct Tools {
     folder: PathBuf,
@@ -160,15 +160,16 @@ impl ApiServer {
         let peer_url = format!("http://127.0.0.1:{peer_port}");
         let etcd_arguments = [
             format!("--data-dir={}", dir.path().join("etcd").display()),
-            // A test's etcd may forget; syncing to disk would only make the tests slow.
-            "--unsafe-no-fsync".to_owned(),
             format!("--listen-client-urls={etcd_url}"),
             format!("--advertise-client-urls={etcd_url}"),
             format!("--listen-peer-urls={peer_url}"),
             format!("--initial-advertise-peer-urls={peer_url}"),
             format!("--initial-cluster=default={peer_url}"),
         ];
-        let etcd = Program::start("etcd", &tools.path("etcd"), &etcd_arguments, &[], dir.path())?;
+        // A test's etcd may forget; syncing to disk would only make the tests slow. Old versions would refuse the flag.
+        let no_sync = [("ETCD_UNSAFE_NO_FSYNC", "true".as_ref())];
+        let etcd =
+            Program::start("etcd", &tools.path("etcd"), &etcd_arguments, &no_sync, dir.path())?;
         let keys = dir.path().join("accounts.key");
         let mut openssl = Command::new("openssl");
         let keys_text = keys.display().to_string();
