@@ -16,7 +16,7 @@ FORMAT = cargo fmt --all -- --config group_imports=StdExternalCrate
 DEMO_BUILD = CARGO_INCREMENTAL=0 cargo build --no-default-features -p ringrift-agent -p ringrift-cli -p ringrift-match \
 	-p ringrift-demo -p hexzero --bin ringrift-agent --bin ringrift --bin ringrift-match
 # The tests on Kubernetes measure the static programs. They need no optimised build of their own.
-LONG_TESTS = RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) cargo test --workspace --test product -- --nocapture --test-threads 1
+LONG_TESTS = RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) tests/scripts/cargo-tool cargo-nextest nextest run -p ringrift-product --no-capture
 
 ##@ First steps
 .PHONY: demo demo-gauntlet demo-torch check test fix wheel image push site

@@ -2,9 +2,11 @@
 //! outlives its [`Cluster`]: not when it is dropped, not when its owner is killed.
 
 use std::net::{TcpListener, UdpSocket};
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ringrift_client::{Client, ClientError};
@@ -376,8 +378,10 @@ pub fn client(addresses: &[String]) -> Result<Client, ClientError> {
 /// Ports below the range from which the kernel serves outgoing connections: a port found there cannot
 /// be taken by a neighbour's connection before its agent binds it, nor while its agent is down.
 const PORTS: std::ops::Range<u16> = 18_000..32_000;
-/// The next port to look at, counted from a place of this process's own.
-static NEXT_PORT: AtomicU16 = AtomicU16::new(0);
+/// A process reserves ports in blocks, since each reservation costs a file descriptor.
+const BLOCK_PORTS: u16 = 20;
+/// The ports that this process has reserved and not yet handed out.
+static RESERVED: Mutex<std::ops::Range<u16>> = Mutex::new(0..0);
 
 /// Three ports that are free: HTTP (TCP), SWIM (UDP) and Raft (TCP).
 ///
@@ -396,21 +400,33 @@ pub fn free_ports() -> Result<[u16; 3], ClusterError> {
 /// # Errors
 /// [`ClusterError::System`] when there is none.
 pub fn free_port() -> Result<u16, ClusterError> {
-    let width = PORTS.end - PORTS.start;
-    // Test programs that run side by side begin far from each other.
-    let own = u16::try_from(std::process::id().wrapping_mul(61) % u32::from(width)).unwrap_or(0);
-    let mut cause = std::io::Error::from(std::io::ErrorKind::AddrInUse);
-    for _ in 0..width {
-        let step = NEXT_PORT.fetch_add(1, Ordering::Relaxed);
-        let offset = (u32::from(own) + u32::from(step)) % u32::from(width);
-        let port = PORTS.start + u16::try_from(offset).unwrap_or(0);
-        let address = ("127.0.0.1", port);
-        match TcpListener::bind(address).and_then(|_tcp| UdpSocket::bind(address)) {
-            Ok(_free) => return Ok(port),
-            Err(error) => cause = error,
+    let mut reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner);
+    let is_free = |port: &u16| {
+        let address = ("127.0.0.1", *port);
+        TcpListener::bind(address).and_then(|_tcp| UdpSocket::bind(address)).is_ok()
+    };
+    loop {
+        if let Some(port) = reserved.find(is_free) {
+            return Ok(port);
+        }
+        *reserved = reserve_ports().map_err(system("find a free port"))?;
+    }
+}
+
+/// Each test is a process. An abstract socket keeps the others off its block until it ends.
+fn reserve_ports() -> std::io::Result<std::ops::Range<u16>> {
+    let mut blocks = Vec::from_iter(PORTS.step_by(BLOCK_PORTS.into()));
+    // Tasks of an earlier test may still call its ports, so successive tests begin at different blocks.
+    let start = std::process::id() as usize % blocks.len();
+    blocks.rotate_left(start);
+    for first in blocks {
+        let name = SocketAddr::from_abstract_name(format!("ringrift-ports-{first}"))?;
+        if let Ok(reservation) = UnixDatagram::bind_addr(&name) {
+            std::mem::forget(reservation);
+            return Ok(first..first + BLOCK_PORTS);
         }
     }
-    Err(system("find a free port")(cause))
+    Err(std::io::ErrorKind::AddrInUse.into())
 }
 
 /// Waits until `look` gives something, looking again and again.

@@ -1,7 +1,7 @@
 //! The controller as a process, an agent as a process, and a real API server: what is refused, what
 //! ends in a status, what a deletion does, who writes, and what an outage leaves.
 //!
-//! Run with `make test`, or alone: `cargo test --workspace --test product api:: -- --skip beyond_ci`.
+//! Run with `make test`, or alone: `make test STAGES="kubernetes api"`.
 #![expect(clippy::disallowed_methods, reason = "a test of a running product waits by the clock")]
 #![expect(clippy::print_stdout, reason = "the test shows what a person would see")]
 

@@ -1,7 +1,7 @@
 //! The charts: what they render is what a real API server takes, and a typing error in the values is
 //! refused.
 //!
-//! Run with `make test`, or alone: `cargo test --workspace --test product chart:: -- --nocapture`.
+//! Run with `make test`, or alone: `make test STAGES="kubernetes chart"`.
 #![expect(clippy::print_stdout, reason = "the test shows what it has looked at")]
 
 mod releases;

@@ -15,7 +15,6 @@ use ringrift_harness::agents::{Binaries, Cluster, client};
 use ringrift_wire::problem::Code;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use serde_json::{Value, json};
-use tokio::sync::RwLock;
 
 const AGREE_LIMIT: Duration = Duration::from_secs(30);
 /// The agent looks at its disk twenty times a second.
@@ -24,9 +23,6 @@ const NOTICE_LIMIT: Duration = Duration::from_secs(10);
 const LARGE_ITEMS: usize = 400;
 const LARGE_ITEM_BYTES: usize = 50 * 1024;
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
-
-/// The test with a fork bomb runs alone, since it would hold the others up.
-static MACHINE: RwLock<()> = RwLock::const_new(());
 
 /// A small disk, gone when dropped.
 struct SmallDisk {
@@ -142,7 +138,6 @@ impl Agent {
 
 #[tokio::test]
 async fn a_full_disk_refuses_new_work_and_lets_work_end() {
-    let _shared = MACHINE.read().await;
     let dir = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(dir.path().join("small"));
     let mut agent = Agent::start(&disk.path).await;
@@ -180,7 +175,6 @@ async fn a_full_disk_refuses_new_work_and_lets_work_end() {
 
 #[tokio::test]
 async fn a_snapshot_that_does_not_fit_stops_nothing() {
-    let _shared = MACHINE.read().await;
     let dir = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(dir.path().join("small"));
     let agent = Agent::start(&disk.path).await;
@@ -216,7 +210,6 @@ async fn followers_first(agent: &Agent, disks: Vec<SmallDisk>) -> Vec<SmallDisk>
 
 #[tokio::test]
 async fn full_disks_of_a_majority_refuse_new_work_before_nothing_goes_any_more() {
-    let _shared = MACHINE.read().await;
     let dir = tempfile::tempdir().unwrap();
     let mount = |number: usize| SmallDisk::mount(dir.path().join(format!("agent-{number}")));
     let disks: Vec<SmallDisk> = (1..=3).map(mount).collect();

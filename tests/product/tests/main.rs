@@ -1,5 +1,5 @@
 //! The tests of the built programs, as one program. Build these first, then select a part by its name:
-//! `cargo build --workspace && cargo test --workspace --test product cli::`.
+//! `make debug && cargo nextest run -p ringrift-product cli::`.
 
 mod api;
 mod chaos;

@@ -3,7 +3,7 @@
 use ringrift_harness::agents::{Binaries, Cluster, SECRET};
 use tokio::process::Command;
 
-use super::{AGREE_LIMIT, MACHINE, SmallDisk};
+use super::{AGREE_LIMIT, SmallDisk};
 
 /// A name, flags of `submit`, a script, and words that `get` must say. After a failure, `why` and `logs` must say them too.
 const CASES: &[[&str; 4]] = &[
@@ -38,7 +38,6 @@ fn marked(mark: &str) -> usize {
 
 #[tokio::test]
 async fn programs_that_run_wild_are_contained_and_their_causes_told() {
-    let _alone = MACHINE.write().await;
     let dir = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(dir.path().join("agent-1"));
     let mut cluster = Cluster::start(Binaries::locate(None).unwrap(), dir.path(), 1, 1).unwrap();
