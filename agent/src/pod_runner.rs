@@ -11,14 +11,9 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use axum::body::Body;
 use clap::Parser;
-use hyper::body::Incoming;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioIo, TokioTimer};
-use ringrift_api::serve::REQUEST_PATIENCE;
-use ringrift_api::v1::logs;
+use futures::future::BoxFuture;
+use ringrift_api::serve::serve_runner;
 use ringrift_client::Client;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
@@ -37,7 +32,6 @@ use ringrift_wire::tenancy::Nodes;
 use ringrift_worker::{AgentEnd, PodConfig, WorkerConfig};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
-use tower::ServiceExt as _;
 
 use crate::startup::work::{GPU_TASKS_MAX, WORKER_PATIENCE};
 use crate::startup::{RunError, system, until_signal};
@@ -134,7 +128,15 @@ fn install(folder: &Path) -> std::io::Result<()> {
 ///
 /// # Errors
 /// [`RunError`] when the settings cannot be used, or no voter lets this runner in.
-pub async fn serve(
+pub fn serve(
+    args: RunnerArgs,
+    gpu_probe: Option<PathBuf>,
+    stop: CancellationToken,
+) -> BoxFuture<'static, Result<(), RunError>> {
+    Box::pin(run_items(args, gpu_probe, stop))
+}
+
+async fn run_items(
     args: RunnerArgs,
     gpu_probe: Option<PathBuf>,
     stop: CancellationToken,
@@ -254,16 +256,10 @@ async fn await_admission(client: &Client, node_id: &NodeId) -> Result<(), RunErr
 
 /// Serves the files of attempts to the voter with the index `at`, for ever.
 async fn keep_stream(client: &Client, at: usize, node_id: &NodeId, spool: &Path) {
-    let routes = logs::of_runner(spool.to_owned());
     loop {
         let served = async {
             let stream = client.upgrade(at, &format!("/relay/stream/{node_id}"), UPGRADE).await?;
-            let service = service_fn(|request: hyper::Request<Incoming>| {
-                routes.clone().oneshot(request.map(Body::new))
-            });
-            let mut server = http1::Builder::new();
-            server.timer(TokioTimer::new()).header_read_timeout(REQUEST_PATIENCE);
-            anyhow::Ok(server.serve_connection(TokioIo::new(stream), service).await?)
+            anyhow::Ok(serve_runner(stream, spool.to_owned()).await?)
         };
         if let Err(error) = served.await {
             tracing::debug!(at, %error, "a stream to a voter ended");

@@ -226,7 +226,7 @@ impl Service {
             let (duties, gossip) = (consensus.clone(), doors.requests.gossip.clone());
             let (stop, relay) = (stops.duties.clone(), Arc::clone(&doors.port.relay));
             tasks.spawn(Part::Duties, async move {
-                leader::run(duties, gossip, |node| relay.has_stream(node), stop).await;
+                leader::run(duties, gossip, relay, stop).await;
                 Ok(())
             });
             let (gossip, contacts) = (doors.requests.gossip.clone(), config.join_addresses());

@@ -4,6 +4,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use ringrift_api::Doors;
 use ringrift_consensus::{Consensus, Role};
 use ringrift_core::machine::Machine;
@@ -107,7 +108,7 @@ impl Tasks {
         part: Part,
         task: impl Future<Output = Result<(), RunError>> + Send + 'static,
     ) {
-        self.running.spawn(async move { (part, task.await) });
+        self.running.spawn(task.map(move |outcome| (part, outcome)).boxed());
     }
 
     /// Waits until a task fails. Tasks that end well are noted; some have an end.

@@ -11,11 +11,13 @@ mod linger;
 use std::io;
 use std::mem::MaybeUninit;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use futures::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -69,55 +71,77 @@ const TLS_HANDSHAKE: u8 = 0x16;
 ///
 /// # Errors
 /// When the TLS library refuses the settings.
-pub async fn serve(listener: TcpListener, doors: Doors, stop: CancellationToken) -> io::Result<()> {
-    let tls = doors.port.guard.trust().server(Callers::Anybody).map_err(io::Error::other)?;
-    // On a busy machine, building the routes would hold up Raft's heartbeats.
-    let routed = doors.clone();
-    let service = tokio::task::spawn_blocking(move || crate::service(&routed)).await?;
-    let port = Port {
-        service,
-        multiplex: Arc::new(multiplex::Server::new(ServerConfig::clone(&tls))),
-        tls,
-        guard: doors.port.guard.clone(),
-        consensus: doors.requests.consensus.clone(),
-        stop: stop.clone(),
-    };
-    // Strangers may have them all, as long as nobody else needs one.
-    let places = Places::new(places(), usize::MAX);
-    let connections = TaskTracker::new();
-    let accept = async {
-        loop {
-            let place = Arc::new(places.enter().await);
-            match listener.accept().await {
-                Ok((stream, from)) => {
-                    let port = port.clone();
-                    connections.spawn(async move {
-                        let served = place.hold(port.serve(stream, from, &place));
-                        if let Err(error) = served.await {
-                            tracing::debug!(%from, %error, "http connection ended");
-                        }
-                    });
-                }
-                Err(error) => {
-                    tracing::warn!(%error, "cannot accept http connections");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+pub fn serve(
+    listener: TcpListener,
+    doors: Doors,
+    stop: CancellationToken,
+) -> BoxFuture<'static, io::Result<()>> {
+    Box::pin(async move {
+        let tls = doors.port.guard.trust().server(Callers::Anybody).map_err(io::Error::other)?;
+        // On a busy machine, building the routes would hold up Raft's heartbeats.
+        let routed = doors.clone();
+        let service = tokio::task::spawn_blocking(move || crate::service(&routed)).await?;
+        let port = Port {
+            service,
+            multiplex: Arc::new(multiplex::Server::new(ServerConfig::clone(&tls))),
+            tls,
+            guard: doors.port.guard.clone(),
+            consensus: doors.requests.consensus.clone(),
+            stop: stop.clone(),
+        };
+        // Strangers may have them all, as long as nobody else needs one.
+        let places = Places::new(places(), usize::MAX);
+        let connections = TaskTracker::new();
+        let accept = async {
+            loop {
+                let place = Arc::new(places.enter().await);
+                match listener.accept().await {
+                    Ok((stream, from)) => {
+                        let port = port.clone();
+                        connections.spawn(async move {
+                            let served = place.hold(port.serve(stream, from, &place));
+                            if let Err(error) = served.await {
+                                tracing::debug!(%from, %error, "http connection ended");
+                            }
+                        });
+                    }
+                    Err(error) => {
+                        tracing::warn!(%error, "cannot accept http connections");
+                        tokio::time::sleep(ACCEPT_PAUSE).await;
+                    }
                 }
             }
+        };
+        let is_behind_nat = doors.requests.gossip.profile().mode == Mode::BehindNat;
+        let relayed = relay::keep_streams(&doors.requests, &doors.port.peers, |stream| {
+            port.clone().serve_replica(stream, &places)
+        });
+        tokio::select! {
+            () = stop.cancelled() => {}
+            () = accept => {}
+            () = relayed, if is_behind_nat => {}
         }
-    };
-    let is_behind_nat = doors.requests.gossip.profile().mode == Mode::BehindNat;
-    let relayed = relay::keep_streams(&doors.requests, &doors.port.peers, |stream| {
-        port.clone().serve_replica(stream, &places)
-    });
-    tokio::select! {
-        () = stop.cancelled() => {}
-        () = accept => {}
-        () = relayed, if is_behind_nat => {}
-    }
-    drop(listener);
-    connections.close();
-    connections.wait().await;
-    Ok(())
+        drop(listener);
+        connections.close();
+        connections.wait().await;
+        Ok(())
+    })
+}
+
+/// Serves the files of a runner's attempts on a stream that it has opened to a voter.
+pub fn serve_runner(
+    stream: reqwest::Upgraded,
+    spool: PathBuf,
+) -> BoxFuture<'static, hyper::Result<()>> {
+    let io: Box<dyn Socket> = Box::new(stream);
+    let service = service_fn(handler(crate::v1::logs::of_runner(spool), None));
+    Box::pin(http1_builder().serve_connection(TokioIo::new(io), service))
+}
+
+fn http1_builder() -> http1::Builder {
+    let mut builder = http1::Builder::new();
+    builder.timer(TokioTimer::new()).header_read_timeout(REQUEST_PATIENCE);
+    builder
 }
 
 /// Connections at once, within the bound of open files.
@@ -126,6 +150,11 @@ fn places() -> usize {
     let part = files / 4 * QUARTERS_OF_FILES;
     usize::try_from(part).unwrap_or(CONNECTIONS_MAX).clamp(1, CONNECTIONS_MAX)
 }
+
+/// A plain, encrypted or relayed connection. Behind this trait, the HTTP server is compiled once for all three.
+trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
 
 /// The parts that every connection needs.
 #[derive(Clone)]
@@ -164,7 +193,7 @@ impl Port {
             return Ok(());
         }
         if first != [TLS_HANDSHAKE] {
-            return self.requests(stream, person).await;
+            return self.requests(Box::new(stream), person).await;
         }
         let greeting = LazyConfigAcceptor::new(Acceptor::default(), stream);
         let greeted = tokio::time::timeout(REQUEST_PATIENCE, greeting).await??;
@@ -181,7 +210,7 @@ impl Port {
             }
             return Ok(());
         }
-        self.requests(stream, caller).await
+        self.requests(Box::new(stream), caller).await
     }
 
     /// Serves a stream that this agent has opened itself. The replica has shown its certificate then.
@@ -189,7 +218,7 @@ impl Port {
         let (place, withdrawn) = (Arc::new(places.enter().await), self.guard.withdrawal());
         place.keep();
         self.requests(
-            stream,
+            Box::new(stream),
             Caller {
                 certificate: Certificate::OfSecret,
                 is_encrypted: true,
@@ -215,7 +244,7 @@ impl Port {
             if caller.certificate == Certificate::None {
                 return Err(io::Error::other("only agents may multiplex their requests"));
             }
-            let service = service_fn(handler(self.service.clone(), caller.clone()));
+            let service = service_fn(handler(self.service.clone(), Some(caller.clone())));
             let connection = multiplex::builder().serve_connection(TokioIo::new(stream), service);
             self.drive(connection, |it| it.graceful_shutdown(), &caller).await
         });
@@ -252,15 +281,9 @@ impl Port {
         Ok((stream, Caller { certificate, is_encrypted: true, ..caller }))
     }
 
-    async fn requests(
-        self,
-        io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-        caller: Caller,
-    ) -> io::Result<()> {
-        let service = service_fn(handler(self.service.clone(), caller.clone()));
-        let connection = http1::Builder::new()
-            .timer(TokioTimer::new())
-            .header_read_timeout(REQUEST_PATIENCE)
+    async fn requests(self, io: Box<dyn Socket>, caller: Caller) -> io::Result<()> {
+        let service = service_fn(handler(self.service.clone(), Some(caller.clone())));
+        let connection = http1_builder()
             .max_buf_size(HEAD_BYTES_MAX)
             .serve_connection(TokioIo::new(io), service)
             .with_upgrades();
@@ -292,11 +315,13 @@ impl Port {
 
 fn handler(
     routes: Router,
-    caller: Caller,
+    caller: Option<Caller>,
 ) -> impl Fn(hyper::Request<Incoming>) -> Oneshot<Router, axum::extract::Request> {
     move |request| {
         let mut request = request.map(linger::lingering);
-        request.extensions_mut().insert(caller.clone());
+        if let Some(caller) = &caller {
+            request.extensions_mut().insert(caller.clone());
+        }
         routes.clone().oneshot(request)
     }
 }

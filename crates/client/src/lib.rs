@@ -23,6 +23,7 @@ use std::time::Duration;
 use bytes::Bytes;
 pub use connect::{OTHER_SECRET, Transport, http, http_to_any_node, root_cause};
 pub use error::ClientError;
+use futures::future::BoxFuture;
 use reqwest::Method;
 use ringrift_trust::Trust;
 use ringrift_wire::problem::{Code, Problem};
@@ -382,20 +383,30 @@ impl Client {
         path: &str,
         body: Option<&B>,
     ) -> Result<R, ClientError> {
-        let body = body.map(serde_json::to_vec).transpose();
-        let body = body.map_err(|error| self.unreachable(error.to_string()))?.map(Bytes::from);
-        let rule = routes::rules(method.as_str(), path).repeat;
-        let is_harmless = rule.allows(false, body.as_deref().unwrap_or_default());
-        let request = Request { method, path, body, patience: None };
-        let reply = match (rule, &self.sessions) {
-            _ if self.fixed.is_some() => self.ask(&request, true).await,
-            _ if is_harmless => self.ask(&request, true).await,
-            (Repeat::InSession | Repeat::WithKeys, Some(sessions)) => {
-                self.ask_in_session(sessions, &request).await
+        self.call_with_json(method, path, body.map(serde_json::to_vec).transpose()).await?.read()
+    }
+
+    /// The part of a call that is compiled once for all types.
+    fn call_with_json<'a>(
+        &'a self,
+        method: Method,
+        path: &'a str,
+        body: serde_json::Result<Option<Vec<u8>>>,
+    ) -> BoxFuture<'a, Result<Reply, ClientError>> {
+        Box::pin(async move {
+            let body = body.map_err(|error| self.unreachable(error.to_string()))?.map(Bytes::from);
+            let rule = routes::rules(method.as_str(), path).repeat;
+            let is_harmless = rule.allows(false, body.as_deref().unwrap_or_default());
+            let request = Request { method, path, body, patience: None };
+            match (rule, &self.sessions) {
+                _ if self.fixed.is_some() => self.ask(&request, true).await,
+                _ if is_harmless => self.ask(&request, true).await,
+                (Repeat::InSession | Repeat::WithKeys, Some(sessions)) => {
+                    self.ask_in_session(sessions, &request).await
+                }
+                (_, _) => self.ask(&request, false).await,
             }
-            (_, _) => self.ask(&request, false).await,
-        };
-        reply?.read()
+        })
     }
 
     /// Asks one address after another. When a try may have been received, only what may be repeated is
@@ -499,18 +510,20 @@ impl Client {
     }
 
     /// A GET whose reply is read by the caller, asked of one address after another.
-    async fn send(
-        &self,
-        request: &Request<'_>,
-    ) -> Result<(String, reqwest::Response), ClientError> {
-        let mut cause = String::new();
-        for at in self.turns(self.addresses.len()) {
-            match self.send_to(at, request, None).await {
-                Ok(sent) => return Ok(sent),
-                Err(lost) => lost.explain(&mut cause),
+    fn send<'a>(
+        &'a self,
+        request: &'a Request<'a>,
+    ) -> BoxFuture<'a, Result<(String, reqwest::Response), ClientError>> {
+        Box::pin(async move {
+            let mut cause = String::new();
+            for at in self.turns(self.addresses.len()) {
+                match self.send_to(at, request, None).await {
+                    Ok(sent) => return Ok(sent),
+                    Err(lost) => lost.explain(&mut cause),
+                }
             }
-        }
-        Err(self.unreachable(cause))
+            Err(self.unreachable(cause))
+        })
     }
 
     /// Sends one attempt and reads the whole reply.

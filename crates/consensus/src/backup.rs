@@ -5,6 +5,7 @@ use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use ringrift_core::id::Position;
 use tokio::sync::OwnedSemaphorePermit;
@@ -62,28 +63,30 @@ impl Consensus {
     ///
     /// # Errors
     /// [`BackupError`] describes the problem, and whether another agent may succeed.
-    pub async fn backup(&self) -> Result<Backup, BackupError> {
-        let turn = Arc::clone(&self.inner.backup_turn).try_acquire_owned();
-        let turn = turn.map_err(|_busy| BackupError::Busy)?;
-        self.must_be_in_step()?;
-        let failed =
-            |cause: &dyn std::fmt::Display| BackupError::Failed { cause: cause.to_string() };
-        self.write_snapshot(SNAPSHOT_PATIENCE).await?;
-        let snapshots = self.inner.snapshots.clone();
-        let opened = tokio::task::spawn_blocking(move || {
-            let current = snapshots.current()?.ok_or(std::io::ErrorKind::NotFound)?;
-            let bytes = current.snapshot.file.metadata()?.len();
-            let mut file = current.snapshot.file.try_clone()?;
-            std::io::Seek::rewind(&mut file)?;
-            Ok::<_, std::io::Error>((current.meta, file, bytes))
-        });
-        let opened = opened.await.map_err(|error| failed(&error))?;
-        let (meta, file, bytes) = opened.map_err(|error| failed(&error))?;
-        debug_assert!(bytes <= SNAPSHOT_BYTES_MAX);
-        let position = meta.last_log_id.map(position_of).unwrap_or_default();
-        let cluster_id = self.read(|machine| machine.cluster_id().to_owned());
-        tracing::info!(index = position.index, bytes, "backup taken");
-        Ok(Backup { cluster_id, position, file, bytes, _turn: turn })
+    pub fn backup(&self) -> BoxFuture<'_, Result<Backup, BackupError>> {
+        Box::pin(async move {
+            let turn = Arc::clone(&self.inner.backup_turn).try_acquire_owned();
+            let turn = turn.map_err(|_busy| BackupError::Busy)?;
+            self.must_be_in_step()?;
+            let failed =
+                |cause: &dyn std::fmt::Display| BackupError::Failed { cause: cause.to_string() };
+            self.write_snapshot(SNAPSHOT_PATIENCE).await?;
+            let snapshots = self.inner.snapshots.clone();
+            let opened = tokio::task::spawn_blocking(move || {
+                let current = snapshots.current()?.ok_or(std::io::ErrorKind::NotFound)?;
+                let bytes = current.snapshot.file.metadata()?.len();
+                let mut file = current.snapshot.file.try_clone()?;
+                std::io::Seek::rewind(&mut file)?;
+                Ok::<_, std::io::Error>((current.meta, file, bytes))
+            });
+            let opened = opened.await.map_err(|error| failed(&error))?;
+            let (meta, file, bytes) = opened.map_err(|error| failed(&error))?;
+            debug_assert!(bytes <= SNAPSHOT_BYTES_MAX);
+            let position = meta.last_log_id.map(position_of).unwrap_or_default();
+            let cluster_id = self.read(|machine| machine.cluster_id().to_owned());
+            tracing::info!(index = position.index, bytes, "backup taken");
+            Ok(Backup { cluster_id, position, file, bytes, _turn: turn })
+        })
     }
 
     fn must_be_in_step(&self) -> Result<(), BackupError> {

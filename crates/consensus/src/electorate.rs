@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::PoisonError;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::raft::Precondition;
 use openraft::{ChangeMembers, Instant as _};
@@ -165,34 +166,36 @@ impl Consensus {
     ///
     /// # Errors
     /// As [`Consensus::replace_voter`].
-    pub async fn enact(
-        &self,
-        seen: &Electorate,
+    pub fn enact<'a>(
+        &'a self,
+        seen: &'a Electorate,
         decision: Decision,
-    ) -> Result<(), MembershipError> {
-        match decision {
-            Decision::Rest | Decision::Wait { .. } => self.correct_own_address(seen).await,
-            Decision::Replace { dead, by } => self.replace_voter(seen, dead, by).await,
-            Decision::Promote { learner } => self.promote(seen, learner).await,
-            Decision::Finish => self.finish_change(seen).await,
-            Decision::Demote { voter, successor } => {
-                let _turn = self.own_turn()?;
-                self.announce_change(None, true).await?;
-                let others = seen.target.iter().copied().filter(|id| *id != voter);
-                let voters = others.chain(successor).collect();
-                self.change_if(seen, voters, true).await
+    ) -> BoxFuture<'a, Result<(), MembershipError>> {
+        Box::pin(async move {
+            match decision {
+                Decision::Rest | Decision::Wait { .. } => self.correct_own_address(seen).await,
+                Decision::Replace { dead, by } => self.replace_voter(seen, dead, by).await,
+                Decision::Promote { learner } => self.promote(seen, learner).await,
+                Decision::Finish => self.finish_change(seen).await,
+                Decision::Demote { voter, successor } => {
+                    let _turn = self.own_turn()?;
+                    self.announce_change(None, true).await?;
+                    let others = seen.target.iter().copied().filter(|id| *id != voter);
+                    let voters = others.chain(successor).collect();
+                    self.change_if(seen, voters, true).await
+                }
+                Decision::Dismiss { learner } => {
+                    let _turn = self.own_turn()?;
+                    self.change(ChangeMembers::RemoveNodes(BTreeSet::from([learner])), true).await
+                }
+                Decision::Transfer { to } => {
+                    let transferred = self.transfer(Some(&to)).await;
+                    transferred
+                        .map(drop)
+                        .map_err(|error| MembershipError::Raft { cause: error.to_string() })
+                }
             }
-            Decision::Dismiss { learner } => {
-                let _turn = self.own_turn()?;
-                self.change(ChangeMembers::RemoveNodes(BTreeSet::from([learner])), true).await
-            }
-            Decision::Transfer { to } => {
-                let transferred = self.transfer(Some(&to)).await;
-                transferred
-                    .map(drop)
-                    .map_err(|error| MembershipError::Raft { cause: error.to_string() })
-            }
-        }
+        })
     }
 
     /// Replaces a voter by a learner; only on the leader.

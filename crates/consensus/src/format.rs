@@ -9,6 +9,7 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use futures::future::BoxFuture;
 use ringrift_core::command::Command;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
@@ -66,23 +67,25 @@ pub fn refuse_format_0(data_dir: &Path) -> Result<(), Format0Directory> {
 
 impl Consensus {
     /// Asks all members for the formats that they know. Call this on the leader only.
-    pub async fn next_format(&self) -> NextFormat {
-        let (present, mut common) = (self.read(Machine::format), self.inner.caller.format());
-        if common <= present {
-            return NextFormat::None;
-        }
-        let membership = self.membership();
-        let others = membership.nodes().filter(|(raft_id, _)| **raft_id != self.inner.raft_id);
-        for (_, member) in others {
-            match self.inner.caller.identify(member).await {
-                Ok(identity) if identity.format <= present => {
-                    return NextFormat::Old(member.node_id.clone());
-                }
-                Ok(identity) => common = common.min(identity.format),
-                Err(_unreachable) => return NextFormat::Silent(member.node_id.clone()),
+    pub fn next_format(&self) -> BoxFuture<'_, NextFormat> {
+        Box::pin(async move {
+            let (present, mut common) = (self.read(Machine::format), self.inner.caller.format());
+            if common <= present {
+                return NextFormat::None;
             }
-        }
-        NextFormat::Known(common)
+            let membership = self.membership();
+            let others = membership.nodes().filter(|(raft_id, _)| **raft_id != self.inner.raft_id);
+            for (_, member) in others {
+                match self.inner.caller.identify(member).await {
+                    Ok(identity) if identity.format <= present => {
+                        return NextFormat::Old(member.node_id.clone());
+                    }
+                    Ok(identity) => common = common.min(identity.format),
+                    Err(_unreachable) => return NextFormat::Silent(member.node_id.clone()),
+                }
+            }
+            NextFormat::Known(common)
+        })
     }
 
     /// Raises the cluster's format to the newest that all members know. Returns the result of its last look at them.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use openraft::vote::RaftLeaderId as _;
@@ -58,32 +59,37 @@ impl Consensus {
     ///
     /// # Errors
     /// When this agent is not the leader, the voter does not exist, or it did not take over.
-    pub async fn transfer(&self, to: Option<&NodeId>) -> Result<Member, TransferError> {
-        let metrics = self.metrics();
-        if metrics.current_leader != Some(self.inner.raft_id) {
-            let leader = self.inner.leadership.borrow().leader.clone();
-            return Err(ProposeError::NotLeader { leader }.into());
-        }
-        if to == Some(&self.inner.this.node_id) {
-            return Ok(self.inner.this.clone());
-        }
-        let mut heirs = self.heirs(&metrics);
-        if let Some(name) = to {
-            let membership = &metrics.membership_config;
-            heirs.retain(|id| membership.get_node(id).is_some_and(|it| it.node_id == *name));
-        }
-        // If no voter was named, any successor is right, but only one is tried: no proposals are accepted
-        // meanwhile.
-        let Some(heir) = heirs.into_iter().next() else {
-            return Err(TransferError::NoHeir { node_id: to.cloned() });
-        };
-        self.trigger_transfer(heir).await?;
-        if let Some(leader) = self.successor().await {
-            return Ok(leader);
-        }
-        self.stand_again(heir).await?;
-        let member = metrics.membership_config.get_node(&heir).cloned();
-        Err(TransferError::Refused { node_id: member.map(|member| member.node_id) })
+    pub fn transfer<'a>(
+        &'a self,
+        to: Option<&'a NodeId>,
+    ) -> BoxFuture<'a, Result<Member, TransferError>> {
+        Box::pin(async move {
+            let metrics = self.metrics();
+            if metrics.current_leader != Some(self.inner.raft_id) {
+                let leader = self.inner.leadership.borrow().leader.clone();
+                return Err(ProposeError::NotLeader { leader }.into());
+            }
+            if to == Some(&self.inner.this.node_id) {
+                return Ok(self.inner.this.clone());
+            }
+            let mut heirs = self.heirs(&metrics);
+            if let Some(name) = to {
+                let membership = &metrics.membership_config;
+                heirs.retain(|id| membership.get_node(id).is_some_and(|it| it.node_id == *name));
+            }
+            // If no voter was named, any successor is right, but only one is tried: no proposals are accepted
+            // meanwhile.
+            let Some(heir) = heirs.into_iter().next() else {
+                return Err(TransferError::NoHeir { node_id: to.cloned() });
+            };
+            self.trigger_transfer(heir).await?;
+            if let Some(leader) = self.successor().await {
+                return Ok(leader);
+            }
+            self.stand_again(heir).await?;
+            let member = metrics.membership_config.get_node(&heir).cloned();
+            Err(TransferError::Refused { node_id: member.map(|member| member.node_id) })
+        })
     }
 
     /// Hands over leadership to any voter, if this agent is the leader. Tries one voter after another.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{ClientWriteError, InitializeError, RaftError};
@@ -32,45 +33,47 @@ impl Consensus {
     ///
     /// # Errors
     /// When this agent belongs to a cluster already, or cannot write its log.
-    pub async fn initialize(&self, cluster_id: String) -> Result<(), MembershipError> {
-        let this = self.inner.this.clone();
-        let founders = BTreeMap::from([(self.inner.raft_id, this)]);
-        match self.inner.raft.initialize(founders).await {
-            Ok(()) => {}
-            // A crash between founding and naming left the name to this second call.
-            Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
-                let named = self.read(|machine| machine.cluster_id().to_owned());
-                if named == cluster_id {
-                    return Ok(());
+    pub fn initialize(&self, cluster_id: String) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(async move {
+            let this = self.inner.this.clone();
+            let founders = BTreeMap::from([(self.inner.raft_id, this)]);
+            match self.inner.raft.initialize(founders).await {
+                Ok(()) => {}
+                // A crash between founding and naming left the name to this second call.
+                Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
+                    let named = self.read(|machine| machine.cluster_id().to_owned());
+                    if named == cluster_id {
+                        return Ok(());
+                    }
+                    let alone = self.membership().nodes().all(|(id, _)| *id == self.inner.raft_id);
+                    if !named.is_empty() || !alone {
+                        return Err(MembershipError::Initialized { cluster_id: named });
+                    }
                 }
-                let alone = self.membership().nodes().all(|(id, _)| *id == self.inner.raft_id);
-                if !named.is_empty() || !alone {
-                    return Err(MembershipError::Initialized { cluster_id: named });
+                Err(error) => {
+                    return Err(MembershipError::Raft { cause: error.to_string() });
                 }
             }
-            Err(error) => {
-                return Err(MembershipError::Raft { cause: error.to_string() });
+            let mut leadership = self.leadership();
+            let elected = leadership.wait_for(|leadership| leadership.is_leader);
+            match tokio::time::timeout(FIRST_ELECTION_PATIENCE, elected).await {
+                Ok(Ok(_)) => {}
+                Ok(Err(_)) | Err(_) => {
+                    return Err(MembershipError::Late { what: "the first election" });
+                }
             }
-        }
-        let mut leadership = self.leadership();
-        let elected = leadership.wait_for(|leadership| leadership.is_leader);
-        match tokio::time::timeout(FIRST_ELECTION_PATIENCE, elected).await {
-            Ok(Ok(_)) => {}
-            Ok(Err(_)) | Err(_) => {
-                return Err(MembershipError::Late { what: "the first election" });
+            let format = Command::RaiseFormat { format: self.inner.caller.format() };
+            let mut commands = vec![Command::InitCluster { cluster_id }, format];
+            // The only voter's wish is that of all voters. A newcomer may have another one a moment later.
+            let wish = Some(self.inner.modes.wish).filter(|wish| *wish != ModeWish::default());
+            commands.extend(wish.map(ModeChange::Wish).map(Command::ChangeMode));
+            let committed = self.propose(commands).await?;
+            match committed.replies.into_iter().next() {
+                Some(Ok(_)) => Ok(()),
+                Some(Err(refusal)) => Err(MembershipError::Raft { cause: refusal.to_string() }),
+                None => Err(MembershipError::Raft { cause: "no reply to InitCluster".to_owned() }),
             }
-        }
-        let format = Command::RaiseFormat { format: self.inner.caller.format() };
-        let mut commands = vec![Command::InitCluster { cluster_id }, format];
-        // The only voter's wish is that of all voters. A newcomer may have another one a moment later.
-        let wish = Some(self.inner.modes.wish).filter(|wish| *wish != ModeWish::default());
-        commands.extend(wish.map(ModeChange::Wish).map(Command::ChangeMode));
-        let committed = self.propose(commands).await?;
-        match committed.replies.into_iter().next() {
-            Some(Ok(_)) => Ok(()),
-            Some(Err(refusal)) => Err(MembershipError::Raft { cause: refusal.to_string() }),
-            None => Err(MembershipError::Raft { cause: "no reply to InitCluster".to_owned() }),
-        }
+        })
     }
 
     /// Adds an agent; only on the leader. It becomes a learner first, and then a voter if there are fewer
@@ -91,75 +94,79 @@ impl Consensus {
     ///
     /// # Errors
     /// As [`Consensus::add_member`].
-    pub async fn add_member_with(
+    pub fn add_member_with(
         &self,
         mut member: Member,
         tenure: Tenure,
-    ) -> Result<Part, MembershipError> {
-        // Allows one change at a time; openraft would refuse a second one.
-        let _turn = self.inner.membership_turn.lock().await;
-        self.must_lead()?;
-        // A new leader must first know all removed Raft ids.
-        self.barrier().await?;
-        let Identity { raft_id, zone, former, .. } = self.identify(&member).await?;
-        // Only the agent itself knows its zone.
-        member.zone = zone;
-        let membership = self.membership();
-        let named = membership.nodes().filter(|(_, known)| known.node_id == member.node_id);
-        // While one raft id of an agent replaces another, both have its name.
-        let known = named.max_by_key(|(id, _)| **id == raft_id);
-        let known = known.map(|(id, known)| (*id, known.clone()));
-        let wanted = self.inner.voters.wanted.get();
-        let former = former.filter(|former| membership.voter_ids().any(|voter| voter == *former));
-        former.map_or(Ok(()), |former| self.must_be_silent(former))?;
-        let node_id = member.node_id.clone();
-        match known {
-            Some((id, known)) if id == raft_id => {
-                if known != member {
-                    self.change_named(id, member).await?;
-                }
-                if membership.voter_ids().any(|voter| voter == id) {
-                    self.note_tenure(&node_id, tenure);
-                    return Ok(Part::Voter);
-                }
-            }
-            // The agent itself says that it had the other Raft id and will never use it again.
-            Some((id, _)) if former == Some(id) => self.add_learner(raft_id, member).await?,
-            Some((id, known)) => {
-                if membership.voter_ids().any(|voter| voter == id) {
-                    return Err(MembershipError::WipedVoter { node_id: known.node_id });
-                }
-                self.change(ChangeMembers::RemoveNodes(BTreeSet::from([id])), true).await?;
-                self.add_learner(raft_id, member).await?;
-            }
-            None => {
-                match self.vacancy(tenure, member.zone.as_ref()) {
-                    None => return Ok(Part::Client),
-                    Some(Vacancy::Free) => {}
-                    Some(Vacancy::Of(id)) => {
-                        let learner = membership.get_node(&id).map(|it| it.node_id.as_str());
-                        tracing::info!(learner, newcomer = %node_id, "removing a learner to make room");
-                        self.change(ChangeMembers::RemoveNodes(BTreeSet::from([id])), true).await?;
+    ) -> BoxFuture<'_, Result<Part, MembershipError>> {
+        Box::pin(async move {
+            // Allows one change at a time; openraft would refuse a second one.
+            let _turn = self.inner.membership_turn.lock().await;
+            self.must_lead()?;
+            // A new leader must first know all removed Raft ids.
+            self.barrier().await?;
+            let Identity { raft_id, zone, former, .. } = self.identify(&member).await?;
+            // Only the agent itself knows its zone.
+            member.zone = zone;
+            let membership = self.membership();
+            let named = membership.nodes().filter(|(_, known)| known.node_id == member.node_id);
+            // While one raft id of an agent replaces another, both have its name.
+            let known = named.max_by_key(|(id, _)| **id == raft_id);
+            let known = known.map(|(id, known)| (*id, known.clone()));
+            let wanted = self.inner.voters.wanted.get();
+            let former =
+                former.filter(|former| membership.voter_ids().any(|voter| voter == *former));
+            former.map_or(Ok(()), |former| self.must_be_silent(former))?;
+            let node_id = member.node_id.clone();
+            match known {
+                Some((id, known)) if id == raft_id => {
+                    if known != member {
+                        self.change_named(id, member).await?;
+                    }
+                    if membership.voter_ids().any(|voter| voter == id) {
+                        self.note_tenure(&node_id, tenure);
+                        return Ok(Part::Voter);
                     }
                 }
-                self.add_learner(raft_id, member).await?;
-                self.tenures().invited_until = Duration::ZERO;
+                // The agent itself says that it had the other Raft id and will never use it again.
+                Some((id, _)) if former == Some(id) => self.add_learner(raft_id, member).await?,
+                Some((id, known)) => {
+                    if membership.voter_ids().any(|voter| voter == id) {
+                        return Err(MembershipError::WipedVoter { node_id: known.node_id });
+                    }
+                    self.change(ChangeMembers::RemoveNodes(BTreeSet::from([id])), true).await?;
+                    self.add_learner(raft_id, member).await?;
+                }
+                None => {
+                    match self.vacancy(tenure, member.zone.as_ref()) {
+                        None => return Ok(Part::Client),
+                        Some(Vacancy::Free) => {}
+                        Some(Vacancy::Of(id)) => {
+                            let learner = membership.get_node(&id).map(|it| it.node_id.as_str());
+                            tracing::info!(learner, newcomer = %node_id, "removing a learner to make room");
+                            self.change(ChangeMembers::RemoveNodes(BTreeSet::from([id])), true)
+                                .await?;
+                        }
+                    }
+                    self.add_learner(raft_id, member).await?;
+                    self.tenures().invited_until = Duration::ZERO;
+                }
             }
-        }
-        self.note_tenure(&node_id, tenure);
-        if let Some(former) = former {
-            return self.succeed(former, raft_id).await;
-        }
-        let voters = self.status().voters;
-        if voters.len() >= wanted
-            || !may_vote(tenure, voters.iter().map(|it| self.tenure(&it.node_id)))
-        {
-            return Ok(Part::Learner);
-        }
-        self.wait_caught_up(raft_id).await?;
-        self.announce_change(None, false).await?;
-        self.change(ChangeMembers::AddVoterIds(BTreeSet::from([raft_id])), true).await?;
-        Ok(Part::Voter)
+            self.note_tenure(&node_id, tenure);
+            if let Some(former) = former {
+                return self.succeed(former, raft_id).await;
+            }
+            let voters = self.status().voters;
+            if voters.len() >= wanted
+                || !may_vote(tenure, voters.iter().map(|it| self.tenure(&it.node_id)))
+            {
+                return Ok(Part::Learner);
+            }
+            self.wait_caught_up(raft_id).await?;
+            self.announce_change(None, false).await?;
+            self.change(ChangeMembers::AddVoterIds(BTreeSet::from([raft_id])), true).await?;
+            Ok(Part::Voter)
+        })
     }
 
     /// Checks that no agent still votes with a Raft id that was given up.

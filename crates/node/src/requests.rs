@@ -19,6 +19,7 @@ pub mod session;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use ringrift_cluster::membership::{Member, State as MemberState};
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::access::Principal;
@@ -116,11 +117,11 @@ impl Requests {
     }
 
     /// Carries out commands one after another in one log entry, and returns the reply of each.
-    pub async fn commit_each(
+    pub fn commit_each(
         &self,
         commands: Vec<Command>,
-    ) -> Result<Vec<Result<Reply, Refusal>>, Failure> {
-        self.propose(self.checked(commands)?).await
+    ) -> BoxFuture<'_, Result<Vec<Result<Reply, Refusal>>, Failure>> {
+        Box::pin(async move { self.propose(self.checked(commands)?).await })
     }
 
     /// The same for results of items. If the leader has room for it, the entry also gets the next step of their Job. The step is

@@ -51,6 +51,7 @@ use claimed::{ClaimedItem, id_and_token};
 pub use config::{AgentEnd, PodConfig, StandIn, WorkerConfig};
 pub use data::{Input, InputError, TaskData};
 use folders::Folders;
+use futures::future::BoxFuture;
 use inheritance::Inheritance;
 use lease::{Holding, Lease, Timing};
 use process::{CheckpointRoot, Interruption, Leashes, Successor};
@@ -102,36 +103,42 @@ pub enum WorkerError {
 ///
 /// # Errors
 /// See [`WorkerError`]; before anything is claimed.
-pub async fn run(
+pub fn run(
     config: WorkerConfig,
     client: Client,
     clock: Clock,
     cancel: CancellationToken,
-) -> Result<(), WorkerError> {
-    let path = config.spool_dir.clone();
-    let spool = |cause| WorkerError::Spool { path: path.clone(), cause };
-    let (opened, leftover) = Spool::open(path.clone()).await.map_err(spool)?;
-    if config.task_user.is_some() {
-        opened.let_users_through().map_err(spool)?;
-    }
-    let successor = Successor::open(opened.root()).map_err(spool)?;
-    let outlives = !config.restarts_within.is_zero();
-    let next = outlives.then(|| (opened.root().to_owned(), config.restarts_within));
-    let mut leashes = Leashes::new(next, usize::try_from(config.slots).unwrap_or(usize::MAX));
-    leashes.is_tethered = config.end.is_tethered;
-    let owner = config.task_user.as_ref().map(|user| (user.numbers.uid, user.numbers.gid));
-    opened.allow_result_files(owner).map_err(spool)?;
-    let checkpoints =
-        CheckpointRoot::open(opened.root().join("checkpoints"), opened.trash(), owner, outlives);
-    leashes.checkpoints = Some(checkpoints.map_err(spool)?);
-    if let Some(limit_mib) = config.pod.as_ref().and_then(|pod| pod.memory_limit_mib) {
-        leashes.watch_pod_memory(limit_mib, opened.suspect_path());
-    }
-    let lease = Timing::of(config.lease).lease();
-    let inherited = Inheritance::new(successor, leftover, clock.since_boot(), lease);
-    let worker = Worker::new(config, client, clock, (opened, leashes), inherited);
-    worker.work(cancel).await;
-    Ok(())
+) -> BoxFuture<'static, Result<(), WorkerError>> {
+    Box::pin(async move {
+        let path = config.spool_dir.clone();
+        let spool = |cause| WorkerError::Spool { path: path.clone(), cause };
+        let (opened, leftover) = Spool::open(path.clone()).await.map_err(spool)?;
+        if config.task_user.is_some() {
+            opened.let_users_through().map_err(spool)?;
+        }
+        let successor = Successor::open(opened.root()).map_err(spool)?;
+        let outlives = !config.restarts_within.is_zero();
+        let next = outlives.then(|| (opened.root().to_owned(), config.restarts_within));
+        let mut leashes = Leashes::new(next, usize::try_from(config.slots).unwrap_or(usize::MAX));
+        leashes.is_tethered = config.end.is_tethered;
+        let owner = config.task_user.as_ref().map(|user| (user.numbers.uid, user.numbers.gid));
+        opened.allow_result_files(owner).map_err(spool)?;
+        let checkpoints = CheckpointRoot::open(
+            opened.root().join("checkpoints"),
+            opened.trash(),
+            owner,
+            outlives,
+        );
+        leashes.checkpoints = Some(checkpoints.map_err(spool)?);
+        if let Some(limit_mib) = config.pod.as_ref().and_then(|pod| pod.memory_limit_mib) {
+            leashes.watch_pod_memory(limit_mib, opened.suspect_path());
+        }
+        let lease = Timing::of(config.lease).lease();
+        let inherited = Inheritance::new(successor, leftover, clock.since_boot(), lease);
+        let worker = Worker::new(config, client, clock, (opened, leashes), inherited);
+        worker.work(cancel).await;
+        Ok(())
+    })
 }
 
 /// The result of a task of the worker.

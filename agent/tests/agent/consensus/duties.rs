@@ -26,7 +26,7 @@ async fn the_leader_lets_leases_end_without_being_asked() {
     let duties = tokio::spawn(leader::run(
         agents[0].consensus.clone(),
         gossip("a", 1),
-        |_| false,
+        Default::default(),
         stop.clone(),
     ));
     let leader = &agents[0].consensus;
@@ -98,7 +98,7 @@ async fn what_a_node_holds_ends_when_it_is_gone_for_the_leader_too() {
     }
 
     let stop = CancellationToken::new();
-    tokio::spawn(leader::run(leader.clone(), own.clone(), |_| false, stop.clone()));
+    tokio::spawn(leader::run(leader.clone(), own.clone(), Default::default(), stop.clone()));
     let is_held = |item: usize| {
         leader.read(|machine| machine.item(items[item]).unwrap().status()) == Status::Claimed
     };
@@ -117,7 +117,12 @@ async fn the_leader_steps_runs_to_their_end_as_their_queue_has_room() {
     let agents = cluster(&["a", "b", "c"]).await;
     let stop = CancellationToken::new();
     for agent in &agents {
-        tokio::spawn(leader::run(agent.consensus.clone(), gossip("a", 1), |_| false, stop.clone()));
+        tokio::spawn(leader::run(
+            agent.consensus.clone(),
+            gossip("a", 1),
+            Default::default(),
+            stop.clone(),
+        ));
     }
     let leader = &agents[0].consensus;
     let run: RunId = "job".parse().unwrap();

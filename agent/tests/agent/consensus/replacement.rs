@@ -58,7 +58,7 @@ impl Full {
         let duties = tokio::spawn(leader::run(
             agent.consensus.clone(),
             gossip.clone(),
-            |_| false,
+            Default::default(),
             stop.clone(),
         ));
         Self { agent, gossip, stop, duties }

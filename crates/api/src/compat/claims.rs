@@ -10,6 +10,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{Method, header};
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use ringrift_core::command::{Claim, Command, Refusal};
 use ringrift_core::id::{NodeId, Token, WorkId};
 use ringrift_core::limits;
@@ -203,24 +204,27 @@ fn renewal(id: WorkId, lease: &Lease) -> Command {
 }
 
 /// While this agent leads, renews the legacy claims whose timeout lies beyond their lease.
-pub async fn renew_legacy_claims(doors: &Doors) {
-    let (Some(consensus), Some(_)) = (&doors.requests.consensus, &doors.port.legacy) else {
-        return;
-    };
-    let due = |item: &Item| {
-        let lease = item.state.lease().filter(|lease| is_legacy(&lease.node))?;
-        let end = lease.started?.after(item.request.attempt_timeout);
-        (lease.deadline < end).then(|| renewal(item.id, lease))
-    };
-    while consensus.leadership().wait_for(|it| it.is_leader).await.is_ok() {
-        let mut is_done = consensus.barrier().await.is_ok();
-        let renewals: Vec<_> = consensus.read(|it| it.held(usize::MAX).filter_map(due).collect());
-        for batch in renewals.chunks(limits::BATCH_ITEMS_MAX) {
-            if let Err(error) = consensus.propose(batch.to_vec()).await {
-                tracing::debug!(%error, "cannot renew the claims of legacy workers");
-                is_done = false;
+pub fn renew_legacy_claims(doors: &Doors) -> BoxFuture<'_, ()> {
+    Box::pin(async move {
+        let (Some(consensus), Some(_)) = (&doors.requests.consensus, &doors.port.legacy) else {
+            return;
+        };
+        let due = |item: &Item| {
+            let lease = item.state.lease().filter(|lease| is_legacy(&lease.node))?;
+            let end = lease.started?.after(item.request.attempt_timeout);
+            (lease.deadline < end).then(|| renewal(item.id, lease))
+        };
+        while consensus.leadership().wait_for(|it| it.is_leader).await.is_ok() {
+            let mut is_done = consensus.barrier().await.is_ok();
+            let renewals: Vec<_> =
+                consensus.read(|it| it.held(usize::MAX).filter_map(due).collect());
+            for batch in renewals.chunks(limits::BATCH_ITEMS_MAX) {
+                if let Err(error) = consensus.propose(batch.to_vec()).await {
+                    tracing::debug!(%error, "cannot renew the claims of legacy workers");
+                    is_done = false;
+                }
             }
+            tokio::time::sleep(if is_done { RENEWAL_INTERVAL } else { RETRY_PAUSE }).await;
         }
-        tokio::time::sleep(if is_done { RENEWAL_INTERVAL } else { RETRY_PAUSE }).await;
-    }
+    })
 }

@@ -74,18 +74,22 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonBody<T> {
     type Rejection = Failure;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, Failure> {
-        let (parts, body) = request.into_parts();
-        let bytes = collect(&parts.headers, body, BATCH_BODY_BYTES_MAX).await?;
-        if bytes.is_empty() && !parts.headers.contains_key(header::CONTENT_TYPE) {
-            return parse(b"{}").map(Self);
-        }
-        if !is_json(&parts.headers) {
-            let text = "the body must be JSON, with the header content-type: application/json";
-            let failure = Failure::problem(Code::UnsupportedMediaType, text);
-            return Err(failure.at("content-type"));
-        }
-        parse(&bytes).map(Self)
+        parse(&json_text(request).await?).map(Self)
     }
+}
+
+async fn json_text(request: Request) -> Result<Bytes, Failure> {
+    let (parts, body) = request.into_parts();
+    let bytes = collect(&parts.headers, body, BATCH_BODY_BYTES_MAX).await?;
+    if bytes.is_empty() && !parts.headers.contains_key(header::CONTENT_TYPE) {
+        return Ok(Bytes::from_static(b"{}"));
+    }
+    if !is_json(&parts.headers) {
+        let text = "the body must be JSON, with the header content-type: application/json";
+        let failure = Failure::problem(Code::UnsupportedMediaType, text);
+        return Err(failure.at("content-type"));
+    }
+    Ok(bytes)
 }
 
 pub(crate) fn is_json(headers: &HeaderMap) -> bool {
@@ -98,28 +102,29 @@ pub(crate) fn is_json(headers: &HeaderMap) -> bool {
 
 /// Reads a JSON object of a known shape.
 pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Failure> {
-    let malformed = |error: serde_json::Error| {
-        let text = format!("the body is not JSON: {error}");
-        Failure::problem(Code::MalformedBody, text).at("body")
-    };
     let mut json = serde_json::Deserializer::from_slice(bytes);
-    let value = serde_path_to_error::deserialize(&mut json).map_err(|error| {
-        let path = error.path().to_string();
-        let inner = error.into_inner();
-        match inner.classify() {
-            serde_json::error::Category::Data => of_shape(&path, &inner.to_string()),
-            serde_json::error::Category::Io
-            | serde_json::error::Category::Syntax
-            | serde_json::error::Category::Eof => malformed(inner),
-        }
-    })?;
-    json.end().map_err(malformed)?;
+    let value = serde_path_to_error::deserialize(&mut json).map_err(of_json)?;
+    check_object(json.end(), bytes).map(|()| value)
+}
+
+fn of_json(error: serde_path_to_error::Error<serde_json::Error>) -> Failure {
+    let path = error.path().to_string();
+    let inner = error.into_inner();
+    if inner.is_data() { of_shape(&path, &inner.to_string()) } else { malformed(inner) }
+}
+
+fn malformed(error: serde_json::Error) -> Failure {
+    Failure::problem(Code::MalformedBody, format!("the body is not JSON: {error}")).at("body")
+}
+
+fn check_object(end: serde_json::Result<()>, bytes: &[u8]) -> Result<(), Failure> {
+    end.map_err(malformed)?;
     // Serde reads an array as a struct, field by field; a caller who sends one is mistaken.
     if bytes.iter().find(|byte| !byte.is_ascii_whitespace()) != Some(&b'{') {
         let text = "the body must be a JSON object";
         return Err(Failure::problem(Code::WrongType, text).at("body"));
     }
-    Ok(value)
+    Ok(())
 }
 
 /// The fields of a browser's form.

@@ -224,7 +224,7 @@ impl FromRef<Doors> for Spool {
 }
 
 /// All that a runner in a pod serves: the files of its attempts, and a sign of life.
-pub fn of_runner(spool: PathBuf) -> Router {
+pub(crate) fn of_runner(spool: PathBuf) -> Router {
     Router::new()
         .route("/health", get(async || ()))
         .route("/spool/{work_id}", get(here))

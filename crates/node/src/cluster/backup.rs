@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use axum::body::Bytes;
+use futures::future::BoxFuture;
 use futures::stream::{iter, try_unfold};
 use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_consensus::{Backup, BackupError, Consensus, aside};
@@ -19,30 +20,32 @@ use tokio_util::io::ReaderStream;
 use crate::local::data::{Data, DataError};
 
 /// Takes a backup for a file.
-pub async fn take(
-    consensus: &Consensus,
-    data: &Data,
+pub fn take<'a>(
+    consensus: &'a Consensus,
+    data: &'a Data,
     choice: BlobChoice,
     now: Moment,
-) -> Result<(Head, Content), BackupError> {
-    let failed = |error: io::Error| BackupError::Failed { cause: error.to_string() };
-    // The snapshot lies between these two looks at the state.
-    let mut blobs = chosen(consensus, choice).await.map_err(failed)?;
-    let snapshot = consensus.backup().await?;
-    blobs.extend(chosen(consensus, choice).await.map_err(failed)?);
-    let all = consensus.read(|machine| machine.catalog().blobs().len());
-    let head = head(&snapshot, data.node_id(), now);
-    let content = if choice == BlobChoice::None || all == 0 {
-        state(backup::begin(&head).map_err(failed)?, &snapshot).map_err(failed)?
-    } else {
-        let omissions = Omissions { left_out: all.saturating_sub(blobs.len()), missing: 0 };
-        let state = state(backup::begin_with_blobs(&head).map_err(failed)?, &snapshot);
-        state.map_err(failed)?.chain(sections(data.clone(), blobs, omissions)).boxed()
-    };
-    let content = content.inspect(move |_| {
-        let _one_at_a_time = &snapshot;
-    });
-    Ok((head, content.boxed()))
+) -> BoxFuture<'a, Result<(Head, Content), BackupError>> {
+    Box::pin(async move {
+        let failed = |error: io::Error| BackupError::Failed { cause: error.to_string() };
+        // The snapshot lies between these two looks at the state.
+        let mut blobs = chosen(consensus, choice).await.map_err(failed)?;
+        let snapshot = consensus.backup().await?;
+        blobs.extend(chosen(consensus, choice).await.map_err(failed)?);
+        let all = consensus.read(|machine| machine.catalog().blobs().len());
+        let head = head(&snapshot, data.node_id(), now);
+        let content = if choice == BlobChoice::None || all == 0 {
+            state(backup::begin(&head).map_err(failed)?, &snapshot).map_err(failed)?
+        } else {
+            let omissions = Omissions { left_out: all.saturating_sub(blobs.len()), missing: 0 };
+            let state = state(backup::begin_with_blobs(&head).map_err(failed)?, &snapshot);
+            state.map_err(failed)?.chain(sections(data.clone(), blobs, omissions)).boxed()
+        };
+        let content = content.inspect(move |_| {
+            let _one_at_a_time = &snapshot;
+        });
+        Ok((head, content.boxed()))
+    })
 }
 
 async fn chosen(consensus: &Consensus, choice: BlobChoice) -> io::Result<BTreeSet<BlobId>> {

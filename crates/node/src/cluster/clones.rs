@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use reqwest::Method;
 use ringrift_core::id::NodeId;
 use ringrift_system::data_dir::DataDir;
@@ -35,32 +35,35 @@ pub struct ClonedDirectory {
 ///
 /// # Errors
 /// When the original answers.
-pub async fn refuse(
-    data_dir: &DataDir,
-    (node_id, own_address): (&NodeId, &str),
-    contacts: &[String],
-    peers: &Peers,
-) -> Result<(), ClonedDirectory> {
-    let earlier = data_dir.peers();
-    let has_moved = earlier.first().is_some_and(|last| last != own_address);
-    let stored = ringrift_consensus::stored_raft_id(data_dir.path());
-    let Some(raft_id) = stored.filter(|_| has_moved) else { return Ok(()) };
-    let mut asked: BTreeSet<&str> =
-        earlier.iter().take(PEERS_ASKED).chain(contacts).map(String::as_str).collect();
-    asked.remove(own_address);
-    let views: Vec<_> = asked.into_iter().map(|at| ask::<Status>(peers, at, "/status")).collect();
-    let mut addresses = BTreeSet::new();
-    for mut view in join_all(views).await.into_iter().flatten() {
-        addresses.extend(view.peers.remove(node_id.as_str()).map(|peer| peer.http_address));
-    }
-    addresses.remove(own_address);
-    for address in addresses {
-        let there = ask::<RaftStatus>(peers, &address, "/raft/status").await;
-        if there.and_then(|it| it.raft_id) == Some(format!("{raft_id:016x}")) {
-            return Err(ClonedDirectory { node_id: node_id.clone(), address });
+pub fn refuse<'a>(
+    data_dir: &'a DataDir,
+    (node_id, own_address): (&'a NodeId, &'a str),
+    contacts: &'a [String],
+    peers: &'a Peers,
+) -> BoxFuture<'a, Result<(), ClonedDirectory>> {
+    Box::pin(async move {
+        let earlier = data_dir.peers();
+        let has_moved = earlier.first().is_some_and(|last| last != own_address);
+        let stored = ringrift_consensus::stored_raft_id(data_dir.path());
+        let Some(raft_id) = stored.filter(|_| has_moved) else { return Ok(()) };
+        let mut asked: BTreeSet<&str> =
+            earlier.iter().take(PEERS_ASKED).chain(contacts).map(String::as_str).collect();
+        asked.remove(own_address);
+        let views: Vec<_> =
+            asked.into_iter().map(|at| ask::<Status>(peers, at, "/status")).collect();
+        let mut addresses = BTreeSet::new();
+        for mut view in join_all(views).await.into_iter().flatten() {
+            addresses.extend(view.peers.remove(node_id.as_str()).map(|peer| peer.http_address));
         }
-    }
-    Ok(())
+        addresses.remove(own_address);
+        for address in addresses {
+            let there = ask::<RaftStatus>(peers, &address, "/raft/status").await;
+            if there.and_then(|it| it.raft_id) == Some(format!("{raft_id:016x}")) {
+                return Err(ClonedDirectory { node_id: node_id.clone(), address });
+            }
+        }
+        Ok(())
+    })
 }
 
 async fn ask<T: DeserializeOwned>(peers: &Peers, address: &str, path: &str) -> Option<T> {

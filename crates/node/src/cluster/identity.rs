@@ -7,6 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ringrift_auth::Guard;
 use ringrift_client::{Client, ClientError};
 use ringrift_core::id::NodeId;
@@ -73,38 +74,43 @@ pub struct OwnIdentity {
 
 impl OwnIdentity {
     /// Reads the identity of an earlier start, or gets one for `token` from the agents at `addresses`.
-    pub async fn open(
-        data_dir: &Path,
-        node_id: &NodeId,
-        (token, addresses): (&str, &[String]),
+    pub fn open<'a>(
+        data_dir: &'a Path,
+        node_id: &'a NodeId,
+        (token, addresses): (&'a str, &'a [String]),
         clock: Clock,
-    ) -> Result<Self, IdentityError> {
-        let path = data_dir.join(FILE_NAME);
-        let unusable = |source| IdentityError::File { path: path.clone(), source };
-        let stored = match std::fs::read(&path) {
-            Ok(bytes) => {
-                Some(serde_json::from_slice::<Stored>(&bytes).map_err(|it| unusable(it.into()))?)
+    ) -> BoxFuture<'a, Result<Self, IdentityError>> {
+        Box::pin(async move {
+            let path = data_dir.join(FILE_NAME);
+            let unusable = |source| IdentityError::File { path: path.clone(), source };
+            let stored = match std::fs::read(&path) {
+                Ok(bytes) => Some(
+                    serde_json::from_slice::<Stored>(&bytes).map_err(|it| unusable(it.into()))?,
+                ),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+                Err(error) => return Err(unusable(error)),
+            };
+            let now = unix_seconds(clock.wall());
+            let stored = match stored
+                .filter(|it| it.issued.as_ref().is_none_or(|it| now < it.expires_at))
+            {
+                Some(stored) => stored,
+                None => {
+                    Stored { key: hex::encode(new_key()?), issued: None, authorities: Vec::new() }
+                }
+            };
+            let mut identity =
+                Self { data_dir: data_dir.to_owned(), node_id: node_id.clone(), stored };
+            if identity.stored.issued.is_none() {
+                // The token is good for one key, so a crash must not lose that key.
+                identity.save().map_err(unusable)?;
+                let issued = identity.admission(token, addresses).await?;
+                identity.stored.authorities = vec![issued.authority.clone()];
+                identity.stored.issued = Some(issued);
+                identity.save().map_err(unusable)?;
             }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            Err(error) => return Err(unusable(error)),
-        };
-        let now = unix_seconds(clock.wall());
-        let stored = match stored
-            .filter(|it| it.issued.as_ref().is_none_or(|it| now < it.expires_at))
-        {
-            Some(stored) => stored,
-            None => Stored { key: hex::encode(new_key()?), issued: None, authorities: Vec::new() },
-        };
-        let mut identity = Self { data_dir: data_dir.to_owned(), node_id: node_id.clone(), stored };
-        if identity.stored.issued.is_none() {
-            // The token is good for one key, so a crash must not lose that key.
-            identity.save().map_err(unusable)?;
-            let issued = identity.admission(token, addresses).await?;
-            identity.stored.authorities = vec![issued.authority.clone()];
-            identity.stored.issued = Some(issued);
-            identity.save().map_err(unusable)?;
-        }
-        Ok(identity)
+            Ok(identity)
+        })
     }
 
     async fn admission(

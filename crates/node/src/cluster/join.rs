@@ -7,6 +7,7 @@ mod rediscovery;
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -100,11 +101,13 @@ impl Joiner {
     ///
     /// # Errors
     /// [`JoinError`] when a cluster of its own cannot be started.
-    pub async fn run(self, stop: CancellationToken) -> Result<Entered, JoinError> {
-        tokio::select! {
-            () = stop.cancelled() => Ok(Entered::Settled),
-            outcome = self.enter() => outcome,
-        }
+    pub fn run(self, stop: CancellationToken) -> BoxFuture<'static, Result<Entered, JoinError>> {
+        Box::pin(async move {
+            tokio::select! {
+                () = stop.cancelled() => Ok(Entered::Settled),
+                outcome = self.enter() => outcome,
+            }
+        })
     }
 
     async fn enter(mut self) -> Result<Entered, JoinError> {

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ringrift_consensus::Consensus;
 use ringrift_trust::pin::fixed_from_hex;
 use ringrift_trust::{Standing, Trust};
@@ -53,17 +54,19 @@ fn set(trust: &Trust, standing: Standing) {
 ///
 /// # Errors
 /// When this agent is revoked. It must stop then: a minute later it could not read gossip, and would call all members failed.
-pub async fn follow(
-    requests: &Requests,
-    peers: &Peers,
-    known: &[String],
+pub fn follow<'a>(
+    requests: &'a Requests,
+    peers: &'a Peers,
+    known: &'a [String],
     identity: Option<OwnIdentity>,
-) -> Result<(), IdentityError> {
-    match &requests.consensus {
-        Some(replica) => follow_log(replica, peers.guard().trust()).await,
-        None => follow_replicas(requests, peers, known, identity).await?,
-    }
-    Ok(())
+) -> BoxFuture<'a, Result<(), IdentityError>> {
+    Box::pin(async move {
+        match &requests.consensus {
+            Some(replica) => follow_log(replica, peers.guard().trust()).await,
+            None => follow_replicas(requests, peers, known, identity).await?,
+        }
+        Ok(())
+    })
 }
 
 async fn follow_log(replica: &Consensus, trust: &Trust) {

@@ -20,7 +20,10 @@ mod runners;
 mod ticker;
 mod voters;
 
+use std::sync::Arc;
+
 pub use archiver::Archiver;
+use futures::future::BoxFuture;
 use ringrift_consensus::Consensus;
 use ringrift_core::command::Command;
 use ringrift_core::event::{Duty, Incident};
@@ -31,31 +34,33 @@ use tokio_util::sync::CancellationToken;
 
 use crate::local::data::Data;
 use crate::net::gossip::Gossip;
+use crate::requests::relay::Relay;
 
 /// Does the leader's duties until `stop` is cancelled.
-/// `has_stream` says whether a node keeps a stream open to this agent.
-pub async fn run(
+pub fn run(
     consensus: Consensus,
     gossip: Gossip,
-    has_stream: impl Fn(&NodeId) -> bool,
+    relay: Arc<Relay>,
     stop: CancellationToken,
-) {
-    let duties = async {
-        tokio::join!(
-            go_on(&consensus),
-            missing::expire_missing(&consensus, &gossip),
-            runners::forget_gone(&consensus, has_stream),
-            voters::keep_voters(&consensus, &gossip),
-            health::watch(&consensus, &gossip),
-            arrivals::announce(&consensus, &gossip),
-            pairs::send(&consensus),
-            format::raise_format(&consensus)
-        );
-    };
-    tokio::select! {
-        () = stop.cancelled() => {}
-        () = duties => tracing::debug!("the leader's duties ended, since consensus has stopped"),
-    }
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let duties = async {
+            tokio::join!(
+                go_on(&consensus),
+                missing::expire_missing(&consensus, &gossip),
+                runners::forget_gone(&consensus, |node| relay.has_stream(node)),
+                voters::keep_voters(&consensus, &gossip),
+                health::watch(&consensus, &gossip),
+                arrivals::announce(&consensus, &gossip),
+                pairs::send(&consensus),
+                format::raise_format(&consensus)
+            );
+        };
+        tokio::select! {
+            () = stop.cancelled() => {}
+            () = duties => tracing::debug!("the leader's duties ended, since consensus has stopped"),
+        }
+    })
 }
 
 /// Lets time pass and steps planners: the duties that look at nothing but the machine.
@@ -64,16 +69,22 @@ pub async fn go_on(consensus: &Consensus) {
 }
 
 /// The duties that need the blobs of this node, and the Optimizations. An agent without consensus has none.
-pub async fn keep_data_and_loops(consensus: Option<&Consensus>, data: &Data, archiver: &Archiver) {
-    if let Some(consensus) = consensus {
-        tokio::join!(
-            archiver.run(consensus, data),
-            blobs::copy(consensus, data),
-            blobs::forget(consensus, data),
-            packer::run(consensus, data),
-            loops::step(consensus, data)
-        );
-    }
+pub fn keep_data_and_loops<'a>(
+    consensus: Option<&'a Consensus>,
+    data: &'a Data,
+    archiver: &'a Archiver,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        if let Some(consensus) = consensus {
+            tokio::join!(
+                archiver.run(consensus, data),
+                blobs::copy(consensus, data),
+                blobs::forget(consensus, data),
+                packer::run(consensus, data),
+                loops::step(consensus, data)
+            );
+        }
+    })
 }
 
 /// Records an event about the leader, if all members can read it.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use ringrift_consensus::{Consensus, Member};
 use ringrift_core::command::Command;
 use ringrift_core::mode::{ModeChange, ModeState};
@@ -24,18 +24,28 @@ pub async fn ask(peers: &Peers, address: &str) -> Option<AgentModes> {
 }
 
 /// The modes of each member.
-pub async fn ask_all(peers: &Peers, members: &[Member]) -> Vec<Option<AgentModes>> {
-    join_all(members.iter().map(|member| ask(peers, &member.http_address))).await
+pub fn ask_all<'a>(
+    peers: &'a Peers,
+    members: &'a [Member],
+) -> BoxFuture<'a, Vec<Option<AgentModes>>> {
+    Box::pin(async move {
+        join_all(members.iter().map(|member| ask(peers, &member.http_address))).await
+    })
 }
 
 /// Does this agent's part until consensus has stopped.
-pub async fn follow(requests: &Requests, peers: &Peers) {
-    match &requests.consensus {
-        Some(consensus) => {
-            tokio::join!(follow_log(requests, consensus), grant_wishes(requests, consensus, peers));
+pub fn follow<'a>(requests: &'a Requests, peers: &'a Peers) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        match &requests.consensus {
+            Some(consensus) => {
+                tokio::join!(
+                    follow_log(requests, consensus),
+                    grant_wishes(requests, consensus, peers)
+                );
+            }
+            None => follow_replicas(requests, peers).await,
         }
-        None => follow_replicas(requests, peers).await,
-    }
+    })
 }
 
 async fn run_membership(requests: &Requests, state: ModeState) {

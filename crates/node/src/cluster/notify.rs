@@ -7,7 +7,7 @@ mod post;
 
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use ringrift_cluster::notifying::{Sent, Waiting, retry_pause};
 use ringrift_consensus::Consensus;
 use ringrift_core::command::{Command, FORMAT_WITH_NOTIFICATIONS};
@@ -44,13 +44,15 @@ impl Notifier {
     }
 
     /// Serves each receiver by itself, so a slow one holds up no other. Ends only without receivers or without a replica.
-    pub async fn run(&self, requests: &Requests) {
-        if let Some(consensus) = &requests.consensus {
-            join_all(
-                self.receivers.iter().map(|receiver| self.serve(requests, consensus, receiver)),
-            )
-            .await;
-        }
+    pub fn run<'a>(&'a self, requests: &'a Requests) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let Some(consensus) = &requests.consensus {
+                join_all(
+                    self.receivers.iter().map(|receiver| self.serve(requests, consensus, receiver)),
+                )
+                .await;
+            }
+        })
     }
 
     async fn serve(&self, requests: &Requests, consensus: &Consensus, receiver: &Receiver) {
@@ -157,23 +159,25 @@ impl Notifier {
     }
 
     /// Sends a message once, past the log.
-    pub async fn test(
-        &self,
-        requests: &Requests,
-        receiver: &Receiver,
+    pub fn test<'a>(
+        &'a self,
+        requests: &'a Requests,
+        receiver: &'a Receiver,
         severity: Severity,
-        text: &str,
-    ) -> Result<(), String> {
-        let message = direct(requests, severity, "This is a test", text);
-        match tokio::time::timeout(
-            TEST_PATIENCE,
-            self.poster.send(receiver, &message, requests.clock.wall()),
-        )
-        .await
-        {
-            Ok(end) => end.map_err(|it| it.error),
-            Err(_late) => Err(format!("no reply within {} s", TEST_PATIENCE.as_secs())),
-        }
+        text: &'a str,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let message = direct(requests, severity, "This is a test", text);
+            match tokio::time::timeout(
+                TEST_PATIENCE,
+                self.poster.send(receiver, &message, requests.clock.wall()),
+            )
+            .await
+            {
+                Ok(end) => end.map_err(|it| it.error),
+                Err(_late) => Err(format!("no reply within {} s", TEST_PATIENCE.as_secs())),
+            }
+        })
     }
 
     /// The state of each receiver. `now` is replicated time.

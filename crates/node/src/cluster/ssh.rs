@@ -16,6 +16,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use program::Programs;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -85,31 +86,33 @@ pub struct SshMachines {
 
 impl SshMachines {
     /// Keeps a connection to each of them until `stop` is cancelled.
-    pub async fn run(self, stop: CancellationToken) {
-        if self.ssh.hosts.is_empty() {
-            return;
-        }
-        let programs = match Programs::find(self.match_program.clone()).await {
-            Ok(programs) => programs,
-            Err(error) => {
-                tracing::error!(%error, "cannot read this program, so no machine gets it over SSH");
+    pub fn run(self, stop: CancellationToken) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            if self.ssh.hosts.is_empty() {
                 return;
             }
-        };
-        let mut kept = JoinSet::new();
-        for (number, host) in (0_u64..).zip(self.ssh.hosts.clone()) {
-            let chance = StdRng::seed_from_u64(self.chance.wrapping_add(number));
-            let machine = Machine {
-                host,
-                machines: self.clone(),
-                chance,
-                gossip: None,
-                seen: Duration::ZERO,
-                has_left: false,
+            let programs = match Programs::find(self.match_program.clone()).await {
+                Ok(programs) => programs,
+                Err(error) => {
+                    tracing::error!(%error, "cannot read this program, so no machine gets it over SSH");
+                    return;
+                }
             };
-            kept.spawn(machine.keep(programs.clone(), stop.clone()));
-        }
-        while kept.join_next().await.is_some() {}
+            let mut kept = JoinSet::new();
+            for (number, host) in (0_u64..).zip(self.ssh.hosts.clone()) {
+                let chance = StdRng::seed_from_u64(self.chance.wrapping_add(number));
+                let machine = Machine {
+                    host,
+                    machines: self.clone(),
+                    chance,
+                    gossip: None,
+                    seen: Duration::ZERO,
+                    has_left: false,
+                };
+                kept.spawn(machine.keep(programs.clone(), stop.clone()));
+            }
+            while kept.join_next().await.is_some() {}
+        })
     }
 }
 

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
@@ -71,15 +72,17 @@ pub struct TenureWatch<'a> {
     pub begun: Duration,
 }
 
-impl TenureWatch<'_> {
+impl<'a> TenureWatch<'a> {
     /// Returns when the role is to change.
-    pub async fn run(self) -> RoleChange {
-        let is_told = watch::Sender::new(false);
-        tokio::select! {
-            () = self.until_invited(&is_told) => RoleChange::Learner,
-            () = self.until_displaced() => RoleChange::Client,
-            () = self.until_free(&is_told) => RoleChange::Leave,
-        }
+    pub fn run(self) -> BoxFuture<'a, RoleChange> {
+        Box::pin(async move {
+            let is_told = watch::Sender::new(false);
+            tokio::select! {
+                () = self.until_invited(&is_told) => RoleChange::Learner,
+                () = self.until_displaced() => RoleChange::Client,
+                () = self.until_free(&is_told) => RoleChange::Leave,
+            }
+        })
     }
 
     fn lifetime(&self, is_told: &watch::Sender<bool>) -> Lifetime {
@@ -246,14 +249,16 @@ impl TenureWatch<'_> {
 }
 
 /// Removes the capacity and the drain of an agent that has left, so that it is not reported as lost.
-pub async fn sign_off(requests: &Requests, client: &Client) {
-    for record in ["capacity", "drain"] {
-        let path = format!("/nodes/{}/{record}?by=agent", requests.node_id);
-        if let Err(error) = in_time::<Set>(client.delete(&path, &())).await {
-            tracing::debug!(record, error, "cannot remove a record of this node");
+pub fn sign_off<'a>(requests: &'a Requests, client: &'a Client) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        for record in ["capacity", "drain"] {
+            let path = format!("/nodes/{}/{record}?by=agent", requests.node_id);
+            if let Err(error) = in_time::<Set>(client.delete(&path, &())).await {
+                tracing::debug!(record, error, "cannot remove a record of this node");
+            }
         }
-    }
-    tracing::info!("this agent has left the cluster");
+        tracing::info!("this agent has left the cluster");
+    })
 }
 
 async fn in_time<T>(call: impl Future<Output = Result<T, ClientError>>) -> Result<T, String> {

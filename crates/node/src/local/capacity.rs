@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ringrift_client::{Client, ClientError};
 use ringrift_core::command::in_first_format;
 use ringrift_core::id::NodeId;
@@ -60,68 +61,75 @@ pub struct Offer {
 
 impl Offer {
     /// The capacity in words, such as `2 processors, 24 GiB of memory and no GPU`.
-    pub async fn in_words(&mut self) -> String {
-        if !self.works {
-            return "nothing, since --slots is 0".to_owned();
-        }
-        let replied = tokio::time::timeout(GPUS_WAIT, self.gpus.wait_for(Option::is_some)).await;
-        let cards = replied.ok().and_then(|cards| cards.ok()?.clone());
-        let (is_known, cards) = (cards.is_some(), cards.unwrap_or_default());
-        let found = cards.gpus.len();
-        let Capacity { cpu_milli, memory_mib, gpu_devices, gpu_faults, .. } =
-            offered(self.given, measure::now(&self.data_dir), cards);
-        let counted = |number: f64, one: &str| {
-            format!("{number} {one}{}", if number == 1.0 { "" } else { "s" })
-        };
-        let processors = counted(f64::from(cpu_milli) / 1_000.0, "CPU");
-        let gpus = match gpu_devices {
-            0 if !is_known => "maybe GPUs, whose driver has not replied yet".to_owned(),
-            0 if !gpu_faults.is_empty() => format!("no working GPU ({})", gpu_faults.join("; ")),
-            0 => "no GPU".to_owned(),
-            devices if is_known && found < usize::from(devices) => {
-                let gpus = counted(devices.into(), "GPU");
-                format!("{gpus} by --gpus, of which the drivers know {found}")
+    pub fn in_words(&mut self) -> BoxFuture<'_, String> {
+        Box::pin(async move {
+            if !self.works {
+                return "nothing, since --slots is 0".to_owned();
             }
-            devices => counted(devices.into(), "GPU"),
-        };
-        format!("{processors}, {} GiB of memory and {gpus}", memory_mib / 1_024)
+            let replied =
+                tokio::time::timeout(GPUS_WAIT, self.gpus.wait_for(Option::is_some)).await;
+            let cards = replied.ok().and_then(|cards| cards.ok()?.clone());
+            let (is_known, cards) = (cards.is_some(), cards.unwrap_or_default());
+            let found = cards.gpus.len();
+            let Capacity { cpu_milli, memory_mib, gpu_devices, gpu_faults, .. } =
+                offered(self.given, measure::now(&self.data_dir), cards);
+            let counted = |number: f64, one: &str| {
+                format!("{number} {one}{}", if number == 1.0 { "" } else { "s" })
+            };
+            let processors = counted(f64::from(cpu_milli) / 1_000.0, "CPU");
+            let gpus = match gpu_devices {
+                0 if !is_known => "maybe GPUs, whose driver has not replied yet".to_owned(),
+                0 if !gpu_faults.is_empty() => {
+                    format!("no working GPU ({})", gpu_faults.join("; "))
+                }
+                0 => "no GPU".to_owned(),
+                devices if is_known && found < usize::from(devices) => {
+                    let gpus = counted(devices.into(), "GPU");
+                    format!("{gpus} by --gpus, of which the drivers know {found}")
+                }
+                devices => counted(devices.into(), "GPU"),
+            };
+            format!("{processors}, {} GiB of memory and {gpus}", memory_mib / 1_024)
+        })
     }
 
     /// Keeps the ledger right until `stop` is cancelled, and takes the word back then.
-    pub async fn run(self, stop: CancellationToken) {
-        let mut gpus = self.gpus.clone();
-        let kept = async {
-            // Until the drivers reply, `--gpus` could stand for missing cards, or for those of other people.
-            if self.given.gpu_devices.is_some_and(|count| count > 0) {
-                drop(gpus.wait_for(Option::is_some).await);
-            }
-            let mut retry = RETRY_FIRST;
-            loop {
-                let pause;
-                (pause, retry) = match self.look(self.works).await {
-                    Ok(()) => (LOOK_INTERVAL, RETRY_FIRST),
-                    Err(error) => {
-                        tracing::debug!(%error, "cannot report the capacity of this node");
-                        (retry, (retry * 2).min(LOOK_INTERVAL))
-                    }
-                };
-                tokio::select! {
-                    () = tokio::time::sleep(pause) => {}
-                    Ok(()) = gpus.changed() => {}
+    pub fn run(self, stop: CancellationToken) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut gpus = self.gpus.clone();
+            let kept = async {
+                // Until the drivers reply, `--gpus` could stand for missing cards, or for those of other people.
+                if self.given.gpu_devices.is_some_and(|count| count > 0) {
+                    drop(gpus.wait_for(Option::is_some).await);
                 }
+                let mut retry = RETRY_FIRST;
+                loop {
+                    let pause;
+                    (pause, retry) = match self.look(self.works).await {
+                        Ok(()) => (LOOK_INTERVAL, RETRY_FIRST),
+                        Err(error) => {
+                            tracing::debug!(%error, "cannot report the capacity of this node");
+                            (retry, (retry * 2).min(LOOK_INTERVAL))
+                        }
+                    };
+                    tokio::select! {
+                        () = tokio::time::sleep(pause) => {}
+                        Ok(()) = gpus.changed() => {}
+                    }
+                }
+            };
+            tokio::select! {
+                () = stop.cancelled() => {}
+                () = kept => {}
             }
-        };
-        tokio::select! {
-            () = stop.cancelled() => {}
-            () = kept => {}
-        }
-        if !self.works || !self.restarts_within.is_zero() {
-            return;
-        }
-        let farewell = tokio::time::timeout(FAREWELL_PATIENCE, self.look(false));
-        if !matches!(farewell.await, Ok(Ok(()))) {
-            tracing::debug!("cannot remove the capacity of this node");
-        }
+            if !self.works || !self.restarts_within.is_zero() {
+                return;
+            }
+            let farewell = tokio::time::timeout(FAREWELL_PATIENCE, self.look(false));
+            if !matches!(farewell.await, Ok(Ok(()))) {
+                tracing::debug!("cannot remove the capacity of this node");
+            }
+        })
     }
 
     /// Compares the ledger with this node once, and says what there is to say.

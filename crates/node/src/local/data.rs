@@ -21,6 +21,7 @@ use std::{fmt, io};
 pub(crate) use archive::unpack_blobs;
 use blocks::{BLOB_BYTES_MAX, BLOCK_BYTES, Blocks, NewBlocks};
 use futures::Stream;
+use futures::future::BoxFuture;
 pub use remote::RemoteData;
 use ring::digest::{Context, SHA256};
 use ringrift_client::{Client, ClientError};
@@ -417,16 +418,19 @@ impl Data {
     }
 
     /// Removes the blobs that the cluster has forgotten, and corrects the catalog, such as after this node was away. Never returns.
-    pub async fn keep_disk_and_catalog_equal(&self) {
-        let mut was_empty = false;
-        loop {
-            let compared = self.compare(was_empty).await.inspect_err(
-                |error| tracing::debug!(%error, "cannot compare the blobs with the catalog"),
-            );
-            was_empty = matches!(compared, Ok(0));
-            let may_pass = matches!(compared, Err(DataError::Unavailable(_)));
-            tokio::time::sleep(if may_pass { COMPARE_RETRY_PAUSE } else { COMPARE_PERIOD }).await;
-        }
+    pub fn keep_disk_and_catalog_equal(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let mut was_empty = false;
+            loop {
+                let compared = self.compare(was_empty).await.inspect_err(
+                    |error| tracing::debug!(%error, "cannot compare the blobs with the catalog"),
+                );
+                was_empty = matches!(compared, Ok(0));
+                let may_pass = matches!(compared, Err(DataError::Unavailable(_)));
+                tokio::time::sleep(if may_pass { COMPARE_RETRY_PAUSE } else { COMPARE_PERIOD })
+                    .await;
+            }
+        })
     }
 
     /// Returns the number of blobs on the disk.

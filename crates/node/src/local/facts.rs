@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use exchange::Exchange;
+use futures::future::BoxFuture;
 use ringrift_system::disk;
 use ringrift_wire::status::{NodeFacts, Role};
 use tokio::sync::{OnceCell, watch};
@@ -59,23 +60,27 @@ impl SharedFacts {
     }
 
     /// Measures and exchanges for ever.
-    pub async fn share(&self) {
-        // The role of an agent that has not joined would be wrong a moment later.
-        let _ended = self.requests.joining.clone().wait_for(Option::is_none).await.is_err();
-        loop {
-            self.round().await;
-            tokio::time::sleep(ROUND_PAUSE).await;
-        }
+    pub fn share(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            // The role of an agent that has not joined would be wrong a moment later.
+            let _ended = self.requests.joining.clone().wait_for(Option::is_none).await.is_err();
+            loop {
+                self.round().await;
+                tokio::time::sleep(ROUND_PAUSE).await;
+            }
+        })
     }
 
     /// Measures this node, and exchanges facts with one member.
-    pub async fn round(&self) {
-        self.own.send_replace(Some(self.measure().await));
-        if let Some(address) = self.partner()
-            && let Err(error) = self.exchange_with(&address).await
-        {
-            tracing::debug!(address, %error, "cannot exchange facts");
-        }
+    pub fn round(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.own.send_replace(Some(self.measure().await));
+            if let Some(address) = self.partner()
+                && let Err(error) = self.exchange_with(&address).await
+            {
+                tracing::debug!(address, %error, "cannot exchange facts");
+            }
+        })
     }
 
     /// Returns the reply to a message of another agent.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ringrift_client::{Client, ClientError};
 use ringrift_core::id::{CallerName, NodeId};
 use ringrift_wire::admin::NodeIncident;
@@ -24,23 +25,29 @@ pub async fn report(
 }
 
 /// Reports each recovery of SWIM, until gossip has ended.
-pub async fn report_recoveries(client: &Client, node: &NodeId, gossip: &Gossip) {
-    // Each recovery begins a new generation.
-    let (mut generation, mut reported) = (gossip.generation(), 0);
-    while generation.changed().await.is_ok() {
-        let recoveries = gossip.health().recoveries;
-        if std::mem::replace(&mut reported, recoveries) == recoveries {
-            continue;
+pub fn report_recoveries<'a>(
+    client: &'a Client,
+    node: &'a NodeId,
+    gossip: &'a Gossip,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        // Each recovery begins a new generation.
+        let (mut generation, mut reported) = (gossip.generation(), 0);
+        while generation.changed().await.is_ok() {
+            let recoveries = gossip.health().recoveries;
+            if std::mem::replace(&mut reported, recoveries) == recoveries {
+                continue;
+            }
+            tracing::info!(recoveries, "swim runs again");
+            for _ in 0..TRIES_MAX {
+                let Err(error) =
+                    report(client, node, &NodeIncident::SwimRecovered { recoveries }, None).await
+                else {
+                    break;
+                };
+                tracing::debug!(%error, "cannot report the recovery of swim");
+                tokio::time::sleep(PAUSE).await;
+            }
         }
-        tracing::info!(recoveries, "swim runs again");
-        for _ in 0..TRIES_MAX {
-            let Err(error) =
-                report(client, node, &NodeIncident::SwimRecovered { recoveries }, None).await
-            else {
-                break;
-            };
-            tracing::debug!(%error, "cannot report the recovery of swim");
-            tokio::time::sleep(PAUSE).await;
-        }
-    }
+    })
 }

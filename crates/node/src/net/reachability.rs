@@ -6,6 +6,7 @@ use std::net::{IpAddr, UdpSocket};
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use reqwest::Method;
 use ringrift_core::id::NodeId;
@@ -23,21 +24,27 @@ const ADDRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Waits while the agents of `--join` name a leader that this one cannot reach. A join through a mapped port
 /// succeeds even if the leader advertises its inside port.
-pub async fn wait_for_leader(peers: &Peers, own: &NodeId, contacts: &[String]) {
-    let mut pause = LEADER_PATIENCE;
-    while let Some(address) = leader_address(peers, own, contacts).await {
-        let reply = peers.send_ignoring_breaker(Method::GET, &address, "/health", |it| {
-            it.timeout(LEADER_PATIENCE)
-        });
-        let Err(error) = reply.await else { return };
-        tracing::warn!(
-            address,
-            %error,
-            "cannot reach the leader at its advertised address; if its port is mapped, start it with --advertise HOST:PORT"
-        );
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
-    }
+pub fn wait_for_leader<'a>(
+    peers: &'a Peers,
+    own: &'a NodeId,
+    contacts: &'a [String],
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let mut pause = LEADER_PATIENCE;
+        while let Some(address) = leader_address(peers, own, contacts).await {
+            let reply = peers.send_ignoring_breaker(Method::GET, &address, "/health", |it| {
+                it.timeout(LEADER_PATIENCE)
+            });
+            let Err(error) = reply.await else { return };
+            tracing::warn!(
+                address,
+                %error,
+                "cannot reach the leader at its advertised address; if its port is mapped, start it with --advertise HOST:PORT"
+            );
+            tokio::time::sleep(pause).await;
+            pause = (pause * 2).min(PAUSE_MAX);
+        }
+    })
 }
 
 /// The address of the leader according to the first contact that replies; `None` if no other agent leads.
@@ -56,23 +63,25 @@ async fn leader_address(peers: &Peers, own: &NodeId, contacts: &[String]) -> Opt
 }
 
 /// Logs each time that the machine loses an address that this agent listens on or advertises.
-pub async fn watch_own_address(gossip: &Gossip) {
-    let mut watched =
-        BTreeSet::from([gossip.listen_address().ip(), gossip.advertised_address().ip()]);
-    // An address that a router translates never was this machine's.
-    watched.retain(|ip| !ip.is_loopback() && !ip.is_unspecified() && is_local(*ip));
-    let mut reported = None;
-    while !watched.is_empty() {
-        tokio::time::sleep(ADDRESS_INTERVAL).await;
-        let lost = watched.iter().copied().find(|ip| !is_local(*ip));
-        if let Some(address) = lost.filter(|_| lost != reported) {
-            tracing::error!(
-                %address,
-                "this machine has lost the agent's address; restart the agent with the new one in --listen or --advertise"
-            );
+pub fn watch_own_address(gossip: &Gossip) -> BoxFuture<'_, ()> {
+    Box::pin(async move {
+        let mut watched =
+            BTreeSet::from([gossip.listen_address().ip(), gossip.advertised_address().ip()]);
+        // An address that a router translates never was this machine's.
+        watched.retain(|ip| !ip.is_loopback() && !ip.is_unspecified() && is_local(*ip));
+        let mut reported = None;
+        while !watched.is_empty() {
+            tokio::time::sleep(ADDRESS_INTERVAL).await;
+            let lost = watched.iter().copied().find(|ip| !is_local(*ip));
+            if let Some(address) = lost.filter(|_| lost != reported) {
+                tracing::error!(
+                    %address,
+                    "this machine has lost the agent's address; restart the agent with the new one in --listen or --advertise"
+                );
+            }
+            reported = lost;
         }
-        reported = lost;
-    }
+    })
 }
 
 fn is_local(ip: IpAddr) -> bool {

@@ -13,6 +13,7 @@ use axum::extract::Request;
 use axum::http::{Method, Uri, header};
 use axum::response::Response;
 use futures::StreamExt as _;
+use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper::upgrade::OnUpgrade;
@@ -88,23 +89,29 @@ impl Relay {
     }
 
     /// Sends a request over the stream of a node.
-    pub async fn send(&self, node: &NodeId, request: Request) -> Result<Response, Lost> {
-        let stream = self.streams().get(node).cloned();
-        let stream = stream.ok_or_else(|| {
-            Lost::Unsent("it is behind NAT, and has no stream open now".to_owned())
-        })?;
-        let busy = || Lost::Unsent("its stream is busy with other requests".to_owned());
-        let _place = stream.places.try_acquire().ok().ok_or_else(busy)?;
-        let turn = tokio::time::timeout(TURN_PATIENCE, Arc::clone(&stream.sender).lock_owned());
-        let mut sender = turn.await.ok().ok_or_else(busy)?;
-        // A request that is given up would close the stream for all others.
-        let reply =
-            tokio::spawn(async move { exchange(&mut sender, request, CALL_PATIENCE).await });
-        reply
-            .await
-            .map_err(io::Error::from)
-            .flatten()
-            .map_err(|error| Lost::Unanswered(error.to_string()))
+    pub fn send<'a>(
+        &'a self,
+        node: &'a NodeId,
+        request: Request,
+    ) -> BoxFuture<'a, Result<Response, Lost>> {
+        Box::pin(async move {
+            let stream = self.streams().get(node).cloned();
+            let stream = stream.ok_or_else(|| {
+                Lost::Unsent("it is behind NAT, and has no stream open now".to_owned())
+            })?;
+            let busy = || Lost::Unsent("its stream is busy with other requests".to_owned());
+            let _place = stream.places.try_acquire().ok().ok_or_else(busy)?;
+            let turn = tokio::time::timeout(TURN_PATIENCE, Arc::clone(&stream.sender).lock_owned());
+            let mut sender = turn.await.ok().ok_or_else(busy)?;
+            // A request that is given up would close the stream for all others.
+            let reply =
+                tokio::spawn(async move { exchange(&mut sender, request, CALL_PATIENCE).await });
+            reply
+                .await
+                .map_err(io::Error::from)
+                .flatten()
+                .map_err(|error| Lost::Unanswered(error.to_string()))
+        })
     }
 
     pub fn is_full(&self) -> bool {

@@ -10,6 +10,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ringrift_consensus::{Consensus, Member};
 use ringrift_core::id::NodeId;
 use tokio_util::sync::CancellationToken;
@@ -47,15 +48,17 @@ impl Rediscovery {
     }
 
     /// Looks until `stop` is cancelled.
-    pub async fn run(mut self, stop: CancellationToken) {
-        let sightings = pass_on_sightings(self.consensus.clone(), self.gossip.clone());
-        let look = async {
-            loop {
-                tokio::time::sleep(LOOK_INTERVAL).await;
-                self.look().await;
-            }
-        };
-        stop.run_until_cancelled(futures::future::join(sightings, look)).await;
+    pub fn run(mut self, stop: CancellationToken) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let sightings = pass_on_sightings(self.consensus.clone(), self.gossip.clone());
+            let look = async {
+                loop {
+                    tokio::time::sleep(LOOK_INTERVAL).await;
+                    self.look().await;
+                }
+            };
+            stop.run_until_cancelled(futures::future::join(sightings, look)).await;
+        })
     }
 
     async fn look(&mut self) {

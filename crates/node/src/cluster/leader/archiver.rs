@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_consensus::Consensus;
 use ringrift_core::command::{Command, FORMAT_WITH_EXACT_VALUES};
@@ -90,20 +91,28 @@ impl Archiver {
     }
 
     /// Waits for a fresh backup if this agent is the only voter, since its disk may vanish after its exit.
-    pub async fn back_up_before_exit(&self, consensus: Option<&Consensus>) {
-        let Some(consensus) = consensus.filter(|_| self.settings.bucket.is_some()) else { return };
-        let is_leader = consensus.leadership().borrow().is_leader;
-        if !is_leader || consensus.status().voters.len() > 1 {
-            return;
-        }
-        tracing::info!(timeout = ?LAST_BACKUP_TIMEOUT, "writing a last backup to the store");
-        let (now, mut backups) = (self.clock.wall(), self.last_backup.subscribe());
-        self.request_backup(Some(now.0));
-        let written = backups.wait_for(|last| last.as_ref().is_some_and(|it| it.created >= now));
-        let is_late = tokio::time::timeout(LAST_BACKUP_TIMEOUT, written).await.is_err();
-        if is_late {
-            tracing::warn!("the store lacks the latest changes; keep this data directory");
-        }
+    pub fn back_up_before_exit<'a>(
+        &'a self,
+        consensus: Option<&'a Consensus>,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let Some(consensus) = consensus.filter(|_| self.settings.bucket.is_some()) else {
+                return;
+            };
+            let is_leader = consensus.leadership().borrow().is_leader;
+            if !is_leader || consensus.status().voters.len() > 1 {
+                return;
+            }
+            tracing::info!(timeout = ?LAST_BACKUP_TIMEOUT, "writing a last backup to the store");
+            let (now, mut backups) = (self.clock.wall(), self.last_backup.subscribe());
+            self.request_backup(Some(now.0));
+            let written =
+                backups.wait_for(|last| last.as_ref().is_some_and(|it| it.created >= now));
+            let is_late = tokio::time::timeout(LAST_BACKUP_TIMEOUT, written).await.is_err();
+            if is_late {
+                tracing::warn!("the store lacks the latest changes; keep this data directory");
+            }
+        })
     }
 
     /// Works while this agent leads. Returns when consensus has stopped.

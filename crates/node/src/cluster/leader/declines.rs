@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ringrift_core::command::Command;
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
@@ -18,22 +19,25 @@ const LOOKS_OF_NEW_RUN: u32 = 3;
 const LOOKS_OF_PROVEN_RUN: u32 = 120;
 
 /// Looks while this agent leads. Returns when consensus has stopped.
-pub async fn fail_declined_runs(requests: &Requests) {
-    let Some(consensus) = &requests.consensus else { return };
-    let mut looks_left = BTreeMap::<RunId, u32>::new();
-    while leads(consensus).await {
-        let before = std::mem::take(&mut looks_left);
-        for (run, looks) in consensus.read(|machine| declined(requests, machine)) {
-            let left = before.get(&run).unwrap_or(&looks).saturating_sub(1);
-            if left > 0 {
-                looks_left.insert(run, left);
-            } else if let Err(error) = consensus.propose(vec![Command::FailDeclinedRun(run)]).await
-            {
-                tracing::debug!(%error, "cannot fail a declined run");
+pub fn fail_declined_runs(requests: &Requests) -> BoxFuture<'_, ()> {
+    Box::pin(async move {
+        let Some(consensus) = &requests.consensus else { return };
+        let mut looks_left = BTreeMap::<RunId, u32>::new();
+        while leads(consensus).await {
+            let before = std::mem::take(&mut looks_left);
+            for (run, looks) in consensus.read(|machine| declined(requests, machine)) {
+                let left = before.get(&run).unwrap_or(&looks).saturating_sub(1);
+                if left > 0 {
+                    looks_left.insert(run, left);
+                } else if let Err(error) =
+                    consensus.propose(vec![Command::FailDeclinedRun(run)]).await
+                {
+                    tracing::debug!(%error, "cannot fail a declined run");
+                }
             }
+            tokio::time::sleep(LOOK_INTERVAL).await;
         }
-        tokio::time::sleep(LOOK_INTERVAL).await;
-    }
+    })
 }
 
 /// The runs that no node can run, each with the looks after which it fails.

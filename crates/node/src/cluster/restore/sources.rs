@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Seek as _, Write as _};
 
 use futures::TryStreamExt as _;
+use futures::future::BoxFuture;
 use ringrift_consensus::restore;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
@@ -22,30 +23,32 @@ use crate::net::peers::Peers;
 use crate::settings::config::Config;
 
 /// Carries out `--restore`, unless this agent or one that it joins is part of a cluster.
-pub async fn at_start(
-    config: &Config,
-    directory: &DataDir,
-    node_id: &NodeId,
-    peers: &Peers,
-) -> anyhow::Result<()> {
-    let Some(bucket) = &config.store.bucket else { return Ok(()) };
-    let mut has_cluster = restore::copy_in(directory.path()).is_some();
-    for address in config.join_addresses() {
-        has_cluster = has_cluster
-            || peers
-                .ask::<RaftStatus>(address, "/raft/status")
-                .await
-                .is_some_and(|it| it.raft_initialized);
-    }
-    if has_cluster {
-        tracing::info!(
-            "--restore has no effect, since the data directory has a log or --join leads to a cluster"
-        );
-        return Ok(());
-    }
-    let (wanted, now) = (config.store.backup.as_deref(), peers.guard().clock().wall());
-    from_store((bucket, wanted), directory, node_id.clone(), now).await?.print_summary();
-    Ok(())
+pub fn at_start<'a>(
+    config: &'a Config,
+    directory: &'a DataDir,
+    node_id: &'a NodeId,
+    peers: &'a Peers,
+) -> BoxFuture<'a, anyhow::Result<()>> {
+    Box::pin(async move {
+        let Some(bucket) = &config.store.bucket else { return Ok(()) };
+        let mut has_cluster = restore::copy_in(directory.path()).is_some();
+        for address in config.join_addresses() {
+            has_cluster = has_cluster
+                || peers
+                    .ask::<RaftStatus>(address, "/raft/status")
+                    .await
+                    .is_some_and(|it| it.raft_initialized);
+        }
+        if has_cluster {
+            tracing::info!(
+                "--restore has no effect, since the data directory has a log or --join leads to a cluster"
+            );
+            return Ok(());
+        }
+        let (wanted, now) = (config.store.backup.as_deref(), peers.guard().clock().wall());
+        from_store((bucket, wanted), directory, node_id.clone(), now).await?.print_summary();
+        Ok(())
+    })
 }
 
 /// The blobs stay in the store until a node needs them.

@@ -168,15 +168,18 @@ impl Data {
     }
 
     /// Brings a blob to this node, unless it is here. The caller does not wait until the catalog knows the new copy.
-    pub async fn fetch(&self, id: BlobId) -> Result<PathBuf, DataError> {
-        if self.copy_to_disk(id).await? {
-            let (place, data) = (Arc::clone(&self.0.reports).acquire_owned().await, self.clone());
-            tokio::spawn(async move {
-                let _compared_later = data.report(vec![id]).await;
-                drop(place);
-            });
-        }
-        Ok(self.0.store.path(id))
+    pub fn fetch(&self, id: BlobId) -> BoxFuture<'_, Result<PathBuf, DataError>> {
+        Box::pin(async move {
+            if self.copy_to_disk(id).await? {
+                let (place, data) =
+                    (Arc::clone(&self.0.reports).acquire_owned().await, self.clone());
+                tokio::spawn(async move {
+                    let _compared_later = data.report(vec![id]).await;
+                    drop(place);
+                });
+            }
+            Ok(self.0.store.path(id))
+        })
     }
 
     /// Returns whether the catalog should learn of a new copy.
@@ -251,17 +254,23 @@ impl Data {
     }
 
     /// Lets a node fetch a blob. Returns whether it has it within some seconds.
-    pub async fn sync(&self, id: BlobId, node: &NodeId) -> Result<bool, DataError> {
-        let requests = &self.ways().requests;
-        if *node != requests.node_id {
-            let member = requests.gossip.member(node);
-            let member =
-                member.ok_or_else(|| DataError::Refused(format!("there is no node {node}")))?;
-            return Ok(self.ask_to_sync(id, &member).await?.done);
-        }
-        tokio::time::timeout(SYNC_WAIT, self.copy_here(id))
-            .await
-            .map_or(Ok(false), |copied| copied.map(|()| true))
+    pub fn sync<'a>(
+        &'a self,
+        id: BlobId,
+        node: &'a NodeId,
+    ) -> BoxFuture<'a, Result<bool, DataError>> {
+        Box::pin(async move {
+            let requests = &self.ways().requests;
+            if *node != requests.node_id {
+                let member = requests.gossip.member(node);
+                let member =
+                    member.ok_or_else(|| DataError::Refused(format!("there is no node {node}")))?;
+                return Ok(self.ask_to_sync(id, &member).await?.done);
+            }
+            tokio::time::timeout(SYNC_WAIT, self.copy_here(id))
+                .await
+                .map_or(Ok(false), |copied| copied.map(|()| true))
+        })
     }
 
     /// Fetches a blob. A copy that has begun goes on if the caller leaves.

@@ -80,26 +80,31 @@ impl RemoteData {
     }
 
     /// Removes the blobs that the cluster has forgotten. Never returns.
-    pub async fn clean_up(&self, clock: Clock) {
-        loop {
-            tokio::time::sleep(COMPARE_PERIOD).await;
-            let on_disk = OnDisk {
-                blobs: self.store.sweep(clock.wall()).iter().map(ToString::to_string).collect(),
-            };
-            if on_disk.blobs.is_empty() {
-                continue;
-            }
-            match self
-                .client
-                .post::<_, Compared>(&format!("/nodes/{}/data/compare", self.node), &on_disk)
-                .await
-            {
-                Ok(Compared { unknown, .. }) => {
-                    unknown.iter().flat_map(|id| id.parse()).for_each(|id| self.store.remove(id))
+    pub fn clean_up(&self, clock: Clock) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            loop {
+                tokio::time::sleep(COMPARE_PERIOD).await;
+                let on_disk = OnDisk {
+                    blobs: self.store.sweep(clock.wall()).iter().map(ToString::to_string).collect(),
+                };
+                if on_disk.blobs.is_empty() {
+                    continue;
                 }
-                Err(error) => tracing::debug!(%error, "cannot compare the blobs with the catalog"),
+                match self
+                    .client
+                    .post::<_, Compared>(&format!("/nodes/{}/data/compare", self.node), &on_disk)
+                    .await
+                {
+                    Ok(Compared { unknown, .. }) => unknown
+                        .iter()
+                        .flat_map(|id| id.parse())
+                        .for_each(|id| self.store.remove(id)),
+                    Err(error) => {
+                        tracing::debug!(%error, "cannot compare the blobs with the catalog")
+                    }
+                }
             }
-        }
+        })
     }
 }
 
