@@ -16,7 +16,7 @@ pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
     let mut places: BTreeMap<(&str, String), Vec<(&str, usize)>> = BTreeMap::new();
     for (path, text) in tree.ending(".rs") {
         let Some((root, inside)) = path.split_once("/src/") else { continue };
-        let is_test = |part: &str| matches!(part, "tests" | "tests.rs");
+        let is_test = |part: &str| matches!(part, "benches" | "demo" | "tests" | "tests.rs");
         if root.split('/').chain(inside.split('/')).any(is_test) {
             continue;
         }
