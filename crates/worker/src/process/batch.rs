@@ -130,7 +130,7 @@ async fn carry_out(
         }
         LeashState::Lost => {
             tracing::warn!("a task supervisor died or hangs in a batch; its tasks will run singly");
-            leash.kill_with_session();
+            leash.kill();
         }
     }
     BatchResult { finished, underway: None }

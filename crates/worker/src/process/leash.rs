@@ -311,30 +311,16 @@ impl Leash {
         }
     }
 
-    /// Kills this process and the program's group, without waiting. For a leash that died or hangs.
+    /// Kills this process and its programs, without waiting. For a leash that died or hangs.
     pub(super) fn kill(mut self) {
-        let own = self.process.as_ref().and_then(Child::id).and_then(|id| i32::try_from(id).ok());
-        if let Some(group) = self.group {
-            // A persistent program can end while it waits, and its number may then belong to others. The processes of
-            // a leash are in its session.
-            let leader = group_and_session(&Path::new("/proc").join(group.to_string()));
-            let is_of_other = own.zip(leader).is_some_and(|(own, (_, session))| session != own);
-            if !is_of_other {
-                let _gone = kill_process_group(group, Signal::KILL);
-            }
-        }
+        let session = self.pid().and_then(|id| i32::try_from(id).ok());
+        // First the leash, so that it starts no further program.
         if let Some(process) = &mut self.process {
             let _gone = process.start_kill();
         }
-    }
-
-    /// The same in a batch, where the leash may not have reported its program yet. All its programs are in its session.
-    pub(super) fn kill_with_session(self) {
-        let session =
-            self.process.as_ref().and_then(Child::id).and_then(|id| i32::try_from(id).ok());
-        // First the leash, so that it starts no further program.
-        self.kill();
-        for group in session.map(groups_in_session).unwrap_or_default() {
+        // The reported group serves only if an earlier agent started the leash: a program runs before its report, and
+        // its number may belong to others after its end.
+        for group in session.map_or_else(|| Vec::from_iter(self.group), groups_in_session) {
             let _gone = kill_process_group(group, Signal::KILL);
         }
     }
@@ -367,6 +353,21 @@ mod tests {
     use rustix::process::kill_process;
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_program_that_was_not_reported_yet_is_killed() {
+        // It stands for a leash that hangs between the start of a program and the report.
+        let mut process = tokio::process::Command::new("setsid")
+            .args(["bash", "-c", "set -m; sleep 60 & echo; wait"])
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let mut output = process.stdout.take().unwrap();
+        output.read_u8().await.unwrap();
+        Leash { process: Some(process), ..Leash::at(UnixStream::pair().unwrap().0) }.kill();
+        let end = tokio::time::timeout(Duration::from_secs(30), output.read_u8()).await;
+        assert!(end.is_ok(), "the program still holds the pipe");
+    }
 
     #[tokio::test]
     async fn a_number_that_belongs_to_others_now_is_not_killed() {
