@@ -2,24 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use super::source::Source;
 use super::{Tree, Violation};
 
 /// Every constant of a `limits.rs` is used by production code elsewhere.
 pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
     let mut used = BTreeSet::new();
-    for (path, text) in tree.ending(".rs").filter(|(path, _)| !path.ends_with("limits.rs")) {
+    for (path, _) in tree.ending(".rs").filter(|(path, _)| !path.ends_with("limits.rs")) {
         if path.ends_with("tests.rs") || path.contains("/tests/") {
             continue;
         }
-        let Some(source) = Source::parse(text) else {
+        let Some(source) = tree.source(path) else {
             continue;
         };
         used.extend(source.production().map(|token| token.text.clone()));
     }
     let mut broken = Vec::new();
-    for (path, text) in tree.ending("limits.rs") {
-        let Some(source) = Source::parse(text) else {
+    for (path, _) in tree.ending("limits.rs") {
+        let Some(source) = tree.source(path) else {
             continue;
         };
         for item in &source.file.items {

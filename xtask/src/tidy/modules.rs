@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::source::{Source, Token};
+use super::source::Token;
 use super::{Tree, Violation};
 
 /// For each module at a crate's root, the modules there that it uses.
@@ -62,18 +62,18 @@ fn roots(tree: &Tree) -> Vec<&str> {
 fn arrows(tree: &Tree, root: &str, group: Option<&str>) -> Arrows {
     let prefix = format!("{root}/src/{}", group.map(|it| format!("{it}/")).unwrap_or_default());
     let files = || {
-        tree.files().filter_map(|(path, text)| {
+        tree.files().filter_map(|(path, _)| {
             let inside = path.strip_prefix(prefix.as_str())?.strip_suffix(".rs")?;
             let parts: Vec<&str> = inside.split('/').collect();
             let is_test = parts.contains(&"tests") || matches!(parts[0], "lib" | "main" | "bin");
-            (!is_test).then_some((parts, text))
+            (!is_test).then_some((parts, path))
         })
     };
     let mut arrows: Arrows =
         files().map(|(parts, _)| (parts[0].to_owned(), BTreeSet::new())).collect();
     let modules: BTreeSet<String> = arrows.keys().cloned().collect();
-    for (parts, text) in files() {
-        let Some(source) = Source::parse(text) else { continue };
+    for (parts, path) in files() {
+        let Some(source) = tree.source(path) else { continue };
         let tokens: Vec<&Token> = source.production().collect();
         let used = named_at_root(&tokens, parts.len(), group);
         let others = used.into_iter().filter(|name| name != parts[0] && modules.contains(name));

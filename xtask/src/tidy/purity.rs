@@ -1,6 +1,6 @@
 //! The crates `core`, `cluster` and `stats` only make decisions.
 
-use super::source::{Source, Token};
+use super::source::Token;
 use super::{Tree, Violation};
 
 /// Modules of `std` that touch the world.
@@ -23,7 +23,7 @@ pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
             broken.push(Violation::of_file(path, what));
         }
         let is_test = path.ends_with("/tests.rs") || path.contains("/tests/");
-        let Some(source) = (if is_test { None } else { Source::parse(text) }) else {
+        let Some(source) = (if is_test { None } else { tree.source(path) }) else {
             continue;
         };
         let tokens: Vec<&Token> = source.production().collect();

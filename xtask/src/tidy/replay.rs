@@ -1,6 +1,6 @@
 //! A seed decides everything in the simulation, so the code under it may not use chance of its own.
 
-use super::source::{Source, Token};
+use super::source::Token;
 use super::{Tree, Violation};
 
 /// The asynchronous code that the simulation runs.
@@ -10,8 +10,8 @@ const SIMULATED: &[&str] = &["crates/consensus/src/", "tests/sim/src/"];
 pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
     let mut broken = Vec::new();
     let is_simulated = |path: &str| SIMULATED.iter().any(|root| path.starts_with(root));
-    for (path, text) in tree.ending(".rs").filter(|(path, _)| is_simulated(path)) {
-        let Some(source) = Source::parse(text) else { continue };
+    for (path, _) in tree.ending(".rs").filter(|(path, _)| is_simulated(path)) {
+        let Some(source) = tree.source(path) else { continue };
         let tokens: Vec<&Token> = source.production().collect();
         for four in tokens.windows(4) {
             if four[0].text == "select" && four[1].text == "!" && four[3].text != "biased" {

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 
-use super::source::Source;
 use super::{Tree, Violation};
 
 /// Lines of code of a file; comments, blank lines and test modules are free.
@@ -18,8 +17,8 @@ const LONGER: &str = "xtask/src/tidy/longer-functions.txt";
 /// No file has more than [`FILE_LINES_MAX`] lines of code.
 pub(crate) fn files(tree: &Tree) -> Vec<Violation> {
     let mut broken = Vec::new();
-    for (path, text) in tree.ending(".rs") {
-        let Some(source) = Source::parse(text) else {
+    for (path, _) in tree.ending(".rs") {
+        let Some(source) = tree.source(path) else {
             continue;
         };
         let lines = source.production_lines().len();
@@ -36,8 +35,8 @@ pub(crate) fn files(tree: &Tree) -> Vec<Violation> {
 pub(crate) fn functions(tree: &Tree) -> Vec<Violation> {
     let mut broken = Vec::new();
     let mut allowed = ratchet(tree.text(LONGER).unwrap_or_default());
-    for (path, text) in tree.ending(".rs") {
-        let Some(source) = Source::parse(text) else {
+    for (path, _) in tree.ending(".rs") {
+        let Some(source) = tree.source(path) else {
             continue;
         };
         let mut lengths =

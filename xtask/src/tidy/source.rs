@@ -29,7 +29,7 @@ impl Source {
     /// Parses a file; `None` if it is not valid Rust, which the compiler will report.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let stream: TokenStream = text.parse().ok()?;
-        let file = syn::parse_file(text).ok()?;
+        let file = syn::parse2::<syn::File>(stream.clone()).ok()?;
         let mut tokens = Vec::new();
         flatten(stream, &mut tokens);
         let mut test_lines = BTreeSet::new();

@@ -1,6 +1,5 @@
 //! Leftovers of work that was not finished.
 
-use super::source::Source;
 use super::{Tree, Violation};
 
 /// Words that announce unfinished work, each in two halves, so that this file does not hold them.
@@ -21,7 +20,7 @@ pub(crate) fn leftovers(tree: &Tree) -> Vec<Violation> {
                 broken.push(Violation::at(path, line, what));
             }
         }
-        let Some(source) = rust(path, text) else {
+        let Some(source) = tree.source(path) else {
             continue;
         };
         for pair in source.tokens.windows(2) {
@@ -37,8 +36,8 @@ pub(crate) fn leftovers(tree: &Tree) -> Vec<Violation> {
 /// No test is switched off: repair it or remove it.
 pub(crate) fn ignored_tests(tree: &Tree) -> Vec<Violation> {
     let mut broken = Vec::new();
-    for (path, text) in tree.ending(".rs") {
-        let Some(source) = rust(path, text) else {
+    for (path, _) in tree.ending(".rs") {
+        let Some(source) = tree.source(path) else {
             continue;
         };
         for three in source.tokens.windows(3) {
@@ -49,10 +48,6 @@ pub(crate) fn ignored_tests(tree: &Tree) -> Vec<Violation> {
         }
     }
     broken
-}
-
-fn rust(path: &str, text: &str) -> Option<Source> {
-    if path.ends_with(".rs") { Source::parse(text) } else { None }
 }
 
 fn has_word(line: &str, word: &str) -> bool {

@@ -1,7 +1,10 @@
 //! The text files of the repository, in memory, so that a rule's test can plant its own.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::Path;
+
+use super::source::Source;
 
 /// Folders that hold no text of ours.
 const SKIPPED: &[&str] = &[".git", "target"];
@@ -13,9 +16,11 @@ const READ: &[&str] =
 const TEXT_BYTES_MAX: u64 = 1 << 20;
 
 /// The files by their path from the root, with `/` between the parts.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Tree {
     files: BTreeMap<String, String>,
+    /// Parsing takes most of the time, so the rules share it.
+    sources: OnceCell<BTreeMap<String, Source>>,
 }
 
 impl Tree {
@@ -30,7 +35,7 @@ impl Tree {
     #[cfg(test)]
     pub(crate) fn of(files: &[(&str, &str)]) -> Self {
         let files = files.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned()));
-        Self { files: files.collect() }
+        Self { files: files.collect(), sources: OnceCell::new() }
     }
 
     fn read_folder(&mut self, folder: &Path, prefix: &str) -> Result<(), String> {
@@ -77,6 +82,12 @@ impl Tree {
     /// One file's text.
     pub(crate) fn text(&self, path: &str) -> Option<&str> {
         self.files.get(path).map(String::as_str)
+    }
+
+    /// One Rust file, if it is valid.
+    pub(crate) fn source(&self, path: &str) -> Option<&Source> {
+        let parse = |(path, text): (&str, &str)| Some((path.to_owned(), Source::parse(text)?));
+        self.sources.get_or_init(|| self.ending(".rs").filter_map(parse).collect()).get(path)
     }
 
     /// Whether there is such a folder.

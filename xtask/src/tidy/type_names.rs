@@ -14,14 +14,14 @@ const REPEATED: &str = "xtask/src/tidy/repeated-type-names.txt";
 /// The names in the ratchet file are excepted. The file may shrink and not grow.
 pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
     let mut places: BTreeMap<(&str, String), Vec<(&str, usize)>> = BTreeMap::new();
-    for (path, text) in tree.ending(".rs") {
+    for (path, _) in tree.ending(".rs") {
         let Some((root, inside)) = path.split_once("/src/") else { continue };
         let is_test = |part: &str| matches!(part, "benches" | "demo" | "tests" | "tests.rs");
         if root.split('/').chain(inside.split('/')).any(is_test) {
             continue;
         }
-        let Some(source) = Source::parse(text) else { continue };
-        for (name, line) in defined(&source) {
+        let Some(source) = tree.source(path) else { continue };
+        for (name, line) in defined(source) {
             places.entry((root, name)).or_default().push((path, line));
         }
     }
