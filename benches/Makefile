@@ -34,7 +34,7 @@ bench-fleet: wheel ## up to 2,000 simulated workers under faults, 400 real agent
 bench-pages: test-wheel ## the time and the size of large pages, and the cost of 200 open ones, then their page
 	@tests/scripts/programs/run $(TARGET)/test-wheel benches/pages.py docs/benchmarks/pages.md
 
-kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, leashes and programs get SIGKILL; KILLS="--minutes 5"
+kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, supervisors and programs get SIGKILL; KILLS="--minutes 5"
 	@tests/scripts/packages python3-venv
 	@tests/scripts/programs/run $(TARGET)/wheel benches/kills.py $(if $(KILLS),$(TARGET)/kills,docs/benchmarks) $(KILLS)
 

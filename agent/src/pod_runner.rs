@@ -33,7 +33,7 @@ use ringrift_worker::{AgentEnd, PodConfig, WorkerConfig};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::startup::work::{GPU_TASKS_MAX, WORKER_PATIENCE};
+use crate::startup::work::{GPU_TASKS_MAX, WORKER_TIMEOUT};
 use crate::startup::{RunError, system, until_signal};
 
 /// The programs that a runner needs in its pod.
@@ -41,7 +41,7 @@ const PROGRAMS: [&str; 2] = ["ringrift-agent", "ringrift-match"];
 /// Time between two readings of the token. The kubelet renews it hours before its end.
 const TOKEN_INTERVAL: Duration = Duration::from_secs(60);
 /// A runner that no voter has let in after this time ends, so that Kubernetes shows the cause.
-const ADMISSION_PATIENCE: Duration = Duration::from_secs(15);
+const ADMISSION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A worker in a pod. The controller writes these commands into the pods of a pool.
 #[derive(Debug, Parser)]
@@ -149,7 +149,7 @@ async fn run_items(
     let trust = trust.transpose().map_err(|error| system("use --authority", &error))?;
     let token = read_token(&args.token_file).await?;
     let client =
-        Client::of_pod(&args.agents, trust.as_ref(), token, WORKER_PATIENCE)?.without_sessions();
+        Client::of_pod(&args.agents, trust.as_ref(), token, WORKER_TIMEOUT)?.without_sessions();
     match stop.run_until_cancelled(await_admission(&client, &node_id)).await {
         Some(admitted) => admitted?,
         None => return Ok(()),
@@ -245,7 +245,7 @@ async fn renew_token(client: &Client, path: &Path) {
 
 async fn await_admission(client: &Client, node_id: &NodeId) -> Result<(), RunError> {
     let mut cause = "none of them replies; a network policy may be in the way".to_owned();
-    let admitted = tokio::time::timeout(ADMISSION_PATIENCE, async {
+    let admitted = tokio::time::timeout(ADMISSION_TIMEOUT, async {
         while let Err(error) = client.get::<Nodes>(&format!("/nodes?node_id={node_id}")).await {
             cause = error.to_string();
             tokio::time::sleep(REOPEN_PAUSE).await;

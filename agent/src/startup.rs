@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ringrift_auth::{Guard, SecretFileError};
+use ringrift_auth::{Authenticator, SecretFileError};
 use ringrift_client::ClientError;
 use ringrift_consensus::{Consensus, ConsensusConfig, ConsensusError};
 use ringrift_core::command::FORMAT;
@@ -218,7 +218,7 @@ pub struct Agent {
 struct Base {
     node_id: NodeId,
     data_dir: Arc<DataDir>,
-    guard: Guard,
+    authenticator: Authenticator,
     http_listen: SocketAddr,
     /// It stays open during the change, since the leader ends the claims of a node that refuses connections.
     listener: std::net::TcpListener,
@@ -241,20 +241,26 @@ impl Agent {
         let node_id = own_name(&config, &data_dir, chance)?;
         // A command that finds the port finds the secret too. An agent whose port is taken leaves none behind.
         let port = HttpSocket::bind(config.listen)?;
-        let (guard, identity) = start_guard(&config, &data_dir, &node_id, clock).await?;
+        let (authenticator, identity) = start_guard(&config, &data_dir, &node_id, clock).await?;
         if config.store.restores {
-            let peers = Peers::connecting_within(guard.clone(), clones::PATIENCE)
+            let peers = Peers::connecting_within(authenticator.clone(), clones::TIMEOUT)
                 .map_err(|error| system("set up an HTTP client", &error))?;
             restore::at_start(&config, &data_dir, &node_id, &peers)
                 .await
                 .map_err(RunError::Restore)?;
         }
         let (listener, http_listen) = port.listen()?;
-        let base = Base { node_id, data_dir, guard, http_listen, listener };
+        let base = Base { node_id, data_dir, authenticator, http_listen, listener };
         let shells = base.open_shells(&config).await?;
         let addresses = (http_listen, shells.requests.gossip.advertised_address());
-        let work =
-            Work::new(&config, &base.data_dir, &base.node_id, addresses, &base.guard, chance)?;
+        let work = Work::new(
+            &config,
+            &base.data_dir,
+            &base.node_id,
+            addresses,
+            &base.authenticator,
+            chance,
+        )?;
         let service = Service::new(shells, config.clone(), &base, &work.offer, None)?;
         Ok(Self { config, base, service, work, identity })
     }
@@ -262,26 +268,26 @@ impl Agent {
     /// Where it listens and stores, in one line.
     #[must_use]
     pub fn greeting(&self) -> String {
-        let raft = match &self.service.doors.requests.consensus {
+        let raft = match &self.service.app.requests.consensus {
             Some(consensus) => format!("raft {}/tcp", consensus.raft_listen_address().port()),
             None => "no raft".to_owned(),
         };
-        let reserve = match self.service.doors.requests.consensus {
+        let reserve = match self.service.app.requests.consensus {
             Some(_) => format!(
                 "reserves up to {} MiB of disk, ",
                 ringrift_consensus::RESERVE_BYTES_MAX >> 20
             ),
             None => String::new(),
         };
-        let swim = match self.service.doors.requests.gossip.profile().has_swim() {
+        let swim = match self.service.app.requests.gossip.profile().has_swim() {
             true => {
-                format!("swim {}/udp", self.service.doors.requests.gossip.listen_address().port())
+                format!("swim {}/udp", self.service.app.requests.gossip.listen_address().port())
             }
             false => "no swim".to_owned(),
         };
         format!(
             "ringrift-agent {} listens on http://{} ({swim}, {raft}), {reserve}stores in {}",
-            self.service.doors.requests.node_id,
+            self.service.app.requests.node_id,
             self.base.http_listen,
             self.base.data_dir.path().display()
         )
@@ -290,7 +296,7 @@ impl Agent {
     /// Its name.
     #[must_use]
     pub fn node_id(&self) -> &NodeId {
-        &self.service.doors.requests.node_id
+        &self.service.app.requests.node_id
     }
 
     /// Where it serves HTTP.
@@ -313,15 +319,15 @@ impl Agent {
 impl Base {
     /// Opens the log, unless the agent is a client, and gossip.
     async fn open_shells(&self, config: &Config) -> Result<Shells, RunError> {
-        let Self { node_id, data_dir, guard, http_listen, listener: _ } = self;
-        let clock = guard.clock();
+        let Self { node_id, data_dir, authenticator, http_listen, listener: _ } = self;
+        let clock = authenticator.clock();
         let chance = getrandom::u64().map_err(|error| system("draw random numbers", &error))?;
         let http_address = config.advertise.http_address(http_listen.port());
 
         let consensus =
-            open_consensus(config, data_dir, node_id, &http_address, guard, clock).await?;
+            open_consensus(config, data_dir, node_id, &http_address, authenticator, clock).await?;
         let generation = data_dir.next_generation(clock.wall().0);
-        let peers = Peers::new(guard.clone(), config.membership)
+        let peers = Peers::new(authenticator.clone(), config.membership)
             .map_err(|error| system("set up an HTTP client", &error))?;
         let gossip =
             start_gossip(config, node_id, &http_address, consensus.as_ref(), generation, &peers)
@@ -346,7 +352,7 @@ impl Base {
             earlier_peers: data_dir.peers(),
             consensus: consensus.clone(),
             gossip: gossip.clone(),
-            guard: guard.clone(),
+            authenticator: authenticator.clone(),
             clock,
             joining,
             chance,
@@ -428,9 +434,12 @@ async fn start_guard(
     data_dir: &DataDir,
     node_id: &NodeId,
     clock: Clock,
-) -> Result<(Guard, Option<OwnIdentity>), RunError> {
+) -> Result<(Authenticator, Option<OwnIdentity>), RunError> {
     let Some(token) = &config.join_token else {
-        return Ok((Guard::start(&config.secret, data_dir.path(), &names(config), clock)?, None));
+        return Ok((
+            Authenticator::start(&config.secret, data_dir.path(), &names(config), clock)?,
+            None,
+        ));
     };
     let identity =
         OwnIdentity::open(data_dir.path(), node_id, (token, config.join_addresses()), clock)
@@ -438,7 +447,7 @@ async fn start_guard(
     let mut chance = [0; 32];
     getrandom::fill(&mut chance).map_err(|error| system("draw random numbers", &error))?;
     let trust = Trust::of_node(identity.credentials(&[]), &chance).map_err(IdentityError::from)?;
-    Ok((Guard::of(trust, clock), Some(identity)))
+    Ok((Authenticator::of(trust, clock), Some(identity)))
 }
 
 fn own_name(config: &Config, data_dir: &DataDir, chance: u64) -> Result<NodeId, RunError> {
@@ -486,13 +495,13 @@ async fn open_consensus(
     data_dir: &DataDir,
     node_id: &NodeId,
     http_address: &str,
-    guard: &Guard,
+    authenticator: &Authenticator,
     clock: Clock,
 ) -> Result<Option<Consensus>, RunError> {
     if config.client {
         return Ok(None);
     }
-    let peers = Peers::connecting_within(guard.clone(), clones::PATIENCE)
+    let peers = Peers::connecting_within(authenticator.clone(), clones::TIMEOUT)
         .map_err(|error| system("set up an HTTP client", &error))?;
     clones::refuse(data_dir, (node_id, http_address), config.join_addresses(), &peers).await?;
     let consensus = ConsensusConfig {
@@ -507,7 +516,7 @@ async fn open_consensus(
         format: FORMAT,
         modes: config.modes,
     };
-    Ok(Some(Consensus::open(consensus, guard.clone(), clock).await?))
+    Ok(Some(Consensus::open(consensus, authenticator.clone(), clock).await?))
 }
 
 async fn resolve(host: &str, port: u16) -> Result<SocketAddr, RunError> {

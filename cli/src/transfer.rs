@@ -8,7 +8,7 @@ use std::path::Path;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
-use ringrift_snapshot::{Access, Part, Selection, SendError, Snapshot, Tree};
+use ringrift_snapshot::{Access, Part, Selection, SendError, Snapshot, StoredSnapshot};
 use ringrift_wire::data::BlobStatus;
 use tempfile::NamedTempFile;
 
@@ -95,7 +95,7 @@ pub(crate) async fn get(client: &Client, id: BlobId, path: &Path) -> Result<(), 
     let parent = into.parent().unwrap_or(&into).to_owned();
     fs::create_dir_all(&parent).map_err(failed)?;
     let blob = download(client, id, &parent, &bar).await?;
-    let Some(tree) = blob.reopen().and_then(Tree::open).map_err(failed)? else {
+    let Some(tree) = blob.reopen().and_then(StoredSnapshot::open).map_err(failed)? else {
         return if is_empty { Err(exists()) } else { keep(blob, &into, &parent).map_err(failed) };
     };
     let (client, runtime) = (client.clone(), tokio::runtime::Handle::current());

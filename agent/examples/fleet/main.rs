@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use forwarder::Forwarder;
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_client::Client;
 use ringrift_cluster::membership::{self, Identity, Profile};
 use ringrift_core::id::NodeId;
@@ -76,7 +76,7 @@ struct FleetArgs {
 
 struct Fleet {
     args: FleetArgs,
-    guard: Guard,
+    authenticator: Authenticator,
     sample: Arc<Mutex<Sample>>,
 }
 
@@ -87,7 +87,7 @@ fn phase(number: u32) -> f64 {
 
 impl Fleet {
     fn client(&self) -> anyhow::Result<Client> {
-        Ok(Client::of_agent(&self.args.voters, self.guard.trust(), REQUEST_TIMEOUT)?
+        Ok(Client::of_agent(&self.args.voters, self.authenticator.trust(), REQUEST_TIMEOUT)?
             .without_sessions())
     }
 
@@ -100,7 +100,7 @@ impl Fleet {
             first: Mutex::new(first.collect()),
             freed: Mutex::default(),
             sample: Arc::clone(&self.sample),
-            clock: self.guard.clock(),
+            clock: self.authenticator.clock(),
         };
         WorkerConfig {
             spool_dir: data_dir.join(node_id.as_str()),
@@ -125,12 +125,13 @@ impl Fleet {
     }
 
     fn peers(&self) -> anyhow::Result<Peers> {
-        Peers::new(self.guard.clone(), Profile::default()).map_err(anyhow::Error::from_boxed)
+        Peers::new(self.authenticator.clone(), Profile::default())
+            .map_err(anyhow::Error::from_boxed)
     }
 
     fn start(&self, number: u32, node_id: &NodeId, cluster: &ClusterMembers) -> anyhow::Result<()> {
         let forwarder = Arc::new(Forwarder::new(self.peers()?, cluster));
-        let (client, clock) = (self.client()?.through(forwarder), self.guard.clock());
+        let (client, clock) = (self.client()?.through(forwarder), self.authenticator.clock());
         let offer = Offer {
             node_id: node_id.clone(),
             works: true,
@@ -200,7 +201,8 @@ async fn main() -> anyhow::Result<()> {
         Secrets::parse(&std::fs::read_to_string(&args.token_file)?)?,
         &[Ipv4Addr::LOCALHOST.to_string()],
     )?;
-    let fleet = Fleet { args, guard: Guard::of(trust, clock), sample: Arc::default() };
+    let fleet =
+        Fleet { args, authenticator: Authenticator::of(trust, clock), sample: Arc::default() };
     let cluster: ClusterMembers = fleet.client()?.get("/cluster/members").await?;
     let mut members = Vec::new();
     for number in fleet.args.first..fleet.args.first + fleet.args.count {

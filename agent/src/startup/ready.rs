@@ -2,14 +2,14 @@
 
 use std::net::SocketAddr;
 
-use ringrift_api::Doors;
+use ringrift_api::AppState;
 use ringrift_node::local::capacity::Offer;
 use ringrift_node::net::reachability;
 use ringrift_node::settings::config::{Advertised, Config};
 
 /// Says what the node offers and which commands to try, once it can reach the leader.
-pub(super) async fn announce(doors: Doors, config: Config, mut offer: Offer, listen: SocketAddr) {
-    let (peers, own) = (&doors.port.peers, &doors.requests.node_id);
+pub(super) async fn announce(app: AppState, config: Config, mut offer: Offer, listen: SocketAddr) {
+    let (peers, own) = (&app.port.peers, &app.requests.node_id);
     reachability::wait_for_leader(peers, own, config.join_addresses()).await;
     let (offers, more) = (offer.in_words().await, how_to_grow(&config.advertise, listen));
     tracing::info!("ready: offers {offers}. Try: ringrift submit --wait -- echo hello; {more}");

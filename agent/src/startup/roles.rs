@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringrift_api::Doors;
+use ringrift_api::AppState;
 use ringrift_node::cluster::identity::OwnIdentity;
 use ringrift_node::cluster::join::{Entered, Joiner, Rediscovery};
 use ringrift_node::cluster::leader;
@@ -50,7 +50,7 @@ pub(super) struct Shells {
 
 /// One role, ready to be served.
 pub(super) struct Service {
-    pub(super) doors: Doors,
+    pub(super) app: AppState,
     config: Config,
     listener: TcpListener,
     joiner: Joiner,
@@ -72,26 +72,26 @@ impl Agent {
         let (offer, idle_since) = (work.offer.clone(), work.idle_since());
         let for_good = work.worker.end.for_good.clone();
         let (mut working, work_stops) = (Tasks::default(), Stops::default());
-        work.begin(&mut working, &work_stops, service.doors.port.data.clone());
+        work.begin(&mut working, &work_stops, service.app.port.data.clone());
         let (mut standby_from, mut is_invited) = (Duration::ZERO, false);
-        let (outcome, doors, mut serving) = loop {
-            let doors = service.doors.clone();
+        let (outcome, app, mut serving) = loop {
+            let app = service.app.clone();
             let tenure = TenureWatch {
                 config: &config,
-                requests: &doors.requests,
+                requests: &app.requests,
                 client: &offer.client,
-                guard: &base.guard,
-                data: &doors.port.data,
+                authenticator: &base.authenticator,
+                data: &app.port.data,
                 own: service.joiner.own.clone(),
                 idle_since: idle_since.clone(),
-                begun: doors.requests.clock.monotonic(),
+                begun: app.requests.clock.monotonic(),
                 standby_from: (service.config.client && !config.client).then_some(standby_from),
             };
             let mut serving = service.begin(&base, &offer, identity.take());
             let change = tokio::select! {
                 () = shutdown.cancelled() => Ok(None),
                 () = serving.refused.cancelled() => Ok(Some(RoleChange::Client)),
-                () = not_admitted(&doors.requests), if is_invited => Ok(Some(RoleChange::Client)),
+                () = not_admitted(&app.requests), if is_invited => Ok(Some(RoleChange::Client)),
                 change = tenure.run() => Ok(Some(change)),
                 error = serving.tasks.first_failure() => Err(error),
                 error = working.first_failure() => Err(error),
@@ -99,37 +99,36 @@ impl Agent {
             is_invited = match change {
                 Ok(Some(RoleChange::Learner)) => true,
                 Ok(Some(RoleChange::Client)) => false,
-                Ok(Some(RoleChange::Leave)) => break (Ok(Exit::Left), doors, serving),
-                Ok(None) => break (Ok(Exit::Stopped), doors, serving),
-                Err(error) => break (Err(error), doors, serving),
+                Ok(Some(RoleChange::Leave)) => break (Ok(Exit::Left), app, serving),
+                Ok(None) => break (Ok(Exit::Stopped), app, serving),
+                Err(error) => break (Err(error), app, serving),
             };
             if is_invited {
                 tracing::info!("a learner's place is free, taking it");
-                standby_from = doors.requests.clock.monotonic() + STANDBY_PAUSE;
+                standby_from = app.requests.clock.monotonic() + STANDBY_PAUSE;
             } else {
                 tracing::info!("there are enough voters and learners, continuing as a client");
             }
-            let next = Config { client: !is_invited, ..in_place(&config, &doors.requests) };
-            doors.requests.stopping.cancel();
-            tasks::stop_service(&doors, &serving.stops, &mut serving.tasks, Duration::ZERO).await;
-            service = Service::reopen(next, &base, &offer, &doors.port.data).await?;
+            let next = Config { client: !is_invited, ..in_place(&config, &app.requests) };
+            app.requests.stopping.cancel();
+            tasks::stop_service(&app, &serving.stops, &mut serving.tasks, Duration::ZERO).await;
+            service = Service::reopen(next, &base, &offer, &app.port.data).await?;
         };
         if let Err(error) = &outcome {
             tracing::error!(%error, "a component has failed, stopping the agent");
         }
         drop(base.listener);
         // From here on health says no, and claims that wait are answered.
-        doors.requests.stopping.cancel();
+        app.requests.stopping.cancel();
         tasks::stop_work(&work_stops, &mut working).await;
         if matches!(outcome, Ok(Exit::Left)) {
-            sign_off(&doors.requests, &offer.client).await;
+            sign_off(&app.requests, &offer.client).await;
         }
         let restarts = !config.restarts_within.is_zero() && !for_good.is_cancelled();
         if outcome.as_ref().is_ok_and(|exit| *exit == Exit::Left || !restarts) {
-            doors.port.archiver.back_up_before_exit(doors.requests.consensus.as_ref()).await;
+            app.port.archiver.back_up_before_exit(app.requests.consensus.as_ref()).await;
         }
-        tasks::stop_service(&doors, &serving.stops, &mut serving.tasks, tasks::DRAIN_PATIENCE)
-            .await;
+        tasks::stop_service(&app, &serving.stops, &mut serving.tasks, tasks::DRAIN_TIMEOUT).await;
         working.end().await;
         tracing::info!("stopped");
         outcome
@@ -172,9 +171,9 @@ impl Service {
         let Shells { requests, peers, joiner, line } = shells;
         let listener = base.listener.try_clone().and_then(TcpListener::from_std);
         let listener = listener.map_err(|error| system("serve HTTP", &error))?;
-        let doors =
-            Doors::new(requests, &config, &names(&config), &base.data_dir, peers, offer, data);
-        Ok(Self { doors, config, listener, joiner, line })
+        let app =
+            AppState::new(requests, &config, &names(&config), &base.data_dir, peers, offer, data);
+        Ok(Self { app, config, listener, joiner, line })
     }
 
     async fn reopen(
@@ -200,16 +199,16 @@ impl Service {
     }
 
     fn begin(self, base: &Base, offer: &Offer, identity: Option<OwnIdentity>) -> Serving {
-        let Self { doors, config, listener, joiner, line } = self;
+        let Self { app, config, listener, joiner, line } = self;
         let earlier_peers = joiner.earlier_peers.clone();
         let (mut tasks, stops) = (Tasks::default(), Stops::default());
-        let serving = ringrift_api::serve::serve(listener, doors.clone(), stops.http.clone());
+        let serving = ringrift_api::serve::serve(listener, app.clone(), stops.http.clone());
         tasks.spawn(Part::Http, async {
             serving.await.map_err(|error| system("serve HTTP", &error))
         });
         let refused = CancellationToken::new();
         let (enough, stop) = (refused.clone(), stops.duties.clone());
-        let ready = ready::announce(doors.clone(), config.clone(), offer.clone(), base.http_listen);
+        let ready = ready::announce(app.clone(), config.clone(), offer.clone(), base.http_listen);
         tasks.spawn(Part::Joining, async move {
             match joiner.run(stop.clone()).await? {
                 Entered::Settled => stop.run_until_cancelled(ready).await.unwrap_or(()),
@@ -220,16 +219,16 @@ impl Service {
         let (known, data_dir) = (config.join_addresses().to_vec(), Arc::clone(&base.data_dir));
         tasks.spawn(
             Part::Keeping,
-            tasks::keep(doors.clone(), data_dir, (known, identity), stops.duties.clone()),
+            tasks::keep(app.clone(), data_dir, (known, identity), stops.duties.clone()),
         );
-        if let Some(consensus) = doors.requests.consensus.clone() {
-            let (duties, gossip) = (consensus.clone(), doors.requests.gossip.clone());
-            let (stop, relay) = (stops.duties.clone(), Arc::clone(&doors.port.relay));
+        if let Some(consensus) = app.requests.consensus.clone() {
+            let (duties, gossip) = (consensus.clone(), app.requests.gossip.clone());
+            let (stop, relay) = (stops.duties.clone(), Arc::clone(&app.port.relay));
             tasks.spawn(Part::Duties, async move {
                 leader::run(duties, gossip, relay, stop).await;
                 Ok(())
             });
-            let (gossip, contacts) = (doors.requests.gossip.clone(), config.join_addresses());
+            let (gossip, contacts) = (app.requests.gossip.clone(), config.join_addresses());
             let rediscovery = Rediscovery::new(consensus.clone(), gossip, contacts, earlier_peers);
             let stop = stops.duties.clone();
             tasks.spawn(Part::Rediscovery, async {

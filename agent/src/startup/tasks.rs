@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use ringrift_api::Doors;
+use ringrift_api::AppState;
 use ringrift_consensus::{Consensus, Role};
 use ringrift_core::machine::Machine;
 use ringrift_node::cluster::identity::OwnIdentity;
@@ -20,12 +20,12 @@ use tokio_util::sync::CancellationToken;
 use super::RunError;
 
 /// The worker ends in time by itself; a hung one must not keep the agent.
-const WORKER_STOP_PATIENCE: Duration =
+const WORKER_STOP_TIMEOUT: Duration =
     ringrift_worker::SHUTDOWN_MAX.saturating_add(Duration::from_secs(5));
 /// The report of this node's capacity is withdrawn within a second, or left.
-const OFFER_STOP_PATIENCE: Duration = Duration::from_secs(2);
+const OFFER_STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Requests in progress end within this time, or are cut off.
-pub(super) const DRAIN_PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Pause after the addresses of other agents were kept.
 const PEERS_PAUSE: Duration = Duration::from_secs(5);
@@ -65,28 +65,33 @@ pub(super) struct Stops {
 /// The worker hands its items back, and the capacity of this node is withdrawn.
 pub(super) async fn stop_work(stops: &Stops, tasks: &mut Tasks) {
     stops.worker.cancel();
-    tasks.wait_for(Part::Worker, WORKER_STOP_PATIENCE).await;
-    tasks.wait_for(Part::SshMachines, OFFER_STOP_PATIENCE).await;
+    tasks.wait_for(Part::Worker, WORKER_STOP_TIMEOUT).await;
+    tasks.wait_for(Part::SshMachines, OFFER_STOP_TIMEOUT).await;
     // After the worker, for the claims that reserve something end with it.
     stops.offer.cancel();
-    tasks.wait_for(Part::Offering, OFFER_STOP_PATIENCE).await;
+    tasks.wait_for(Part::Offering, OFFER_STOP_TIMEOUT).await;
 }
 
 /// The members hear a farewell, leadership goes to another, and requests in progress get `drain` to end.
 /// With zero they go on in the background.
-pub(super) async fn stop_service(doors: &Doors, stops: &Stops, tasks: &mut Tasks, drain: Duration) {
-    doors.requests.gossip.leave().await;
+pub(super) async fn stop_service(
+    app: &AppState,
+    stops: &Stops,
+    tasks: &mut Tasks,
+    drain: Duration,
+) {
+    app.requests.gossip.leave().await;
     stops.duties.cancel();
-    if let Some(consensus) = &doors.requests.consensus {
+    if let Some(consensus) = &app.requests.consensus {
         consensus.shutdown().await;
     }
     stops.http.cancel();
     if !drain.is_zero() {
         tasks.wait_for(Part::Http, drain).await;
     }
-    if tokio::time::timeout(DRAIN_PATIENCE, doors.port.streams.end()).await.is_err() {
+    if tokio::time::timeout(DRAIN_TIMEOUT, app.port.streams.end()).await.is_err() {
         tracing::warn!(
-            open = doors.port.streams.open(),
+            open = app.port.streams.open(),
             "streams did not close; continuing without them"
         );
     }
@@ -171,13 +176,13 @@ impl Tasks {
 /// disk, follows changes of the secret, the keys and the modes, shares the facts of this node, reports recoveries of SWIM,
 /// sends notifications, and looks after data, Trainings and Optimizations.
 pub(super) async fn keep(
-    doors: Doors,
+    app: AppState,
     data_dir: Arc<DataDir>,
     (known, identity): (Vec<String>, Option<OwnIdentity>),
     stop: CancellationToken,
 ) -> Result<(), RunError> {
     let name_cluster = async {
-        let Some(consensus) = &doors.requests.consensus else {
+        let Some(consensus) = &app.requests.consensus else {
             return;
         };
         let mut applied = consensus.applied();
@@ -186,10 +191,10 @@ pub(super) async fn keep(
         while cluster_id.is_empty() && applied.changed().await.is_ok() {
             cluster_id = named();
         }
-        doors.requests.gossip.set_cluster(&cluster_id).await;
+        app.requests.gossip.set_cluster(&cluster_id).await;
     };
     let keep_generation = async {
-        let mut generation = doors.requests.gossip.generation();
+        let mut generation = app.requests.gossip.generation();
         while generation.changed().await.is_ok() {
             let grown = *generation.borrow_and_update();
             if let Err(error) = data_dir.keep_generation(grown) {
@@ -199,15 +204,15 @@ pub(super) async fn keep(
         }
     };
     let keep_peers = async {
-        let mut changes = doors.requests.gossip.changes();
+        let mut changes = app.requests.gossip.changes();
         loop {
-            let mut members = doors.requests.gossip.members();
+            let mut members = app.requests.gossip.members();
             members.retain(|member| member.state == State::Alive);
             members.retain(|member| {
-                member.link != Link::Relay || member.node_id == doors.requests.node_id
+                member.link != Link::Relay || member.node_id == app.requests.node_id
             });
             // The next start sees from the first address whether this agent has moved.
-            members.sort_by_key(|member| member.node_id != doors.requests.node_id);
+            members.sort_by_key(|member| member.node_id != app.requests.node_id);
             let alive: Vec<_> = members.into_iter().map(|member| member.http_address).collect();
             // Its own address too: `ringrift` looks here when the agent does not listen where it usually does.
             if let Err(error) = data_dir.keep_peers(&alive) {
@@ -221,26 +226,26 @@ pub(super) async fn keep(
         }
     };
     let recoveries =
-        report_recoveries(&doors.port.own_client, &doors.requests.node_id, &doors.requests.gossip);
-    let modes = modes::follow(&doors.requests, &doors.port.peers);
-    let keys = keys::follow(&doors.requests, &doors.port.peers, &known, identity);
-    let keep_secret = doors.port.guard.keep(data_dir.path());
-    let replica = doors.requests.consensus.as_ref();
+        report_recoveries(&app.port.own_client, &app.requests.node_id, &app.requests.gossip);
+    let modes = modes::follow(&app.requests, &app.port.peers);
+    let keys = keys::follow(&app.requests, &app.port.peers, &known, identity);
+    let keep_secret = app.port.authenticator.keep(data_dir.path());
+    let replica = app.requests.consensus.as_ref();
     let others = async {
         tokio::join!(
             name_cluster,
             keep_generation,
             keep_peers,
             keep_secret,
-            doors.port.facts.share(),
+            app.port.facts.share(),
             recoveries,
-            watch_own_address(&doors.requests.gossip),
+            watch_own_address(&app.requests.gossip),
             modes,
-            ringrift_api::renew_legacy_claims(&doors),
-            doors.port.notifier.run(&doors.requests),
-            leader::declines::fail_declined_runs(&doors.requests),
-            doors.port.data.keep_disk_and_catalog_equal(),
-            leader::keep_data_and_loops(replica, &doors.port.data, &doors.port.archiver)
+            ringrift_api::renew_legacy_claims(&app),
+            app.port.notifier.run(&app.requests),
+            leader::declines::fail_declined_runs(&app.requests),
+            app.port.data.keep_disk_and_catalog_equal(),
+            leader::keep_data_and_loops(replica, &app.port.data, &app.port.archiver)
         )
     };
     tokio::select! {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_client::Client;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
@@ -23,7 +23,7 @@ use super::RunError;
 use super::tasks::{Part, Stops, Tasks};
 
 /// The worker's patience with its own agent: longer than the longest wait of a claim of its.
-pub(crate) const WORKER_PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const WORKER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Ended tasks that may wait to be compared with others. Beyond them some are left out.
 pub(crate) const GPU_TASKS_MAX: usize = 64;
 
@@ -42,10 +42,10 @@ impl Work {
         data_dir: &DataDir,
         node_id: &NodeId,
         (http, swim): (SocketAddr, SocketAddr),
-        guard: &Guard,
+        authenticator: &Authenticator,
         chance: u64,
     ) -> Result<Self, RunError> {
-        let (clock, client) = (guard.clock(), own_client(guard, http)?);
+        let (clock, client) = (authenticator.clock(), own_client(authenticator, http)?);
         let (gpu_tasks, ended) = mpsc::channel(GPU_TASKS_MAX);
         let works = config.slots > 0;
         let probe = config.gpu_probe.clone().filter(|_| works);
@@ -102,7 +102,7 @@ impl Work {
             advertise: config.advertise.host.clone(),
             swim,
             match_program: config.match_program.clone(),
-            guard: guard.clone(),
+            authenticator: authenticator.clone(),
             chance,
         };
         Ok(Self { worker, offer, machines, clock })
@@ -134,8 +134,8 @@ impl Work {
 }
 
 /// A client of this agent itself. It goes by TLS like other agents, since it shows who it is by that.
-fn own_client(guard: &Guard, listen: SocketAddr) -> Result<Client, RunError> {
+fn own_client(authenticator: &Authenticator, listen: SocketAddr) -> Result<Client, RunError> {
     let own = own_address(listen).to_string();
     // Each report of a worker carries the token of its claim, which tells repeats apart.
-    Ok(Client::of_agent(&[own], guard.trust(), WORKER_PATIENCE)?.without_sessions())
+    Ok(Client::of_agent(&[own], authenticator.trust(), WORKER_TIMEOUT)?.without_sessions())
 }

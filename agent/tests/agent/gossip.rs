@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_node::net::gossip::{Gossip, GossipConfig, GossipError, Profile, State};
 use ringrift_node::net::peers::Peers;
 use ringrift_system::clock::Clock;
@@ -12,7 +12,7 @@ use ringrift_trust::{Secrets, Trust};
 
 /// Generous: a loaded machine is slow, and only the outcome is under test here. The core's tests hold
 /// the promise of five seconds in virtual time.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn config(name: &str, cluster: &str, generation: u64) -> GossipConfig {
     GossipConfig {
@@ -27,17 +27,17 @@ fn config(name: &str, cluster: &str, generation: u64) -> GossipConfig {
     }
 }
 
-fn guard() -> Guard {
+fn authenticator() -> Authenticator {
     let trust = Trust::new(Secrets::parse("s3cret").unwrap(), &[]).unwrap();
-    Guard::of(trust, Clock::start())
+    Authenticator::of(trust, Clock::start())
 }
 
-fn peers(guard: Guard) -> Peers {
-    Peers::new(guard, Profile::default()).unwrap()
+fn peers(authenticator: Authenticator) -> Peers {
+    Peers::new(authenticator, Profile::default()).unwrap()
 }
 
 fn start(name: &str, cluster: &str) -> Gossip {
-    Gossip::start(config(name, cluster, 1), peers(guard())).unwrap()
+    Gossip::start(config(name, cluster, 1), peers(authenticator())).unwrap()
 }
 
 fn view(gossip: &Gossip) -> Vec<(String, State)> {
@@ -48,7 +48,7 @@ async fn expect(gossip: &Gossip, expected: &[(&str, State)]) {
     let expected: Vec<_> =
         expected.iter().map(|(name, state)| ((*name).to_owned(), *state)).collect();
     let mut changes = gossip.changes();
-    let reached = tokio::time::timeout(PATIENCE, async {
+    let reached = tokio::time::timeout(TIMEOUT, async {
         while view(gossip) != expected {
             changes.changed().await.unwrap();
         }
@@ -79,9 +79,9 @@ async fn three_find_each_other_one_dies_and_comes_back() {
 
     // The socket of the dropped one closes with its thread, a moment later.
     let restarted = GossipConfig { listen: address, ..config("c", "blue", 2) };
-    let c = tokio::time::timeout(PATIENCE, async {
+    let c = tokio::time::timeout(TIMEOUT, async {
         loop {
-            match Gossip::start(restarted.clone(), peers(guard())) {
+            match Gossip::start(restarted.clone(), peers(authenticator())) {
                 Ok(gossip) => return gossip,
                 Err(_in_use) => tokio::time::sleep(Duration::from_millis(10)).await,
             }
@@ -117,13 +117,14 @@ async fn another_cluster_is_not_heard_until_the_name_is_learnt() {
 
 #[tokio::test]
 async fn who_holds_another_secret_is_not_heard_and_is_named() {
-    let here = guard();
+    let here = authenticator();
     let a = Gossip::start(config("a", "blue", 1), peers(here.clone())).unwrap();
     let trust = Trust::new(Secrets::parse("other").unwrap(), &[]).unwrap();
     let stranger =
-        Gossip::start(config("b", "blue", 1), peers(Guard::of(trust, Clock::start()))).unwrap();
+        Gossip::start(config("b", "blue", 1), peers(Authenticator::of(trust, Clock::start())))
+            .unwrap();
     stranger.join(vec![a.listen_address().to_string()]).await;
-    let named = tokio::time::timeout(PATIENCE, async {
+    let named = tokio::time::timeout(TIMEOUT, async {
         loop {
             if let Some(notice) = here.notice() {
                 return notice;
@@ -139,13 +140,17 @@ async fn who_holds_another_secret_is_not_heard_and_is_named() {
 async fn an_address_that_nobody_can_reach_is_refused_at_start() {
     let everywhere =
         GossipConfig { listen: SocketAddr::from(([0, 0, 0, 0], 0)), ..config("a", "blue", 1) };
-    let refused = Gossip::start(everywhere.clone(), peers(guard()));
+    let refused = Gossip::start(everywhere.clone(), peers(authenticator()));
     assert!(matches!(refused, Err(GossipError::Identity { .. })), "{refused:?}");
 
     let advertise = Some(SocketAddr::from(([127, 0, 0, 1], 0)));
-    let gossip = Gossip::start(GossipConfig { advertise, ..everywhere }, peers(guard())).unwrap();
+    let gossip =
+        Gossip::start(GossipConfig { advertise, ..everywhere }, peers(authenticator())).unwrap();
     assert_eq!(gossip.advertised_address().port(), gossip.listen_address().port());
 
     let taken = GossipConfig { listen: gossip.listen_address(), ..config("b", "blue", 1) };
-    assert!(matches!(Gossip::start(taken, peers(guard())), Err(GossipError::Listen { .. })));
+    assert!(matches!(
+        Gossip::start(taken, peers(authenticator())),
+        Err(GossipError::Listen { .. })
+    ));
 }

@@ -16,7 +16,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn probe() -> Command {
     let mut probe = Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
@@ -177,7 +177,7 @@ async fn cards_that_break_under_a_running_agent_are_taken_out_down_to_the_last_o
     let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let flags = format!("--listen {address} --gpus 2");
     let _agent = agent_with_driver(dir.path(), &flags).spawn().unwrap();
-    let client = Client::new(&[address.to_string()], None, PATIENCE).unwrap();
+    let client = Client::new(&[address.to_string()], None, TIMEOUT).unwrap();
     let offers = async |ids: &[&str], faults: usize| {
         let is_right = |it: &Capacity| {
             usize::from(it.gpu_devices) == ids.len()
@@ -193,7 +193,7 @@ async fn cards_that_break_under_a_running_agent_are_taken_out_down_to_the_last_o
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         };
-        let seen = tokio::time::timeout(PATIENCE, seen).await;
+        let seen = tokio::time::timeout(TIMEOUT, seen).await;
         assert!(seen.is_ok(), "{ids:?}: {:?}", client.get::<Nodes>("/nodes").await);
     };
     offers(&["GPU-a", "GPU-b"], 0).await;
@@ -226,5 +226,5 @@ async fn an_agent_gets_ready_while_its_driver_hangs() {
             .unwrap();
         assert!(agent.wait().await.unwrap().success());
     };
-    tokio::time::timeout(PATIENCE, story).await.unwrap();
+    tokio::time::timeout(TIMEOUT, story).await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! Real process trees under the real leash.
+//! Real process trees under the real supervisor.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -19,7 +19,7 @@ use std::time::Duration;
 use ringrift_system::clock::since_boot;
 use ringrift_system::own_process;
 use ringrift_worker::process::{
-    Attempt, Deadline, Ending, Finished, LOG_BYTES_MAX, Leashes, Successor, TAIL_BYTES, Trash,
+    Attempt, Deadline, Ending, Finished, LOG_BYTES_MAX, Successor, Supervisors, TAIL_BYTES, Trash,
     inherited_environment, resume, run,
 };
 use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
@@ -27,23 +27,23 @@ use serde_json::json;
 use tokio::sync::watch;
 
 /// Generous: a loaded machine is slow, and only outcomes are under test here.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Bench {
     root: tempfile::TempDir,
-    leashes: Leashes,
+    supervisors: Supervisors,
 }
 
 impl Bench {
     fn new() -> Self {
-        Self { root: tempfile::tempdir().unwrap(), leashes: Leashes::new(None, 2) }
+        Self { root: tempfile::tempdir().unwrap(), supervisors: Supervisors::new(None, 2) }
     }
 
     /// The programs of this one wait so long for the next agent.
     fn with_successor(patience: Duration) -> Self {
         let root = tempfile::tempdir().unwrap();
-        let leashes = Leashes::new(Some((root.path().to_owned(), patience)), 2);
-        Self { root, leashes }
+        let supervisors = Supervisors::new(Some((root.path().to_owned(), patience)), 2);
+        Self { root, supervisors }
     }
 
     fn at(&self, name: &str) -> PathBuf {
@@ -54,7 +54,7 @@ impl Bench {
         let mut env = inherited_environment();
         env.insert("OUTSIDE".to_owned(), self.root.path().to_str().unwrap().to_owned());
         Attempt {
-            leashes: self.leashes.clone(),
+            supervisors: self.supervisors.clone(),
             argv: argv.iter().map(|word| (*word).to_owned()).collect(),
             env: env.into(),
             cwd: None,
@@ -70,7 +70,7 @@ impl Bench {
             interruption: Default::default(),
             hidden: Vec::new(),
             retry_on: [].into(),
-            timeout: PATIENCE,
+            timeout: TIMEOUT,
             begun: since_boot(),
             note: Vec::new(),
             checkpoint: Default::default(),
@@ -83,7 +83,7 @@ impl Bench {
     }
 
     /// The process that will run the next program. It has run one.
-    async fn leash(&self) -> i32 {
+    async fn supervisor(&self) -> i32 {
         let result = to_the_end(&self.shell("echo $PPID")).await.result().rounded();
         result["output_tail"].as_str().unwrap().trim().parse().unwrap()
     }
@@ -103,7 +103,7 @@ fn lines(path: &Path) -> Vec<String> {
 }
 
 async fn wait_until(condition: impl Fn() -> bool) {
-    let reached = tokio::time::timeout(PATIENCE, async {
+    let reached = tokio::time::timeout(TIMEOUT, async {
         while !condition() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -158,7 +158,11 @@ async fn every_cause_is_told_apart() {
     let killed = to_the_end(&bench.shell("kill -SEGV $$")).await;
     assert_eq!(killed.ending, Ending::Signalled { signal: 11 });
     let ended = to_the_end(&bench.shell("kill -TERM $$")).await;
-    assert_eq!(ended.ending, Ending::Signalled { signal: 15 }, "as the program's, not the leash's");
+    assert_eq!(
+        ended.ending,
+        Ending::Signalled { signal: 15 },
+        "as the program's, not the supervisor's"
+    );
 
     let missing = to_the_end(&bench.attempt(&["/nonexistent/program"])).await;
     let Ending::NotStarted { cause } = &missing.ending else { panic!("{:?}", missing.ending) };
@@ -168,17 +172,17 @@ async fn every_cause_is_told_apart() {
     let slow = to_the_end(&Attempt { timeout: after, ..bench.shell("exec sleep 600") }).await;
     assert_eq!(slow.ending, Ending::TimedOut { after: after * 9 / 10 });
 
-    let stopped = run(&bench.shell("exec sleep 600"), never(), ready(PATIENCE)).await;
+    let stopped = run(&bench.shell("exec sleep 600"), never(), ready(TIMEOUT)).await;
     assert_eq!(stopped.ending, Ending::Stopped);
 }
 
 #[tokio::test]
 async fn a_program_that_this_node_has_no_room_for_is_told_apart() {
     let bench = Bench::new();
-    let leash = Pid::from_raw(bench.leash().await);
+    let supervisor = Pid::from_raw(bench.supervisor().await);
     // Fewer than it has open already.
     let few = Rlimit { current: Some(5), maximum: Some(5) };
-    prlimit(leash, Resource::Nofile, few).unwrap();
+    prlimit(supervisor, Resource::Nofile, few).unwrap();
     let attempt = bench.shell("touch $OUTSIDE/begun");
     let Ending::NodeExhausted { cause } = to_the_end(&attempt).await.ending else { panic!() };
     assert!(cause.contains("Too many open files"), "{cause}");
@@ -186,29 +190,29 @@ async fn a_program_that_this_node_has_no_room_for_is_told_apart() {
     assert_eq!(
         to_the_end(&attempt).await.ending,
         Ending::Exited { code: 0 },
-        "under another leash"
+        "under another supervisor"
     );
 }
 
 #[tokio::test]
-async fn the_next_program_under_a_leash_finds_nothing_of_the_one_before() {
+async fn the_next_program_under_a_supervisor_finds_nothing_of_the_one_before() {
     let bench = Bench::new();
     // Its open files, its surroundings, and the processes beside it, itself among them.
     let look =
         "ls /proc/$$/fd; env; pwd; umask; ulimit -n; wc -w < /proc/$PPID/task/$PPID/children";
     let found = to_the_end(&bench.shell(look)).await.result().rounded();
-    let leash = bench.leash().await;
+    let supervisor = bench.supervisor().await;
     let leaves = "exec 7< /; export LEFT=1; cd /; umask 0; ulimit -n 50; setsid sleep 600 & exit 0";
     to_the_end(&bench.shell(leaves)).await;
     assert_eq!(to_the_end(&bench.shell(look)).await.result().rounded(), found);
-    assert_eq!(bench.leash().await, leash, "it was the same leash");
+    assert_eq!(bench.supervisor().await, supervisor, "it was the same supervisor");
 }
 
 #[tokio::test]
-async fn a_leash_that_was_killed_is_replaced_and_one_without_an_agent_ends() {
+async fn a_supervisor_that_was_killed_is_replaced_and_one_without_an_agent_ends() {
     let bench = Bench::new();
-    let killed = bench.leash().await;
-    assert_eq!(bench.leash().await, killed, "it is used again");
+    let killed = bench.supervisor().await;
+    assert_eq!(bench.supervisor().await, killed, "it is used again");
     kill_process(Pid::from_raw(killed).unwrap(), Signal::KILL).unwrap();
     // Its files are closed when it is a zombie without other threads. Nobody has asked for this one yet, so its number is
     // still taken.
@@ -218,10 +222,10 @@ async fn a_leash_that_was_killed_is_replaced_and_one_without_an_agent_ends() {
         is_zombie && std::fs::read_dir(&threads).map_or(0, Iterator::count) <= 1
     })
     .await;
-    let leash = bench.leash().await;
-    assert_ne!(leash, killed);
+    let supervisor = bench.supervisor().await;
+    assert_ne!(supervisor, killed);
     drop(bench);
-    wait_until(|| !is_there(leash)).await;
+    wait_until(|| !is_there(supervisor)).await;
 }
 
 #[tokio::test]
@@ -299,7 +303,7 @@ async fn a_program_may_use_its_grace() {
     let attempt = bench.shell(script);
     let stop = async {
         bench.pids(1).await;
-        PATIENCE
+        TIMEOUT
     };
     let finished = run(&attempt, never(), stop).await;
     assert_eq!(
@@ -321,38 +325,38 @@ async fn dropping_the_run_kills_the_tree() {
 }
 
 #[tokio::test]
-async fn a_leash_outlives_polite_signals_and_its_own_death_is_noticed() {
+async fn a_supervisor_outlives_polite_signals_and_its_own_death_is_noticed() {
     let bench = Bench::new();
     let script = "echo $PPID >> $OUTSIDE/pids; echo $$ >> $OUTSIDE/pids; exec sleep 600";
     let attempt = bench.shell(script);
-    let kill_leash = async {
+    let kill_supervisor = async {
         let pids = bench.pids(2).await;
-        let leash = Pid::from_raw(pids[0]).unwrap();
-        kill_process(leash, Signal::TERM).unwrap();
-        kill_process(leash, Signal::INT).unwrap();
+        let supervisor = Pid::from_raw(pids[0]).unwrap();
+        kill_process(supervisor, Signal::TERM).unwrap();
+        kill_process(supervisor, Signal::INT).unwrap();
         tokio::time::sleep(Duration::from_millis(100)).await;
         assert!(is_there(pids[0]) && is_there(pids[1]));
-        kill_process(leash, Signal::KILL).unwrap();
+        kill_process(supervisor, Signal::KILL).unwrap();
         pids
     };
-    let (finished, pids) = tokio::join!(to_the_end(&attempt), kill_leash);
+    let (finished, pids) = tokio::join!(to_the_end(&attempt), kill_supervisor);
     assert_eq!(finished.ending, Ending::Lost);
     wait_until(|| !is_there(pids[1])).await;
 }
 
 #[tokio::test]
-async fn a_program_has_no_terminal_and_its_signals_do_not_end_the_leash() {
+async fn a_program_has_no_terminal_and_its_signals_do_not_end_the_supervisor() {
     let bench = Bench::new();
-    // The session of the leash, which has no terminal.
+    // The session of the supervisor, which has no terminal.
     let script = "for signal in HUP QUIT USR1 USR2 ALRM PIPE; do kill -$signal $PPID; done
         read -r _ _ _ _ _ session _ < /proc/$$/stat; [ $session = $PPID ]";
     let finished = to_the_end(&bench.shell(script)).await;
     assert_eq!(finished.ending, Ending::Exited { code: 0 });
 }
 
-/// A stopped leash kills nothing. The attempt is over all the same, and counts.
+/// A stopped supervisor kills nothing. The attempt is over all the same, and counts.
 #[tokio::test]
-async fn an_attempt_that_stops_its_leash_ends_with_its_time() {
+async fn an_attempt_that_stops_its_supervisor_ends_with_its_time() {
     let bench = Bench::new();
     let attempt = Attempt {
         // The end of a long timeout leaves half a second for the report.
@@ -397,7 +401,7 @@ async fn a_program_ends_at_its_deadline_although_the_agent_hangs() {
         let pids = bench.pids(2).await;
         until.send(renewed + Duration::from_secs(1)).unwrap();
         tokio::time::sleep(Duration::from_millis(200)).await;
-        while since_boot() < renewed + PATIENCE && pids.iter().any(|pid| is_there(*pid)) {
+        while since_boot() < renewed + TIMEOUT && pids.iter().any(|pid| is_there(*pid)) {
             std::thread::sleep(Duration::from_millis(5));
         }
         pids
@@ -434,7 +438,7 @@ async fn what_ignores_the_polite_signal_is_gone_when_its_time_is_over() {
 
 #[tokio::test]
 async fn a_program_outlives_its_agent_and_the_next_one_goes_on_with_it() {
-    let bench = Bench::with_successor(PATIENCE);
+    let bench = Bench::with_successor(TIMEOUT);
     let script = "echo before; echo $PPID >> $OUTSIDE/pids; echo $$ >> $OUTSIDE/pids;
         while [ ! -e $OUTSIDE/go ]; do sleep 0.05; done; echo '{\"n\": 1}'";
     let attempt = Attempt { note: b"w7".to_vec(), ..bench.shell(script) };
@@ -458,7 +462,7 @@ async fn a_program_outlives_its_agent_and_the_next_one_goes_on_with_it() {
         (&Ending::Exited { code: 0 }, json!({ "n": 1 }))
     );
     assert_eq!(std::fs::read_to_string(bench.at("w1.log")).unwrap(), "before\n{\"n\": 1}\n");
-    // Until the result is reported, its leash keeps it.
+    // Until the result is reported, its supervisor keeps it.
     assert!(is_there(pids[0]));
     drop(finished);
     wait_until(|| !pids.iter().any(|pid| is_there(*pid))).await;
@@ -466,7 +470,7 @@ async fn a_program_outlives_its_agent_and_the_next_one_goes_on_with_it() {
 
 #[tokio::test]
 async fn the_next_agent_hears_of_a_program_that_ended_before_it_came() {
-    let bench = Bench::with_successor(PATIENCE);
+    let bench = Bench::with_successor(TIMEOUT);
     let attempt = bench.shell("echo $$ >> $OUTSIDE/pids; sleep 0.2; exit 3");
     let pids = tokio::select! {
         finished = to_the_end(&attempt) => panic!("too fast: {finished:?}"),
@@ -496,7 +500,7 @@ async fn a_program_ends_when_no_next_agent_comes_in_time() {
 /// A stop is an order of the agent: nobody else is asked.
 #[tokio::test]
 async fn a_program_that_was_stopped_does_not_look_for_the_next_agent() {
-    let bench = Bench::with_successor(20 * PATIENCE);
+    let bench = Bench::with_successor(20 * TIMEOUT);
     let attempt =
         bench.shell("trap '' TERM; echo $PPID >> $OUTSIDE/pids; while :; do sleep 0.1; done");
     let stop = async {
@@ -504,7 +508,7 @@ async fn a_program_that_was_stopped_does_not_look_for_the_next_agent() {
         Duration::from_millis(100)
     };
     assert_eq!(run(&attempt, never(), stop).await.ending, Ending::Stopped);
-    let leash = bench.pids(1).await[0];
+    let supervisor = bench.pids(1).await[0];
     drop((bench, attempt));
-    wait_until(|| !is_there(leash)).await;
+    wait_until(|| !is_there(supervisor)).await;
 }

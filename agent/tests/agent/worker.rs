@@ -21,7 +21,7 @@ mod interruptions;
 pub(crate) mod queue;
 
 /// Generous: a loaded machine is slow, and only outcomes are under test here.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Bench {
     agent: Agent,
@@ -68,7 +68,7 @@ impl Bench {
             gpu_tasks: tokio::sync::mpsc::channel(1).0,
             gpu_access: tokio::sync::watch::channel(None).1,
         };
-        let client = Client::new(&[address.to_string()], None, PATIENCE).unwrap();
+        let client = Client::new(&[address.to_string()], None, TIMEOUT).unwrap();
         let worker =
             tokio::spawn(ringrift_worker::run(config, client, Clock::start(), cancel.clone()));
         Self { agent, root, address, cancel, worker }
@@ -133,7 +133,7 @@ impl Bench {
 
     async fn end(self) {
         self.cancel.cancel();
-        tokio::time::timeout(PATIENCE, self.worker).await.unwrap().unwrap().unwrap();
+        tokio::time::timeout(TIMEOUT, self.worker).await.unwrap().unwrap().unwrap();
     }
 }
 
@@ -434,7 +434,7 @@ async fn a_drained_node_stops_what_runs_and_gives_it_back() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_agent_that_is_started_again_goes_on_with_what_runs() {
     let (lease, root) = (Span::seconds(30), tempfile::tempdir().unwrap());
-    let first = Bench::restarted(lease, PATIENCE, root, Agent::default()).await;
+    let first = Bench::restarted(lease, TIMEOUT, root, Agent::default()).await;
     first.give_shell(
         "w1",
         "echo $$ > $OUTSIDE/pid; until [ -e $OUTSIDE/go ]; do sleep 0.05; done; pwd",
@@ -463,7 +463,7 @@ async fn an_agent_that_is_started_again_goes_on_with_what_runs() {
 async fn all_programs_that_return_are_renewed_at_once() {
     // The next regular heartbeat is twenty minutes away.
     let (lease, root) = (Span::seconds(3_600), tempfile::tempdir().unwrap());
-    let first = Bench::restarted(lease, PATIENCE, root, Agent::default()).await;
+    let first = Bench::restarted(lease, TIMEOUT, root, Agent::default()).await;
     for name in ["w1", "w2"] {
         first.give_shell(name, &format!("echo > $OUTSIDE/{name}; exec sleep 600"));
         let path = first.root.path().join(name);
@@ -484,7 +484,7 @@ async fn all_programs_that_return_are_renewed_at_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_item_whose_start_hangs_is_given_back_when_the_agent_stops() {
     let bench = Bench::new(Span::seconds(30)).await;
-    bench.agent.with(|script| script.start_takes = PATIENCE);
+    bench.agent.with(|script| script.start_takes = TIMEOUT);
     bench.give_shell("w1", "true");
     bench.agent.until(|script| script.waiting.is_empty()).await;
     let agent = bench.agent.clone();
@@ -530,7 +530,7 @@ async fn what_this_node_has_no_room_to_begin_is_given_back_uncounted() {
     let bench = Bench::new(Span::seconds(30)).await;
     bench.give_shell("w0", "echo $PPID > $OUTSIDE/pid");
     bench.ended("w0", 1).await;
-    // Fewer than the leash has open already.
+    // Fewer than the supervisor has open already.
     let few = Rlimit { current: Some(5), maximum: Some(5) };
     prlimit(Pid::from_raw(bench.running().await), Resource::Nofile, few).unwrap();
     bench.give_shell("w1", "echo '{}'");

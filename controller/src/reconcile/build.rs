@@ -19,7 +19,7 @@ use super::{Kind, run_id};
 use crate::args::Settings;
 use crate::server::namespace_of;
 
-/// Memory of a pod beside that of its tasks: for the runner, its leashes, and pages of files.
+/// Memory of a pod beside that of its tasks: for the runner, its supervisors, and pages of files.
 const RUNNER_MIB: u64 = 128;
 /// Disk of a pod beside that of its tasks: for the runner's programs, 1 GiB of kept output, and the pod's log.
 const RUNNER_DISK_MIB: u64 = 2_048;

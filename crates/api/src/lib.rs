@@ -21,7 +21,7 @@ use axum::Router;
 use axum::extract::{FromRef, Request};
 use axum::http::Method;
 use axum::middleware::{from_fn, from_fn_with_state};
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_auth::places::Places;
 use ringrift_client::Client;
 use ringrift_node::cluster::leader::Archiver;
@@ -54,7 +54,7 @@ type MakeDocument = Box<dyn FnOnce() -> String + Send>;
 
 /// The state that handlers get. Most of them ask for the [`Requests`] alone.
 #[derive(Clone)]
-pub struct Doors {
+pub struct AppState {
     pub requests: Arc<Requests>,
     pub port: Arc<HttpPort>,
 }
@@ -62,7 +62,7 @@ pub struct Doors {
 /// The parts that only the HTTP port needs.
 pub struct HttpPort {
     /// Decides which callers are let in.
-    pub guard: Guard,
+    pub authenticator: Authenticator,
     /// The names by which people may call.
     pub(crate) hosts: auth::Hosts,
     /// For requests to other agents.
@@ -102,7 +102,7 @@ pub struct HttpPort {
     pub(crate) openapi: OnceLock<LazyLock<String, MakeDocument>>,
 }
 
-impl Doors {
+impl AppState {
     /// `names` are those by which people may call, and `data` is that of the agent's previous role.
     pub fn new(
         requests: Requests,
@@ -123,7 +123,7 @@ impl Doors {
             own_client: own_client.clone(),
         };
         let port = HttpPort {
-            guard: peers.guard().clone(),
+            authenticator: peers.authenticator().clone(),
             hosts: auth::Hosts::new(names, &config.allowed_hosts),
             peers: peers.clone(),
             multiplexer: Multiplexer::new(peers.clone()),
@@ -155,15 +155,15 @@ impl Doors {
     }
 }
 
-impl FromRef<Doors> for Arc<Requests> {
-    fn from_ref(doors: &Doors) -> Self {
-        Self::clone(&doors.requests)
+impl FromRef<AppState> for Arc<Requests> {
+    fn from_ref(app: &AppState) -> Self {
+        Self::clone(&app.requests)
     }
 }
 
 /// The whole service.
-pub fn service(doors: &Doors) -> Router {
-    let (router, openapi) = routes::table(doors).split_for_parts();
+pub fn service(app: &AppState) -> Router {
+    let (router, openapi) = routes::table(app).split_for_parts();
     let derived = openapi.to_json();
     let complete: MakeDocument = Box::new(move || {
         derived.and_then(|json| openapi::complete(&json)).unwrap_or_else(|error| {
@@ -172,17 +172,17 @@ pub fn service(doors: &Doors) -> Router {
         })
     });
     // Set once: a port has one service.
-    let _ = doors.port.openapi.set(LazyLock::new(complete));
-    let pages = routes::pages(doors, router.clone().with_state(doors.clone()));
+    let _ = app.port.openapi.set(LazyLock::new(complete));
+    let pages = routes::pages(app, router.clone().with_state(app.clone()));
     router
         .route_layer(from_fn(pages::instead))
         .merge(pages)
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
         .layer(CatchPanicLayer::custom(reply::of_panic))
-        .layer(from_fn_with_state(doors.clone(), auth::check_host))
-        .layer(from_fn_with_state(doors.clone(), observe::request))
-        .with_state(doors.clone())
+        .layer(from_fn_with_state(app.clone(), auth::check_host))
+        .layer(from_fn_with_state(app.clone(), observe::request))
+        .with_state(app.clone())
 }
 
 async fn unknown_path(request: Request) -> Failure {

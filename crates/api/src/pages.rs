@@ -35,7 +35,7 @@ use ringrift_wire::TOKEN_HEADER;
 use ringrift_wire::routes;
 use ringrift_wire::run::RunStatus;
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::forward::REFRESH_HEADER;
 use crate::v1::{reports, runs, status, tenancy};
 
@@ -168,7 +168,7 @@ pub(crate) async fn asset(Path(name): Path<String>) -> Response {
 
 /// Around each page, on a replica: gives the handler the circumstances, and writes its page.
 pub(crate) async fn show(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Extension(reader): Extension<Principal>,
     mut request: Request,
     next: Next,
@@ -180,12 +180,12 @@ pub(crate) async fn show(
     let is_refresh =
         request.method() == Method::GET && request.headers().contains_key(REFRESH_HEADER);
     let (key, now) =
-        ((request.uri().to_string(), may_steer, may_drain), doors.requests.clock.monotonic());
-    let pages = || doors.port.pages.pages.lock().unwrap_or_else(PoisonError::into_inner);
+        ((request.uri().to_string(), may_steer, may_drain), app.requests.clock.monotonic());
+    let pages = || app.port.pages.pages.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some((_, page)) = pages().get(&key).filter(|(at, _)| is_refresh && now < *at + FRESH) {
         return Html(page.clone()).into_response();
     }
-    let made = Made { may_steer, may_drain, needs: count_needs(&doors).await, ..made(&doors) };
+    let made = Made { may_steer, may_drain, needs: count_needs(&app).await, ..made(&app) };
     request.extensions_mut().insert(made);
     let response = next.run(request).await;
     let Some(page) = response.extensions().get::<Arc<Page>>() else { return response };
@@ -202,8 +202,8 @@ pub(crate) async fn show(
 }
 
 /// The time, and what this agent knows of the leader.
-pub(crate) fn made(doors: &Doors) -> Made {
-    let replica = doors.requests.consensus.as_ref();
+pub(crate) fn made(app: &AppState) -> Made {
+    let replica = app.requests.consensus.as_ref();
     let changed = replica.and_then(|replica| {
         let (last, now) = (*replica.last_event().borrow(), replica.next_moment());
         // The first event is the term of the first leader.
@@ -218,7 +218,7 @@ pub(crate) fn made(doors: &Doors) -> Made {
         at.filter(|at| now.since(*at) < NEW_LEADER)
     });
     Made {
-        at: convert::unix_seconds(doors.requests.clock.wall()),
+        at: convert::unix_seconds(app.requests.clock.wall()),
         age: replica.and_then(Consensus::out_of_touch).map(|age| age.as_secs_f64()),
         leader_changed_at: changed.map(convert::unix_seconds),
         ..Made::default()
@@ -237,7 +237,7 @@ pub(crate) async fn claimers(
 }
 
 /// A follower asks the leader for its [`claimers`].
-async fn learn_claimers(Doors { requests, port }: &Doors) {
+async fn learn_claimers(AppState { requests, port }: &AppState) {
     let leader = requests.consensus.as_ref().and_then(|it| it.leadership().borrow().leader.clone());
     if let Some(leader) = leader.filter(|it| it.node_id != requests.node_id)
         && let Some((claimers, obstacles)) =
@@ -249,19 +249,19 @@ async fn learn_claimers(Doors { requests, port }: &Doors) {
 }
 
 /// Counts the things that need somebody, at most once in [`FRESH`].
-async fn count_needs(doors: &Doors) -> [usize; 2] {
-    let (mut known, requests) = (doors.port.pages.needs.lock().await, &doors.requests);
+async fn count_needs(app: &AppState) -> [usize; 2] {
+    let (mut known, requests) = (app.port.pages.needs.lock().await, &app.requests);
     if let Some((_, needs)) = known.filter(|(at, _)| requests.clock.monotonic() < *at + FRESH) {
         return needs;
     }
-    learn_claimers(doors).await;
-    let status = status::status(State(doors.clone())).await.0;
+    learn_claimers(app).await;
+    let status = status::status(State(app.clone())).await.0;
     let seen = requests.view_own(|machine| {
         let may_need = |run: &Run| has_failed(run) || machine.first_held_up(&run.id).is_some();
         (recent_runs(requests, machine, may_need), tenancy::capacities(machine))
     });
     let (runs, nodes) = seen.unwrap_or_default();
-    known.insert((requests.clock.monotonic(), needs::counts(&status, &runs, &nodes, made(doors)))).1
+    known.insert((requests.clock.monotonic(), needs::counts(&status, &runs, &nodes, made(app)))).1
 }
 
 /// The `wanted` runs: the active ones, newest first, and then the ended ones, by their end.

@@ -12,7 +12,7 @@ use utoipa::openapi::PathItem;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter, UtoipaMethodRouterExt as _};
 use utoipa_axum::routes;
 
-use crate::Doors;
+use crate::AppState;
 use crate::compat::{
     self, abtests, election, evaluations, gauntlet, jobs, layer, loop_views, nodes, tournament,
 };
@@ -24,7 +24,7 @@ use crate::v1::{
     reports, runs, sessions, stream, swim, tasks, tenancy, trainings, uploads, work,
 };
 
-type Methods = UtoipaMethodRouter<Doors>;
+type Methods = UtoipaMethodRouter<AppState>;
 
 /// Title and version of the document; paths and schemas come with the routes.
 #[derive(utoipa::OpenApi)]
@@ -36,29 +36,29 @@ type Methods = UtoipaMethodRouter<Doors>;
 struct Document;
 
 struct RouteTable {
-    doors: Doors,
+    app: AppState,
 }
 
 impl RouteTable {
     fn replica(&self, methods: Methods) -> Methods {
-        let forward = from_fn_with_state(self.doors.clone(), forward::to_replica);
+        let forward = from_fn_with_state(self.app.clone(), forward::to_replica);
         self.local(self.confine(methods).map(|it| it.route_layer(forward)))
     }
 
     fn leader(&self, methods: Methods) -> Methods {
-        let forward = from_fn_with_state(self.doors.clone(), forward::to_leader);
+        let forward = from_fn_with_state(self.app.clone(), forward::to_leader);
         self.local(self.confine(methods).map(|it| it.route_layer(forward)))
     }
 
     /// The path also serves requests of the legacy orchestrator.
     fn legacy(&self, methods: Methods) -> Methods {
-        methods.map(|it| it.route_layer(from_fn_with_state(self.doors.clone(), layer::translate)))
+        methods.map(|it| it.route_layer(from_fn_with_state(self.app.clone(), layer::translate)))
     }
 
     /// As `leader`, for a path whose legacy callers wait for their games.
     fn evaluation(&self, methods: Methods) -> Methods {
-        let forward = from_fn_with_state(self.doors.clone(), forward::to_leader);
-        let wait = from_fn_with_state(self.doors.clone(), evaluations::until_played);
+        let forward = from_fn_with_state(self.app.clone(), forward::to_leader);
+        let wait = from_fn_with_state(self.app.clone(), evaluations::until_played);
         let confined = self.confine(self.legacy(methods));
         self.local(confined.map(|it| it.route_layer(forward).route_layer(wait)))
     }
@@ -68,7 +68,7 @@ impl RouteTable {
     }
 
     fn confine(&self, methods: Methods) -> Methods {
-        methods.map(|it| it.route_layer(from_fn_with_state(self.doors.clone(), auth::confine)))
+        methods.map(|it| it.route_layer(from_fn_with_state(self.app.clone(), auth::confine)))
     }
 
     /// Goes around the others, so that a token is asked for before anything else.
@@ -77,7 +77,7 @@ impl RouteTable {
         if paths.paths.iter().all(|(path, item)| is_open(path, item)) {
             return methods;
         }
-        methods.map(|it| it.route_layer(from_fn_with_state(self.doors.clone(), auth::demand)))
+        methods.map(|it| it.route_layer(from_fn_with_state(self.app.clone(), auth::demand)))
     }
 }
 
@@ -88,8 +88,8 @@ fn is_open(path: &str, item: &PathItem) -> bool {
 }
 
 /// All routes.
-pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
-    let t = RouteTable { doors: doors.clone() };
+pub(crate) fn table(app: &AppState) -> OpenApiRouter<AppState> {
+    let t = RouteTable { app: app.clone() };
     OpenApiRouter::with_openapi(Document::openapi())
         .merge(open_to_all(&t))
         .routes(t.leader(routes!(locks::acquire, locks::show)))
@@ -160,7 +160,7 @@ pub(crate) fn table(doors: &Doors) -> OpenApiRouter<Doors> {
 }
 
 /// Health, and counts and addresses of the cluster.
-fn open_to_all(t: &RouteTable) -> OpenApiRouter<Doors> {
+fn open_to_all(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(t.local(routes!(health::index)))
         .routes(t.local(routes!(health::health)))
@@ -179,7 +179,7 @@ fn open_to_all(t: &RouteTable) -> OpenApiRouter<Doors> {
 }
 
 /// The leader has the catalog, and each agent its own blobs.
-fn data_and_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
+fn data_and_loops(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(t.local(routes!(data::upload)))
         .routes(t.confined(routes!(data::output)))
@@ -213,7 +213,7 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
 }
 
 /// Each replica has the ratings. The other routes are those of the original for Trainings, matches and data.
-fn ratings_and_views_of_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
+fn ratings_and_views_of_loops(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(t.replica(routes!(elo::status)))
         .routes(t.replica(routes!(elo::catch_up)))
@@ -241,7 +241,7 @@ fn ratings_and_views_of_loops(t: &RouteTable) -> OpenApiRouter<Doors> {
 }
 
 /// Reports, plots and notifications.
-fn for_people(t: &RouteTable) -> OpenApiRouter<Doors> {
+fn for_people(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(t.leader(routes!(reports::path)))
         .routes(t.leader(routes!(reports::report)))
@@ -252,7 +252,7 @@ fn for_people(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.leader(routes!(notify::test)))
 }
 
-fn modes_and_elections(t: &RouteTable) -> OpenApiRouter<Doors> {
+fn modes_and_elections(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(t.local(routes!(modes::own)))
         .routes(t.leader(routes!(modes::show, modes::set)))
@@ -264,7 +264,7 @@ fn modes_and_elections(t: &RouteTable) -> OpenApiRouter<Doors> {
         .routes(t.leader(routes!(election::force_leader)))
 }
 
-fn tokens_and_identities(t: &RouteTable) -> OpenApiRouter<Doors> {
+fn tokens_and_identities(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(t.leader(routes!(access::tokens, access::create_token)))
         .routes(t.leader(routes!(access::revoke_token)))
@@ -280,7 +280,7 @@ fn tokens_and_identities(t: &RouteTable) -> OpenApiRouter<Doors> {
 }
 
 /// Gossip, the relay, and commands for one agent.
-fn between_agents(t: &RouteTable) -> OpenApiRouter<Doors> {
+fn between_agents(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(t.local(routes!(gossip::membership)))
         .routes(t.local(routes!(gossip::facts)))
@@ -296,7 +296,7 @@ fn between_agents(t: &RouteTable) -> OpenApiRouter<Doors> {
 }
 
 /// Output and usage: the leader knows the node, and the node has the file.
-fn files_of_attempts(t: &RouteTable) -> OpenApiRouter<Doors> {
+fn files_of_attempts(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(t.leader(routes!(artifacts::checkpoint)))
         .routes(t.leader(routes!(artifacts::log)))
@@ -307,7 +307,7 @@ fn files_of_attempts(t: &RouteTable) -> OpenApiRouter<Doors> {
 }
 
 /// Runs as jobs, tournaments and quick evaluations.
-fn views_of_runs(t: &RouteTable) -> OpenApiRouter<Doors> {
+fn views_of_runs(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(t.leader(t.legacy(routes!(jobs::list))))
         .routes(t.leader(t.legacy(routes!(jobs::submit))))
@@ -323,13 +323,13 @@ fn views_of_runs(t: &RouteTable) -> OpenApiRouter<Doors> {
 
 /// The pages for browsers. Programs have no use for them, so they are not in the OpenAPI document. `routes` are those of
 /// programs, which carry the actions out.
-pub(crate) fn pages(doors: &Doors, routes: Router) -> Router<Doors> {
+pub(crate) fn pages(app: &AppState, routes: Router) -> Router<AppState> {
     use pages::{actions, of_cluster, of_runs};
-    let for_readers = |pages: Router<Doors>| {
+    let for_readers = |pages: Router<AppState>| {
         pages
-            .route_layer(from_fn_with_state(doors.clone(), pages::show))
-            .route_layer(from_fn_with_state(doors.clone(), forward::to_replica))
-            .route_layer(from_fn_with_state(doors.clone(), login::demand))
+            .route_layer(from_fn_with_state(app.clone(), pages::show))
+            .route_layer(from_fn_with_state(app.clone(), forward::to_replica))
+            .route_layer(from_fn_with_state(app.clone(), login::demand))
     };
     let views = Router::new()
         .route("/dashboard", get(of_cluster::dashboard))
@@ -346,7 +346,7 @@ pub(crate) fn pages(doors: &Doors, routes: Router) -> Router<Doors> {
         .route("/ui/runs/{run_id}/report", get(of_runs::report))
         .route("/ui/runs/{run_id}/results.csv", get(of_runs::csv));
     let act = get(actions::ask).post(actions::carry_out).route_layer(Extension(routes));
-    let demand = from_fn_with_state(doors.clone(), auth::demand);
+    let demand = from_fn_with_state(app.clone(), auth::demand);
     for_readers(views)
         .merge(for_readers(files).route_layer(map_response(of_runs::as_file)))
         .merge(

@@ -4,7 +4,7 @@
 //! either, and send the token. With Bully, the connections of the log come here too, and say so in the handshake.
 //!
 //! A caller that says nothing, or half a request, is cut off after
-//! [`REQUEST_PATIENCE`]. One that never shows the secret loses its place when others need it ([`Places`]).
+//! [`REQUEST_TIMEOUT`]. One that never shows the secret loses its place when others need it ([`Places`]).
 
 mod linger;
 
@@ -23,7 +23,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use ringrift_auth::places::{Place, Places};
-use ringrift_auth::{Door, Guard};
+use ringrift_auth::{Authenticator, Port};
 use ringrift_consensus::Consensus;
 use ringrift_node::net::gossip::Mode;
 use ringrift_node::requests::relay;
@@ -42,16 +42,16 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use tower::ServiceExt as _;
 use tower::util::Oneshot;
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::auth::{Caller, Certificate};
 use crate::multiplex::server as multiplex;
 
 /// Time for the first byte, for each half of the TLS handshake, and for the head of each request. It is also how long
 /// an unused connection stays open; our own clients close theirs a little sooner.
-pub const REQUEST_PATIENCE: Duration = Duration::from_secs(10);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// After a secret was withdrawn, requests of callers that may have used it get this much time. Then they are cut
 /// off.
-const WITHDRAWAL_PATIENCE: Duration = Duration::from_secs(10);
+const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Bytes of responses that the system keeps for a caller that does not read them. Without this bound it
 /// keeps up to 4 MB.
 const UNSENT_BYTES_MAX: u32 = 128 * 1024;
@@ -73,20 +73,21 @@ const TLS_HANDSHAKE: u8 = 0x16;
 /// When the TLS library refuses the settings.
 pub fn serve(
     listener: TcpListener,
-    doors: Doors,
+    app: AppState,
     stop: CancellationToken,
 ) -> BoxFuture<'static, io::Result<()>> {
     Box::pin(async move {
-        let tls = doors.port.guard.trust().server(Callers::Anybody).map_err(io::Error::other)?;
+        let tls =
+            app.port.authenticator.trust().server(Callers::Anybody).map_err(io::Error::other)?;
         // On a busy machine, building the routes would hold up Raft's heartbeats.
-        let routed = doors.clone();
+        let routed = app.clone();
         let service = tokio::task::spawn_blocking(move || crate::service(&routed)).await?;
-        let port = Port {
+        let port = Listener {
             service,
             multiplex: Arc::new(multiplex::Server::new(ServerConfig::clone(&tls))),
             tls,
-            guard: doors.port.guard.clone(),
-            consensus: doors.requests.consensus.clone(),
+            authenticator: app.port.authenticator.clone(),
+            consensus: app.requests.consensus.clone(),
             stop: stop.clone(),
         };
         // Strangers may have them all, as long as nobody else needs one.
@@ -112,8 +113,8 @@ pub fn serve(
                 }
             }
         };
-        let is_behind_nat = doors.requests.gossip.profile().mode == Mode::BehindNat;
-        let relayed = relay::keep_streams(&doors.requests, &doors.port.peers, |stream| {
+        let is_behind_nat = app.requests.gossip.profile().mode == Mode::BehindNat;
+        let relayed = relay::keep_streams(&app.requests, &app.port.peers, |stream| {
             port.clone().serve_replica(stream, &places)
         });
         tokio::select! {
@@ -140,7 +141,7 @@ pub fn serve_runner(
 
 fn http1_builder() -> http1::Builder {
     let mut builder = http1::Builder::new();
-    builder.timer(TokioTimer::new()).header_read_timeout(REQUEST_PATIENCE);
+    builder.timer(TokioTimer::new()).header_read_timeout(REQUEST_TIMEOUT);
     builder
 }
 
@@ -158,16 +159,16 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
 
 /// The parts that every connection needs.
 #[derive(Clone)]
-struct Port {
+struct Listener {
     service: Router,
     tls: Arc<ServerConfig>,
     multiplex: Arc<multiplex::Server>,
-    guard: Guard,
+    authenticator: Authenticator,
     consensus: Option<Consensus>,
     stop: CancellationToken,
 }
 
-impl Port {
+impl Listener {
     async fn serve(
         self,
         stream: TcpStream,
@@ -178,7 +179,7 @@ impl Port {
         stream.set_nodelay(true)?;
         SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
         // Taken before the secret is shown, so that no change of it is missed.
-        let withdrawn = self.guard.withdrawal();
+        let withdrawn = self.authenticator.withdrawal();
         let (certificate, is_encrypted) = (Certificate::None, false);
         let person = Caller {
             certificate,
@@ -188,7 +189,7 @@ impl Port {
             share: Arc::default(),
         };
         let mut first = [0];
-        let read = tokio::time::timeout(REQUEST_PATIENCE, stream.peek(&mut first)).await??;
+        let read = tokio::time::timeout(REQUEST_TIMEOUT, stream.peek(&mut first)).await??;
         if read == 0 {
             return Ok(());
         }
@@ -196,7 +197,7 @@ impl Port {
             return self.requests(Box::new(stream), person).await;
         }
         let greeting = LazyConfigAcceptor::new(Acceptor::default(), stream);
-        let greeted = tokio::time::timeout(REQUEST_PATIENCE, greeting).await??;
+        let greeted = tokio::time::timeout(REQUEST_TIMEOUT, greeting).await??;
         if multiplex::is_offered(&greeted.client_hello()) {
             return self.serve_multiplexed(greeted, from, person).await;
         }
@@ -215,7 +216,7 @@ impl Port {
 
     /// Serves a stream that this agent has opened itself. The replica has shown its certificate then.
     async fn serve_replica(self, stream: reqwest::Upgraded, places: &Places) -> io::Result<()> {
-        let (place, withdrawn) = (Arc::new(places.enter().await), self.guard.withdrawal());
+        let (place, withdrawn) = (Arc::new(places.enter().await), self.authenticator.withdrawal());
         place.keep();
         self.requests(
             Box::new(stream),
@@ -263,11 +264,11 @@ impl Port {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
         let is_own_client = is_own_client(&greeted.client_hello());
-        let stream = tokio::time::timeout(REQUEST_PATIENCE, greeted.into_stream(Arc::clone(tls)));
+        let stream = tokio::time::timeout(REQUEST_TIMEOUT, greeted.into_stream(Arc::clone(tls)));
         let stream = stream.await?.inspect_err(|error| {
             // A browser that does not know the certificate refuses it too, and holds no secret.
             if is_own_client && is_other_secret(error) {
-                self.guard.turn_away(from.ip(), Door::Http);
+                self.authenticator.turn_away(from.ip(), Port::Http);
             }
         })?;
         // A certificate that was shown was checked by the handshake.
@@ -306,7 +307,7 @@ impl Port {
             }
             () = caller.withdrawn.cancelled() => {
                 shut_down(connection.as_mut());
-                tokio::time::timeout(WITHDRAWAL_PATIENCE, connection).await?
+                tokio::time::timeout(WITHDRAWAL_TIMEOUT, connection).await?
             }
         };
         served.map_err(io::Error::other)

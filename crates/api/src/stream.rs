@@ -36,7 +36,7 @@ const REQUESTS_TOTAL_MAX: usize = 65_536;
 /// it is whole.
 const LARGE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The client sends its first bytes right behind the upgrade.
-const UPGRADE_PATIENCE: Duration = Duration::from_secs(5);
+const UPGRADE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The streams of this agent.
 #[derive(Debug)]
@@ -98,7 +98,7 @@ impl Streams {
                 end.cancel();
             }));
             let upgraded = tokio::select! {
-                upgraded = tokio::time::timeout(UPGRADE_PATIENCE, upgrade) => upgraded,
+                upgraded = tokio::time::timeout(UPGRADE_TIMEOUT, upgrade) => upgraded,
                 () = ending.cancelled() => return,
             };
             let ended = match upgraded {

@@ -1,6 +1,6 @@
 //! The secret of this agent's cluster: where it comes from, and which peers hold another one.
 //!
-//! [`Guard`] is what every port of the agent shares. It knows which token, certificate and gossip key are
+//! [`Authenticator`] is what every port of the agent shares. It knows which token, certificate and gossip key are
 //! accepted, and it remembers for a minute which addresses were turned away, so that `/health` can say
 //! "10.0.0.7 holds another secret" on both sides.
 
@@ -29,7 +29,7 @@ const REREAD_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Decides who may use the ports of this agent. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Guard {
+pub struct Authenticator {
     trust: Trust,
     clock: Clock,
     /// The file from which the secret is read again; `None` if it was given as a flag.
@@ -42,13 +42,13 @@ pub struct Guard {
 
 #[derive(Debug, Clone, Copy)]
 struct Seen {
-    door: Door,
+    port: Port,
     at: Duration,
 }
 
 /// The port at which a peer with another secret was found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Door {
+pub enum Port {
     /// On the UDP port of gossip.
     Gossip,
     /// On the TCP port of Raft.
@@ -57,7 +57,7 @@ pub enum Door {
     Http,
 }
 
-impl Door {
+impl Port {
     const fn as_str(self) -> &'static str {
         match self {
             Self::Gossip => "gossip",
@@ -67,7 +67,7 @@ impl Door {
     }
 }
 
-impl Guard {
+impl Authenticator {
     /// Finds or makes the secret, and derives keys and certificates from it. `names` are the host names
     /// and addresses under which others reach this agent.
     ///
@@ -92,7 +92,7 @@ impl Guard {
         Ok(Self { asks_for_token, file, ..Self::of(trust, clock) })
     }
 
-    /// A guard over what is known already; it reads no file.
+    /// An authenticator over what is known already; it reads no file.
     #[must_use]
     pub fn of(trust: Trust, clock: Clock) -> Self {
         let (withdrawal, turned_away) = (Arc::default(), Arc::default());
@@ -124,7 +124,7 @@ impl Guard {
     }
 
     /// Notes that the peer at `address` holds another secret.
-    pub fn turn_away(&self, address: IpAddr, door: Door) {
+    pub fn turn_away(&self, address: IpAddr, port: Port) {
         // A socket on `[::]` reports IPv4 peers as `::ffff:a.b.c.d`.
         let address = address.to_canonical();
         let now = self.clock.monotonic();
@@ -133,14 +133,14 @@ impl Guard {
             seen.retain(|_, seen| now.saturating_sub(seen.at) < SHOWN);
             let is_news = !seen.contains_key(&address);
             if is_news && seen.len() < TURNED_AWAY_MAX {
-                seen.insert(address, Seen { door, at: now });
+                seen.insert(address, Seen { port, at: now });
             }
             is_news && seen.contains_key(&address)
         };
         if is_news {
             tracing::warn!(
                 %address,
-                door = door.as_str(),
+                door = port.as_str(),
                 "a peer has another secret than this agent; compare their token files"
             );
         }
@@ -153,7 +153,7 @@ impl Guard {
         let seen = self.turned_away.lock().unwrap_or_else(PoisonError::into_inner);
         let recent = seen.iter().filter(|(_, seen)| now.saturating_sub(seen.at) < SHOWN);
         let named: Vec<String> =
-            recent.map(|(address, seen)| format!("{address} ({})", seen.door.as_str())).collect();
+            recent.map(|(address, seen)| format!("{address} ({})", seen.port.as_str())).collect();
         (!named.is_empty()).then(|| {
             let named = named.join(", ");
             format!("another secret than this agent's is used by {named}; compare the token files")

@@ -9,8 +9,8 @@ use super::*;
 
 const NAMES: [&str; 1] = ["127.0.0.1"];
 
-fn start(source: &SecretSource, data_dir: &Path) -> Result<Guard, SecretFileError> {
-    Guard::start(source, data_dir, &NAMES.map(str::to_owned), Clock::start())
+fn start(source: &SecretSource, data_dir: &Path) -> Result<Authenticator, SecretFileError> {
+    Authenticator::start(source, data_dir, &NAMES.map(str::to_owned), Clock::start())
 }
 
 fn found(default: Option<&Path>, makes: bool) -> SecretSource {
@@ -57,8 +57,8 @@ fn an_agent_that_has_lost_its_secret_makes_none() {
 #[test]
 fn without_a_secret_everybody_is_let_in() {
     let directory = TempDir::new().unwrap();
-    let guard = start(&SecretSource::Public, directory.path()).unwrap();
-    assert!(guard.lets_in(None) && guard.lets_in(Some(b"any")));
+    let authenticator = start(&SecretSource::Public, directory.path()).unwrap();
+    assert!(authenticator.lets_in(None) && authenticator.lets_in(Some(b"any")));
 }
 
 #[tokio::test(start_paused = true)]
@@ -66,29 +66,29 @@ async fn a_changed_file_is_read_again_and_a_bad_one_changes_nothing() {
     let directory = TempDir::new().unwrap();
     let file = directory.path().join("secret");
     fs::write(&file, "old").unwrap();
-    let guard = start(&SecretSource::File(file.clone()), directory.path()).unwrap();
-    let (kept, data_dir) = (guard.clone(), directory.path().to_owned());
+    let authenticator = start(&SecretSource::File(file.clone()), directory.path()).unwrap();
+    let (kept, data_dir) = (authenticator.clone(), directory.path().to_owned());
     let keeping = tokio::spawn(async move { kept.keep(&data_dir).await });
-    let opened = guard.withdrawal();
+    let opened = authenticator.withdrawal();
     for (content, holds) in [("new\nold", "new\nold"), ("", "new\nold"), ("new", "new")] {
         fs::write(&file, content).unwrap();
         tokio::time::sleep(REREAD_INTERVAL * 2).await;
-        assert_eq!(guard.trust().secrets(), Secrets::parse(holds).unwrap(), "{content:?}");
+        assert_eq!(authenticator.trust().secrets(), Secrets::parse(holds).unwrap(), "{content:?}");
         assert_eq!(opened.is_cancelled(), content == "new", "{content:?}");
     }
-    assert!(!guard.withdrawal().is_cancelled(), "for connections that begin now");
+    assert!(!authenticator.withdrawal().is_cancelled(), "for connections that begin now");
     keeping.abort();
 }
 
 #[test]
 fn peers_with_another_secret_are_named_and_bounded() {
     let directory = TempDir::new().unwrap();
-    let guard = start(&SecretSource::Public, directory.path()).unwrap();
-    assert_eq!(guard.notice(), None);
+    let authenticator = start(&SecretSource::Public, directory.path()).unwrap();
+    assert_eq!(authenticator.notice(), None);
     for last in 0..100 {
-        guard.turn_away([10, 0, 0, last].into(), Door::Raft);
+        authenticator.turn_away([10, 0, 0, last].into(), Port::Raft);
     }
-    let notice = guard.notice().unwrap();
+    let notice = authenticator.notice().unwrap();
     assert!(notice.contains("10.0.0.0 (raft)"), "{notice}");
     assert_eq!(notice.matches("(raft)").count(), TURNED_AWAY_MAX);
 }

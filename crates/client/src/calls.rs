@@ -8,7 +8,7 @@ use ringrift_wire::{lock, run, status, work};
 use crate::{Client, ClientError, Request};
 
 /// The leader fetches and checks a stored table before it replies.
-const TABLE_PATIENCE: Duration = Duration::from_secs(120);
+const TABLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl Client {
     /// `GET /status`.
@@ -53,7 +53,7 @@ impl Client {
             method: Method::POST,
             path: "/runs",
             body: Some(body.into()),
-            patience: Some(TABLE_PATIENCE),
+            patience: Some(TABLE_TIMEOUT),
         };
         self.ask(&request, true).await?.read()
     }

@@ -35,11 +35,11 @@ use session::{Fixed, Place, Sessions};
 pub use upload::chunks;
 
 /// A machine that vanished does not refuse a connection; it stays silent.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A download of many gigabytes over a slow line.
-const DOWNLOAD_PATIENCE: Duration = Duration::from_secs(3_600);
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// Between two pieces of a download; the agent may first have to write a snapshot.
-const PIECE_PATIENCE: Duration = Duration::from_secs(60);
+const PIECE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Tries of a request in a session, at least: behind one address there may be many agents.
 const TRIES_IN_SESSION_MIN: usize = 2;
 /// Sessions that one request is begun in: one that ended while the client was silent, and a fresh one.
@@ -186,7 +186,7 @@ impl Client {
             return Err(unreachable("no address was given".to_owned()));
         }
         let http = connect::http(trust).map_err(|error| unreachable(error.to_string()))?;
-        let http = http.connect_timeout(CONNECT_PATIENCE).timeout(timeout).build();
+        let http = http.connect_timeout(CONNECT_TIMEOUT).timeout(timeout).build();
         let http = http.map_err(|error| unreachable(error.to_string()))?;
         Ok(Self {
             http,
@@ -341,7 +341,7 @@ impl Client {
         path: &str,
         mut sink: impl FnMut(&[u8]) -> std::io::Result<()>,
     ) -> Result<u64, ClientError> {
-        let request = Request { patience: Some(DOWNLOAD_PATIENCE), ..Request::get(path) };
+        let request = Request { patience: Some(DOWNLOAD_TIMEOUT), ..Request::get(path) };
         let (address, mut response) = self.send(&request).await?;
         let status = response.status();
         let foreign = |cause: String| ClientError::Foreign {
@@ -365,7 +365,7 @@ impl Client {
         }
         let mut total = 0;
         loop {
-            let chunk = tokio::time::timeout(PIECE_PATIENCE, response.chunk()).await;
+            let chunk = tokio::time::timeout(PIECE_TIMEOUT, response.chunk()).await;
             let chunk = chunk.map_err(|_silent| foreign("it stopped sending".to_owned()))?;
             match chunk.map_err(|error| foreign(root_cause(&error)))? {
                 None => return Ok(total),

@@ -9,7 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The shared state of the agents of a fake cluster.
 #[derive(Debug, Default)]
@@ -125,7 +125,7 @@ async fn serve(mut connection: TcpStream, cluster: Arc<Mutex<Cluster>>) {
 
 async fn world(cluster: Cluster, count: usize) -> (Arc<Mutex<Cluster>>, Client) {
     let cluster = Arc::new(Mutex::new(cluster));
-    let client = Client::new(&agents(&cluster, count).await, None, PATIENCE).unwrap();
+    let client = Client::new(&agents(&cluster, count).await, None, TIMEOUT).unwrap();
     (cluster, client)
 }
 
@@ -196,7 +196,7 @@ async fn a_claim_is_sent_again_only_when_it_never_left() {
     let gone = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().to_string();
     let mut addresses = vec![gone];
     addresses.extend(agents(&cluster, 1).await);
-    let client = Client::new(&addresses, None, PATIENCE).unwrap();
+    let client = Client::new(&addresses, None, TIMEOUT).unwrap();
     assert!(client.post::<_, work::Claimed>("/work/claim", &claim).await.is_err());
     assert_eq!(cluster.lock().unwrap().claims, 2);
 }

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use crate::{Client, ClientError, Lost, Reply};
 
 /// A terabyte over a slow line.
-const UPLOAD_PATIENCE: Duration = Duration::from_secs(24 * 3_600);
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 /// Each chunk costs a switch to another thread and back.
 const CHUNK_BYTES: usize = 1 << 20;
 
@@ -94,7 +94,7 @@ impl Client {
                 .map(reqwest::Body::wrap_stream)
                 .map_err(|error| self.unreachable(error.to_string()))?;
             let mut request =
-                self.http.post(format!("{address}{path}")).body(body).timeout(UPLOAD_PATIENCE);
+                self.http.post(format!("{address}{path}")).body(body).timeout(UPLOAD_TIMEOUT);
             if let Some(token) = &self.token {
                 request = request.bearer_auth(token.read().unwrap_or_else(PoisonError::into_inner));
             }

@@ -39,7 +39,7 @@ const RETRY_SECONDS: [u64; 5] = [5, 30, 120, 600, 3_600];
 const CRITICAL_PAUSE: Span = Span::seconds(60);
 /// A message is given up after this time, so that later ones get their turn. It must have had so many tries: the time may have
 /// been a quiet one.
-const PATIENCE: Span = Span::seconds(24 * 3_600);
+const TIMEOUT: Span = Span::seconds(24 * 3_600);
 const TRIES_MIN: u32 = 20;
 
 /// The events after a number that a receiver wants, in order.
@@ -175,7 +175,7 @@ impl Sent {
         let up_to = match &delivery.outgoing {
             Some(outgoing) if now < outgoing.retry_at && !is_urgent => return None,
             Some(outgoing)
-                if now.since(outgoing.since) > PATIENCE && outgoing.tries >= TRIES_MIN =>
+                if now.since(outgoing.since) > TIMEOUT && outgoing.tries >= TRIES_MIN =>
             {
                 return Some(DeliveryStep::GiveUp);
             }

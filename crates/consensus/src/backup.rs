@@ -15,7 +15,7 @@ use crate::machine::snapshot::SNAPSHOT_BYTES_MAX;
 use crate::{Consensus, Role, SnapshotError};
 
 /// Timeout for a snapshot. Writing one takes seconds, but longer if the disk is busy.
-const SNAPSHOT_PATIENCE: Duration = Duration::from_secs(120);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Committed entries that an agent may not have applied yet: what a busy one has on its way.
 const LAG_ENTRIES_MAX: u64 = 1_000;
 
@@ -70,7 +70,7 @@ impl Consensus {
             self.must_be_in_step()?;
             let failed =
                 |cause: &dyn std::fmt::Display| BackupError::Failed { cause: cause.to_string() };
-            self.write_snapshot(SNAPSHOT_PATIENCE).await?;
+            self.write_snapshot(SNAPSHOT_TIMEOUT).await?;
             let snapshots = self.inner.snapshots.clone();
             let opened = tokio::task::spawn_blocking(move || {
                 let current = snapshots.current()?.ok_or(std::io::ErrorKind::NotFound)?;

@@ -32,13 +32,13 @@ use crate::{Leadership, Member, ProposeError};
 const READERS_MAX: usize = 4_096;
 /// Longest wait of a reader. A round among healthy voters takes one round trip, but it may have to wait for
 /// the previous round and for a slow replica.
-const BARRIER_PATIENCE: Duration = Duration::from_secs(5);
+const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Longest wait for a majority. After that the majority is probably unreachable, and the reader should look
 /// for another leader.
-const CONFIRM_PATIENCE: Duration = Duration::from_secs(1);
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout of a question. It is asked again afterwards, since it was lost or the voter's Raft core waits
 /// for its disk.
-const QUESTION_PATIENCE: Duration = Duration::from_millis(500);
+const QUESTION_TIMEOUT: Duration = Duration::from_millis(500);
 /// Largest number of open questions to one voter. Earlier rounds, which a faster majority ended, leave
 /// some, so a slow voter can be this many rounds behind.
 const QUESTIONS_MAX: usize = 8;
@@ -90,7 +90,7 @@ impl Barrier {
             told.await.unwrap_or_else(|_closed| Err(gone()))
         };
         let late = |_elapsed| Err(ProposeError::NotLeader { leader: None });
-        tokio::time::timeout(BARRIER_PATIENCE, round).await.unwrap_or_else(late)
+        tokio::time::timeout(BARRIER_TIMEOUT, round).await.unwrap_or_else(late)
     }
 }
 
@@ -184,7 +184,7 @@ impl Rounds {
             tokio::time::sleep(QUESTION_PAUSE).await;
         };
         let confirmed = self.is_confirmed(&leader);
-        if tokio::time::timeout(CONFIRM_PATIENCE, confirmed).await != Ok(true) {
+        if tokio::time::timeout(CONFIRM_TIMEOUT, confirmed).await != Ok(true) {
             return Err(ProposeError::NotLeader { leader: None });
         }
         let mut applied = self.shared.applied();
@@ -276,7 +276,7 @@ impl Rounds {
 
 /// Asks a voter whether it still follows `vote`; `None` if it does not reply.
 async fn question(link: &Arc<Link>, vote: Vote) -> Option<bool> {
-    match link.call(&Request::Follows(vote), QUESTION_PATIENCE).await {
+    match link.call(&Request::Follows(vote), QUESTION_TIMEOUT).await {
         Ok(Response::Follows(follows)) => Some(follows),
         Ok(_) | Err(_) => {
             tokio::time::sleep(QUESTION_PAUSE).await;

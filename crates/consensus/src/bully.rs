@@ -21,7 +21,7 @@ use crate::{Consensus, Inner, ProposeError};
 /// Time between two looks at the leader and the ports.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 /// A voter that takes longer to reply counts as not reached.
-const ASK_PATIENCE: Duration = Duration::from_secs(1);
+const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 /// After this silence, Raft has had time for an election of its own.
 const RAFT_SILENCE: Duration = Duration::from_secs(1);
 
@@ -127,7 +127,7 @@ impl Consensus {
         let membership = self.membership();
         let ask = async |raft_id: u64| {
             let asked = self.inner.caller.find(protocol, raft_id, membership.get_node(&raft_id)?);
-            let identity = tokio::time::timeout(ASK_PATIENCE, asked).await.ok()?.ok()?;
+            let identity = tokio::time::timeout(ASK_TIMEOUT, asked).await.ok()?.ok()?;
             let journal = identity.held.and_then(|held| held.last);
             Some((raft_id, Contender { journal, node_id: identity.node_id }))
         };

@@ -17,7 +17,7 @@ use ringrift_cluster::voters::{Change, Decision, MemberHealth, Obstacle, Rules, 
 use ringrift_core::command::Command;
 use ringrift_core::time::Span;
 
-use crate::members::{CHANGE_PATIENCE, finished};
+use crate::members::{CHANGE_TIMEOUT, finished};
 use crate::type_config::LogId;
 use crate::{Consensus, Member, MembershipError, ProposeError};
 
@@ -296,9 +296,11 @@ impl Consensus {
         voters: BTreeSet<u64>,
         keep_as_learners: bool,
     ) -> Result<(), MembershipError> {
-        let guard = Precondition::LastMembershipLogId { last_membership_log_id: seen.entry };
+        let authenticator =
+            Precondition::LastMembershipLogId { last_membership_log_id: seen.entry };
         let change = ChangeMembers::ReplaceAllVoters(voters);
-        let changed = self.inner.raft.change_membership_if(change, keep_as_learners, [guard]);
-        finished("a change of voters", tokio::time::timeout(CHANGE_PATIENCE, changed).await)
+        let changed =
+            self.inner.raft.change_membership_if(change, keep_as_learners, [authenticator]);
+        finished("a change of voters", tokio::time::timeout(CHANGE_TIMEOUT, changed).await)
     }
 }

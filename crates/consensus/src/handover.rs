@@ -19,14 +19,14 @@ use crate::{Consensus, Member, ProposeError, TransferError};
 /// three disk flushes on busy ones. No proposals are accepted meanwhile, so a failing successor must not
 /// delay the others. The timeout is shorter than the other voters' election timeouts, which are at least
 /// 500 ms with the safe profile.
-const HEIR_PATIENCE: Duration = Duration::from_millis(200);
+const HEIR_TIMEOUT: Duration = Duration::from_millis(200);
 /// Heirs that are tried: every other voter of a cluster of five.
 const HEIRS_MAX: usize = 4;
 /// Timeout for questions that the Raft core answers from memory. It may be waiting for a hung disk, and
 /// callers should not wait with it.
-const CORE_PATIENCE: Duration = Duration::from_millis(200);
+const CORE_TIMEOUT: Duration = Duration::from_millis(200);
 /// Timeout for winning a new election: a round among the voters and two disk flushes.
-const REELECTION_PATIENCE: Duration = Duration::from_millis(500);
+const REELECTION_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The voters that may lead next, the one with the longest log first: it need not catch up.
 fn heirs(
@@ -127,7 +127,7 @@ impl Consensus {
     }
 
     async fn trigger_transfer(&self, heir: u64) -> Result<(), ProposeError> {
-        in_time(CORE_PATIENCE, self.inner.raft.trigger().transfer_leader(heir)).await
+        in_time(CORE_TIMEOUT, self.inner.raft.trigger().transfer_leader(heir)).await
     }
 
     async fn ask_directly(&self, heir: u64, metrics: &RaftMetrics) -> bool {
@@ -135,13 +135,13 @@ impl Consensus {
             return false;
         };
         let last = self.inner.raft.with_raft_state(|state| state.log_ids.last().copied());
-        let Ok(last) = in_time(CORE_PATIENCE, last).await else {
+        let Ok(last) = in_time(CORE_TIMEOUT, last).await else {
             return false;
         };
         let link = Link::new(Arc::clone(&self.inner.caller), heir, member.clone(), Purpose::Log);
         let request = TransferLeaderRequest::new(metrics.vote, heir, last);
         let request = Request::TransferLeader(request);
-        Arc::new(link).call(&request, HEIR_PATIENCE).await.is_ok()
+        Arc::new(link).call(&request, HEIR_TIMEOUT).await.is_ok()
     }
 
     /// Waits for another leader and returns it.
@@ -150,7 +150,7 @@ impl Consensus {
         let another = move |metrics: &RaftMetrics| {
             metrics.current_leader.is_some_and(|leader| leader != this)
         };
-        let wait = self.inner.raft.wait(Some(HEIR_PATIENCE));
+        let wait = self.inner.raft.wait(Some(HEIR_TIMEOUT));
         let metrics = wait.metrics(another, "another leader").await.ok()?;
         let leader = metrics.current_leader?;
         metrics.membership_config.get_node(&leader).cloned()
@@ -162,7 +162,7 @@ impl Consensus {
         let raft = &self.inner.raft;
         let state =
             raft.with_raft_state(|state| (*state.vote_ref(), state.log_ids.last().copied()));
-        let (vote, last_log_id) = in_time(CORE_PATIENCE, state).await?;
+        let (vote, last_log_id) = in_time(CORE_TIMEOUT, state).await?;
         if vote.leader_id.node_id != self.inner.raft_id {
             return Ok(None);
         }
@@ -170,7 +170,7 @@ impl Consensus {
         let next = Vote { leader_id: LeaderId::new(term, heir), committed: false };
         let yielding =
             VoteRequest { vote: next, last_log_id, leadership_transfer_from: Some(vote) };
-        in_time(REELECTION_PATIENCE, raft.vote(yielding)).await?;
+        in_time(REELECTION_TIMEOUT, raft.vote(yielding)).await?;
         Ok(Some(next))
     }
 
@@ -186,14 +186,14 @@ impl Consensus {
         };
         let term = next.leader_id.term;
         let campaign = TransferLeaderRequest::new(next, this, None);
-        let stood = in_time(REELECTION_PATIENCE, raft.handle_transfer_leader(campaign)).await?;
+        let stood = in_time(REELECTION_TIMEOUT, raft.handle_transfer_leader(campaign)).await?;
         if let Err(error) = stood {
             tracing::debug!(%error, "another voter started an election first");
         }
         let led = move |metrics: &RaftMetrics| {
             metrics.current_leader.is_some() && metrics.current_term > term
         };
-        let wait = raft.wait(Some(REELECTION_PATIENCE));
+        let wait = raft.wait(Some(REELECTION_TIMEOUT));
         if wait.metrics(led, "a leader again").await.is_err() {
             tracing::warn!("no leader after a failed transfer; the voters will elect one");
         }

@@ -100,7 +100,7 @@ pub use self::timing::{Profile, Timing};
 use self::watchdog::Flushes;
 
 /// Timeout for a snapshot, which takes seconds at most.
-const COMPACT_PATIENCE: Duration = Duration::from_secs(30);
+const COMPACT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause before an expected snapshot is requested again.
 const SNAPSHOT_LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -368,7 +368,7 @@ impl Consensus {
     /// # Errors
     /// See [`SnapshotError`].
     pub async fn compact(&self) -> Result<(), SnapshotError> {
-        let upto = self.write_snapshot(COMPACT_PATIENCE).await?;
+        let upto = self.write_snapshot(COMPACT_TIMEOUT).await?;
         let purged = self.inner.raft.trigger().purge_log(upto).await;
         purged.map_err(|fatal| SnapshotError::Stopped { cause: fatal.to_string() })
     }

@@ -19,14 +19,14 @@ use crate::wire::Identity;
 use crate::{Consensus, Member, MemberProgress, MembershipError, Part, ProposeError};
 
 /// A single voter elects itself within an election timeout.
-const FIRST_ELECTION_PATIENCE: Duration = Duration::from_secs(10);
+const FIRST_ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 /// A newcomer gets the log, or a snapshot and the rest of the log, within this time; then it stays a
 /// learner until it is added again.
-const CATCH_UP_PATIENCE: Duration = Duration::from_secs(30);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Largest number of entries that a new voter may lack: as many as one append has.
 const CATCH_UP_ENTRIES: u64 = 256;
 /// A change of membership needs up to two commits of the voters.
-pub(super) const CHANGE_PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Consensus {
     /// Founds a cluster of this agent alone and names it. Doing so twice with one name is harmless.
@@ -56,7 +56,7 @@ impl Consensus {
             }
             let mut leadership = self.leadership();
             let elected = leadership.wait_for(|leadership| leadership.is_leader);
-            match tokio::time::timeout(FIRST_ELECTION_PATIENCE, elected).await {
+            match tokio::time::timeout(FIRST_ELECTION_TIMEOUT, elected).await {
                 Ok(Ok(_)) => {}
                 Ok(Err(_)) | Err(_) => {
                     return Err(MembershipError::Late { what: "the first election" });
@@ -292,7 +292,7 @@ impl Consensus {
 
     async fn add_learner(&self, raft_id: u64, member: Member) -> Result<(), MembershipError> {
         let added = self.inner.raft.add_learner(raft_id, member, false);
-        finished("adding a learner", tokio::time::timeout(CHANGE_PATIENCE, added).await)
+        finished("adding a learner", tokio::time::timeout(CHANGE_TIMEOUT, added).await)
     }
 
     /// Changes a member's addresses.
@@ -310,7 +310,7 @@ impl Consensus {
         retain: bool,
     ) -> Result<(), MembershipError> {
         let changed = self.inner.raft.change_membership(change, retain);
-        finished("a change of membership", tokio::time::timeout(CHANGE_PATIENCE, changed).await)
+        finished("a change of membership", tokio::time::timeout(CHANGE_TIMEOUT, changed).await)
     }
 
     async fn wait_caught_up(&self, raft_id: u64) -> Result<(), MembershipError> {
@@ -322,7 +322,7 @@ impl Consensus {
             let last = metrics.last_log_index.unwrap_or(0);
             has.is_some_and(|has| last.saturating_sub(has) <= CATCH_UP_ENTRIES)
         };
-        let wait = self.inner.raft.wait(Some(CATCH_UP_PATIENCE));
+        let wait = self.inner.raft.wait(Some(CATCH_UP_TIMEOUT));
         let what = "the newcomer's catching up";
         wait.metrics(caught_up, what)
             .await

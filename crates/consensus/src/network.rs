@@ -39,13 +39,13 @@ use crate::wire::{
 const APPENDS_IN_FLIGHT_MAX: usize = 8;
 /// Timeout for an append. It waits for the follower's disk, which under load takes far longer than a
 /// heartbeat may.
-const APPEND_PATIENCE: Duration = Duration::from_secs(2);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// A heartbeat gets so many times what openraft asks, which makes three intervals. Its late reply still renews the lease, and
 /// the next one still comes before an election.
-const HEARTBEAT_PATIENCE_FACTOR: u32 = 4;
+const HEARTBEAT_TIMEOUT_FACTOR: u32 = 4;
 /// Timeout for a part of a snapshot. It waits for a disk that may be busy with other writes. Meanwhile the
 /// peer gets no appends, so the timeout must not be much longer, in case the peer has lost power.
-const SNAPSHOT_PART_PATIENCE: Duration = Duration::from_secs(5);
+const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(5);
 /// Bytes a second at which a slow machine verifies, syncs and installs a snapshot. The timeout of the last
 /// part depends on it. If it is too short, the sender asks again and keeps waiting.
 const SNAPSHOT_INSTALL_BYTES: u64 = 16 * 1024 * 1024;
@@ -202,9 +202,9 @@ impl Peer {
     /// How long an append may take.
     fn append_patience(&self, option: &RPCOption) -> Duration {
         match self.purpose {
-            Purpose::Heartbeat => option.soft_ttl() * HEARTBEAT_PATIENCE_FACTOR,
+            Purpose::Heartbeat => option.soft_ttl() * HEARTBEAT_TIMEOUT_FACTOR,
             Purpose::Log | Purpose::Snapshot | Purpose::Barrier | Purpose::Identify => {
-                option.soft_ttl().max(APPEND_PATIENCE)
+                option.soft_ttl().max(APPEND_TIMEOUT)
             }
         }
     }
@@ -223,7 +223,7 @@ impl Peer {
         let mut file = tokio::fs::File::from_std(source.file.try_clone().map_err(read_failed)?);
         let begin = Request::SnapshotBegin(SnapshotBegin { meta: meta.clone(), total });
         let action = RPCTypes::InstallSnapshot;
-        let mut offset = match self.call(begin, SNAPSHOT_PART_PATIENCE, action).await? {
+        let mut offset = match self.call(begin, SNAPSHOT_PART_TIMEOUT, action).await? {
             Response::SnapshotBegun(arrived) if arrived <= total => arrived,
             other => return Err(mismatch(&other).into()),
         };
@@ -241,7 +241,7 @@ impl Peer {
             if data.is_empty() && !last {
                 return Err(read_failed(io::ErrorKind::UnexpectedEof.into()));
             }
-            let patience = if last { install_patience(total) } else { SNAPSHOT_PART_PATIENCE };
+            let patience = if last { install_patience(total) } else { SNAPSHOT_PART_TIMEOUT };
             let part = SnapshotPart { vote, meta: meta.clone(), offset, total, data: Blob(data) };
             let request = Request::SnapshotPart(part);
             match self.call(request, patience, RPCTypes::InstallSnapshot).await? {
@@ -255,7 +255,7 @@ impl Peer {
 
 /// How long the last part of a snapshot of `total` bytes is waited for.
 fn install_patience(total: u64) -> Duration {
-    SNAPSHOT_PART_PATIENCE.saturating_add(Duration::from_secs(total / SNAPSHOT_INSTALL_BYTES))
+    SNAPSHOT_PART_TIMEOUT.saturating_add(Duration::from_secs(total / SNAPSHOT_INSTALL_BYTES))
 }
 
 fn mismatch(response: &Response) -> RpcError {

@@ -16,7 +16,7 @@ use crate::{Consensus, ConsensusError, Inner, identity, runtime};
 
 /// Timeout for asking a member. A running member replies within milliseconds; an unreachable machine delays
 /// the start by this time.
-const ASK_PATIENCE: Duration = Duration::from_secs(1);
+const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// This agent's own promises, and whether its disk holds them.
 pub(super) struct OwnWord {
@@ -103,7 +103,7 @@ impl OwnWord {
         // An error means that the Raft core has stopped, which is reported elsewhere.
         let others = others.await.unwrap_or_default();
         let asked = others.iter().map(|member| async {
-            let identity = tokio::time::timeout(ASK_PATIENCE, caller.identify(member));
+            let identity = tokio::time::timeout(ASK_TIMEOUT, caller.identify(member));
             let identity = identity.await.ok()?.ok()?;
             Forgotten::between(&identity.node_id, identity.promised, held)
         });

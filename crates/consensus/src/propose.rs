@@ -43,10 +43,10 @@ const BUSY_ITEMS: usize = 16;
 /// that an entry takes.
 const WORTHWHILE_ITEMS: usize = 32;
 /// Timeout after which the caller is told that the result is unknown. It is longer than several elections.
-const PROPOSE_PATIENCE: Duration = Duration::from_secs(5);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Longest wait for unfinished entries at a stop. The next leader commits them after two rounds among the
 /// voters.
-const DRAIN_PATIENCE: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The end that callers hold.
 #[derive(Clone)]
@@ -237,7 +237,7 @@ impl Proposer {
     pub(super) async fn drain(&self) {
         self.ending.wanted.cancel();
         let reached = self.ending.reached.cancelled();
-        if tokio::time::timeout(DRAIN_PATIENCE, reached).await.is_err() {
+        if tokio::time::timeout(DRAIN_TIMEOUT, reached).await.is_err() {
             tracing::warn!(
                 "proposals timed out; their callers are told that the outcome is unknown"
             );
@@ -281,7 +281,7 @@ impl Proposer {
                 mpsc::error::TrySendError::Closed(_) => stopped(),
             });
         }
-        match tokio::time::timeout(PROPOSE_PATIENCE, answered).await {
+        match tokio::time::timeout(PROPOSE_TIMEOUT, answered).await {
             Ok(Ok(outcome)) => outcome,
             // The task ended with it; it may be in the log, and the others may commit it.
             Ok(Err(_)) | Err(_) => Err(ProposeError::Timeout),

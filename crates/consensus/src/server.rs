@@ -40,7 +40,7 @@ const CONNECTIONS_MAX: usize = 576;
 /// Of these, callers that have not greeted yet. Each may hold a greeting of 4 KiB and a file descriptor.
 pub(super) const STRANGERS_MAX: usize = 64;
 /// Timeout for the greeting of a caller. An agent greets faster.
-const GREETING_PATIENCE: Duration = Duration::from_secs(2);
+const GREETING_TIMEOUT: Duration = Duration::from_secs(2);
 /// Requests of one connection that are being carried out; the caller waits beyond.
 const REQUESTS_IN_FLIGHT_MAX: usize = 64;
 /// Responses of one connection that wait to be written.
@@ -116,7 +116,7 @@ async fn serve_connection(
     place: &Place,
     service: &Service,
 ) -> io::Result<()> {
-    let greeted = tokio::time::timeout(GREETING_PATIENCE, greet(handshake, service));
+    let greeted = tokio::time::timeout(GREETING_TIMEOUT, greet(handshake, service));
     let Some((hello, incoming, outgoing)) = greeted.await?? else {
         return Ok(());
     };

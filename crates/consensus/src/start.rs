@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_core::mode::Protocol;
 use ringrift_system::clock::Clock;
 use tokio::sync::mpsc;
@@ -40,25 +40,26 @@ impl Consensus {
     /// When the settings contradict each other, the disk is damaged or in use, or the port is taken.
     pub fn open(
         config: ConsensusConfig,
-        guard: Guard,
+        authenticator: Authenticator,
         clock: Clock,
     ) -> BoxFuture<'static, Result<Self, ConsensusError>> {
         // Without the box, each crate that awaits this would compile all of openraft again.
         Box::pin(async move {
-            let opened = Self::open_on(config.clone(), guard.clone(), clock, |log| log).await;
+            let opened =
+                Self::open_on(config.clone(), authenticator.clone(), clock, |log| log).await;
             let Err(ConsensusError::Forgotten { path, raft_id, forgotten }) = opened else {
                 return opened;
             };
             tracing::warn!(%forgotten, "this disk has an older state than before; joining again under a new raft id");
             identity::renounce(&path, raft_id)?;
-            Self::open_on(config, guard, clock, |log| log).await
+            Self::open_on(config, authenticator, clock, |log| log).await
         })
     }
 
     /// Like [`Consensus::open`], but tests may wrap the log.
     pub(super) async fn open_on(
         config: ConsensusConfig,
-        guard: Guard,
+        authenticator: Authenticator,
         clock: Clock,
         wrap: impl FnOnce(Box<dyn Log>) -> Box<dyn Log>,
     ) -> Result<Self, ConsensusError> {
@@ -76,7 +77,7 @@ impl Consensus {
         let mut log = files::open(&directory).map_err(failed("open the log in"))?;
         let raft_id = identity::of_log(&directory, &mut *log)?;
         let disk = Storage::open(&directory, clock, (raft_id, config.format), wrap(log))?;
-        let tls = Tls::new(guard);
+        let tls = Tls::new(authenticator);
         let tls = tls.map_err(|error| ConsensusError::Start { cause: error.to_string() })?;
         let transport = Arc::new(tls);
         let (times, wish) = (config.modes.bully, config.modes.wish.consensus);
@@ -307,7 +308,7 @@ mod tests {
     use ringrift_core::command::FORMAT;
 
     use super::*;
-    use crate::transport::guard_of_a_test;
+    use crate::transport::authenticator_of_a_test;
     use crate::{Timing, VoterPolicy};
 
     async fn open(data_dir: &Path) -> Result<Consensus, ConsensusError> {
@@ -323,7 +324,7 @@ mod tests {
             format: FORMAT,
             modes: crate::ModeSettings::default(),
         };
-        Consensus::open(config, guard_of_a_test(), Clock::start()).await
+        Consensus::open(config, authenticator_of_a_test(), Clock::start()).await
     }
 
     /// Starts once, founds a cluster if `founds` is set, and returns the Raft id.

@@ -9,7 +9,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::Consensus;
 
 /// The raft core ends within a flush of its log; a hung disk must not keep the process alive.
-const STOP_PATIENCE: Duration = Duration::from_secs(5);
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Consensus {
     /// Hands leadership over when this agent leads, then stops. The data directory is free
@@ -36,17 +36,17 @@ impl Consensus {
             );
             tasks.iter().for_each(AbortOnDropHandle::abort);
             // One of them holds the Raft port until it has ended.
-            if tokio::time::timeout(STOP_PATIENCE, join_all(tasks)).await.is_err() {
+            if tokio::time::timeout(STOP_TIMEOUT, join_all(tasks)).await.is_err() {
                 tracing::warn!("the tasks of consensus did not stop in time");
             }
-            if tokio::time::timeout(STOP_PATIENCE, self.inner.raft.shutdown()).await.is_err() {
+            if tokio::time::timeout(STOP_TIMEOUT, self.inner.raft.shutdown()).await.is_err() {
                 tracing::warn!("the raft core did not stop in time");
                 return;
             }
             let log = self.inner.log.clone();
             // Closing waits for the flush in progress.
             let closed = tokio::task::spawn_blocking(move || log.close());
-            if tokio::time::timeout(STOP_PATIENCE, closed).await.is_err() {
+            if tokio::time::timeout(STOP_TIMEOUT, closed).await.is_err() {
                 tracing::warn!("the raft log did not close in time");
                 return;
             }

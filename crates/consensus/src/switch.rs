@@ -14,12 +14,12 @@ use tokio::sync::watch;
 
 use crate::log::files;
 use crate::machine::Shared;
-use crate::{COMPACT_PATIENCE, Consensus, Inner, runtime};
+use crate::{COMPACT_TIMEOUT, Consensus, Inner, runtime};
 
 /// Pause before a move of the log is tried again, such as on a full disk.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// Timeout for dropping the entries before the snapshot. After it, the move copies them too.
-const PURGE_PATIENCE: Duration = Duration::from_secs(2);
+const PURGE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The protocol as this replica runs it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,13 +76,13 @@ impl Consensus {
         let (done, to) = (self.protocol(), state.protocol());
         if done.files == to {
             if done.epoch != state.epoch {
-                self.write_snapshot(COMPACT_PATIENCE).await.map_err(|error| error.to_string())?;
+                self.write_snapshot(COMPACT_TIMEOUT).await.map_err(|error| error.to_string())?;
             }
             return Ok(());
         }
         let upto = *self.applied().borrow();
         self.compact().await.map_err(|error| error.to_string())?;
-        let wait = self.inner.raft.wait(Some(PURGE_PATIENCE));
+        let wait = self.inner.raft.wait(Some(PURGE_TIMEOUT));
         let _late =
             wait.metrics(|it| it.purged.is_some_and(|it| it.index >= upto), "a purge").await;
         let (log, raft_id) = (self.inner.log.clone(), self.inner.raft_id);

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
-use ringrift_auth::{Door, Guard};
+use ringrift_auth::{Authenticator, Port};
 use ringrift_trust::TrustError;
 use ringrift_trust::tls::{Callers, agent_name, is_other_secret};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
@@ -67,35 +67,35 @@ pub struct Stream {
 pub(super) struct Tls {
     connector: TlsConnector,
     acceptor: TlsAcceptor,
-    guard: Guard,
+    authenticator: Authenticator,
 }
 
 impl Tls {
     /// # Errors
     /// [`TrustError`] when the TLS library refuses the settings.
-    pub(super) fn new(guard: Guard) -> Result<Self, TrustError> {
-        let connector = guard.trust().client_of_log()?.into();
-        let acceptor = guard.trust().server(Callers::Agents)?.into();
-        Ok(Self { connector, acceptor, guard })
+    pub(super) fn new(authenticator: Authenticator) -> Result<Self, TrustError> {
+        let connector = authenticator.trust().client_of_log()?.into();
+        let acceptor = authenticator.trust().server(Callers::Agents)?.into();
+        Ok(Self { connector, acceptor, authenticator })
     }
 
-    async fn call(&self, address: &str, door: Door) -> io::Result<Stream> {
-        let withdrawn = self.guard.withdrawal();
+    async fn call(&self, address: &str, port: Port) -> io::Result<Stream> {
+        let withdrawn = self.authenticator.withdrawal();
         let stream = open(address).await?;
         let peer = stream.peer_addr()?;
         let greeted = self.connector.connect(agent_name(), buffered(stream)).await;
-        let greeted = greeted.inspect_err(|error| note(&self.guard, error, peer, door))?;
+        let greeted = greeted.inspect_err(|error| note(&self.authenticator, error, peer, port))?;
         Ok(Stream::of(greeted).until(&withdrawn))
     }
 }
 
 impl Transport for Tls {
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
-        Box::pin(self.call(address, Door::Raft))
+        Box::pin(self.call(address, Port::Raft))
     }
 
     fn connect_to_http<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
-        Box::pin(self.call(address, Door::Http))
+        Box::pin(self.call(address, Port::Http))
     }
 
     fn knock<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<()>> {
@@ -105,8 +105,9 @@ impl Transport for Tls {
     fn listen(&self, address: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
             let tcp = TcpListener::bind(address).await?;
-            let (acceptor, guard) = (self.acceptor.clone(), self.guard.clone());
-            let listener: Box<dyn Listener> = Box::new(TlsListener { tcp, acceptor, guard });
+            let (acceptor, authenticator) = (self.acceptor.clone(), self.authenticator.clone());
+            let listener: Box<dyn Listener> =
+                Box::new(TlsListener { tcp, acceptor, authenticator });
             Ok(listener)
         })
     }
@@ -115,7 +116,7 @@ impl Transport for Tls {
 struct TlsListener {
     tcp: TcpListener,
     acceptor: TlsAcceptor,
-    guard: Guard,
+    authenticator: Authenticator,
 }
 
 impl Listener for TlsListener {
@@ -126,12 +127,13 @@ impl Listener for TlsListener {
     fn accept(&self) -> BoxFuture<'_, io::Result<(Handshake, SocketAddr)>> {
         Box::pin(async move {
             let (stream, from) = self.tcp.accept().await?;
-            let (acceptor, guard) = (self.acceptor.clone(), self.guard.clone());
+            let (acceptor, authenticator) = (self.acceptor.clone(), self.authenticator.clone());
             let handshake: Handshake = Box::pin(async move {
                 be_prompt(&stream);
-                let withdrawn = guard.withdrawal();
+                let withdrawn = authenticator.withdrawal();
                 let greeted = acceptor.accept(buffered(stream)).await;
-                let greeted = greeted.inspect_err(|error| note(&guard, error, from, Door::Raft))?;
+                let greeted =
+                    greeted.inspect_err(|error| note(&authenticator, error, from, Port::Raft))?;
                 Ok(Stream::of(greeted).until(&withdrawn))
             });
             Ok((handshake, from))
@@ -155,9 +157,9 @@ fn be_prompt(stream: &TcpStream) {
     let _ = stream.set_nodelay(true);
 }
 
-fn note(guard: &Guard, error: &io::Error, peer: SocketAddr, door: Door) {
+fn note(authenticator: &Authenticator, error: &io::Error, peer: SocketAddr, port: Port) {
     if is_other_secret(error) {
-        guard.turn_away(peer.ip(), door);
+        authenticator.turn_away(peer.ip(), port);
     }
 }
 
@@ -244,13 +246,13 @@ impl<T: AsyncWrite + Unpin> AsyncWrite for Until<T> {
 /// TLS by a secret that only one test knows.
 #[cfg(test)]
 pub(super) fn of_a_test() -> std::sync::Arc<Tls> {
-    std::sync::Arc::new(Tls::new(guard_of_a_test()).unwrap())
+    std::sync::Arc::new(Tls::new(authenticator_of_a_test()).unwrap())
 }
 
-/// A guard by a secret that every unit test knows.
+/// An authenticator by a secret that every unit test knows.
 #[cfg(test)]
-pub(crate) fn guard_of_a_test() -> Guard {
+pub(crate) fn authenticator_of_a_test() -> Authenticator {
     let secrets = ringrift_trust::Secrets::public();
     let trust = ringrift_trust::Trust::new(secrets, &["127.0.0.1".to_owned()]).unwrap();
-    Guard::of(trust, ringrift_system::clock::Clock::start())
+    Authenticator::of(trust, ringrift_system::clock::Clock::start())
 }

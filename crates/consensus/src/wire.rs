@@ -38,7 +38,7 @@ pub(super) const GREETING_BYTES_MAX: usize = 4 * 1024;
 /// Timeout for a frame that has begun to arrive; its connection is closed afterwards. It is checked at this
 /// interval, so the real time may be twice as long. The largest frame needs it on a connection with half a
 /// megabyte a second.
-pub(super) const FRAME_PATIENCE: Duration = Duration::from_secs(30);
+pub(super) const FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 /// Bytes of a snapshot in one frame.
 pub(super) const SNAPSHOT_PART_BYTES: usize = 1024 * 1024;
 
@@ -226,10 +226,10 @@ pub(super) fn accept(incoming: &mut Incoming) {
 /// When the connection broke, or a frame was not complete in time.
 pub(super) async fn receive(incoming: &mut Incoming) -> io::Result<Option<BytesMut>> {
     loop {
-        match tokio::time::timeout(FRAME_PATIENCE, incoming.next()).await {
+        match tokio::time::timeout(FRAME_TIMEOUT, incoming.next()).await {
             Ok(frame) => return frame.transpose(),
             Err(_elapsed) if incoming.decoder().has_begun => {
-                let text = format!("a frame did not come to its end within {FRAME_PATIENCE:?}");
+                let text = format!("a frame did not come to its end within {FRAME_TIMEOUT:?}");
                 return Err(io::Error::new(io::ErrorKind::TimedOut, text));
             }
             Err(_elapsed) => {}

@@ -12,14 +12,14 @@ use rustix::io::Errno;
 
 /// A program as a file in memory.
 #[derive(Debug)]
-pub struct Carried(File);
+pub struct Embedded(File);
 
-impl Carried {
+impl Embedded {
     /// The parent of each task: `crates/supervisor`.
     ///
     /// # Errors
     /// When the system has no memory for the file, or allows no programs in memory.
-    pub fn leash() -> io::Result<Self> {
+    pub fn supervisor() -> io::Result<Self> {
         Self::new(
             "ringrift-leash",
             include_bytes!(concat!(env!("OUT_DIR"), "/ringrift-supervisor")),
@@ -29,7 +29,7 @@ impl Carried {
     /// The program that asks the driver of NVIDIA: `crates/gpu-probe`.
     ///
     /// # Errors
-    /// As for [`Self::leash`].
+    /// As for [`Self::supervisor`].
     pub fn nvml() -> io::Result<Self> {
         Self::new("ringrift-nvml", include_bytes!(concat!(env!("OUT_DIR"), "/ringrift-gpu-probe")))
     }
@@ -37,7 +37,7 @@ impl Carried {
     /// The program by which `ringrift doctor` computes on a GPU: `gpu_test.c`.
     ///
     /// # Errors
-    /// As for [`Self::leash`].
+    /// As for [`Self::supervisor`].
     pub fn gpu_test() -> io::Result<Self> {
         let program = include_bytes!(concat!(env!("OUT_DIR"), "/ringrift-gpu-test"));
         Self::new("ringrift-gpu-test", program)
@@ -67,7 +67,7 @@ impl Carried {
         };
         let mut file = File::from(file);
         file.write_all(program)?;
-        // A task could find the file by its leash, and change it for the next ones.
+        // A task could find the file by its supervisor, and change it for the next ones.
         let all = SealFlags::WRITE | SealFlags::SHRINK | SealFlags::GROW | SealFlags::SEAL;
         fcntl_add_seals(&file, all)?;
         Ok(Self(file))
@@ -79,14 +79,14 @@ mod tests {
     use super::*;
 
     /// A dynamic program names its loader, such as `/lib64/ld-linux-x86-64.so.2`, in its first page.
-    fn needs_a_loader(program: &Carried) -> bool {
+    fn needs_a_loader(program: &Embedded) -> bool {
         let bytes = std::fs::read(program.path()).unwrap();
         bytes[..4_096].windows(9).any(|word| word == b"/ld-linux")
     }
 
     #[test]
-    fn the_leash_is_static_and_the_program_for_drivers_is_not() {
-        assert!(!needs_a_loader(&Carried::leash().unwrap()));
-        assert!(needs_a_loader(&Carried::nvml().unwrap()));
+    fn the_supervisor_is_static_and_the_program_for_drivers_is_not() {
+        assert!(!needs_a_loader(&Embedded::supervisor().unwrap()));
+        assert!(needs_a_loader(&Embedded::nvml().unwrap()));
     }
 }

@@ -13,7 +13,7 @@ use crate::misbehave::{self, Misbehaviour};
 use crate::pair::{self, WarmEngines};
 use crate::spec::{self, SpecError};
 use crate::tasks::Tasks;
-use crate::{group, gtp, leash, opening, own};
+use crate::{group, gtp, launcher, opening, own};
 
 /// Exit status if the spec of the pair is invalid.
 const EXIT_BAD_SPEC: u8 = 2;
@@ -49,7 +49,8 @@ enum Command {
     },
     /// Run PROGRAM in place of this process, and end when the starting process ends.
     #[command(hide = true)]
-    Leash {
+    #[command(name = "leash")]
+    Launch {
         /// Process id of the starting process.
         #[arg(long)]
         parent: i32,
@@ -75,7 +76,7 @@ impl Args {
             Command::Gtp(rules) => exit_status(gtp::serve(rules)),
             Command::Engine { misbehave: None } => served(own::serve()),
             Command::Engine { misbehave: Some(kind) } => served(misbehave::serve(kind)),
-            Command::Leash { parent, nice, argv } => leash::put_on(parent, nice, &argv),
+            Command::Launch { parent, nice, argv } => launcher::launch(parent, nice, &argv),
             Command::Guard => group::guard(),
         }
     }
@@ -101,7 +102,7 @@ fn play_pair() -> ExitCode {
     }
 }
 
-/// When this process ends, its leash kills all that the engines have left, also outside of their process group.
+/// When this process ends, its supervisor kills all that the engines have left, also outside of their process group.
 fn play_pairs() -> io::Result<()> {
     let (mut tasks, mut warm) = (Tasks::of_standard_input(), None);
     for number in 1..=WARM_PAIRS_MAX {

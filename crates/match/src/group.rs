@@ -4,7 +4,7 @@
 //! runner holds. When the runner ends in any way (also by SIGKILL), the pipe closes and the guard kills the
 //! group: the engines, their children, and itself. The guard is a member of the group, so the group's
 //! number cannot be reused before that. If the guard is gone too, each engine still dies with the runner
-//! because of its own [leash](crate::leash).
+//! because of its own [launcher](crate::launcher).
 
 use std::ffi::OsStr;
 use std::io::{self, Read};
@@ -49,7 +49,7 @@ impl Group {
     ///
     /// # Errors
     /// No process could be started. That the program does not exist shows only later: see
-    /// [`leash::refusal`](crate::leash::refusal).
+    /// [`launcher::refusal`](crate::launcher::refusal).
     pub fn spawn(&self, argv: &[String]) -> io::Result<Child> {
         let mut command = Command::new(SELF);
         command.arg0("ringrift-match").args(["leash", "--parent"]);

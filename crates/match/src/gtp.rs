@@ -27,7 +27,7 @@ const COLOURS: [&str; 2] = ["black", "white"];
 const PASS: &str = "PASS";
 const RESIGN: &str = "RESIGN";
 /// A referee may think long about dead stones.
-const REFEREE_PATIENCE: Duration = Duration::from_secs(300);
+const REFEREE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The rules of the games, and their referee.
 #[derive(Debug, Args)]
@@ -99,7 +99,7 @@ fn play(
             referee: Player::start(
                 "the referee",
                 &rules.referee,
-                REFEREE_PATIENCE,
+                REFEREE_TIMEOUT,
                 pair.log_dialogue,
             )?,
             seats: Vec::new(),

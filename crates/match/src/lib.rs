@@ -24,7 +24,7 @@ pub mod opening;
 pub mod pgn;
 
 pub mod group;
-pub mod leash;
+pub mod launcher;
 
 pub mod engine;
 pub mod pair;

@@ -20,7 +20,7 @@ use crate::chess::{Game, cannot_force_mate};
 use crate::clock::{now, today};
 use crate::engine::{CLAIMS_DRAW, Clock, Engine, Fault, RESIGNS, Reply};
 use crate::group::Group;
-use crate::leash::ENGINE_NICE;
+use crate::launcher::ENGINE_NICE;
 use crate::pgn::{self, Header, Winner};
 
 /// Largest excused delay of a reply that waited for a processor. Beyond it, the engine had too little of

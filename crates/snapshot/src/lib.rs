@@ -22,7 +22,7 @@ pub use part::{Part, PartReader};
 pub use select::{Patterns, Selection};
 pub use send::SendError;
 pub use snapshot::{Snapshot, Summary};
-pub use unpack::{Access, Tree};
+pub use unpack::{Access, StoredSnapshot};
 
 /// Adds the path to an error.
 fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {

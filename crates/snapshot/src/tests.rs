@@ -8,7 +8,7 @@ use std::path::Path;
 use tempfile::TempDir;
 
 use crate::manifest::{self, Entry, Kind};
-use crate::{Access, Patterns, Selection, Snapshot, Tree};
+use crate::{Access, Patterns, Selection, Snapshot, StoredSnapshot};
 
 fn directory(files: &[(&str, &str)]) -> TempDir {
     let root = tempfile::tempdir().unwrap();
@@ -24,11 +24,11 @@ fn take(root: &TempDir) -> Snapshot {
     Snapshot::take(root.path(), &Selection::All, None).unwrap()
 }
 
-fn open(mut blob: impl Read) -> io::Result<Option<Tree>> {
+fn open(mut blob: impl Read) -> io::Result<Option<StoredSnapshot>> {
     let mut file = tempfile::tempfile()?;
     io::copy(&mut blob, &mut file)?;
     file.rewind()?;
-    Tree::open(file)
+    StoredSnapshot::open(file)
 }
 
 fn unpacked(snapshot: &Snapshot) -> TempDir {

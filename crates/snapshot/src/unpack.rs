@@ -18,7 +18,7 @@ const BUFFER_BYTES: usize = 256 << 10;
 
 /// A stored directory whose manifest was checked.
 #[derive(Debug)]
-pub struct Tree {
+pub struct StoredSnapshot {
     manifest: Manifest,
     /// The rest of its blob.
     inline: File,
@@ -33,7 +33,7 @@ pub enum Access {
     Writable(Option<(u32, u32)>),
 }
 
-impl Tree {
+impl StoredSnapshot {
     /// Reads the manifest of a blob; `None` if it is a plain file.
     ///
     /// # Errors

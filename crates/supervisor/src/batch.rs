@@ -10,7 +10,7 @@ use ringrift_supervisor::{BATCH_TIME_MAX, Order, Report};
 use crate::agent::Agent;
 use crate::alarm::since_boot;
 
-/// The batch ends when so many bytes of replies wait. The leash must stay small.
+/// The batch ends when so many bytes of replies wait. The supervisor must stay small.
 const REPLIES_BYTES_MAX: usize = 128 * 1024;
 
 pub(crate) struct Batch {
@@ -34,7 +34,7 @@ impl Batch {
     /// The next task; `None` if the batch must end.
     pub(crate) fn next(&mut self, agent: &Agent) -> Option<Order> {
         let goes_on = !self.time_left().is_zero() && agent.bytes_unsent() < REPLIES_BYTES_MAX;
-        // The leash refuses to start a late program, which ends the batch too.
+        // The supervisor refuses to start a late program, which ends the batch too.
         let is_late =
             |order: &Order| matches!(order, Order::Give(task) if task.until <= since_boot());
         self.waiting.next().filter(|order| goes_on && !is_late(order))

@@ -1,4 +1,4 @@
-//! A control group for a program, where the system lets the leash make one.
+//! A control group for a program, where the system lets the supervisor make one.
 //!
 //! The kernel then kills all processes of the program at once, also while they start new ones. Where it has the
 //! controllers for it, programs share busy processors by what they reserve, and a sudden need of memory ends the program
@@ -6,8 +6,8 @@
 //!
 //! ```text
 //! ringrift-agent@anna.service/        made by systemd, which lets anna make groups in it
-//!   ringrift-agent/                   the agent and its leashes
-//!   ringrift-task-4711/               the program of leash 4711
+//!   ringrift-agent/                   the agent and its supervisors
+//!   ringrift-task-4711/               the program of supervisor 4711
 //! ```
 //!
 //! Entering a group takes the kernel ten milliseconds. So a program enters when it has run for a moment, and a short one
@@ -34,14 +34,14 @@ const WEIGHT_MAX: u64 = 10_000;
 /// The kernel's limit counts threads. This is half of the numbers that a machine has by default, and far enough beyond
 /// [`PROCESSES_MAX`] that [`crate::watch`] sees a fork bomb, and tells it.
 const THREADS_MAX: usize = 4 * PROCESSES_MAX;
-/// The name of a group, before the number of its leash.
+/// The name of a group, before the number of its supervisor.
 const OF_TASK: &str = "ringrift-task-";
 
 /// The group of one program. It is removed when this is dropped.
 #[derive(Debug)]
 pub(crate) struct ControlGroup {
     path: PathBuf,
-    /// The group of the leash.
+    /// The group of the supervisor.
     own: PathBuf,
     reserved: Reservation,
     /// The limit of its memory in bytes; `None` if the kernel holds none.
@@ -51,16 +51,16 @@ pub(crate) struct ControlGroup {
 impl ControlGroup {
     /// `None` where the system does not allow it.
     pub(crate) fn new(reserved: &Reservation) -> Option<Self> {
-        let leash = rustix::process::getpid().as_raw_nonzero().get();
-        let group = Self::beside(&own_group()?, leash, reserved)?;
+        let supervisor = rustix::process::getpid().as_raw_nonzero().get();
+        let group = Self::beside(&own_group()?, supervisor, reserved)?;
         // Linux has this file since 5.14.
         group.path.join("cgroup.kill").exists().then_some(group)
     }
 
-    fn beside(own: &Path, leash: i32, reserved: &Reservation) -> Option<Self> {
+    fn beside(own: &Path, supervisor: i32, reserved: &Reservation) -> Option<Self> {
         let base = service_of(own).unwrap_or(own);
         remove_abandoned(base);
-        let path = base.join(format!("{OF_TASK}{leash}"));
+        let path = base.join(format!("{OF_TASK}{supervisor}"));
         fs::create_dir(&path).ok()?;
         let mut group = Self { path, own: own.to_owned(), reserved: *reserved, memory: None };
         group.set_limits();
@@ -147,11 +147,11 @@ pub(crate) fn allow_restart(own: &Path) {
     }
 }
 
-/// Removes the empty groups of leashes that were killed.
+/// Removes the empty groups of supervisors that were killed.
 fn remove_abandoned(base: &Path) {
     for group in fs::read_dir(base).into_iter().flatten().flatten() {
-        if let Some(leash) = group.file_name().to_string_lossy().strip_prefix(OF_TASK)
-            && !Path::new("/proc").join(leash).exists()
+        if let Some(supervisor) = group.file_name().to_string_lossy().strip_prefix(OF_TASK)
+            && !Path::new("/proc").join(supervisor).exists()
         {
             let _not_empty = fs::remove_dir(group.path());
         }
@@ -208,7 +208,7 @@ mod tests {
         let mut group = ControlGroup::beside(&own, 7, &reserved).unwrap();
         allow_restart(&unit.join("session.scope"));
         assert_eq!(read("cgroup.subtree_control"), "+cpu +memory +pids", "not the agent's service");
-        // The kernel removes the files of a disabled controller. They return with defaults when any leash enables it.
+        // The kernel removes the files of a disabled controller. They return with defaults when any supervisor enables it.
         for is_enabled_by_another in [false, true] {
             allow_restart(&own);
             assert_eq!(read("cgroup.subtree_control"), "-cpu -memory -pids");

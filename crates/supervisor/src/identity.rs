@@ -1,7 +1,7 @@
 //! Another user for a program.
 //!
 //! The standard library can change the user of a program, but drops its groups, and some GPUs are open to a group only. So
-//! the leash starts a copy of itself. The copy changes its user and groups. Then it executes the program.
+//! the supervisor starts a copy of itself. The copy changes its user and groups. Then it executes the program.
 //!
 //! Until the user has changed, the copy has the rights of the agent. So it gets the program's variables under other names,
 //! which mean something to no library, and enters the program's folder later.

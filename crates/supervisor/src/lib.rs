@@ -1,7 +1,7 @@
-//! The messages between an agent and a leash.
+//! The messages between an agent and a supervisor.
 //!
 //! ```text
-//! agent                       leash
+//! agent                       supervisor
 //!   Start(program)   ──────▶  starts it
 //!                    ◀──────  Started
 //!   KeepUntil(time)  ──────▶                     with each renewal of the lease
@@ -22,10 +22,10 @@
 //!                    ◀──────  Replied, Replied, ..., BatchOver
 //! ```
 //!
-//! If the agent dies and is started again, the program can go on. Its leash looks for the next agent:
+//! If the agent dies and is started again, the program can go on. Its supervisor looks for the next agent:
 //!
 //! ```text
-//! next agent                  leash
+//! next agent                  supervisor
 //!                    ◀──────  Returned           with the note that the first agent gave it
 //!   KeepUntil(time)  ──────▶
 //!                    ◀──────  Ended
@@ -70,9 +70,9 @@ pub const LONG_LINE_BYTES_MAX: u64 = 2 * 1024 * 1024 * 1024;
 /// The end of each output that comes with [`Report::Ended`]: the longest result of a task with its line end, and one
 /// byte more, by which a longer last line shows itself.
 pub const TAIL_BYTES: usize = 64 * 1024 + 2;
-/// The file name of the socket on which an agent waits for the leashes of the one before.
+/// The file name of the socket on which an agent waits for the supervisors of the one before.
 pub const SUCCESSOR_SOCKET: &str = "leashes.sock";
-/// Shorter tasks report no [`Usage`]: the leash looks too seldom for them, and measuring would slow them down.
+/// Shorter tasks report no [`Usage`]: the supervisor looks too seldom for them, and measuring would slow them down.
 pub const MEASURED_FROM: Duration = Duration::from_secs(1);
 /// No task of a batch begins later than this after the order, and no reply waits longer.
 pub const BATCH_TIME_MAX: Duration = Duration::from_millis(80);
@@ -84,7 +84,7 @@ const LENGTH_BYTES: usize = size_of::<u32>();
 /// From the agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
-    /// Run this program. Only for a leash that runs none.
+    /// Run this program. Only for a supervisor that runs none.
     Start(Box<Program>),
     /// Kill the program and its processes at this time since boot, not at the one that was said before.
     KeepUntil(Duration),
@@ -161,20 +161,20 @@ pub struct Task {
     pub successor: Option<Successor>,
 }
 
-/// How a leash finds the next agent.
+/// How a supervisor finds the next agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Successor {
     /// The folder of its socket: see [`socket_in`].
     pub folder: PathBuf,
-    /// How long the leash looks for it before it sends the program SIGTERM.
+    /// How long the supervisor looks for it before it sends the program SIGTERM.
     pub patience: Duration,
     /// The time from then until SIGKILL, as far as the lease lasts.
     pub grace: Duration,
-    /// All that the next agent has to know about the program. The leash does not read it.
+    /// All that the next agent has to know about the program. The supervisor does not read it.
     pub note: Vec<u8>,
 }
 
-/// From the leash.
+/// From the supervisor.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Report {
     /// The program runs, and leads the process group of this number.
@@ -232,7 +232,7 @@ pub enum Report {
 pub struct Usage {
     /// Processor time.
     pub cpu: Duration,
-    /// The most bytes of memory that the leash has seen.
+    /// The most bytes of memory that the supervisor has seen.
     pub memory: u64,
     /// Bytes of output, also those that its log lacks.
     pub output: u64,
@@ -296,14 +296,14 @@ pub enum End {
         /// The signal's number.
         signal: i32,
     },
-    /// The leash killed it, because its time was over.
+    /// The supervisor killed it, because its time was over.
     Late,
-    /// The leash killed it, because its processes used so many bytes of memory.
+    /// The supervisor killed it, because its processes used so many bytes of memory.
     Memory {
         /// The bytes.
         used: u64,
     },
-    /// The leash killed it, because it had so many processes.
+    /// The supervisor killed it, because it had so many processes.
     Processes {
         /// Their number.
         count: u32,
@@ -368,7 +368,7 @@ impl Inbox {
             postcard::from_bytes(&[message, &[0]].concat()).map_err(io::Error::other)
         })?;
         self.bytes.drain(..LENGTH_BYTES + length);
-        // A long input is rare, and a leash stays for long.
+        // A long input is rare, and a supervisor stays for long.
         self.bytes.shrink_to(INBOX_BYTES_KEPT);
         Ok(Some(message))
     }
@@ -399,7 +399,7 @@ mod tests {
         }
     }
 
-    /// Leashes of a released version talk to later agents.
+    /// Supervisors of a released version talk to later agents.
     #[test]
     fn messages_between_versions_stay_as_they_are() {
         let until = Duration::from_millis(1_500);

@@ -1,19 +1,19 @@
-//! The leash: a small parent between an agent and the programs that it runs, one after the other.
+//! The supervisor: a small parent between an agent and the programs that it runs, one after the other.
 //!
 //! It exists because an agent can be killed without a chance to clean up, and because a program may leave
-//! child processes that the agent does not know. The leash
+//! child processes that the agent does not know. The supervisor
 //! - holds one end of a socket to the agent, which it gets as its standard input. If the socket closes, the agent is dead. Then the
-//!   leash looks for the next agent, if one is expected, or kills the program with all its processes and ends. (The
+//!   supervisor looks for the next agent, if one is expected, or kills the program with all its processes and ends. (The
 //!   kernel's parent-death signal would reach only the program and not its children, and it depends on the thread that
 //!   started the program.)
 //! - has a deadline, which the agent moves with each renewal of the claim. If the deadline passes, the agent
-//!   hangs or sleeps, and the cluster is about to give the work to another node, so the leash kills as well.
+//!   hangs or sleeps, and the cluster is about to give the work to another node, so the supervisor kills as well.
 //! - is a subreaper: orphans anywhere below become its own children, so it can end and reap them;
 //! - writes the output of the program into its log;
 //! - reports the end of a program, and takes the next one, only when there is no process left below it.
 //!
 //! One thread waits for all of this at once and never for one thing alone, and another one writes. So neither an agent
-//! that reads nothing nor a disk that hangs can keep the leash from its deadline.
+//! that reads nothing nor a disk that hangs can keep the supervisor from its deadline.
 
 mod agent;
 mod alarm;
@@ -60,8 +60,8 @@ fn main() -> ExitCode {
     if words.next().is_some_and(|word| word == identity::AS) {
         return identity::become_program(words);
     }
-    let outcome = Agent::new().and_then(|mut agent| match Leash::new() {
-        Ok(leash) => leash.serve(agent),
+    let outcome = Agent::new().and_then(|mut agent| match Supervisor::new() {
+        Ok(supervisor) => supervisor.serve(agent),
         Err(error) => {
             agent.tell(&not_started("its task supervisor", &error));
             agent.send();
@@ -101,7 +101,7 @@ struct News {
     of_streams: bool,
 }
 
-struct Leash {
+struct Supervisor {
     alarm: Alarm,
     /// Gets a byte whenever a process below has died.
     deaths: UnixStream,
@@ -121,16 +121,16 @@ struct Leash {
     is_abandoned: bool,
 }
 
-impl Leash {
+impl Supervisor {
     fn new() -> io::Result<Self> {
-        // Ctrl-C at the agent's terminal must not end the leash before its program, and no program may wait there for
+        // Ctrl-C at the agent's terminal must not end the supervisor before its program, and no program may wait there for
         // a password.
         rustix::process::setsid()?;
         let (deaths, died) = UnixStream::pair()?;
         deaths.set_nonblocking(true)?;
         signal_hook::low_level::pipe::register(SIGCHLD, died)?;
-        // A supervisor that stops the agent may send a signal to every process of the service, and a program may send
-        // one to its parent. The leash must survive that, because the agent ends it in its own order; only SIGKILL and
+        // A service manager that stops the agent may send a signal to every process of the service, and a program may send
+        // one to its parent. The supervisor must survive that, because the agent ends it in its own order; only SIGKILL and
         // SIGSTOP cannot be caught. Nobody reads the flag, and started programs do not inherit the handlers.
         for signal in [SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGPIPE] {
             signal_hook::flag::register(signal, Arc::default())?;
@@ -396,7 +396,7 @@ impl Leash {
             self.running = None;
         }
         if !is_written && self.running.is_none() {
-            // The disk hangs, so this leash can run no other program.
+            // The disk hangs, so this supervisor can run no other program.
             agent.hold_back(false);
             agent.send();
             agent.leave();

@@ -1,7 +1,7 @@
 //! Measures the processor time of one task after the other.
 //!
 //! The kernel keeps sums: for each process that lives, and for those that a parent has collected. The time of a task is the
-//! growth of all sums below the leash. So it is right for a persistent program too, which has had other tasks.
+//! growth of all sums below the supervisor. So it is right for a persistent program too, which has had other tasks.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    /// `has_program` says whether a persistent program runs already. Otherwise no process is below the leash.
+    /// `has_program` says whether a persistent program runs already. Otherwise no process is below the supervisor.
     pub(crate) fn begin(&mut self, has_program: bool) {
         self.begun = since_boot();
         if self.begun.saturating_sub(self.read_at) > READING_AGE_MAX {

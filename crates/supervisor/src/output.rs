@@ -273,7 +273,7 @@ fn open(path: &Path) -> io::Result<File> {
     OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
 }
 
-/// The agent's log has the standard error of its leashes.
+/// The agent's log has the standard error of its supervisors.
 fn complain(what: &str, log: &Path, error: &io::Error) {
     let text = format!(
         "ringrift-leash: cannot {what} the output of an attempt, {}: {error}",

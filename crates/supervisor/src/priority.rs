@@ -11,9 +11,9 @@ use thread_priority::{
 const NICENESS: i32 = 5;
 
 pub(crate) struct Priority {
-    /// Whether the session of this leash has yet to get the value.
+    /// Whether the session of this supervisor has yet to get the value.
     is_pending: bool,
-    /// The nice value of the leash, on the library's scale. `None` if the agent has an unusual policy, which the leash keeps.
+    /// The nice value of the supervisor, on the library's scale. `None` if the agent has an unusual policy, which the supervisor keeps.
     level: Option<ThreadPriority>,
     is_patient: bool,
 }
@@ -30,7 +30,7 @@ impl Priority {
         Self { is_pending: true, level, is_patient: false }
     }
 
-    /// A patient leash interrupts no process when it wakes up: `docs/design/execution.md`. A program that it
+    /// A patient supervisor interrupts no process when it wakes up: `docs/design/execution.md`. A program that it
     /// starts would inherit that.
     pub(crate) fn set_patient(&mut self, is_patient: bool) {
         if std::mem::replace(&mut self.is_patient, is_patient) != is_patient
@@ -46,7 +46,7 @@ impl Priority {
         }
     }
 
-    /// With autogroups, `nice` counts only within a session, and a leash has its own. So the session gets the value too.
+    /// With autogroups, `nice` counts only within a session, and a supervisor has its own. So the session gets the value too.
     /// From users other than root, the kernel takes only ten such changes a second.
     pub(crate) fn keep_trying(&mut self) {
         if self.is_pending {

@@ -11,11 +11,11 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 use crate::identity;
 use crate::search::{DEFAULT_PATH, find};
 use crate::streams::Streams;
-use crate::tree::Tree;
+use crate::tree::ProcessTree;
 use crate::watch::Watch;
 
 pub(crate) struct Running {
-    pub(crate) tree: Tree,
+    pub(crate) tree: ProcessTree,
     pub(crate) streams: Streams,
     /// Whether it has a task. A persistent program waits for the next one when it has replied.
     pub(crate) has_task: bool,
@@ -64,14 +64,14 @@ pub(crate) fn start(program: Program, settings: &mut ProcessSettings) -> io::Res
     let has_input = !program.task.input.is_empty() || program.task.reply.is_some();
     let mut command = command(&program)?;
     let mut child = command
-        // The standard input of the leash is `/dev/null`.
+        // The standard input of the supervisor is `/dev/null`.
         .stdin(if has_input { Stdio::piped() } else { Stdio::inherit() })
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .process_group(0)
         .spawn()
         .map_err(|error| explained(error, &command, &program))?;
-    let tree = Tree::new(&child);
+    let tree = ProcessTree::new(&child);
     let Task { input, reply, until: _, log: _, cut: _, hidden: _, successor: _ } = program.task;
     let streams = Streams::new(&mut child, input, reply)?;
     Ok(Running {

@@ -13,7 +13,7 @@ use crate::alarm::since_boot;
 /// Pause between two looks for the next agent.
 pub(crate) const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The last program of this leash, as long as the next agent would have to hear of it.
+/// The last program of this supervisor, as long as the next agent would have to hear of it.
 pub(crate) struct Legacy {
     successor: Successor,
     group: i32,

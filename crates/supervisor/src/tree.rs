@@ -10,7 +10,7 @@ use rustix::process::{Pid, Signal, WaitOptions, WaitStatus};
 use crate::control_group::ControlGroup;
 use crate::processes;
 
-pub(crate) struct Tree {
+pub(crate) struct ProcessTree {
     group: Pid,
     /// How the program itself ended.
     status: Option<WaitStatus>,
@@ -23,7 +23,7 @@ pub(crate) struct Tree {
     control_group: Option<ControlGroup>,
 }
 
-impl Tree {
+impl ProcessTree {
     /// The program leads a process group of its own.
     pub(crate) fn new(program: &Child) -> Self {
         let group = Pid::from_child(program);
@@ -156,14 +156,14 @@ impl Tree {
     }
 }
 
-/// A leash that cannot go on leaves no process behind.
-impl Drop for Tree {
+/// A supervisor that cannot go on leaves no process behind.
+impl Drop for ProcessTree {
     fn drop(&mut self) {
         self.kill();
     }
 }
 
-/// Kills every direct child. What they leave behind becomes a direct child in turn, and each death wakes the leash,
+/// Kills every direct child. What they leave behind becomes a direct child in turn, and each death wakes the supervisor,
 /// which calls this again.
 fn kill_children() {
     for pid in processes::children() {

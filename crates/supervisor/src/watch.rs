@@ -1,7 +1,7 @@
 //! Looks at what a program uses, so that one that runs wild does not take the machine with it.
 //!
 //! [Control groups](crate::control_group) do this better, but most containers and many machines do not let a program make them. So
-//! the leash looks four times a second. A program that takes memory faster than that meets the kernel, which ends it before the agent.
+//! the supervisor looks four times a second. A program that takes memory faster than that meets the kernel, which ends it before the agent.
 
 use std::fs;
 use std::io;
@@ -13,7 +13,7 @@ use rustix::process::Pid;
 use crate::alarm::since_boot;
 use crate::control_group::ControlGroup;
 use crate::processes::{self, PROCESSES_MAX};
-use crate::tree::Tree;
+use crate::tree::ProcessTree;
 
 /// Time between two looks. A look at many processes takes milliseconds, and then the next one comes later.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
@@ -51,7 +51,7 @@ impl Watch {
 
     /// Looks at the processes below this one, if it is time for it. Returns what is too much. After the first look, the
     /// processes are in a control group if they can have one. Without an agent no limits are set, since they would block its restart.
-    pub(crate) fn look(&mut self, tree: &mut Tree, has_agent: bool) -> Option<End> {
+    pub(crate) fn look(&mut self, tree: &mut ProcessTree, has_agent: bool) -> Option<End> {
         let begun = since_boot();
         if begun < self.at {
             return None;
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_look_does_not_blind_the_leash() {
+    fn a_slow_look_does_not_blind_the_supervisor() {
         let pauses = [1, 20, 2_000].map(|ms| pause_after(Duration::from_millis(ms)).as_millis());
         assert_eq!(pauses, [250, 1_000, 2_000]);
     }

@@ -14,12 +14,12 @@ use std::time::Duration;
 use futures::stream::{self, StreamExt as _};
 use ringrift_system::clock::since_boot;
 use ringrift_worker::process::{
-    Attempt, Deadline, Ending, Leashes, Trash, inherited_environment, run,
+    Attempt, Deadline, Ending, Supervisors, Trash, inherited_environment, run,
 };
 use tokio::sync::watch;
 
 /// Time that one program may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[tokio::main]
 async fn main() -> ExitCode {
@@ -37,9 +37,9 @@ async fn main() -> ExitCode {
 async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()> {
     let root = std::env::temp_dir().join(format!("ringrift-programs-{}", std::process::id()));
     std::fs::create_dir(&root)?;
-    let (trash, leashes) = (Trash::open(root.join("trash"))?, Leashes::new(None, 0));
+    let (trash, supervisors) = (Trash::open(root.join("trash"))?, Supervisors::new(None, 0));
     let attempt = |number: u32| Attempt {
-        leashes: leashes.clone(),
+        supervisors: supervisors.clone(),
         argv: vec![clock.unwrap_or("/bin/true").to_owned()],
         env: inherited_environment().into(),
         cwd: Some("/".to_owned()),
@@ -55,7 +55,7 @@ async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()
         interruption: Default::default(),
         hidden: Vec::new(),
         retry_on: [].into(),
-        timeout: PATIENCE,
+        timeout: TIMEOUT,
         begun: since_boot(),
         note: Vec::new(),
         checkpoint: Default::default(),

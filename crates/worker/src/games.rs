@@ -32,7 +32,7 @@ pub(super) fn for_chess(program: &Path, item: &WorkItem) -> Result<ProcessSpec, 
     Ok(process)
 }
 
-/// Refuses an input of the runner for chess that its leash would not take.
+/// Refuses an input of the runner for chess that its supervisor would not take.
 pub(super) fn bounded(stdin: Vec<u8>) -> Result<Vec<u8>, String> {
     if stdin.len() > INPUT_BYTES_MAX {
         return Err(format!("config: longer than {INPUT_BYTES_MAX} bytes"));

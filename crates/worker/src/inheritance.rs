@@ -1,6 +1,6 @@
 //! The heritage of an earlier agent on this node: running programs, and the folders of others.
 //!
-//! Example: the agent of gpu-1 is killed, and systemd starts it again after a second. The leashes of its eight programs
+//! Example: the agent of gpu-1 is killed, and systemd starts it again after a second. The supervisors of its eight programs
 //! find the new agent, which renews the leases of their items and reports their results. The cluster notices nothing.
 
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use super::process::{Returned, Successor};
 use super::spool::Leftover;
 use super::{Worker, task};
 
-/// Pause before the first claim when programs may return. Their leashes call ten times a second, and each takes a slot.
+/// Pause before the first claim when programs may return. Their supervisors call ten times a second, and each takes a slot.
 const RETURN_WAIT: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
@@ -84,7 +84,7 @@ impl Worker {
             self.inheritance.claim_folder(Some(directory));
         }
         let now = self.clock.since_boot();
-        // The leash knows how long the lease certainly holds, and keeps to that until the next heartbeat is accepted.
+        // The supervisor knows how long the lease certainly holds, and keeps to that until the next heartbeat is accepted.
         self.renew_at = now;
         let slot = self.slots.take_place(&note.work_type).of_running();
         let holding = self.hold(work_id, note.token.clone(), now, note.interruption);

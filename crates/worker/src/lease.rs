@@ -201,7 +201,7 @@ impl Holding {
         *self.until.borrow()
     }
 
-    /// The same for the leash, which kills the process earlier.
+    /// The same for the supervisor, which kills the process earlier.
     pub(super) fn deadline(&self, timing: Timing) -> process::Deadline {
         process::Deadline::new(self.until.clone(), timing.dead_before())
     }

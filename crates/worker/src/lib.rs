@@ -4,7 +4,7 @@
 //! item or batch, and renews all claims with one heartbeat. It counts each lease from the moment before the claim or
 //! heartbeat was sent, so by its own clock it knows how long a claim is certainly valid. It stops a process
 //! before that time ends, so that no two nodes run one item at the same time. If this agent hangs, the
-//! process's leash kills the process, since it knows that time too. A task with `on_disconnect: continue` gets an hour instead.
+//! process's supervisor kills the process, since it knows that time too. A task with `on_disconnect: continue` gets an hour instead.
 
 mod batch;
 mod claim;
@@ -54,7 +54,7 @@ use folders::Folders;
 use futures::future::BoxFuture;
 use inheritance::Inheritance;
 use lease::{Holding, Lease, Timing};
-use process::{CheckpointRoot, Interruption, Leashes, Successor};
+use process::{CheckpointRoot, Interruption, Successor, Supervisors};
 use renewal::Contact;
 use report::Reporter;
 use ringrift_client::{Client, ClientError};
@@ -119,8 +119,9 @@ pub fn run(
         let successor = Successor::open(opened.root()).map_err(spool)?;
         let outlives = !config.restarts_within.is_zero();
         let next = outlives.then(|| (opened.root().to_owned(), config.restarts_within));
-        let mut leashes = Leashes::new(next, usize::try_from(config.slots).unwrap_or(usize::MAX));
-        leashes.is_tethered = config.end.is_tethered;
+        let mut supervisors =
+            Supervisors::new(next, usize::try_from(config.slots).unwrap_or(usize::MAX));
+        supervisors.is_tethered = config.end.is_tethered;
         let owner = config.task_user.as_ref().map(|user| (user.numbers.uid, user.numbers.gid));
         opened.allow_result_files(owner).map_err(spool)?;
         let checkpoints = CheckpointRoot::open(
@@ -129,13 +130,13 @@ pub fn run(
             owner,
             outlives,
         );
-        leashes.checkpoints = Some(checkpoints.map_err(spool)?);
+        supervisors.checkpoints = Some(checkpoints.map_err(spool)?);
         if let Some(limit_mib) = config.pod.as_ref().and_then(|pod| pod.memory_limit_mib) {
-            leashes.watch_pod_memory(limit_mib, opened.suspect_path());
+            supervisors.watch_pod_memory(limit_mib, opened.suspect_path());
         }
         let lease = Timing::of(config.lease).lease();
         let inherited = Inheritance::new(successor, leftover, clock.since_boot(), lease);
-        let worker = Worker::new(config, client, clock, (opened, leashes), inherited);
+        let worker = Worker::new(config, client, clock, (opened, supervisors), inherited);
         worker.work(cancel).await;
         Ok(())
     })
@@ -208,7 +209,7 @@ impl Worker {
         mut config: WorkerConfig,
         client: Client,
         clock: Clock,
-        (spool, leashes): (Spool, Leashes),
+        (spool, supervisors): (Spool, Supervisors),
         (inheritance, rests_until): (Inheritance, Duration),
     ) -> Self {
         // One heartbeat must be able to name all held items.
@@ -220,7 +221,7 @@ impl Worker {
         let timing = Timing::of(config.lease);
         let environment = config.environment();
         let folders = Folders::new(config.secrets_dir.clone());
-        let runners = Runners::new(&config, environment, &spool, folders.clone(), leashes);
+        let runners = Runners::new(&config, environment, &spool, folders.clone(), supervisors);
         let reporter = Reporter::new(client.clone(), clock, timing, spool.clone());
         Self {
             timing,
@@ -266,7 +267,7 @@ impl Worker {
             tokio::spawn(async move { runners.workspaces.keep_bounded(clock, limit).await });
         let (runners, client) = (Arc::clone(&self.runners), self.client.clone());
         let tending = tokio::spawn(async move {
-            runners.warm.tend_residents(&runners.leashes, &client, clock).await
+            runners.warm.tend_residents(&runners.supervisors, &client, clock).await
         });
         cancel.run_until_cancelled(self.report_overflow()).await;
         while !cancel.is_cancelled() {

@@ -13,7 +13,7 @@ use crate::data::Outputs;
 use crate::pins::WatchedFiles;
 use crate::process::Interruption;
 
-/// Its leash keeps the note and gives it back. A later version may read it, so fields are only added.
+/// Its supervisor keeps the note and gives it back. A later version may read it, so fields are only added.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Note {
     pub(super) work_id: WorkId,

@@ -1,21 +1,21 @@
 //! Running one attempt: a process tree that is bounded in time and output, and gone afterwards.
 //!
 //! ```text
-//! agent ──socket──▶ leash ──▶ program ──▶ whatever it starts
+//! agent ──socket──▶ supervisor ──▶ program ──▶ whatever it starts
 //! ```
 //!
-//! The program does not run directly under the agent but under a leash: a small process that runs one program after
+//! The program does not run directly under the agent but under a supervisor: a small process that runs one program after
 //! the other, and holds one end of a socket. It adopts every orphan of the program, so it knows the whole process
 //! tree. It kills the tree when it is told to, and when the socket closes, which means that the agent is dead. So an
-//! attempt that is reported as ended has no process left, even after SIGKILL of an agent. The leash also knows the time
+//! attempt that is reported as ended has no process left, even after SIGKILL of an agent. The supervisor also knows the time
 //! limit of the tree, so no process outlives its claim if the agent hangs. It is a program of its own, `crates/supervisor`,
 //! which the agent carries inside itself.
 //!
-//! Where agents are started again when they end, programs can [outlive](Leashes::new) them. The leash then keeps its tree
+//! Where agents are started again when they end, programs can [outlive](Supervisors::new) them. The supervisor then keeps its tree
 //! for some seconds, and the next agent [finds](Successor) it.
 //!
 //! This protects against programs that fail, not against malicious ones: a program runs as the agent's
-//! user, so it can kill or stop its leash.
+//! user, so it can kill or stop its supervisor.
 
 mod batch;
 mod captured;
@@ -25,11 +25,11 @@ mod deadline;
 mod ending;
 mod idle;
 mod interruption;
-mod leash;
 pub(crate) mod object;
 mod pod_memory;
 mod reply;
 mod successor;
+mod supervisor;
 mod trash;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,14 +45,13 @@ use captured::Captured;
 use checkpoint::CheckpointDir;
 pub use checkpoint::CheckpointLink;
 pub(crate) use checkpoint::{CheckpointRoot, NewCheckpoint};
-use child::{Child, EarlierLeash};
+use child::{Child, EarlierSupervisor};
 pub use deadline::Deadline;
 pub use ending::Ending;
 use futures::future::OptionFuture;
 pub use idle::OfTraining;
 pub use interruption::Interruption;
 pub(crate) use interruption::{DISCONNECTED_MAX, EVICTION_GRACE};
-pub use leash::Leashes;
 use pod_memory::MemoryWatch;
 use ringrift_core::id::WorkId;
 use ringrift_core::limits;
@@ -67,11 +66,12 @@ use ringrift_wire::exact::ExactJson;
 use ringrift_wire::work::CUT;
 use serde_json::json;
 pub use successor::{Returned, Successor};
+pub use supervisor::Supervisors;
 pub use trash::Trash;
 
 /// Time between SIGTERM and SIGKILL for a task that is cancelled or has lost its claim, unless the lease requires less.
 pub const STOP_GRACE: Duration = Duration::from_secs(3);
-/// Timeout after which a leash that has not read its program counts as failed.
+/// Timeout after which a supervisor that has not read its program counts as failed.
 const GIVE_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Longest wait for a killed tree. After that it hangs in the kernel, and this is reported.
 const KILL_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -81,8 +81,8 @@ const ERROR_LINES: usize = 12;
 /// An attempt that is ready to run.
 #[derive(Debug, Clone)]
 pub struct Attempt {
-    /// The leashes of this node.
-    pub leashes: Leashes,
+    /// The supervisors of this node.
+    pub supervisors: Supervisors,
     /// Program and arguments; no shell reads them. Empty for a program that runs already.
     pub argv: Vec<String>,
     /// The complete environment; no other variables are inherited. See [`inherited_environment`]. The tasks of a batch may
@@ -194,7 +194,7 @@ impl Attempt {
             log: self.log.clone(),
             cut: CUT.to_owned(),
             hidden: self.hidden.clone(),
-            successor: self.leashes.successor(&self.note, self.interruption),
+            successor: self.supervisors.successor(&self.note, self.interruption),
         }
     }
 }
@@ -208,7 +208,7 @@ pub struct Finished {
     pub is_gone: bool,
     captured: Captured,
     /// Ends with the report to the cluster.
-    _inherited: Option<EarlierLeash>,
+    _inherited: Option<EarlierSupervisor>,
 }
 
 /// Bytes of each stream of a task that a runner writes into its own log. Container runtimes split longer lines.
@@ -256,10 +256,10 @@ pub async fn run(
 ) -> Finished {
     let mut stop = pin!(stop);
     if attempt.reply.is_some()
-        && let Some(leash) = attempt.leashes.take_idle(attempt)
+        && let Some(supervisor) = attempt.supervisors.take_idle(attempt)
     {
         let order = Order::Give(attempt.task(deadline.at()).into());
-        let child = Child::new(leash, attempt);
+        let child = Child::new(supervisor, attempt);
         let finished = begin(attempt, child, order, deadline.clone(), stop.as_mut()).await;
         // The program may have ended before it read the task.
         if !matches!(finished.ending, Ending::NotStarted { .. }) {
@@ -281,7 +281,7 @@ pub async fn run(
     }
 }
 
-/// Gives the leash its order, and waits for what comes of it.
+/// Gives the supervisor its order, and waits for what comes of it.
 async fn begin(
     attempt: &Attempt,
     mut child: Child,
@@ -304,10 +304,10 @@ pub async fn resume(
     deadline: Deadline,
     stop: impl Future<Output = Duration> + Send,
 ) -> Finished {
-    if let Err(error) = returned.leash.open_checkpoint(&attempt.leashes) {
+    if let Err(error) = returned.supervisor.open_checkpoint(&attempt.supervisors) {
         tracing::warn!(%error, "an adopted task cannot store checkpoints");
     }
-    supervise(attempt, Child::new(returned.leash, attempt), deadline, stop).await
+    supervise(attempt, Child::new(returned.supervisor, attempt), deadline, stop).await
 }
 
 /// Removes the temporary folder.
@@ -323,14 +323,14 @@ async fn clear(attempt: &Attempt) {
 /// An error is a fault of the node, not of the item.
 async fn prepare(attempt: &Attempt) -> Result<Child, String> {
     make_folder(attempt).await?;
-    attempt.leashes.make_room(attempt).await;
-    let leash = attempt
-        .leashes
+    attempt.supervisors.make_room(attempt).await;
+    let supervisor = attempt
+        .supervisors
         .take()
         .map_err(|error| format!("cannot start a task supervisor: {error}"))?;
-    leash
+    supervisor
         .ready_for(attempt)
-        .map(|leash| Child::new(leash, attempt))
+        .map(|supervisor| Child::new(supervisor, attempt))
         .map_err(|error| format!("cannot create a checkpoint directory: {error}"))
 }
 
@@ -359,7 +359,7 @@ async fn supervise(
     mut deadline: Deadline,
     stop: impl Future<Output = Duration> + Send,
 ) -> Finished {
-    let in_pod = attempt.leashes.pod_memory.as_ref().zip(child.supervisor());
+    let in_pod = attempt.supervisors.pod_memory.as_ref().zip(child.supervisor());
     let watch = in_pod.map(|(memory, supervisor)| memory.watch(supervisor, &attempt.note));
     let filled = OptionFuture::from(watch.as_ref().map(MemoryWatch::filled));
     let asked = tokio::select! {
@@ -373,7 +373,7 @@ async fn supervise(
     }
     if finished.ending == Ending::PodFull {
         // The next attempt must not share the pod with idle programs.
-        attempt.leashes.yield_slots(0).await;
+        attempt.supervisors.yield_slots(0).await;
     }
     finished
 }

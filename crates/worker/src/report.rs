@@ -26,7 +26,7 @@ const RETRY_MAX: Duration = Duration::from_secs(2);
 /// Time after the end of the lease for which the worker tries to report a result. Without a leader the
 /// cluster's time stands still, so the claim may be valid for longer than this clock says. If it is not,
 /// the cluster refuses its token.
-const RESULT_PATIENCE: Duration = Duration::from_secs(300);
+const RESULT_TIMEOUT: Duration = Duration::from_secs(300);
 /// A step that fails this often after the leader has replied has another cause.
 const STEP_REPEATS_MAX: u32 = 3;
 
@@ -116,7 +116,7 @@ impl Reporter {
         if let ClusterReply::Unknown(cause) = &reply {
             tracing::warn!(%work_id, cause, "the result was not accepted; keeping it to try again");
             self.spool.keep(&body).await;
-            let until = || holding.until().saturating_add(RESULT_PATIENCE);
+            let until = || holding.until().saturating_add(RESULT_TIMEOUT);
             reply = self.insist("/work/complete", &body, until).await;
             if !matches!(reply, ClusterReply::Unknown(_)) {
                 self.spool.forget(&body).await;
@@ -185,7 +185,7 @@ impl Reporter {
     /// Asks the leader to keep the blob of a result. A cluster with older agents refuses, since they would delete it.
     pub(super) async fn retain(&self, blob: BlobId) -> Result<(), String> {
         let body = Digests { blobs: vec![blob] };
-        let until = self.now().saturating_add(RESULT_PATIENCE);
+        let until = self.now().saturating_add(RESULT_TIMEOUT);
         loop {
             match send::<_, Digests>(&self.client, self.timing, "/data/missing", &body).await {
                 Ok(_) | Err(ClusterReply::Accepted) => return Ok(()),

@@ -27,7 +27,7 @@ const LOW_PART: u32 = 4;
 const WAIT_MAX: Duration = Duration::from_millis(400);
 /// A claim for items in advance waits this long. Work that comes later may be of another kind, with long tasks.
 const AHEAD_WAIT_MAX: Duration = Duration::from_millis(500);
-/// Work of one batch, as time: half of what its leash allows, so that most batches are done whole.
+/// Work of one batch, as time: half of what its supervisor allows, so that most batches are done whole.
 const BATCH_TIME: Duration = BATCH_TIME_MAX.checked_div(2).unwrap();
 /// The most tasks in one batch. With larger ones, a node with one slot would claim only when it is idle.
 const BATCH_TASKS_MAX: usize = (AHEAD_OF_SLOT_MAX / LOW_PART) as usize;

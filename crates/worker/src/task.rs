@@ -46,7 +46,7 @@ use super::user::OtherUser;
 use super::warm::WarmRuns;
 use super::workspace::Workspaces;
 use super::{PodConfig, StandIn, WorkerConfig};
-use crate::process::{self, Attempt, Ending, Finished, Leashes, Returned, Underway};
+use crate::process::{self, Attempt, Ending, Finished, Returned, Supervisors, Underway};
 
 /// Longest try to give an item back when the agent ends: several elections. Without a majority nobody takes it.
 const FAREWELL_MAX: Duration = Duration::from_secs(5);
@@ -58,7 +58,7 @@ pub(super) struct Runners {
     pub(super) workspaces: Workspaces,
     row_files: RowFiles,
     digests: DigestCache,
-    pub(super) leashes: Leashes,
+    pub(super) supervisors: Supervisors,
     match_program: Option<PathBuf>,
     environment: BTreeMap<String, String>,
     spool: Spool,
@@ -79,7 +79,7 @@ impl Runners {
         mut environment: BTreeMap<String, String>,
         spool: &Spool,
         folders: Folders,
-        leashes: Leashes,
+        supervisors: Supervisors,
     ) -> Self {
         let path = environment.get("PATH").map_or("", String::as_str);
         let match_program = find_program(&config.match_program, path);
@@ -100,7 +100,7 @@ impl Runners {
             workspaces: Workspaces::new(&spool),
             row_files: RowFiles::default(),
             digests: DigestCache::default(),
-            leashes,
+            supervisors,
             match_program,
             environment,
             spool,
@@ -131,7 +131,7 @@ impl Runners {
     /// Ends idle programs of Trainings when other work has taken their slots. `free` slots are left.
     pub(super) async fn make_way_for(&self, item: &work::WorkItem, free: usize) {
         if item.training.as_ref().is_none_or(|part| part.programs_key.is_none()) {
-            self.leashes.yield_slots(free).await;
+            self.supervisors.yield_slots(free).await;
         }
     }
 
@@ -139,7 +139,7 @@ impl Runners {
     fn noted(&self, note: &Note) -> Attempt {
         let Note { work_id, attempt, timeout, begun, ref scratch, is_persistent, .. } = *note;
         Attempt {
-            leashes: self.leashes.clone(),
+            supervisors: self.supervisors.clone(),
             argv: Vec::new(),
             env: Arc::default(),
             cwd: scratch.is_none().then(String::new),
@@ -167,10 +167,10 @@ impl Runners {
         }
     }
 
-    /// Without a note the next agent would not know the program, and its leash would end it. The next runner of a pod needs
+    /// Without a note the next agent would not know the program, and its supervisor would end it. The next runner of a pod needs
     /// it if the program fills the memory.
     fn for_successor(&self, note: &Note) -> Vec<u8> {
-        match self.leashes.programs_outlive_agent() || self.pod.is_some() {
+        match self.supervisors.programs_outlive_agent() || self.pod.is_some() {
             true => serde_json::to_vec(note).unwrap_or_default(),
             false => Vec::new(),
         }
@@ -383,7 +383,7 @@ pub(super) async fn report(
         return leave_to_others(work_id, folder, &holding, (runners, reporter)).await;
     }
     if attempt.reply.is_some() && outputs.as_ref().is_some_and(Outputs::has_own_directory) {
-        attempt.leashes.end_idle(&attempt).await;
+        attempt.supervisors.end_idle(&attempt).await;
     }
     if let Some(error) = missing::program(&item, &finished)
         && reporter.decline(work_id, &holding, &error, true).await

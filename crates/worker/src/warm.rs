@@ -19,7 +19,7 @@ use ringrift_system::clock::Clock;
 use ringrift_wire::warm::ProgramsNeeded;
 use ringrift_wire::work::WorkItem;
 
-use crate::process::Leashes;
+use crate::process::Supervisors;
 
 /// Runs that a claim names. The log holds each claim, so they must be few.
 const RUNS_MAX: usize = 4;
@@ -62,13 +62,18 @@ impl WarmRuns {
 
     /// Keeps the idle programs of Trainings alive until the leader needs them no more, or memory is short. They stay
     /// through an outage, and end with their deadline if this agent hangs.
-    pub(super) async fn tend_residents(&self, leashes: &Leashes, client: &Client, clock: Clock) {
+    pub(super) async fn tend_residents(
+        &self,
+        supervisors: &Supervisors,
+        client: &Client,
+        clock: Clock,
+    ) {
         loop {
             tokio::time::sleep(TENDING_PERIOD).await;
-            leashes.free_memory(0).await;
-            let keys = leashes.renew_residents(IDLE_MAX);
+            supervisors.free_memory(0).await;
+            let keys = supervisors.renew_residents(IDLE_MAX);
             self.refresh(&keys, clock.since_boot());
-            join_all(keys.into_iter().map(|key| end_unless_needed(key, leashes, client))).await;
+            join_all(keys.into_iter().map(|key| end_unless_needed(key, supervisors, client))).await;
         }
     }
 
@@ -101,11 +106,11 @@ impl WarmRuns {
     }
 }
 
-async fn end_unless_needed(key: String, leashes: &Leashes, client: &Client) {
+async fn end_unless_needed(key: String, supervisors: &Supervisors, client: &Client) {
     let path = format!("/work/programs?key={key}");
     let reply = tokio::time::timeout(IDLE_MAX / 4, client.get::<ProgramsNeeded>(&path)).await;
     if reply.is_ok_and(|reply| reply.is_ok_and(|it| !it.needed)) {
-        leashes.end_residents(&key).await;
+        supervisors.end_residents(&key).await;
     }
 }
 

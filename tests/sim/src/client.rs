@@ -17,7 +17,7 @@ use crate::scenario::{Scenario, capacity, team};
 use crate::world::WORKERS;
 
 /// Without an answer for so long, in milliseconds, a request is sent again.
-const PATIENCE: u64 = 400;
+const TIMEOUT: u64 = 400;
 /// A worker renews its leases this often.
 const BEAT: u64 = 350;
 const LEASE: Span = Span(1_200);
@@ -49,7 +49,7 @@ impl Caller {
         let request = self.next_request;
         self.pending = Some((request, commands.clone()));
         self.asked_at = now;
-        self.resend_at = now + PATIENCE;
+        self.resend_at = now + TIMEOUT;
         (self.target, Message::Propose { request, commands })
     }
 

@@ -2,7 +2,7 @@
 //! to show that the checks would find it.
 
 use clap::ValueEnum;
-use ringrift_core::command::{Batch, Command, FORMAT_WITH_EXACT_VALUES};
+use ringrift_core::command::{Batch, Command, FORMAT_10};
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::item::State;
@@ -80,9 +80,7 @@ impl Mutation {
                         *key = format!("{key}@{index}");
                     }
                 }
-                (Self::NoReservations, Command::RaiseFormat { format }) => {
-                    *format = FORMAT_WITH_EXACT_VALUES - 1
-                }
+                (Self::NoReservations, Command::RaiseFormat { format }) => *format = FORMAT_10 - 1,
                 (Self::NoSessions, command) => {
                     if let Command::InSession { command: inner, .. } = command {
                         *command = (**inner).clone();

@@ -44,7 +44,7 @@ async fn the_leader_lets_leases_end_without_being_asked() {
     assert!(matches!(state(), State::Claimed(_)));
     eventually("the lease ends", || matches!(state(), State::Ready { .. })).await;
     stop.cancel();
-    tokio::time::timeout(PATIENCE, duties).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, duties).await.unwrap().unwrap();
 }
 
 fn gossip(name: &str, http_port: u16) -> Gossip {
@@ -58,7 +58,8 @@ fn gossip(name: &str, http_port: u16) -> Gossip {
         generation: 1,
         profile: Profile::default(),
     };
-    Gossip::start(config, Peers::new(guard(Clock::start()), Profile::default()).unwrap()).unwrap()
+    Gossip::start(config, Peers::new(authenticator(Clock::start()), Profile::default()).unwrap())
+        .unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -160,7 +161,7 @@ async fn the_leader_steps_runs_to_their_end_as_their_queue_has_room() {
             }
         }
     };
-    assert!(tokio::time::timeout(PATIENCE, rest).await.is_ok(), "a full queue is not at rest");
+    assert!(tokio::time::timeout(TIMEOUT, rest).await.is_ok(), "a full queue is not at rest");
     assert_eq!(leader.read(|machine| machine.run_items(&run).outstanding), 0);
     leader.propose(vec![Command::Cancel { work_id: foreign }]).await.unwrap();
     let outcome = || leader.read(|machine| machine.run(&run).unwrap().outcome.clone());
@@ -170,7 +171,7 @@ async fn the_leader_steps_runs_to_their_end_as_their_queue_has_room() {
             tokio::time::sleep(POLL).await;
         }
     };
-    assert!(tokio::time::timeout(PATIENCE, work).await.is_ok(), "the run does not end");
+    assert!(tokio::time::timeout(TIMEOUT, work).await.is_ok(), "the run does not end");
     assert_eq!(outcome(), Some(RunOutcome::Succeeded));
     stop.cancel();
 }

@@ -92,7 +92,7 @@ async fn gap(agents: &mut Vec<Agent>, goes: impl AsyncFnOnce(Consensus)) -> Dura
         }
     });
     goes(consensus).await;
-    let end = tokio::time::timeout(PATIENCE, next).await.expect("no leader in time").unwrap();
+    let end = tokio::time::timeout(TIMEOUT, next).await.expect("no leader in time").unwrap();
     load.end().await;
 
     let consensus = open_with(&name, directory.path(), listen, SLOW).await;
@@ -153,7 +153,7 @@ async fn leadership_goes_to_whom_it_is_given() {
                 }
             }
         };
-        tokio::time::timeout(PATIENCE, move_on).await.expect("not moved in time");
+        tokio::time::timeout(TIMEOUT, move_on).await.expect("not moved in time");
         propose_until_accepted(&agents, name).await;
     }
     let leader = leader_of(&agents).await;

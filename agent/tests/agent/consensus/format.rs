@@ -4,7 +4,7 @@ use ringrift_consensus::{MembershipError, NextFormat};
 use ringrift_core::command::FORMAT;
 use ringrift_core::machine::Machine;
 
-use super::harness::{Agent, PATIENCE, POLL, anywhere, cluster, eventually, leader_of, try_open};
+use super::harness::{Agent, POLL, TIMEOUT, anywhere, cluster, eventually, leader_of, try_open};
 
 const NEXT: u16 = FORMAT + 1;
 
@@ -33,7 +33,7 @@ async fn the_format_rises_with_the_last_upgrade_and_the_old_version_stays_out_fr
             tokio::time::sleep(POLL).await;
         }
     };
-    tokio::time::timeout(PATIENCE, raised).await.expect("raised in time");
+    tokio::time::timeout(TIMEOUT, raised).await.expect("raised in time");
     let knows = |agent: &Agent| agent.consensus.read(Machine::format) == NEXT;
     eventually("all members use the new format", || agents.iter().all(knows)).await;
 

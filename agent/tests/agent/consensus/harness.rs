@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_cluster::bully::BullyTimes;
 use ringrift_consensus::{
     Committed, Consensus, ConsensusConfig, ConsensusError, Member, ModeSettings, Part, Timing,
@@ -23,7 +23,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 /// Far more than anything here takes on a machine with other work; a hang still ends.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) const POLL: Duration = Duration::from_millis(5);
 /// Below the ports that the system hands out.
 const HTTP_PORT: u16 = 17_770;
@@ -52,7 +52,7 @@ pub(crate) fn anywhere() -> SocketAddr {
 /// Opens consensus, and an HTTP port that does no more than hand connections over.
 async fn started(config: ConsensusConfig) -> Result<Consensus, ConsensusError> {
     let (clock, address) = (Clock::start(), config.http_address.clone());
-    let consensus = Consensus::open(config, guard(clock), clock).await?;
+    let consensus = Consensus::open(config, authenticator(clock), clock).await?;
     let mut bound = None;
     eventually("the HTTP port of the agent before is free", || {
         bound = std::net::TcpListener::bind(&address).ok();
@@ -61,7 +61,7 @@ async fn started(config: ConsensusConfig) -> Result<Consensus, ConsensusError> {
     .await;
     let listener = bound.inspect(|it| it.set_nonblocking(true).unwrap()).unwrap();
     let listener = tokio::net::TcpListener::from_std(listener).unwrap();
-    let tls = TlsAcceptor::from(guard(clock).trust().server(Callers::Agents).unwrap());
+    let tls = TlsAcceptor::from(authenticator(clock).trust().server(Callers::Agents).unwrap());
     let (taker, mut leadership) = (consensus.clone(), consensus.leadership());
     tokio::spawn(async move {
         loop {
@@ -153,9 +153,9 @@ pub(crate) async fn alone_with_pause(snapshot_pause: Duration) -> Agent {
 }
 
 /// All agents of these tests hold one secret.
-pub(crate) fn guard(clock: Clock) -> Guard {
+pub(crate) fn authenticator(clock: Clock) -> Authenticator {
     let trust = Trust::new(Secrets::public(), &["127.0.0.1".to_owned()]).unwrap();
-    Guard::of(trust, clock)
+    Authenticator::of(trust, clock)
 }
 
 impl Agent {
@@ -242,7 +242,7 @@ pub(crate) async fn eventually(what: &str, mut condition: impl FnMut() -> bool) 
             tokio::time::sleep(POLL).await;
         }
     };
-    assert!(tokio::time::timeout(PATIENCE, poll).await.is_ok(), "not in time: {what}");
+    assert!(tokio::time::timeout(TIMEOUT, poll).await.is_ok(), "not in time: {what}");
 }
 
 /// The agent that leads with the consent of a majority.
@@ -259,7 +259,7 @@ pub(crate) async fn leader_of(agents: &[Agent]) -> &Agent {
             tokio::time::sleep(POLL).await;
         }
     };
-    tokio::time::timeout(PATIENCE, search).await.unwrap_or_else(|_late| {
+    tokio::time::timeout(TIMEOUT, search).await.unwrap_or_else(|_late| {
         panic!(
             "no leader in time: {:?}",
             Vec::from_iter(agents.iter().map(|it| it.consensus.status()))
@@ -307,7 +307,7 @@ pub(crate) async fn propose_until_accepted(agents: &[Agent], key: &str) -> (Posi
             }
         }
     };
-    tokio::time::timeout(PATIENCE, attempt).await.expect("no proposal accepted in time")
+    tokio::time::timeout(TIMEOUT, attempt).await.expect("no proposal accepted in time")
 }
 
 pub(crate) fn has(agent: &Agent, id: WorkId) -> bool {

@@ -58,7 +58,7 @@ async fn have_c_confirm_all(agents: &mut Vec<Agent>) {
             tokio::time::sleep(POLL).await;
         }
     };
-    tokio::time::timeout(PATIENCE, moved).await.expect("c still leads");
+    tokio::time::timeout(TIMEOUT, moved).await.expect("c still leads");
     let Agent { name, directory, consensus } = agents.remove(1);
     let listen = consensus.raft_listen_address();
     consensus.halt().await;
@@ -98,7 +98,7 @@ async fn is_a_full_voter_again(mut agents: Vec<Agent>, returned: Agent) {
             }
         }
     };
-    assert_eq!(tokio::time::timeout(PATIENCE, joined).await.unwrap(), Part::Voter);
+    assert_eq!(tokio::time::timeout(TIMEOUT, joined).await.unwrap(), Part::Voter);
     eventually("one raft id has taken the place of the other", || {
         voters(&returned) == ["a", "b", "c"] && !returned.consensus.is_returning()
     })

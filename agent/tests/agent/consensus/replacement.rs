@@ -51,9 +51,11 @@ impl Full {
             generation,
             profile: Profile::default(),
         };
-        let gossip =
-            Gossip::start(config, Peers::new(guard(Clock::start()), Profile::default()).unwrap())
-                .unwrap();
+        let gossip = Gossip::start(
+            config,
+            Peers::new(authenticator(Clock::start()), Profile::default()).unwrap(),
+        )
+        .unwrap();
         let stop = CancellationToken::new();
         let duties = tokio::spawn(leader::run(
             agent.consensus.clone(),
@@ -72,7 +74,7 @@ impl Full {
     async fn die(self) -> Agent {
         let Self { agent, gossip, stop, duties } = self;
         stop.cancel();
-        tokio::time::timeout(PATIENCE, duties).await.unwrap().unwrap();
+        tokio::time::timeout(TIMEOUT, duties).await.unwrap().unwrap();
         agent.consensus.halt().await;
         drop(gossip);
         agent

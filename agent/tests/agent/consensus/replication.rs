@@ -15,7 +15,7 @@ async fn what_the_leader_accepted_is_on_every_agent() {
     for agent in &agents {
         let mut applied = agent.consensus.applied();
         let reached = applied.wait_for(|index| *index >= committed.position.index);
-        tokio::time::timeout(PATIENCE, reached).await.expect("not applied in time").unwrap();
+        tokio::time::timeout(TIMEOUT, reached).await.expect("not applied in time").unwrap();
         assert!(has(agent, id), "{} published an index before what it names", agent.name);
         assert_eq!(agent.consensus.read(|machine| machine.cluster_id().to_owned()), "test");
     }

@@ -16,7 +16,7 @@ use tempfile::TempDir;
 use super::harness::{Reply, Running, launch, send, start, start_after_a_weekend, until};
 
 pub(super) const SECRET: &str = "--token a-secret-of-these-tests";
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
+const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
 pub(super) async fn token(agent: &Running, wanted: Value) -> String {
     agent.post("/tokens", &wanted).await.ok()["token"].as_str().unwrap().to_owned()
@@ -158,7 +158,7 @@ async fn a_token_works_by_tls_until_it_is_revoked_and_no_header_gives_it_more() 
     let [a, b] = leader_and_client().await;
     let reader = token(&a, json!({ "name": "reader", "role": "read" })).await;
     let client =
-        Client::new(std::slice::from_ref(&b.address), Some(reader.clone()), PATIENCE).unwrap();
+        Client::new(std::slice::from_ref(&b.address), Some(reader.clone()), TIMEOUT).unwrap();
     client.get::<Value>("/runs").await.unwrap();
     let forged = r#"{"name":"secret","role":"Operate","queue":null}"#;
     for agent in [&a, &b] {
@@ -216,7 +216,7 @@ async fn a_node_joins_once_without_the_secret_works_and_is_shut_out() {
     let secret = Client::new(
         std::slice::from_ref(&node.address),
         Some("a-secret-of-these-tests".to_owned()),
-        PATIENCE,
+        TIMEOUT,
     );
     assert!(
         secret.unwrap().get::<Value>("/health").await.is_err(),
@@ -234,7 +234,7 @@ async fn a_node_joins_once_without_the_secret_works_and_is_shut_out() {
 
     let directory = node.stop().await;
     let thief =
-        Client::of_agent(std::slice::from_ref(&a.address), &stolen(&directory), PATIENCE).unwrap();
+        Client::of_agent(std::slice::from_ref(&a.address), &stolen(&directory), TIMEOUT).unwrap();
     thief.get::<Value>("/nodes").await.unwrap();
     for refused in [
         thief.get::<Value>("/cluster/backup").await,
@@ -337,7 +337,7 @@ async fn leader_and_thief() -> (Running, Client, Trust) {
         start(&format!("--node-id rented --slots 0 --join {} --join-token {invite}", a.address))
             .await;
     let trust = stolen(&node.stop().await);
-    let thief = Client::of_agent(std::slice::from_ref(&a.address), &trust, PATIENCE).unwrap();
+    let thief = Client::of_agent(std::slice::from_ref(&a.address), &trust, TIMEOUT).unwrap();
     (a, thief.without_sessions(), trust)
 }
 

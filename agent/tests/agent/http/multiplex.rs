@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 use reqwest::Method;
 use ringrift_api::Multiplexer;
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_node::net::gossip::Profile;
 use ringrift_node::net::peers::{Lost, Peers};
 use ringrift_system::clock::Clock;
@@ -26,7 +26,9 @@ fn trust() -> Trust {
 }
 
 fn multiplexer() -> Multiplexer {
-    Multiplexer::new(Peers::new(Guard::of(trust(), Clock::start()), Profile::default()).unwrap())
+    Multiplexer::new(
+        Peers::new(Authenticator::of(trust(), Clock::start()), Profile::default()).unwrap(),
+    )
 }
 
 async fn health(multiplexer: &Multiplexer, at: SocketAddr) -> Result<u16, Lost> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ringrift_worker::process::{Attempt, BatchResult, Ending, Successor, resume, run_batch};
 use serde_json::json;
 
-use super::{Bench, Duration, PATIENCE, is_there, lines, never, pending, to_the_end, wait_until};
+use super::{Bench, Duration, TIMEOUT, is_there, lines, never, pending, to_the_end, wait_until};
 
 /// Notes each task in `begun`, prints it on both streams, and replies with its id. Some ids do more.
 const SERVES: &str = r#"
@@ -69,7 +69,7 @@ async fn each_task_of_a_batch_runs_once_and_has_its_own_result_and_output() {
 }
 
 #[tokio::test]
-async fn a_leash_has_the_policy_for_batches_during_a_batch_and_no_program_inherits_it() {
+async fn a_supervisor_has_the_policy_for_batches_during_a_batch_and_no_program_inherits_it() {
     // Field 41 is the policy: 0 is the usual one, and 3 is SCHED_BATCH.
     let script = r#"while read -r task; do id=${task#*:\"} id=${id%%\"*}
         [ "$id" != dies ] || exit 3
@@ -122,14 +122,14 @@ async fn a_task_of_a_batch_is_stopped_when_its_time_is_over() {
 }
 
 #[tokio::test]
-async fn a_task_that_kills_its_leash_is_found_singly() {
+async fn a_task_that_kills_its_supervisor_is_found_singly() {
     let bench = Bench::new();
     let (endings, _) = all(&tasks(&bench, &["a", "kills", "b"]).await).await;
     assert_eq!(endings, [done("a"), Ending::Lost, done("b")]);
 }
 
 #[tokio::test]
-async fn a_leash_that_hangs_in_a_batch_is_killed_when_a_task_must_end() {
+async fn a_supervisor_that_hangs_in_a_batch_is_killed_when_a_task_must_end() {
     for is_cancelled in [false, true] {
         let bench = Bench::new();
         let mut attempt = tasks(&bench, &["stops"]).await.remove(0);
@@ -143,7 +143,7 @@ async fn a_leash_that_hangs_in_a_batch_is_killed_when_a_task_must_end() {
         // Without a reason to end, it would be given ten seconds.
         let ended = run_batch(vec![(&attempt, never())], stop);
         let result = tokio::time::timeout(Duration::from_secs(9), ended).await.unwrap();
-        // On a busy machine the batch may be over before the program has stopped its leash.
+        // On a busy machine the batch may be over before the program has stopped its supervisor.
         if let Some(underway) = result.underway {
             underway.finish(&attempt, never(), async { Duration::ZERO }).await;
         }
@@ -165,7 +165,7 @@ async fn a_batch_has_only_tasks_of_one_program() {
 
 #[tokio::test]
 async fn the_next_agent_goes_on_with_the_running_task_of_a_batch_and_with_no_other() {
-    let bench = Bench::with_successor(PATIENCE);
+    let bench = Bench::with_successor(TIMEOUT);
     let attempts = tasks(&bench, &["slow", "behind"]).await;
     drop(batch(&attempts).await);
     let program = bench.pids(1).await[0];
@@ -237,7 +237,7 @@ async fn a_program_of_a_batch_that_cannot_start_fails_alone() {
 }
 
 #[tokio::test]
-async fn a_program_that_kills_its_leash_in_a_batch_is_killed_too() {
+async fn a_program_that_kills_its_supervisor_in_a_batch_is_killed_too() {
     let bench = Bench::new();
     // Its name is not UTF-8, and it is alone in its group.
     let script = r"echo $$ >> $OUTSIDE/pids; printf '\320' > /proc/$$/comm; mkfifo $OUTSIDE/$$; kill -9 $PPID; read x < $OUTSIDE/$$";
@@ -252,7 +252,7 @@ async fn a_program_that_kills_its_leash_in_a_batch_is_killed_too() {
 
 #[tokio::test]
 async fn the_next_agent_goes_on_with_the_running_program_of_a_batch() {
-    let bench = Bench::with_successor(PATIENCE);
+    let bench = Bench::with_successor(TIMEOUT);
     let attempts = programs(&bench, &[WAITS, "true"]);
     drop(batch(&attempts).await);
     let (mut next, _) = Successor::open(bench.root.path()).unwrap();

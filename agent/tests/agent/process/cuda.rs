@@ -74,7 +74,7 @@ async fn a_cuda_program_sees_its_gpu_and_leaves_it_free_when_it_is_killed() {
 
     let hog = to_the_end(&program(MEMORY_MIB + 100, "600")).await;
     assert!(matches!(hog.ending, Ending::OutOfMemory { .. }), "{}", hog.error());
-    // It lives long enough for the leash to look at its memory.
+    // It lives long enough for the supervisor to look at its memory.
     assert_eq!(to_the_end(&program(0, "0.6")).await.result().rounded(), json!({ "devices": 1 }));
 
     let mut without = program(0, "0");

@@ -24,7 +24,7 @@ async fn a_program_that_uses_more_memory_than_it_may_is_ended() {
             finished.ending
         );
     }
-    // Its leash takes the next one.
+    // Its supervisor takes the next one.
     let modest = Attempt { memory_mib: 100, ..bench.shell("sleep 0.6; echo fine") };
     assert_eq!(to_the_end(&modest).await.ending, Ending::Exited { code: 0 });
 }

@@ -101,27 +101,27 @@ async fn a_program_that_ends_without_a_reply_has_not_done_its_task() {
 }
 
 #[tokio::test]
-async fn a_long_reply_counts_although_the_leash_finds_its_program_dead() {
+async fn a_long_reply_counts_although_the_supervisor_finds_its_program_dead() {
     let bench = Bench::new();
     let script = r#"read -r task; long=$(head -c 40000 /dev/zero | tr '\0' x); kill -STOP $PPID
         echo $$ $PPID > pids; echo "{\"id\":\"w1\",\"result\":\"$long\"}""#;
-    let wake_leash = async {
+    let wake_supervisor = async {
         let pids = || std::fs::read_to_string(bench.at("pids")).unwrap_or_default();
         wait_until(|| pids().ends_with('\n')).await;
         let pids = pids();
-        let (program, leash) = pids.trim().split_once(' ').unwrap();
+        let (program, supervisor) = pids.trim().split_once(' ').unwrap();
         let stat = || std::fs::read_to_string(format!("/proc/{program}/stat")).unwrap();
         wait_until(|| stat().contains(") Z ")).await;
-        let leash = rustix::process::Pid::from_raw(leash.parse().unwrap()).unwrap();
-        rustix::process::kill_process(leash, rustix::process::Signal::CONT).unwrap();
+        let supervisor = rustix::process::Pid::from_raw(supervisor.parse().unwrap()).unwrap();
+        rustix::process::kill_process(supervisor, rustix::process::Signal::CONT).unwrap();
     };
     let attempt = bench.task("w1", script);
-    let (result, ()) = tokio::join!(done(&attempt), wake_leash);
+    let (result, ()) = tokio::join!(done(&attempt), wake_supervisor);
     assert_eq!(result.as_str().map(str::len), Some(40_000));
 }
 
 #[tokio::test]
-async fn the_next_program_of_a_leash_gets_no_task_of_the_one_before() {
+async fn the_next_program_of_a_supervisor_gets_no_task_of_the_one_before() {
     let bench = Bench::new();
     let dies = format!("read -r task; {}read -r task; exit 3", reply("w1", r#""result":1"#));
     assert_eq!(done(&bench.task("w1", &dies)).await, 1);
@@ -132,7 +132,7 @@ async fn the_next_program_of_a_leash_gets_no_task_of_the_one_before() {
 }
 
 #[tokio::test]
-async fn a_program_dies_with_its_leash_during_a_later_task_too() {
+async fn a_program_dies_with_its_supervisor_during_a_later_task_too() {
     let bench = Bench::new();
     let script = r#"read -r task; echo "{\"id\":\"w1\",\"result\":[$$,$PPID]}"
         read -r task; kill -9 $PPID; sleep 600"#;
@@ -224,7 +224,7 @@ async fn each_role_of_a_training_keeps_one_program_for_each_free_slot() {
     }
     wait_until(|| !is_there(pids[1])).await;
     for (free, alive) in [(2, [true; 3]), (1, [true, false, true]), (0, [false; 3])] {
-        bench.leashes.yield_slots(free).await;
+        bench.supervisors.yield_slots(free).await;
         assert_eq!([0, 2, 3].map(|at| is_there(pids[at])), alive, "{free} free slots");
     }
 }
@@ -234,9 +234,12 @@ async fn the_agent_sets_the_deadline_of_an_idle_program_of_a_training() {
     let bench = Bench::new();
     let (ordinary, player) =
         (done(&bench.task("w1", SERVES)).await, resident(&bench, "play", 0).await);
-    assert_eq!(Vec::from_iter(bench.leashes.renew_residents(Duration::from_secs(600))), ["key"]);
+    assert_eq!(
+        Vec::from_iter(bench.supervisors.renew_residents(Duration::from_secs(600))),
+        ["key"]
+    );
     assert_eq!(resident(&bench, "play", 0).await, player);
-    let _keys = bench.leashes.renew_residents(Duration::from_millis(1));
+    let _keys = bench.supervisors.renew_residents(Duration::from_millis(1));
     wait_until(|| !is_there(player)).await;
     assert_eq!(done(&bench.task("w2", SERVES)).await, ordinary);
 }

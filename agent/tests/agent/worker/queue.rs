@@ -14,7 +14,7 @@ use ringrift_wire::{SEQ_HEADER, SESSION_HEADER, work};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 
-use crate::worker::PATIENCE;
+use crate::worker::TIMEOUT;
 
 /// The token of all claims.
 pub(crate) const TOKEN: &str = "0.1.2.3";
@@ -79,7 +79,7 @@ impl Agent {
     }
 
     pub(crate) async fn until(&self, condition: impl Fn(&Script) -> bool) {
-        let reached = tokio::time::timeout(PATIENCE, async {
+        let reached = tokio::time::timeout(TIMEOUT, async {
             loop {
                 let changed = self.changed.notified();
                 if condition(&self.script.lock().unwrap()) {

@@ -7,7 +7,7 @@ use crate::clock;
 use crate::system::Failure;
 
 /// How long a request is repeated.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause before it is repeated.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -23,7 +23,7 @@ where
     loop {
         match request().await {
             Ok(answer) => return Ok(answer),
-            Err(failure) if clock::now() - begun > PATIENCE => return Err(failure),
+            Err(failure) if clock::now() - begun > TIMEOUT => return Err(failure),
             Err(_again) => tokio::time::sleep(PAUSE).await,
         }
     }

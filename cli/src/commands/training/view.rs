@@ -12,7 +12,7 @@ use crate::output::follow::Concerns;
 const BAR_STEPS_MAX: u8 = 24;
 const ELO_OF_STEP: f64 = 100.0;
 /// Generations after which a watcher prints a champion without its rating.
-const RATING_PATIENCE: u32 = 3;
+const RATING_TIMEOUT: u32 = 3;
 
 fn short(digest: &str) -> &str {
     digest.split(':').next_back().and_then(|digits| digits.get(..12)).unwrap_or(digest)
@@ -198,7 +198,7 @@ impl Lines {
             let is_rated = !was_champion || (it.rating.is_some() || is_unrated) && !is_being_rated;
             it.generation <= *settled
                 && (is_rated
-                    || it.generation + RATING_PATIENCE <= *settled
+                    || it.generation + RATING_TIMEOUT <= *settled
                     || *phase == TrainingPhase::Complete)
         };
         let before = self.printed;

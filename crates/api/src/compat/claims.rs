@@ -27,7 +27,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::call::{Call, amend, optional, required};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::UrlQuery;
 
 pub(super) const HOLDER_PREFIX: &str = "legacy:";
@@ -66,17 +66,17 @@ pub(crate) struct LegacyClaimQuery {
     responses((status = 200, body = Object), (status = "default", body = Problem))
 )]
 pub(crate) async fn by_get(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     method: Method,
     query: Result<UrlQuery<LegacyClaimQuery>, Failure>,
 ) -> Result<Response, Failure> {
-    if doors.port.legacy.is_none() || method != Method::GET {
+    if app.port.legacy.is_none() || method != Method::GET {
         let text =
             "a claim is a POST with a JSON body; a claim by GET needs agents with --legacy-api";
         let refusal = Failure::problem(Code::MethodNotAllowed, text);
         return Ok(([(header::ALLOW, "POST")], refusal).into_response());
     }
-    let (requests, claim) = (&doors.requests, claim_of(query?.0)?);
+    let (requests, claim) = (&app.requests, claim_of(query?.0)?);
     let items = requests.claim(SessionSlot::default(), claim, Duration::ZERO).await?;
     let Some((item, lease)) = items.first().and_then(|it| Some((it, it.state.lease()?))) else {
         return Ok(Json(json!({ "status": "no_work_available" })).into_response());
@@ -204,9 +204,9 @@ fn renewal(id: WorkId, lease: &Lease) -> Command {
 }
 
 /// While this agent leads, renews the legacy claims whose timeout lies beyond their lease.
-pub fn renew_legacy_claims(doors: &Doors) -> BoxFuture<'_, ()> {
+pub fn renew_legacy_claims(app: &AppState) -> BoxFuture<'_, ()> {
     Box::pin(async move {
-        let (Some(consensus), Some(_)) = (&doors.requests.consensus, &doors.port.legacy) else {
+        let (Some(consensus), Some(_)) = (&app.requests.consensus, &app.port.legacy) else {
             return;
         };
         let due = |item: &Item| {

@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 
 use super::call::{Call, read_reply, required};
 use super::order::{LegacyOrder, native};
-use crate::Doors;
+use crate::AppState;
 use crate::v1::runs;
 
 /// Well below the timeout of a forwarded request.
@@ -37,7 +37,7 @@ const PAIRINGS_MAX: usize = 256;
 
 /// Runs in front of the forwarding to the leader.
 pub(crate) async fn until_played(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     request: Request,
     next: Next,
 ) -> Result<Response, Failure> {
@@ -50,7 +50,7 @@ pub(crate) async fn until_played(
         if reply.status() != StatusCode::ACCEPTED {
             return Ok(reply);
         }
-        if doors.requests.stopping.is_cancelled() {
+        if app.requests.stopping.is_cancelled() {
             break;
         }
         let repeat = read_reply(reply).await?;
@@ -67,7 +67,7 @@ fn not_yet(order: &LegacyOrder<'_>) -> Response {
 
 /// Waits briefly. A failed or cancelled run is an error, since its missing games would count as losses.
 async fn have_ended(order: &LegacyOrder<'_>, ids: &[RunId]) -> Result<bool, Failure> {
-    let requests = &order.doors.requests;
+    let requests = &order.app.requests;
     let _place = requests.place_to_wait()?;
     let deadline = requests.clock.monotonic() + WAIT;
     for id in ids {
@@ -106,7 +106,7 @@ pub(super) async fn quick(mut order: LegacyOrder<'_>) -> Result<Response, Failur
     if !have_ended(&order, std::slice::from_ref(&id)).await? {
         return Ok(not_yet(&order));
     }
-    let requests = &order.doors.requests;
+    let requests = &order.app.requests;
     let mut result = runs::submitted(requests, &id, |machine, run| {
         convert::job::quick_result(machine, run, requests.node_id.to_string())
     })??;
@@ -149,7 +149,7 @@ pub(super) async fn execute(order: LegacyOrder<'_>) -> Result<Response, Failure>
     if !have_ended(&order, &ids).await? {
         return Ok(not_yet(&order));
     }
-    let (requests, mut results) = (&order.doors.requests, BTreeMap::new());
+    let (requests, mut results) = (&order.app.requests, BTreeMap::new());
     for (id, games) in ids.iter().zip(pairings.values()) {
         runs::submitted(requests, id, |_, run| {
             let numbered = games.iter().zip(0..);

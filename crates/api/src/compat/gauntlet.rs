@@ -11,7 +11,7 @@ use ringrift_wire::problem::Problem;
 use ringrift_wire::run::{Execute, GauntletSpec, RunSpec, Submitted};
 use ringrift_wire::status::GauntletCapability;
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
 use crate::v1::{books, runs};
@@ -23,15 +23,15 @@ use crate::v1::{books, runs};
     responses((status = 200, body = Submitted), (status = "default", body = Problem))
 )]
 pub(crate) async fn execute(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(execute): JsonBody<Execute>,
 ) -> Answer<Submitted> {
     let Execute { run_id, queue, candidate, baselines, mut play, stop, resources } = execute;
-    books::index(&doors, "", &mut play).await?;
+    books::index(&app, "", &mut play).await?;
     let spec = RunSpec::Gauntlet(GauntletSpec { candidate, baselines, play, stop, resources });
     let run = convert::id("run_id", &run_id)?;
     let spec = convert::run::spec("", &run, spec)?;
-    runs::submit_alone(&doors.requests, run, &queue, spec, "").await
+    runs::submit_alone(&app.requests, run, &queue, spec, "").await
 }
 
 /// Plays a fixed number of pairs against one baseline. With `wait_seconds` the reply comes when the last pair has
@@ -67,9 +67,9 @@ pub(crate) async fn quick_eval(
     get, path = "/gauntlet/status", operation_id = "gauntlet_status", tag = "gauntlet",
     responses((status = 200, body = GauntletCapability), (status = "default", body = Problem))
 )]
-pub(crate) async fn status(State(doors): State<Doors>) -> Json<GauntletCapability> {
+pub(crate) async fn status(State(app): State<AppState>) -> Json<GauntletCapability> {
     let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    let active_runs = doors.requests.consensus.as_ref().map(|consensus| {
+    let active_runs = app.requests.consensus.as_ref().map(|consensus| {
         consensus.read(|machine| {
             let gauntlets = machine.active_runs().filter(|run| match run.spec {
                 CoreSpec::Gauntlet(_) => true,
@@ -79,8 +79,8 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<GauntletCapabilit
         })
     });
     Json(GauntletCapability {
-        node_id: doors.requests.node_id.to_string(),
-        available: doors.port.match_program.is_some(),
+        node_id: app.requests.node_id.to_string(),
+        available: app.port.match_program.is_some(),
         has_gpu: None,
         gpu_name: None,
         cpu_count: u32::try_from(processors).unwrap_or(u32::MAX),

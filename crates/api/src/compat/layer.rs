@@ -13,18 +13,18 @@ use ringrift_wire::problem::Problem;
 use super::call::{Call, optional, read_reply};
 use super::order::LegacyOrder;
 use super::{claims, evaluations, items, progress, starts};
-use crate::Doors;
+use crate::AppState;
 
 /// Runs on the agent that carries the request out, after the caller's rights were checked.
 pub(crate) async fn translate(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     request: Request,
     next: Next,
 ) -> Result<Response, Failure> {
     if request.method() != Method::POST {
-        return progress::translate(&doors, request, next).await;
+        return progress::translate(&app, request, next).await;
     }
-    let (uri, programs) = (request.uri().clone(), doors.port.legacy.as_deref());
+    let (uri, programs) = (request.uri().clone(), app.port.legacy.as_deref());
     let (path, call) = (uri.path(), Call::read(request, next).await?);
     if programs.is_none() && is_plain_work(path, &call.body) {
         return Ok(call.pass().await);
@@ -46,9 +46,9 @@ pub(crate) async fn translate(
     }
     let Some(programs) = programs else { return with_hint(call.pass().await).await };
     if path.starts_with("/work/") {
-        return claims::report(&doors.requests, call, fields).await;
+        return claims::report(&app.requests, call, fields).await;
     }
-    start(path, LegacyOrder::new(&doors, programs, fields)?).await
+    start(path, LegacyOrder::new(&app, programs, fields)?).await
 }
 
 /// Spares the queue's frequent requests a second parse.

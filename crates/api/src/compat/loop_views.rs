@@ -17,7 +17,7 @@ use ringrift_wire::training::views::{
     PriorityReply, SyncStatus, TrainingJobs, TrainingMetrics, TriggerQuery, TriggerReply,
 };
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 use crate::v1::trainings;
@@ -34,10 +34,10 @@ const LEGACY_GAMES_MIN: u64 = 1_000;
     responses((status = 200, body = LoopStarted), (status = "default", body = Problem))
 )]
 pub(crate) async fn start_training(
-    doors: State<Doors>,
+    app: State<AppState>,
     start: JsonBody<StartTraining>,
 ) -> Answer<LoopStarted> {
-    let Json(started) = trainings::start(doors, start).await?;
+    let Json(started) = trainings::start(app, start).await?;
     Ok(Json(LoopStarted { success: true, job_id: started.training_id }))
 }
 
@@ -48,10 +48,10 @@ pub(crate) async fn start_training(
     responses((status = 200, body = LoopStarted), (status = "default", body = Problem))
 )]
 pub(crate) async fn start_improvement(
-    doors: State<Doors>,
+    app: State<AppState>,
     start: JsonBody<StartTraining>,
 ) -> Answer<LoopStarted> {
-    start_training(doors, start).await
+    start_training(app, start).await
 }
 
 /// All Trainings.
@@ -140,14 +140,14 @@ pub(crate) async fn analytics(
     responses((status = 200, body = TriggerReply), (status = "default", body = Problem))
 )]
 pub(crate) async fn trigger(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     UrlQuery(query): UrlQuery<TriggerQuery>,
 ) -> Answer<TriggerReply> {
     let trigger = convert::training::trigger(query.when())?;
     let time =
         convert::span("hours_since_last_training", query.hours_since_last_training * 3_600.0)?;
     let games = query.games_available;
-    if doors.port.legacy.is_some() && query.games_min.is_none() && query.hours_max.is_none() {
+    if app.port.legacy.is_some() && query.games_min.is_none() && query.hours_max.is_none() {
         let (hours, hours_min) = (query.hours_since_last_training, query.when().hours_min);
         return Ok(Json(TriggerReply {
             should_train: games >= LEGACY_GAMES_MIN && hours >= hours_min,
@@ -183,9 +183,9 @@ pub(crate) async fn priority(UrlQuery(query): UrlQuery<PriorityQuery>) -> Answer
     get, path = "/sync/status", operation_id = "sync_status", tag = "data",
     responses((status = 200, body = SyncStatus), (status = "default", body = Problem))
 )]
-pub(crate) async fn sync_status(State(doors): State<Doors>) -> Answer<SyncStatus> {
-    let catalog = doors.requests.view(|machine| Arc::clone(machine.catalog())).await?;
-    let pending = catalog.endangered(&doors.port.data.alive()).count();
+pub(crate) async fn sync_status(State(app): State<AppState>) -> Answer<SyncStatus> {
+    let catalog = app.requests.view(|machine| Arc::clone(machine.catalog())).await?;
+    let pending = catalog.endangered(&app.port.data.alive()).count();
     Ok(Json(SyncStatus { sync_in_progress: pending > 0, pending, lost: catalog.lost().len() }))
 }
 

@@ -10,7 +10,7 @@ use ringrift_wire::status::{Peer, PeerLink, PeerState, Status};
 use serde_json::{Value, json};
 
 use super::claims;
-use crate::Doors;
+use crate::AppState;
 use crate::v1::status;
 
 /// This agent, its peers, membership and consensus. `self` and further fields of each peer serve legacy clients.
@@ -18,11 +18,11 @@ use crate::v1::status;
     get, path = "/status", operation_id = "status", tag = "status",
     responses((status = 200, body = Status))
 )]
-pub(crate) async fn agent(State(doors): State<Doors>) -> Response {
-    let Json(mut status) = status::status(State(doors.clone())).await;
+pub(crate) async fn agent(State(app): State<AppState>) -> Response {
+    let Json(mut status) = status::status(State(app.clone())).await;
     let (mut own, mut peers) = (json!({}), json!({}));
     for (id, peer) in std::mem::take(&mut status.peers) {
-        let mut legacy = node(&doors.requests, &status, &id, &peer);
+        let mut legacy = node(&app.requests, &status, &id, &peer);
         peers[&id] = json!(peer);
         // Legacy clients add `self` to the peers that have a heartbeat, and would count this agent twice.
         if id == status.node_id {
@@ -45,9 +45,9 @@ pub(crate) async fn agent(State(doors): State<Doors>) -> Response {
     get, path = "/api/cluster/status", operation_id = "cluster_status_legacy", tag = "status",
     responses((status = 200, body = Object))
 )]
-pub(crate) async fn cluster(State(doors): State<Doors>) -> Json<Value> {
-    let Json(status) = status::status(State(doors.clone())).await;
-    let nodes = status.peers.iter().map(|(id, peer)| node(&doors.requests, &status, id, peer));
+pub(crate) async fn cluster(State(app): State<AppState>) -> Json<Value> {
+    let Json(status) = status::status(State(app.clone())).await;
+    let nodes = status.peers.iter().map(|(id, peer)| node(&app.requests, &status, id, peer));
     let nodes: Vec<_> = nodes.collect();
     let (own, peers): (Vec<_>, Vec<_>) =
         nodes.iter().partition(|it| it["node_id"] == status.node_id);

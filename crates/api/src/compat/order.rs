@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::call::{optional, required};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{self, JsonBody};
 use crate::v1::runs;
 
@@ -24,7 +24,7 @@ use crate::v1::runs;
 const ANY_PLAYER: &str = "*";
 
 pub(super) struct LegacyOrder<'a> {
-    pub(super) doors: &'a Doors,
+    pub(super) app: &'a AppState,
     pub(super) programs: &'a LegacyPrograms,
     /// The request with the legacy defaults.
     pub(super) fields: Fields,
@@ -32,11 +32,11 @@ pub(super) struct LegacyOrder<'a> {
 
 impl<'a> LegacyOrder<'a> {
     pub(super) fn new(
-        doors: &'a Doors,
+        app: &'a AppState,
         programs: &'a LegacyPrograms,
         fields: Fields,
     ) -> Result<Self, Failure> {
-        let mut order = Self { doors, programs, fields };
+        let mut order = Self { app, programs, fields };
         order.fields.retain(|_, value| !value.is_null());
         order.default_to(order.optional::<Fields>("payload")?.unwrap_or_default());
         if order.optional("dry_run")? == Some(true) {
@@ -133,7 +133,7 @@ impl<'a> LegacyOrder<'a> {
     /// Submits as `POST /runs` does.
     pub(super) async fn submit(&self, id: &RunId, kind: &str, spec: Value) -> Result<(), Failure> {
         let body = native(&json!({ "run_id": id, "spec": { kind: spec } }))?;
-        runs::submit(State(self.doors.clone()), body).await.map(drop)
+        runs::submit(State(self.app.clone()), body).await.map(drop)
     }
 }
 

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::call::{amend, read_reply};
 use super::{abtests, claims, jobs, tournament};
-use crate::Doors;
+use crate::AppState;
 use crate::v1::runs;
 
 type QueryWords = BTreeMap<String, String>;
@@ -26,17 +26,17 @@ type QueryWords = BTreeMap<String, String>;
 const TRAINING_TYPES: [&str; 2] = ["nnue", "cmaes"];
 
 pub(super) async fn translate(
-    doors: &Doors,
+    app: &AppState,
     request: Request,
     next: Next,
 ) -> Result<Response, Failure> {
-    let (uri, requests) = (request.uri().clone(), &doors.requests);
+    let (uri, requests) = (request.uri().clone(), &app.requests);
     let query = Query::<QueryWords>::try_from_uri(&uri).map(|it| it.0).unwrap_or_default();
     if uri.path().starts_with("/tournament/") && query.is_empty() {
         let all = tournament::all(requests, uri.path() == "/tournament/ssh_status").await?;
         return Ok(Json(all).into_response());
     }
-    let Some(programs) = &doors.port.legacy else { return Ok(next.run(request).await) };
+    let Some(programs) = &app.port.legacy else { return Ok(next.run(request).await) };
     if uri.path() == "/api/jobs"
         && let Some(name) = query.get("type").filter(|it| programs.jobs.contains_key(*it))
     {

@@ -20,7 +20,7 @@ pub(super) async fn tournament(mut order: LegacyOrder<'_>) -> Result<Value, Fail
     let mut spec = order.tournament("agent_ids", &names, order.pairs("games_per_pairing")?)?;
     spec["job_id"] = json!(order.optional::<String>("job_id")?);
     let Json(state) =
-        tournament::start(State(FromRef::from_ref(order.doors)), native(&spec)?).await?;
+        tournament::start(State(FromRef::from_ref(order.app)), native(&spec)?).await?;
     Ok(json!(state))
 }
 
@@ -34,7 +34,7 @@ pub(super) async fn ssh_tournament(mut order: LegacyOrder<'_>) -> Result<Value, 
         Err(_) => required(&order.fields, "hosts")?,
     };
     let body = native(&json!({ "hosts": hosts, "tournament": spec }))?;
-    let Json(state) = tournament::ssh_start(State(FromRef::from_ref(order.doors)), body).await?;
+    let Json(state) = tournament::ssh_start(State(FromRef::from_ref(order.app)), body).await?;
     order.default_to(json!({ "run_id": state.job_id }));
     order.default_to(state);
     Ok(json!({ "success": true, "job": order.fields }))
@@ -97,7 +97,7 @@ async fn start_loop(order: &LegacyOrder<'_>, kind: &str, spec: Value) -> Result<
     let id = runs::id_or_new("job_id", order.optional("job_id")?, kind)?;
     order.submit(&id, kind, spec).await?;
     let workers: Vec<_> = order
-        .doors
+        .app
         .requests
         .view_own(|machine| machine.capacities().map(|(node, _, _)| node.to_string()).collect())?;
     Ok(json!({ "success": true, "job_id": id, "workers": workers, "config": order.fields }))
@@ -111,7 +111,7 @@ pub(super) async fn training(mut order: LegacyOrder<'_>) -> Result<Value, Failur
 
 pub(super) async fn job(mut order: LegacyOrder<'_>) -> Result<Value, Failure> {
     let id = submit_job(&mut order, "job_type", None).await?;
-    let state = runs::submitted(&order.doors.requests, &id, convert::job::state)?;
+    let state = runs::submitted(&order.app.requests, &id, convert::job::state)?;
     Ok(json!({
         "success": true,
         "job_id": id,

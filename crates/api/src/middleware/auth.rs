@@ -35,7 +35,7 @@ use ringrift_wire::{CALLER_HEADER, TOKEN_HEADER};
 use tokio_util::sync::CancellationToken;
 
 use super::shares;
-use crate::Doors;
+use crate::AppState;
 
 /// The connection that a request came by.
 #[derive(Debug, Clone)]
@@ -117,7 +117,7 @@ impl Hosts {
 
 /// Lets a request of a guarded route pass when its caller may use the route, and serves it on behalf of that caller.
 pub(crate) async fn demand(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     path: MatchedPath,
     request: Request,
     next: Next,
@@ -125,14 +125,14 @@ pub(crate) async fn demand(
     let (mut parts, body) = request.into_parts();
     let shown = match parts.extensions.remove::<Authenticated>() {
         Some(Authenticated(shown)) => shown,
-        None => authenticate(&doors, &parts).await?,
+        None => authenticate(&app, &parts).await?,
     };
     let Some(shown) = shown else {
         return Ok(next.run(Request::from_parts(parts, body)).await);
     };
     let method = if parts.method == Method::HEAD { &Method::GET } else { &parts.method };
     let route = routes::by_template(method.as_str(), path.as_str());
-    let caller = named(&doors, shown.clone())?;
+    let caller = named(&app, shown.clone())?;
     if !route.allows(&caller) {
         let (name, role) = (&caller.name, convert::access::role(caller.role));
         let queue = caller.queue.map(|queue| format!(" in the queue {queue}")).unwrap_or_default();
@@ -142,7 +142,7 @@ pub(crate) async fn demand(
         );
         return Err(Failure::problem(Code::Forbidden, text));
     }
-    let (body, _shares) = shares::take(&doors.requests, &caller, &parts, body).await?;
+    let (body, _shares) = shares::take(&app.requests, &caller, &parts, body).await?;
     // Only the first agent writes the line.
     let is_first =
         parts.extensions.get::<Caller>().is_none_or(|it| it.certificate == Certificate::None);
@@ -158,7 +158,7 @@ pub(crate) async fn demand(
 
 /// Runs on the agent that carries a request out. It checks the node, the run or the item in the path against the caller.
 pub(crate) async fn confine(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     request: Request,
     next: Next,
 ) -> Result<Response, Failure> {
@@ -173,7 +173,7 @@ pub(crate) async fn confine(
             ("node_id", _) => caller::must_be(text)?,
             ("run_id" | "work_id", Some(queue)) => {
                 let run = text.split('/').next().and_then(|run| run.parse().ok());
-                let is_own = doors.requests.view(|machine| match text.parse() {
+                let is_own = app.requests.view(|machine| match text.parse() {
                     Ok(item) if name == "work_id" => machine.has_item_in(queue, item),
                     Ok(_) | Err(_) => run.is_some_and(|run| machine.has_run_in(queue, &run)),
                 });
@@ -201,35 +201,37 @@ pub(crate) fn caller_header(caller: &Principal) -> (HeaderName, HeaderValue) {
 /// Finds out who calls. `None` for an agent with the secret that calls for itself, and in a cluster without a secret. The name
 /// of a node is the digest of its key here.
 pub(crate) async fn authenticate(
-    doors: &Doors,
+    app: &AppState,
     parts: &Parts,
 ) -> Result<Option<Principal>, Failure> {
-    let (guard, connection) = (&doors.port.guard, parts.extensions.get::<Caller>());
+    let (authenticator, connection) = (&app.port.authenticator, parts.extensions.get::<Caller>());
     let caller = match connection.map_or(Certificate::None, |it| it.certificate) {
         Certificate::OfSecret => {
             let passed_on = parts.headers.get(CALLER_HEADER);
             passed_on.map(|value| convert::access::of_header(value.as_bytes())).transpose()?
         }
         // The worker of a node with an identity calls its own agent.
-        Certificate::OfNode(key) if guard.trust().own_node_key() == Some(key) => None,
-        Certificate::OfNode(key) if guard.trust().is_revoked(&key) => return Err(revoked()),
+        Certificate::OfNode(key) if authenticator.trust().own_node_key() == Some(key) => None,
+        Certificate::OfNode(key) if authenticator.trust().is_revoked(&key) => return Err(revoked()),
         Certificate::OfNode(key) => Some(Principal {
             name: convert::id("key", &hex::encode(key))?,
             role: Role::Node,
             queue: None,
         }),
-        Certificate::None if guard.lets_in(None) => None,
-        Certificate::None if tokens(&parts.headers).any(|token| guard.lets_in(Some(token))) => {
+        Certificate::None if authenticator.lets_in(None) => None,
+        Certificate::None
+            if tokens(&parts.headers).any(|token| authenticator.lets_in(Some(token))) =>
+        {
             Principal::secret_holder()
         }
         Certificate::None => Some(match token_of_pod(&parts.headers) {
-            Some(token) => runner(doors, token)?,
-            None => holder_of_token(doors, &parts.headers).await?,
+            Some(token) => runner(app, token)?,
+            None => holder_of_token(app, &parts.headers).await?,
         }),
     };
     if let Some(connection) = connection {
         if connection.share.get().is_none() {
-            let share = doors.requests.connection_shares.take(caller.as_ref(), 1)?;
+            let share = app.requests.connection_shares.take(caller.as_ref(), 1)?;
             connection.share.get_or_init(|| share);
         }
         connection.place.keep();
@@ -238,8 +240,8 @@ pub(crate) async fn authenticate(
 }
 
 /// Gives a node its name, on an agent that has the log.
-pub(crate) fn named(doors: &Doors, caller: Principal) -> Result<Principal, Failure> {
-    let Some(replica) = doors.requests.consensus.as_ref().filter(|_| caller.role == Role::Node)
+pub(crate) fn named(app: &AppState, caller: Principal) -> Result<Principal, Failure> {
+    let Some(replica) = app.requests.consensus.as_ref().filter(|_| caller.role == Role::Node)
     else {
         return Ok(caller);
     };
@@ -260,16 +262,16 @@ fn token_of_pod(headers: &HeaderMap) -> Option<&str> {
 }
 
 /// The runner that a token of Kubernetes stands for. The token names the namespace and the pod, and its audience the pool.
-fn runner(doors: &Doors, token: &str) -> Result<Principal, Failure> {
+fn runner(app: &AppState, token: &str) -> Result<Principal, Failure> {
     let refuse = |text: String| Failure::problem(Code::Unauthorized, text);
-    let replica = doors.requests.consensus.as_ref();
+    let replica = app.requests.consensus.as_ref();
     let replica = replica.ok_or_else(|| {
         refuse("this agent has no log, and serves no pods; ask a voter".to_owned())
     })?;
     let (keys, ours) =
         replica.read(|it| (it.access().pod_keys().to_owned(), audience(it.cluster_id(), "")));
     // Kubernetes dates its tokens by the wall clock, and replicated time may be days behind that.
-    let now = Duration::from_millis(doors.requests.clock.wall().0);
+    let now = Duration::from_millis(app.requests.clock.wall().0);
     let PodToken { namespace, pod, audience } =
         PodToken::check(token, &keys, now).map_err(|it| refuse(it.to_string()))?;
     let node = audience
@@ -287,8 +289,8 @@ fn revoked() -> Failure {
 
 /// A replica that hears its leader knows the tokens itself. Other agents ask the leader, and so does a replica for a token
 /// that may just have been made.
-async fn holder_of_token(doors: &Doors, headers: &HeaderMap) -> Result<Principal, Failure> {
-    let trust = doors.port.guard.trust();
+async fn holder_of_token(app: &AppState, headers: &HeaderMap) -> Result<Principal, Failure> {
+    let trust = app.port.authenticator.trust();
     if trust.own_node_key().is_some() {
         let text =
             "this agent does not hold the cluster's secret, and serves no people; ask a voter";
@@ -301,14 +303,12 @@ async fn holder_of_token(doors: &Doors, headers: &HeaderMap) -> Result<Principal
             .and_then(Pin::of_token)
             .is_some_and(|pin| trust.pins().contains(&pin))
     };
-    holder_of_digest(doors, digest_of(tokens(headers).find(is_ours).ok_or_else(unauthorized)?))
-        .await
+    holder_of_digest(app, digest_of(tokens(headers).find(is_ours).ok_or_else(unauthorized)?)).await
 }
 
 /// The caller that the token with this digest stands for at this moment.
-pub(crate) async fn holder_of_digest(doors: &Doors, digest: Digest) -> Result<Principal, Failure> {
-    if let Some(replica) =
-        doors.requests.consensus.as_ref().filter(|it| it.out_of_touch().is_none())
+pub(crate) async fn holder_of_digest(app: &AppState, digest: Digest) -> Result<Principal, Failure> {
+    if let Some(replica) = app.requests.consensus.as_ref().filter(|it| it.out_of_touch().is_none())
     {
         let now = replica.next_moment();
         if let Some(known) =
@@ -318,7 +318,7 @@ pub(crate) async fn holder_of_digest(doors: &Doors, digest: Digest) -> Result<Pr
         }
     }
     let check = TokenCheck { digest: hex::encode(digest) };
-    let checked = doors.port.own_client.post::<_, CheckedToken>("/tokens/check", &check).await;
+    let checked = app.port.own_client.post::<_, CheckedToken>("/tokens/check", &check).await;
     let unchecked = |error| {
         Failure::problem(Code::Unavailable, format!("cannot check the token: {error}"))
             .retry_after(1)
@@ -338,7 +338,7 @@ fn unauthorized() -> Failure {
 
 /// Refuses what a web page of another site sends through somebody's browser.
 pub(crate) async fn check_host(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -347,16 +347,16 @@ pub(crate) async fn check_host(
         return Failure::problem(Code::NotFound, text).into_response();
     }
     // Without a secret everybody is let in, and a page can send whatever header it likes.
-    let is_open = doors.port.guard.lets_in(None);
+    let is_open = app.port.authenticator.lets_in(None);
     // A URI may name a host too, and counts more than the header.
-    let in_uri = request.uri().authority().is_none_or(|host| doors.port.hosts.knows(host.as_str()));
-    let is_own = in_uri && doors.port.hosts.allow(request.headers());
+    let in_uri = request.uri().authority().is_none_or(|host| app.port.hosts.knows(host.as_str()));
+    let is_own = in_uri && app.port.hosts.allow(request.headers());
     if is_own {
         return next.run(request).await;
     }
     let (mut parts, body) = request.into_parts();
     if !is_open {
-        match authenticate(&doors, &parts).await {
+        match authenticate(&app, &parts).await {
             Ok(shown) => {
                 parts.extensions.insert(Authenticated(shown));
                 return next.run(Request::from_parts(parts, body)).await;

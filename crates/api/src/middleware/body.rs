@@ -20,7 +20,7 @@ const BATCH_BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// A form: the longest secret as a browser sends it, three characters for each, and the path of a page.
 const FORM_BYTES_MAX: usize = 4 * 1024;
 /// A caller that needs longer than this for its body holds a place that others need.
-const BODY_PATIENCE: Duration = Duration::from_secs(30);
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Bound of the body of a request to this path.
 pub(crate) fn bytes_max(path: &str) -> usize {
@@ -61,8 +61,8 @@ pub(crate) async fn collect(
         }
         Ok(Bytes::from(collected))
     };
-    tokio::time::timeout(BODY_PATIENCE, read).await.unwrap_or_else(|_elapsed| {
-        let text = format!("the body did not arrive within {} s", BODY_PATIENCE.as_secs());
+    tokio::time::timeout(BODY_TIMEOUT, read).await.unwrap_or_else(|_elapsed| {
+        let text = format!("the body did not arrive within {} s", BODY_TIMEOUT.as_secs());
         Err(Failure::problem(Code::MalformedBody, text).with_status(408).at("body"))
     })
 }

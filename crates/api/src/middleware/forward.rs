@@ -18,7 +18,7 @@ use ringrift_consensus::{Consensus, Leadership};
 use ringrift_core::access::Principal;
 use ringrift_core::id::NodeId;
 use ringrift_node::net::gossip::{Link, State as MemberState};
-use ringrift_node::net::peers::{ASK_PATIENCE, Lost, collect_reply};
+use ringrift_node::net::peers::{ASK_TIMEOUT, Lost, collect_reply};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::over_http::Untouched;
 use ringrift_wire::problem::Code;
@@ -31,7 +31,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
 use super::{auth, body, observe};
-use crate::Doors;
+use crate::AppState;
 
 /// Header of a forwarded reply: the agent that passed it on.
 pub(crate) const PROXIED_BY_HEADER: &str = "x-ringrift-proxied-by";
@@ -45,7 +45,7 @@ const ASKED_HEADER: &str = "x-ringrift-asked";
 /// which knows the new one; a third hop would be a circle.
 const HOPS_MAX: u16 = 2;
 /// How long a request waits for a leader: longer than an election, shorter than a caller's patience.
-const LEADER_PATIENCE: Duration = Duration::from_secs(2);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause between two looks for a leader, when nothing says that it changed.
 const LOOK_PAUSE: Duration = Duration::from_millis(25);
 /// The pause grows to so many times its length, since thousands of requests may be looking.
@@ -53,7 +53,7 @@ const LOOK_PAUSES_MAX: u32 = 10;
 /// Looks for a leader by one request: its patience in pauses.
 const LOOKS_MAX: u32 = 80;
 
-const _: () = assert!(LOOK_PAUSE.as_millis() * LOOKS_MAX as u128 >= LEADER_PATIENCE.as_millis());
+const _: () = assert!(LOOK_PAUSE.as_millis() * LOOKS_MAX as u128 >= LEADER_TIMEOUT.as_millis());
 
 /// The agent that replied to the last request that was passed on: most likely the leader.
 #[derive(Debug, Default)]
@@ -80,15 +80,15 @@ enum Whereabouts {
 
 /// Has a request carried out by the leader.
 pub(crate) async fn to_leader(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     request: Request,
     next: Next,
 ) -> Response {
     let (parts, body) = request.into_parts();
     let answer = async {
         // A new learner forwards like a client until its log arrives, since it may be running tasks.
-        if let Some(missing) = doors.requests.not_joined()
-            && doors.requests.joining.borrow().is_some()
+        if let Some(missing) = app.requests.not_joined()
+            && app.requests.joining.borrow().is_some()
         {
             return Err(missing);
         }
@@ -97,40 +97,40 @@ pub(crate) async fn to_leader(
             Method::GET | Method::HEAD => Bytes::new(),
             _ => body::collect(&parts.headers, body, body::bytes_max(parts.uri.path())).await?,
         };
-        lead_to_answer(&doors, parts, body, next).await
+        lead_to_answer(&app, parts, body, next).await
     };
     answer.await.unwrap_or_else(Failure::into_response)
 }
 
 /// Has a request carried out by any replica: here, or at a voter when this agent is a client.
 pub(crate) async fn to_replica(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     request: Request,
     next: Next,
 ) -> Response {
-    if doors.requests.consensus.is_some() {
+    if app.requests.consensus.is_some() {
         return next.run(request).await;
     }
-    to_leader(State(doors), request, next).await
+    to_leader(State(app), request, next).await
 }
 
 async fn lead_to_answer(
-    doors: &Doors,
+    app: &AppState,
     parts: Parts,
     body: Bytes,
     next: Next,
 ) -> Result<Response, Failure> {
     let repeat = routes::rules(parts.method.as_str(), parts.uri.path()).repeat;
     let is_in_session = parts.headers.contains_key(SESSION_HEADER);
-    let mut since = doors.requests.clock.monotonic();
+    let mut since = app.requests.clock.monotonic();
     let hops = hops(&parts.headers);
-    let mut leadership = doors.requests.consensus.as_ref().map(Consensus::leadership);
+    let mut leadership = app.requests.consensus.as_ref().map(Consensus::leadership);
     let mut obstacle = "an election may be under way".to_owned();
     // A former leader passes a waiting request on to the new one. If that copy closed before its repeat arrived, the new leader
     // would take the caller for gone, and the caller would lose its place before a lock. So the copy stays open.
     let mut _earlier = None;
     for look in 0..LOOKS_MAX {
-        match whereabouts(doors, leadership.as_mut(), look) {
+        match whereabouts(app, leadership.as_mut(), look) {
             Whereabouts::Here => {
                 let request = Request::from_parts(parts.clone(), Body::from(body.clone()));
                 let response = next.clone().run(request).await;
@@ -139,11 +139,11 @@ async fn lead_to_answer(
                 }
                 "this agent ceased to lead".clone_into(&mut obstacle);
                 // There is no other leader to look for, and this agent could go on asking for ever.
-                if doors.requests.missing_majority().is_some() {
+                if app.requests.missing_majority().is_some() {
                     break;
                 }
                 // It may have waited here for long: from here on a new leader is looked for.
-                since = doors.requests.clock.monotonic();
+                since = app.requests.clock.monotonic();
             }
             Whereabouts::There(_) if hops >= HOPS_MAX => {
                 obstacle = format!("the request passed through {hops} agents");
@@ -151,8 +151,8 @@ async fn lead_to_answer(
             Whereabouts::There(address) => {
                 // A request that waits there waits here too.
                 let waits = observe::asks_to_wait(&parts, &body);
-                let _place = waits.then(|| doors.requests.place_to_wait()).transpose()?;
-                let mut passing = Box::pin(pass_on(doors, address.clone(), &parts, &body));
+                let _place = waits.then(|| app.requests.place_to_wait()).transpose()?;
+                let mut passing = Box::pin(pass_on(app, address.clone(), &parts, &body));
                 let passed = tokio::select! {
                     passed = &mut passing => passed,
                     () = another_leads(leadership.clone(), &address) => {
@@ -162,7 +162,7 @@ async fn lead_to_answer(
                 };
                 match passed {
                     Ok(response) => {
-                        doors.port.last_answerer.remember(&response);
+                        app.port.last_answerer.remember(&response);
                         return Ok(response);
                     }
                     Err(Lost::Refused(cause) | Lost::Unsent(cause)) => {
@@ -171,20 +171,20 @@ async fn lead_to_answer(
                     Err(Lost::Unanswered(cause)) if repeat.allows(is_in_session, &body) => {
                         obstacle = format!("{address}: {cause}");
                         // However long that took: from here on a new leader is looked for.
-                        since = doors.requests.clock.monotonic();
+                        since = app.requests.clock.monotonic();
                     }
                     Err(Lost::Unanswered(cause)) => return Err(unanswered(&address, &cause)),
                 }
             }
             Whereabouts::Unknown => {}
         }
-        if doors.requests.clock.monotonic().saturating_sub(since) > LEADER_PATIENCE {
+        if app.requests.clock.monotonic().saturating_sub(since) > LEADER_TIMEOUT {
             break;
         }
         pause(leadership.as_mut(), LOOK_PAUSE * look.clamp(1, LOOK_PAUSES_MAX)).await;
     }
-    let obstacle = doors.requests.missing_majority().unwrap_or(obstacle);
-    let seconds = LEADER_PATIENCE.as_secs();
+    let obstacle = app.requests.missing_majority().unwrap_or(obstacle);
+    let seconds = LEADER_TIMEOUT.as_secs();
     Err(Failure::leaderless(format!("no leader answered within {seconds} s ({obstacle})")))
 }
 
@@ -222,19 +222,19 @@ async fn pause(leadership: Option<&mut watch::Receiver<Leadership>>, time: Durat
 }
 
 fn whereabouts(
-    doors: &Doors,
+    app: &AppState,
     leadership: Option<&mut watch::Receiver<Leadership>>,
     look: u32,
 ) -> Whereabouts {
     let Some(leadership) = leadership else {
-        return any_voter(doors, look);
+        return any_voter(app, look);
     };
     // Seen from here on: the pause waits for the next change.
     let leadership = leadership.borrow_and_update();
     match &leadership.leader {
         _ if leadership.is_leader => Whereabouts::Here,
-        _ if !leadership.initialized => any_voter(doors, look),
-        Some(leader) if leader.node_id != doors.requests.node_id => {
+        _ if !leadership.initialized => any_voter(app, look),
+        Some(leader) if leader.node_id != app.requests.node_id => {
             Whereabouts::There(leader.http_address.clone())
         }
         Some(_) | None => Whereabouts::Unknown,
@@ -242,19 +242,19 @@ fn whereabouts(
 }
 
 /// A client knows by gossip who replicates. It prefers who answered last, then takes turns.
-fn any_voter(doors: &Doors, look: u32) -> Whereabouts {
-    let mut alive = doors.requests.replicas_alive();
-    alive.retain(|member| member.node_id != doors.requests.node_id);
+fn any_voter(app: &AppState, look: u32) -> Whereabouts {
+    let mut alive = app.requests.replicas_alive();
+    alive.retain(|member| member.node_id != app.requests.node_id);
     if alive.is_empty() {
         // In an overloaded cluster, most suspicions are wrong.
-        alive = doors.requests.gossip.replicas(MemberState::Suspected);
+        alive = app.requests.gossip.replicas(MemberState::Suspected);
     }
-    let last = doors.port.last_answerer.get();
+    let last = app.port.last_answerer.get();
     let preferred = alive.iter().position(|member| Some(&member.node_id) == last.as_ref());
     let turn = usize::try_from(look).unwrap_or(0) + preferred.unwrap_or(0);
     match alive.get(turn % alive.len().max(1)) {
         Some(member) => Whereabouts::There(member.http_address.clone()),
-        None => match &doors.requests.upstream {
+        None => match &app.requests.upstream {
             Some(upstream) => Whereabouts::There(upstream.clone()),
             None => Whereabouts::Unknown,
         },
@@ -305,24 +305,24 @@ fn among(headers: &HeaderMap, names: impl IntoIterator<Item = HeaderName>) -> He
 }
 
 async fn pass_on(
-    doors: &Doors,
+    app: &AppState,
     address: String,
     parts: &Parts,
     body: &Bytes,
 ) -> Result<Response, Lost> {
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-    let (method, headers) = (parts.method.clone(), onward_headers(doors, parts));
-    let reply = doors.port.multiplexer.send(method, &address, path, headers, body.clone()).await?;
-    pass_back(doors, reply).await
+    let (method, headers) = (parts.method.clone(), onward_headers(app, parts));
+    let reply = app.port.multiplexer.send(method, &address, path, headers, body.clone()).await?;
+    pass_back(app, reply).await
 }
 
-fn onward_headers(doors: &Doors, parts: &Parts) -> HeaderMap {
+fn onward_headers(app: &AppState, parts: &Parts) -> HeaderMap {
     let mut headers = among(&parts.headers, REQUEST_HEADERS);
     // The agent at the other end of a connection over SSH only passes requests on.
-    let counts = u16::from(doors.requests.upstream.is_none());
+    let counts = u16::from(app.requests.upstream.is_none());
     let hops = hops(&parts.headers).saturating_add(counts);
     headers.insert(HOPS_HEADER, hops.into());
-    if let Some(asked) = asked_agent(&parts.headers, &doors.requests.node_id)
+    if let Some(asked) = asked_agent(&parts.headers, &app.requests.node_id)
         && let Ok(value) = HeaderValue::from_str(asked.as_str())
     {
         headers.insert(ASKED_HEADER, value);
@@ -331,11 +331,11 @@ fn onward_headers(doors: &Doors, parts: &Parts) -> HeaderMap {
     headers
 }
 
-async fn pass_back(doors: &Doors, reply: reqwest::Response) -> Result<Response, Lost> {
+async fn pass_back(app: &AppState, reply: reqwest::Response) -> Result<Response, Lost> {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = reply.status();
     *response.headers_mut() = among(reply.headers(), REPLY_HEADERS);
-    if let Ok(value) = HeaderValue::from_str(doors.requests.node_id.as_str()) {
+    if let Ok(value) = HeaderValue::from_str(app.requests.node_id.as_str()) {
         response.headers_mut().insert(HeaderName::from_static(PROXIED_BY_HEADER), value);
     }
     *response.body_mut() = Body::from(collect_reply(reply).await?);
@@ -343,20 +343,20 @@ async fn pass_back(doors: &Doors, reply: reqwest::Response) -> Result<Response, 
 }
 
 /// Asks a replica on behalf of a client's own view; nothing when none answers soon.
-pub(crate) async fn ask_replica<T: DeserializeOwned>(doors: &Doors, path: &str) -> Option<T> {
-    let Whereabouts::There(address) = any_voter(doors, 0) else {
+pub(crate) async fn ask_replica<T: DeserializeOwned>(app: &AppState, path: &str) -> Option<T> {
+    let Whereabouts::There(address) = any_voter(app, 0) else {
         return None;
     };
-    doors.port.peers.ask(&address, path).await
+    app.port.peers.ask(&address, path).await
 }
 
 /// Whether the agent of this name answers at this address now.
-pub(crate) async fn answers_at(doors: &Doors, node_id: &NodeId, http_address: &str) -> bool {
-    let reply = doors
+pub(crate) async fn answers_at(app: &AppState, node_id: &NodeId, http_address: &str) -> bool {
+    let reply = app
         .port
         .peers
         .any_node()
-        .send_ignoring_breaker(Method::GET, http_address, "/health", |it| it.timeout(ASK_PATIENCE))
+        .send_ignoring_breaker(Method::GET, http_address, "/health", |it| it.timeout(ASK_TIMEOUT))
         .await;
     reply.is_ok_and(|reply| answerer(reply.headers()).as_ref() == Some(node_id))
 }
@@ -369,13 +369,13 @@ fn answerer(headers: &HeaderMap) -> Option<NodeId> {
 /// Sends a request without a body to a named agent: over its stream if it is behind NAT. Without a `caller`, this agent
 /// asks for itself.
 pub(crate) async fn ask_node(
-    doors: &Doors,
+    app: &AppState,
     node_id: &NodeId,
     method: Method,
     path: &str,
     caller: Option<Principal>,
 ) -> Result<Response, Failure> {
-    let member = doors.requests.gossip.member(node_id);
+    let member = app.requests.gossip.member(node_id);
     let unreachable = |why: &str| {
         let text = format!("agent {node_id} holds what was asked for, but {why}");
         Failure::problem(Code::NodeUnreachable, text)
@@ -390,21 +390,21 @@ pub(crate) async fn ask_node(
     }
     let reply = match member {
         Some(member) if member.link != Link::Relay => {
-            let (peers, parts) = (doors.port.peers.any_node(), request.into_parts().0);
-            let headers = onward_headers(doors, &parts);
+            let (peers, parts) = (app.port.peers.any_node(), request.into_parts().0);
+            let headers = onward_headers(app, &parts);
             match peers
                 .send(parts.method, &member.http_address, path, |it| it.headers(headers))
                 .await
             {
-                Ok(reply) => pass_back(doors, reply).await,
+                Ok(reply) => pass_back(app, reply).await,
                 Err(lost) => Err(lost),
             }
         }
         // After a restart of this agent, the stream of a node comes before its next heartbeat.
-        None if !doors.port.relay.has_stream(node_id) => {
+        None if !app.port.relay.has_stream(node_id) => {
             return Err(unreachable("it is not a member now"));
         }
-        Some(_) | None => doors.port.relay.send(node_id, request).await.map(|mut reply| {
+        Some(_) | None => app.port.relay.send(node_id, request).await.map(|mut reply| {
             let all = std::mem::take(reply.headers_mut());
             *reply.headers_mut() = among(&all, REPLY_HEADERS);
             reply

@@ -18,7 +18,7 @@ use ringrift_wire::routes;
 use ringrift_wire::{AGE_HEADER, MIN_POSITION_HEADER, NODE_HEADER, POSITION_HEADER};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::Doors;
+use crate::AppState;
 
 /// Requests in progress, those that wait among them: each may hold a body in memory.
 pub(crate) const REQUESTS_MAX: usize = 2 * WAITS_MAX;
@@ -29,7 +29,7 @@ const _: () = assert!(WAITS_MAX < REQUESTS_MAX - REQUESTS_RESERVED);
 
 /// A replica that is well lacks what was committed for a few round trips; one that catches up with a
 /// snapshot is better asked again, or another one.
-const CATCH_UP_PATIENCE: Duration = Duration::from_secs(2);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Places for requests in progress.
 pub(crate) struct Places {
@@ -70,13 +70,13 @@ pub(crate) fn asks_to_wait(parts: &Parts, body: &[u8]) -> bool {
 }
 
 /// Around every request: takes a place, counts, and names what the reply reflects.
-pub(crate) async fn request(State(doors): State<Doors>, request: Request, next: Next) -> Response {
+pub(crate) async fn request(State(app): State<AppState>, request: Request, next: Next) -> Response {
     let route = request.extensions().get::<MatchedPath>().cloned();
     let route = route.as_ref().map_or("unmatched", MatchedPath::as_str);
-    let response = match doors.port.places.take(request.method(), route) {
+    let response = match app.port.places.take(request.method(), route) {
         Some(_place) if matches!(*request.method(), Method::GET | Method::HEAD) => {
-            match catch_up(&doors, request.headers().get(MIN_POSITION_HEADER)).await {
-                Ok(()) => read(&doors, request, next).await,
+            match catch_up(&app, request.headers().get(MIN_POSITION_HEADER)).await {
+                Ok(()) => read(&app, request, next).await,
                 Err(failure) => failure.into_response(),
             }
         }
@@ -86,35 +86,35 @@ pub(crate) async fn request(State(doors): State<Doors>, request: Request, next: 
             Failure::problem(Code::Unavailable, text).retry_after(1).into_response()
         }
     };
-    doors.requests.metrics.count_request(route, response.status().as_u16());
+    app.requests.metrics.count_request(route, response.status().as_u16());
     let (position, age) =
-        (doors.requests.position(), doors.requests.consensus.as_ref().map(Consensus::contact_age));
-    with_headers(&doors, position, age, response)
+        (app.requests.position(), app.requests.consensus.as_ref().map(Consensus::contact_age));
+    with_headers(&app, position, age, response)
 }
 
 /// Serves a request that reads. Its position is never later than what it shows, and its age never less.
-async fn read(doors: &Doors, request: Request, next: Next) -> Response {
+async fn read(app: &AppState, request: Request, next: Next) -> Response {
     // Anything read after this reflects at least as much.
     let (before, age) =
-        (doors.requests.position(), doors.requests.consensus.as_ref().map(Consensus::contact_age));
+        (app.requests.position(), app.requests.consensus.as_ref().map(Consensus::contact_age));
     let (response, seen) = seen::during(next.run(request)).await;
-    with_headers(doors, seen.unwrap_or(before), age, response)
+    with_headers(app, seen.unwrap_or(before), age, response)
 }
 
 /// Waits until the replica has what a request wants to see.
-pub(crate) async fn catch_up(doors: &Doors, wanted: Option<&HeaderValue>) -> Result<(), Failure> {
+pub(crate) async fn catch_up(app: &AppState, wanted: Option<&HeaderValue>) -> Result<(), Failure> {
     let Some(wanted) = wanted else {
         return Ok(());
     };
     let wanted = wanted.to_str().ok().and_then(of_text).ok_or_else(|| {
         Failure::invalid(MIN_POSITION_HEADER, "must be a term and an index, such as 3.141")
     })?;
-    let Some(consensus) = &doors.requests.consensus else {
+    let Some(consensus) = &app.requests.consensus else {
         return Ok(());
     };
     let mut applied = consensus.applied();
     let caught_up = applied.wait_for(|index| *index >= wanted.index);
-    match tokio::time::timeout(CATCH_UP_PATIENCE, caught_up).await {
+    match tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(_)) | Err(_) => {
             let has = consensus.read(Machine::applied).index;
@@ -131,14 +131,14 @@ fn of_text(text: &str) -> Option<Position> {
 
 /// A forwarded reply has these headers already, from the agent that answered; so has one that reads.
 fn with_headers(
-    doors: &Doors,
+    app: &AppState,
     position: Position,
     age: Option<Duration>,
     mut response: Response,
 ) -> Response {
     let headers = response.headers_mut();
     if !headers.contains_key(NODE_HEADER)
-        && let Ok(value) = HeaderValue::from_str(doors.requests.node_id.as_str())
+        && let Ok(value) = HeaderValue::from_str(app.requests.node_id.as_str())
     {
         headers.insert(HeaderName::from_static(NODE_HEADER), value);
     }

@@ -10,7 +10,7 @@ use hyper::{HeaderMap, Method, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use reqwest::{Body, Response};
 use ringrift_client::root_cause;
-use ringrift_node::net::peers::{CALL_PATIENCE, Lost, Peers};
+use ringrift_node::net::peers::{CALL_TIMEOUT, Lost, Peers};
 use ringrift_trust::Trust;
 use ringrift_trust::tls::agent_name;
 use socket2::SockRef;
@@ -82,7 +82,7 @@ impl Multiplexer {
         let request = Request::builder().method(method).uri(format!("https://{address}{path}"));
         let mut request = request.body(body.into()).map_err(|it| Lost::Unsent(it.to_string()))?;
         *request.headers_mut() = headers;
-        match timeout(CALL_PATIENCE, sender.try_send_request(request)).await {
+        match timeout(CALL_TIMEOUT, sender.try_send_request(request)).await {
             Ok(Ok(response)) => Ok(response.map(Body::wrap).into()),
             Ok(Err(mut failed)) => {
                 let lost =
@@ -111,7 +111,8 @@ impl Multiplexer {
         connections.retain(|_, it| it.state.has_changed().is_ok());
         let connection = connections.entry(address.to_owned()).or_insert_with(|| {
             let (publish, state) = watch::channel(State::Connecting);
-            let task = maintain(self.peers.guard().trust().clone(), address.to_owned(), publish);
+            let task =
+                maintain(self.peers.authenticator().trust().clone(), address.to_owned(), publish);
             SharedConnection { state, _task: AbortOnDropHandle::new(tokio::spawn(task)) }
         });
         connection.state.clone()
@@ -123,7 +124,7 @@ async fn maintain(trust: Trust, address: String, state: watch::Sender<State>) {
     let deadlines = async {
         tokio::time::sleep(CONNECT_WAIT).await;
         state.send_replace(State::Overdue);
-        tokio::time::sleep(CALL_PATIENCE).await;
+        tokio::time::sleep(CALL_TIMEOUT).await;
     };
     let connected = tokio::select! {
         connected = connect(&trust, &address) => connected,
@@ -161,7 +162,7 @@ async fn connect(
     builder
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_INTERVAL)
-        .keep_alive_timeout(CALL_PATIENCE)
+        .keep_alive_timeout(CALL_TIMEOUT)
         .keep_alive_while_idle(true)
         .max_concurrent_reset_streams(REQUESTS_MAX)
         // Late replies to abandoned requests count as errors, and the connection may last for months.

@@ -17,7 +17,7 @@ use crate::middleware::observe::REQUESTS_MAX;
 /// More threads would only wait for the one state machine.
 const THREADS_MAX: usize = 8;
 /// Silence before a ping, and the time for its reply. This only frees the connections of vanished machines.
-const PING_PATIENCE: Duration = Duration::from_secs(60);
+const PING_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) struct Server {
     pub(crate) tls: Arc<ServerConfig>,
@@ -63,8 +63,8 @@ pub(crate) fn builder() -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new());
     builder
         .timer(TokioTimer::new())
-        .keep_alive_interval(PING_PATIENCE)
-        .keep_alive_timeout(PING_PATIENCE)
+        .keep_alive_interval(PING_TIMEOUT)
+        .keep_alive_timeout(PING_TIMEOUT)
         .max_concurrent_streams(u32::try_from(REQUESTS_MAX).ok())
         .max_pending_accept_reset_streams(REQUESTS_MAX)
         .auto_date_header(false);

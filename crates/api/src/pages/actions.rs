@@ -21,7 +21,7 @@ use serde_json::json;
 use tower::ServiceExt as _;
 
 use super::{Shown, Unshown, shown};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::auth::{Authenticated, Caller, Certificate};
 use crate::middleware::body::FormBody;
 use crate::middleware::observe;
@@ -95,7 +95,7 @@ pub(crate) struct ActionFields {
 }
 
 pub(crate) async fn carry_out(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Extension(routes): Extension<Router>,
     Extension(reader): Extension<Principal>,
     Path(path): Path<(String, String)>,
@@ -131,7 +131,7 @@ pub(crate) async fn carry_out(
     let status = reply.status();
     if status.is_success() {
         // The next page comes from this agent's copy, and shall show the change.
-        let _may_be_older = observe::catch_up(&doors, reply.headers().get(POSITION_HEADER)).await;
+        let _may_be_older = observe::catch_up(&app, reply.headers().get(POSITION_HEADER)).await;
         return Ok(StatusCode::SEE_OTHER);
     }
     let body = to_bytes(reply.into_body(), PROBLEM_BYTES_MAX).await.unwrap_or_default();

@@ -26,7 +26,7 @@ use ringrift_wire::TOKEN_HEADER;
 use ringrift_wire::problem::Code;
 use ringrift_wire::routes;
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::auth::{self, Caller};
 use crate::middleware::body::FormBody;
 use crate::middleware::forward::LOGIN_HEADER;
@@ -65,12 +65,16 @@ impl UsedCodes {
 struct Reader(Principal, Option<Digest>, Option<String>);
 
 impl Reader {
-    fn new(doors: &Doors, caller: Option<Principal>, headers: &HeaderMap) -> Option<Self> {
+    fn new(app: &AppState, caller: Option<Principal>, headers: &HeaderMap) -> Option<Self> {
         let caller = caller
             .or_else(Principal::secret_holder)
             .filter(|it| routes::by_template("GET", "/ui/code").allows(it))?;
         let (digest, pin) = if caller.holds_secret() {
-            (None, auth::tokens(headers).find_map(|it| doors.port.guard.trust().pin_of_secret(it)))
+            (
+                None,
+                auth::tokens(headers)
+                    .find_map(|it| app.port.authenticator.trust().pin_of_secret(it)),
+            )
         } else if let Some(token) = auth::tokens(headers).next() {
             (Some(digest_of(token)), str::from_utf8(token).ok().and_then(Pin::of_token))
         } else {
@@ -79,19 +83,21 @@ impl Reader {
         Some(Self(caller, digest, pin.map(|it| it.to_string())))
     }
 
-    fn is_in_force(&self, doors: &Doors) -> bool {
-        let (guard, pin) = (&doors.port.guard, self.2.as_deref().and_then(Pin::parse));
-        guard.lets_in(None) || pin.is_some_and(|pin| guard.trust().pins().contains(&pin))
+    fn is_in_force(&self, app: &AppState) -> bool {
+        let (authenticator, pin) =
+            (&app.port.authenticator, self.2.as_deref().and_then(Pin::parse));
+        authenticator.lets_in(None)
+            || pin.is_some_and(|pin| authenticator.trust().pins().contains(&pin))
     }
 
     /// A login ends with its token. For a page, the agent's own copy decides, since pages must outlive the leader. An agent
     /// without a copy passes the digest on, and the next one looks for that.
-    async fn is_valid(&self, doors: &Doors, method: &Method) -> bool {
+    async fn is_valid(&self, app: &AppState, method: &Method) -> bool {
         let Self(caller, digest, _) = self;
-        match (digest, &doors.requests.consensus) {
+        match (digest, &app.requests.consensus) {
             _ if caller.holds_secret() => true,
             (Some(digest), _) if method == Method::POST => {
-                auth::holder_of_digest(doors, *digest).await.is_ok_and(|it| it == *caller)
+                auth::holder_of_digest(app, *digest).await.is_ok_and(|it| it == *caller)
             }
             (_, None) => true,
             (_, Some(replica)) => {
@@ -121,49 +127,47 @@ struct Filled {
 
 /// The path that logs a browser in once, with the rights of the caller.
 pub(crate) async fn code(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     headers: HeaderMap,
 ) -> Result<String, Failure> {
     let mut chance = [0; 16];
     getrandom::fill(&mut chance)
         .map_err(|error| Failure::internal(format!("cannot draw a code: {error}")))?;
-    let caller = Reader::new(&doors, caller::current(), &headers)
+    let caller = Reader::new(&app, caller::current(), &headers)
         .ok_or_else(|| Failure::internal("the caller has no name"))?;
-    let text = text_of("code", now(&doors).saturating_add(CODE_SECONDS), &caller);
-    Ok(format!("/ui/login#code={}", signed(&doors, &format!("{text}.{}", hex::encode(chance)))))
+    let text = text_of("code", now(&app).saturating_add(CODE_SECONDS), &caller);
+    Ok(format!("/ui/login#code={}", signed(&app, &format!("{text}.{}", hex::encode(chance)))))
 }
 
 /// The page with the form.
-pub(crate) async fn show(State(doors): State<Doors>) -> Response {
-    html(&doors, &login::page(DASHBOARD, None))
+pub(crate) async fn show(State(app): State<AppState>) -> Response {
+    html(&app, &login::page(DASHBOARD, None))
 }
 
 /// Logs a browser in that posts the secret, a token or a code.
 pub(crate) async fn enter(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Extension(connection): Extension<Caller>,
     request: Request,
 ) -> Result<Response, Failure> {
-    let place = doors.port.logins.enter().await;
-    let entered = place.hold(async { Ok(let_in(doors, &connection, request).await) }).await;
+    let place = app.port.logins.enter().await;
+    let entered = place.hold(async { Ok(let_in(app, &connection, request).await) }).await;
     entered.map_err(|_replaced| {
         Failure::problem(Code::Unavailable, "too many people log in at this moment; try again")
             .retry_after(1)
     })?
 }
 
-async fn let_in(doors: Doors, connection: &Caller, request: Request) -> Result<Response, Failure> {
+async fn let_in(app: AppState, connection: &Caller, request: Request) -> Result<Response, Failure> {
     let FormBody(Filled { secret, next }) = FormBody::from_request(request, &()).await?;
     let (secret, mut shown) = (secret.trim(), Request::new(()).into_parts().0);
     shown.headers.extend(
         HeaderValue::from_str(secret)
             .map(|value| (header::HeaderName::from_static(TOKEN_HEADER), value)),
     );
-    let reader = match opened(&doors, "code", secret) {
-        Some((end, reader)) => {
-            doors.port.used_codes.take(secret, end, now(&doors)).then_some(reader)
-        }
-        None => by_token(&doors, &shown).await,
+    let reader = match opened(&app, "code", secret) {
+        Some((end, reader)) => app.port.used_codes.take(secret, end, now(&app)).then_some(reader),
+        None => by_token(&app, &shown).await,
     };
     let problem = if secret.starts_with("code.") {
         "This link was used already, or is older than a minute. “ringrift ui” makes a new one."
@@ -171,34 +175,34 @@ async fn let_in(doors: Doors, connection: &Caller, request: Request) -> Result<R
         "That is neither the secret of this cluster, nor a token that may see all queues."
     };
     Ok(match reader {
-        Some(reader) => welcome(&doors, connection, &reader, &next),
-        None => form(&doors, &next, Some(problem)),
+        Some(reader) => welcome(&app, connection, &reader, &next),
+        None => form(&app, &next, Some(problem)),
     })
 }
 
-async fn by_token(doors: &Doors, parts: &Parts) -> Option<Reader> {
-    Reader::new(doors, auth::authenticate(doors, parts).await.ok()?, &parts.headers)
+async fn by_token(app: &AppState, parts: &Parts) -> Option<Reader> {
+    Reader::new(app, auth::authenticate(app, parts).await.ok()?, &parts.headers)
 }
 
 /// Lets a request for a page pass if it has a login or a token, and names its reader.
-pub(crate) async fn demand(State(doors): State<Doors>, request: Request, next: Next) -> Response {
+pub(crate) async fn demand(State(app): State<AppState>, request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
-    let by_cookie = cookies(&parts.headers, &cookie_names(&doors))
-        .find_map(|cookie| opened(&doors, "login", cookie));
+    let by_cookie = cookies(&parts.headers, &cookie_names(&app))
+        .find_map(|cookie| opened(&app, "login", cookie));
     let reader = match by_cookie {
         Some((_, reader)) => Some(reader),
-        None => by_token(&doors, &parts).await,
+        None => by_token(&app, &parts).await,
     };
     let is_valid = match &reader {
-        Some(reader) => reader.is_valid(&doors, &parts.method).await,
+        Some(reader) => reader.is_valid(&app, &parts.method).await,
         None => false,
     };
     let Some(Reader(reader, digest, _)) = reader.filter(|_| is_valid) else {
         return match parts.uri.path() {
             DASHBOARD => {
-                html(&doors, &pages::of_cluster::for_stranger(&doors, pages::made(&doors)).await)
+                html(&app, &pages::of_cluster::for_stranger(&app, pages::made(&app)).await)
             }
-            _ => form(&doors, parts.uri.path_and_query().map_or("", |it| it.as_str()), None),
+            _ => form(&app, parts.uri.path_and_query().map_or("", |it| it.as_str()), None),
         };
     };
     if let Some(connection) = parts.extensions.get::<Caller>() {
@@ -211,20 +215,20 @@ pub(crate) async fn demand(State(doors): State<Doors>, request: Request, next: N
     next.run(Request::from_parts(parts, body)).await
 }
 
-fn html(doors: &Doors, page: &Page) -> Response {
-    page.html(pages::made(doors)).map(Html).map_err(reports::unwritten).into_response()
+fn html(app: &AppState, page: &Page) -> Response {
+    page.html(pages::made(app)).map(Html).map_err(reports::unwritten).into_response()
 }
 
 /// The page with the form, for a caller that may not see what it asked for.
-fn form(doors: &Doors, next: &str, problem: Option<&str>) -> Response {
+fn form(app: &AppState, next: &str, problem: Option<&str>) -> Response {
     let asks = [(header::WWW_AUTHENTICATE, "Bearer")];
-    (StatusCode::UNAUTHORIZED, asks, html(doors, &login::page(next, problem))).into_response()
+    (StatusCode::UNAUTHORIZED, asks, html(app, &login::page(next, problem))).into_response()
 }
 
 /// Gives a browser its cookie, and leads it to the page that it asked for.
-fn welcome(doors: &Doors, connection: &Caller, reader: &Reader, next: &str) -> Response {
-    let value = signed(doors, &text_of("login", now(doors).saturating_add(LOGIN_SECONDS), reader));
-    let [plain, encrypted] = cookie_names(doors);
+fn welcome(app: &AppState, connection: &Caller, reader: &Reader, next: &str) -> Response {
+    let value = signed(app, &text_of("login", now(app).saturating_add(LOGIN_SECONDS), reader));
+    let [plain, encrypted] = cookie_names(app);
     let (name, secure) =
         if connection.is_encrypted { (encrypted, "; Secure") } else { (plain, "") };
     // People open pages by links from a chat. With `Strict` the browser would send no cookie there. `Lax` gives other sites no
@@ -245,32 +249,32 @@ fn text_of(kind: &str, end: u64, reader: &Reader) -> String {
     format!("{kind}.{end}.{}", hex::encode(serde_json::to_vec(reader).unwrap_or_default()))
 }
 
-fn now(doors: &Doors) -> u64 {
-    doors.requests.clock.wall().0 / 1_000
+fn now(app: &AppState) -> u64 {
+    app.requests.clock.wall().0 / 1_000
 }
 
 /// The text with its signature behind it.
-fn signed(doors: &Doors, text: &str) -> String {
-    format!("{text}.{}", doors.port.guard.trust().sign(text))
+fn signed(app: &AppState, text: &str) -> String {
+    format!("{text}.{}", app.port.authenticator.trust().sign(text))
 }
 
 /// The end of a signed text of this kind in Unix seconds, and its caller. `None` if it is over, if its secret is withdrawn, or if this
 /// cluster has not signed it.
-fn opened(doors: &Doors, kind: &str, signed: &str) -> Option<(u64, Reader)> {
+fn opened(app: &AppState, kind: &str, signed: &str) -> Option<(u64, Reader)> {
     let (text, _) = signed
         .rsplit_once('.')
-        .filter(|(text, signature)| doors.port.guard.trust().has_signed(text, signature))?;
+        .filter(|(text, signature)| app.port.authenticator.trust().has_signed(text, signature))?;
     let mut parts = text.strip_prefix(kind)?.strip_prefix('.')?.split('.');
-    let end = parts.next()?.parse().ok().filter(|end| *end > now(doors))?;
+    let end = parts.next()?.parse().ok().filter(|end| *end > now(app))?;
     let reader: Reader = serde_json::from_slice(&hex::decode(parts.next()?).ok()?).ok()?;
-    reader.is_in_force(doors).then_some((end, reader))
+    reader.is_in_force(app).then_some((end, reader))
 }
 
 /// The name of the cookie over plain HTTP, and over TLS. A browser lets no plain page replace the second one, so each
 /// has its own. Cookies ignore ports, so each cluster on a machine has its own names too.
-fn cookie_names(doors: &Doors) -> [String; 2] {
+fn cookie_names(app: &AppState) -> [String; 2] {
     let cluster: String =
-        doors.port.guard.trust().sign("cookie").chars().take(CLUSTER_DIGITS).collect();
+        app.port.authenticator.trust().sign("cookie").chars().take(CLUSTER_DIGITS).collect();
     [format!("ringrift-{cluster}"), format!("__Host-ringrift-{cluster}")]
 }
 

@@ -15,7 +15,7 @@ use ringrift_wire::status::{RaftStats, WorkStats};
 use ringrift_wire::tenancy::Nodes;
 
 use super::{Shown, of_runs, shown};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::forward;
 use crate::v1::{elo, queue, raft, status, tenancy};
 
@@ -23,27 +23,27 @@ use crate::v1::{elo, queue, raft, status, tenancy};
 const LATELY_SHOWN: usize = 6;
 
 /// The counts of work items, as everybody may see them.
-async fn work(doors: &Doors) -> Option<WorkStats> {
-    let counts: RaftStats<WorkStats> = if doors.requests.consensus.is_some() {
-        raft::work(State(doors.requests.clone())).await.ok()?.0
+async fn work(app: &AppState) -> Option<WorkStats> {
+    let counts: RaftStats<WorkStats> = if app.requests.consensus.is_some() {
+        raft::work(State(app.requests.clone())).await.ok()?.0
     } else {
-        forward::ask_replica(doors, "/raft/work").await?
+        forward::ask_replica(app, "/raft/work").await?
     };
     Some(counts.stats)
 }
 
-async fn overview_with(doors: &Doors, insight: Insight<'_>, made: Made) -> Page {
-    let (status, work) = (status::status(State(doors.clone())).await.0, work(doors).await);
+async fn overview_with(app: &AppState, insight: Insight<'_>, made: Made) -> Page {
+    let (status, work) = (status::status(State(app.clone())).await.0, work(app).await);
     overview::page(&Overview { status: &status, work: work.as_ref(), insight }, made)
 }
 
 /// The overview for a browser without a login.
-pub(crate) async fn for_stranger(doors: &Doors, made: Made) -> Page {
-    overview_with(doors, Insight::Closed, made).await
+pub(crate) async fn for_stranger(app: &AppState, made: Made) -> Page {
+    overview_with(app, Insight::Closed, made).await
 }
 
 pub(crate) async fn dashboard(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Extension(made): Extension<Made>,
 ) -> Shown {
     let matters = |event: &Event| {
@@ -51,15 +51,15 @@ pub(crate) async fn dashboard(
         event.severity() > Severity::Info
             || matches!(event.kind(), ModelPromoted | NodeBack | NodeDrained | Note)
     };
-    let (runs, nodes, events) = doors.requests.view_own(|machine| {
+    let (runs, nodes, events) = app.requests.view_own(|machine| {
         (
-            of_runs::listed(&doors.requests, machine, ""),
+            of_runs::listed(&app.requests, machine, ""),
             tenancy::capacities(machine),
             newest(machine, u64::MAX, LATELY_SHOWN, matters),
         )
     })?;
     shown(
-        overview_with(&doors, Insight::Open { runs: &runs, nodes: &nodes, events: &events }, made)
+        overview_with(&app, Insight::Open { runs: &runs, nodes: &nodes, events: &events }, made)
             .await,
     )
 }
@@ -87,7 +87,7 @@ pub(crate) struct EventsChoice {
 }
 
 pub(crate) async fn events(
-    State(Doors { requests, port }): State<Doors>,
+    State(AppState { requests, port }): State<AppState>,
     Extension(made): Extension<Made>,
     Query(EventsChoice { show, before }): Query<EventsChoice>,
 ) -> Shown {
@@ -108,12 +108,12 @@ pub(crate) struct NodesChoice {
 }
 
 pub(crate) async fn nodes(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Extension(made): Extension<Made>,
     Query(NodesChoice { offset }): Query<NodesChoice>,
 ) -> Shown {
-    let status = status::status(State(doors.clone())).await.0;
-    let (all, held) = doors.requests.view_own(|machine| {
+    let status = status::status(State(app.clone())).await.0;
+    let (all, held) = app.requests.view_own(|machine| {
         let all = Nodes { nodes: tenancy::capacities(machine), drained: tenancy::drained(machine) };
         let names = status.peers.keys().chain(all.nodes.iter().map(|it| &it.node_id));
         let held = names

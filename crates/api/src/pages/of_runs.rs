@@ -25,7 +25,7 @@ use ringrift_worker::logs::Record;
 use serde::Deserialize;
 
 use super::{Shown, Unshown, has_failed, recent_runs, shown};
-use crate::Doors;
+use crate::AppState;
 use crate::v1::reports::jobs::JobCopy;
 use crate::v1::reports::{RunView, Selection};
 use crate::v1::stored::{self, JobBlobs};
@@ -52,12 +52,12 @@ pub(crate) struct RunsChoice {
 
 /// A search for the whole name of a task or a work item opens its page.
 pub(crate) async fn list(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Extension(made): Extension<Made>,
     Query(choice): Query<RunsChoice>,
 ) -> Shown {
-    let (search, requests) = (choice.q.as_deref().unwrap_or_default().trim(), &doors.requests);
-    if let Ok(view) = item_view(&doors, search, None).await {
+    let (search, requests) = (choice.q.as_deref().unwrap_or_default().trim(), &app.requests);
+    if let Ok(view) = item_view(&app, search, None).await {
         return shown(item::page(&view, made));
     }
     let runs = requests.view_own(|machine| listed(requests, machine, search))?;
@@ -85,7 +85,7 @@ pub(super) fn listed(requests: &Requests, machine: &Machine, search: &str) -> Ve
 }
 
 pub(crate) async fn run(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Extension(made): Extension<Made>,
     Path(id): Path<String>,
     Query(RunsChoice { matchup, sort, order, error, page, .. }): Query<RunsChoice>,
@@ -93,25 +93,25 @@ pub(crate) async fn run(
     let is_descending = order.as_deref() == Some("desc");
     let sort = sort.map(|column| Sort { column, is_descending }).unwrap_or_default();
     let wanted = Selection { matchup, sort, error, page: page.unwrap_or(1), is_live: true };
-    shown(RunView::of(&doors, &id, wanted).await?.page(made))
+    shown(RunView::of(&app, &id, wanted).await?.page(made))
 }
 
 pub(crate) async fn report(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Response, Unshown> {
-    Ok(RunView::of(&doors, &id, Selection::default()).await?.report(&doors.requests)?)
+    Ok(RunView::of(&app, &id, Selection::default()).await?.report(&app.requests)?)
 }
 
 pub(crate) async fn csv(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Response, Unshown> {
     let id: RunId = convert::id("run_id", &id)?;
-    let job = doors.requests.view_own(|machine| {
+    let job = app.requests.view_own(|machine| {
         JobCopy::of(machine, &id).ok_or_else(|| tasks::no_tasks(machine, &id))
     })??;
-    let file = doors.port.surveys.csv(&doors.requests, job.with_blobs(&doors).await?).await?;
+    let file = app.port.surveys.csv(&app.requests, job.with_blobs(&app).await?).await?;
     Ok(([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], file).into_response())
 }
 
@@ -127,16 +127,16 @@ pub(crate) async fn as_file(Path(id): Path<String>, uri: Uri, mut response: Resp
 }
 
 pub(crate) async fn item(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Extension(made): Extension<Made>,
     Path(name): Path<String>,
     Query(choice): Query<RunsChoice>,
 ) -> Shown {
-    shown(item::page(&item_view(&doors, &name, choice.attempt).await?, made))
+    shown(item::page(&item_view(&app, &name, choice.attempt).await?, made))
 }
 
-async fn item_view(doors: &Doors, name: &str, attempt: Option<u32>) -> Result<ItemView, Failure> {
-    let requests = &doors.requests;
+async fn item_view(app: &AppState, name: &str, attempt: Option<u32>) -> Result<ItemView, Failure> {
+    let requests = &app.requests;
     let (mut task, mut item, run) = requests.view_own(|machine| {
         let (task, item) = find(requests, machine, name)?;
         let run = item
@@ -149,7 +149,7 @@ async fn item_view(doors: &Doors, name: &str, attempt: Option<u32>) -> Result<It
     let index =
         task.as_ref().map(|it| it.index).or_else(|| Some(item.as_ref()?.row.as_ref()?.index));
     if let (Some(run), Some(index)) = (&run, index)
-        && let Ok(row) = row_of(doors, &run.run_id, index).await
+        && let Ok(row) = row_of(app, &run.run_id, index).await
     {
         if let Some(WorkItem { row: Some(address), config, .. }) = &mut item {
             address.fill(config, &row);
@@ -171,18 +171,18 @@ async fn item_view(doors: &Doors, name: &str, attempt: Option<u32>) -> Result<It
                 attempts: Some(attempts),
                 end: None,
             };
-            output(doors, item, attempt, OUTPUT_BYTES_SHOWN).await
+            output(app, item, attempt, OUTPUT_BYTES_SHOWN).await
         }
         None => Err("It has not begun.".to_owned()),
     };
     Ok(ItemView { name: name.to_owned(), run, task, item, attempt, output })
 }
 
-async fn row_of(doors: &Doors, run: &str, index: u32) -> Result<Row, Failure> {
+async fn row_of(app: &AppState, run: &str, index: u32) -> Result<Row, Failure> {
     let id = convert::id("run_id", run)?;
     let mut blobs =
-        JobBlobs::new(doors.requests.view_own(|machine| tasks::parameters(machine, &id))?);
-    blobs.fetch_row(doors, index).await?;
+        JobBlobs::new(app.requests.view_own(|machine| tasks::parameters(machine, &id))?);
+    blobs.fetch_row(app, index).await?;
     stored::blocking(move || Ok(blobs.read_row(index)?)).await
 }
 
@@ -214,13 +214,13 @@ fn find(
 
 /// The end of an attempt's output, from its node. An error is a sentence for people.
 async fn output(
-    doors: &Doors,
+    app: &AppState,
     item: Named,
     attempt: Option<u32>,
     bytes: u64,
 ) -> Result<String, String> {
     let query = LogsQuery { attempt, from: 0, tail: Some(bytes), stream: None };
-    let reply = logs::fetch(doors, item, query, Record::Output)
+    let reply = logs::fetch(app, item, query, Record::Output)
         .await
         .unwrap_or_else(|failure| failure.into_response());
     let is_there = reply.status().is_success();
@@ -235,11 +235,11 @@ async fn output(
 }
 
 pub(crate) async fn pair(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path((id, matchup, index)): Path<(String, usize, u32)>,
     Query(choice): Query<RunsChoice>,
 ) -> Shown {
-    let (id, requests): (RunId, _) = (convert::id("run_id", &id)?, &doors.requests);
+    let (id, requests): (RunId, _) = (convert::id("run_id", &id)?, &app.requests);
     let (run, pair) = requests.view_own(|machine| {
         let pair =
             machine.run(&id).and_then(|run| run.ledger.pairs.get(matchup)?.get(&index).cloned());
@@ -258,9 +258,9 @@ pub(crate) async fn pair(
     let kept = requests.view_own(|machine| {
         Some((index, machine.run(&id)?.ledger.games.report(matchup.try_into().ok()?, index)?))
     })?;
-    let game = match games::reports(&doors, Vec::from_iter(kept)).await?.remove(&index) {
+    let game = match games::reports(&app, Vec::from_iter(kept)).await?.remove(&index) {
         Some(report) => Ok(report.to_string()),
-        None => output(&doors, item, None, REPORT_BYTES_MAX).await,
+        None => output(&app, item, None, REPORT_BYTES_MAX).await,
     };
     let game = game.and_then(|output| {
         game_of(&output, number).ok_or_else(|| "the output has no report".to_owned())

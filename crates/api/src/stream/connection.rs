@@ -41,7 +41,7 @@ const PATROL: Duration = Duration::from_secs(30);
 /// Looks after which a stream without any request is closed; the client opens it again when needed.
 const PATROLS_IDLE_MAX: u32 = 20;
 /// Time that a client has to read the last message.
-const FAREWELL_PATIENCE: Duration = Duration::from_secs(1);
+const FAREWELL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves a stream to its end. Once `ending` is cancelled it takes no more requests.
 pub(super) async fn run<S>(
@@ -155,7 +155,7 @@ impl Connection {
             writer.write_all(self.outbox.rest()).await?;
             writer.shutdown().await
         };
-        tokio::time::timeout(FAREWELL_PATIENCE, last_words).await?
+        tokio::time::timeout(FAREWELL_TIMEOUT, last_words).await?
     }
 
     /// Takes all requests that have arrived whole.

@@ -19,9 +19,9 @@ use super::REQUESTS_MAX;
 /// A greeting is short; a longer first frame is no greeting.
 const HELLO_BYTES_MAX: usize = 1_024;
 /// A client that does not greet by then is not one of ours.
-const HELLO_PATIENCE: Duration = Duration::from_secs(2);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a welcome is held back in the hope of a leader.
-const LEADER_PATIENCE: Duration = Duration::from_secs(1);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 const _: () = assert!(HELLO_BYTES_MAX > 2 * CLIENT_NAME_BYTES_MAX + 64);
 const _: () = assert!(HELLO_BYTES_MAX <= REQUEST_FRAME_BYTES_MAX);
@@ -33,7 +33,7 @@ pub(super) async fn greet<S: AsyncRead + AsyncWrite + Unpin>(
     io: &mut S,
 ) -> io::Result<Option<(String, BytesMut)>> {
     let mut inbox = BytesMut::new();
-    let heard = tokio::time::timeout(HELLO_PATIENCE, hear(io, &mut inbox)).await?;
+    let heard = tokio::time::timeout(HELLO_TIMEOUT, hear(io, &mut inbox)).await?;
     let (welcome, client) = match heard? {
         Ok(Hello { magic: _, protocol: _, client, silent }) => {
             (Welcome::Accepted(host(requests, silent.as_deref()).await), Some(client))
@@ -120,7 +120,7 @@ async fn await_leader(consensus: &Consensus, silent: Option<&str>) -> (bool, Opt
     let settled = |now: &Leadership| {
         now.is_leader || leader(now).is_some_and(|leader| Some(leader.as_str()) != silent)
     };
-    let waited = tokio::time::timeout(LEADER_PATIENCE, leadership.wait_for(settled)).await;
+    let waited = tokio::time::timeout(LEADER_TIMEOUT, leadership.wait_for(settled)).await;
     match waited {
         Ok(Ok(now)) => (now.is_leader, leader(&now)),
         Ok(Err(_stopped)) => (false, None),

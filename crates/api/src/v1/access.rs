@@ -19,13 +19,13 @@ use ringrift_wire::access::{
 };
 use ringrift_wire::problem::{Code, Problem};
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::auth;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
 
-async fn change(doors: &Doors, change: AccessChange) -> Result<(), Failure> {
-    doors.requests.commit(Command::ChangeAccess(change)).await.map(drop)
+async fn change(app: &AppState, change: AccessChange) -> Result<(), Failure> {
+    app.requests.commit(Command::ChangeAccess(change)).await.map(drop)
 }
 
 /// The valid tokens.
@@ -33,11 +33,10 @@ async fn change(doors: &Doors, change: AccessChange) -> Result<(), Failure> {
     get, path = "/tokens", operation_id = "token_list", tag = "access",
     responses((status = 200, body = Tokens), (status = "default", body = Problem))
 )]
-pub(crate) async fn tokens(State(doors): State<Doors>) -> Answer<Tokens> {
-    let replica = doors.requests.replica()?;
+pub(crate) async fn tokens(State(app): State<AppState>) -> Answer<Tokens> {
+    let replica = app.requests.replica()?;
     let now = replica.next_moment();
-    let valid: Vec<_> =
-        doors.requests.view(|it| it.access().tokens(now).cloned().collect()).await?;
+    let valid: Vec<_> = app.requests.view(|it| it.access().tokens(now).cloned().collect()).await?;
     let status = |token: AccessToken| {
         let expires = token.expires.map(|end| replica.on_wall_clock(end));
         convert::access::token(&AccessToken { expires, ..token })
@@ -52,10 +51,10 @@ pub(crate) async fn tokens(State(doors): State<Doors>) -> Answer<Tokens> {
     responses((status = 200, body = MadeToken), (status = "default", body = Problem))
 )]
 pub(crate) async fn create_token(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(NewToken { name, role, queue, ttl_seconds, reusable }): JsonBody<NewToken>,
 ) -> Answer<MadeToken> {
-    if doors.port.guard.lets_in(None) {
+    if app.port.authenticator.lets_in(None) {
         return Err(Failure::conflict(
             "this cluster runs without a secret, so a token would protect nothing",
         ));
@@ -63,7 +62,7 @@ pub(crate) async fn create_token(
     let mut chance = [0; 24];
     getrandom::fill(&mut chance)
         .map_err(|error| Failure::internal(format!("cannot draw a token: {error}")))?;
-    let pin = doors.port.guard.trust().pins().first().copied();
+    let pin = app.port.authenticator.trust().pins().first().copied();
     let token = pin.ok_or_else(|| Failure::internal("this agent has no authority"))?.token(&chance);
     let digest = digest_of(token.as_bytes());
     let name = name.unwrap_or_else(|| format!("{role}-{}", hex::encode(&digest[..4])));
@@ -76,7 +75,7 @@ pub(crate) async fn create_token(
     let principal = Principal { name: convert::id("name", &name)?, role, queue };
     let life = ttl_seconds.map(|seconds| convert::span("ttl_seconds", seconds)).transpose()?;
     let life = life.or((principal.role == Role::Join).then_some(limits::JOIN_TOKEN_LIFE));
-    change(&doors, AccessChange::CreateToken { principal, digest, life }).await?;
+    change(&app, AccessChange::CreateToken { principal, digest, life }).await?;
     Ok(Json(MadeToken { name, token }))
 }
 
@@ -87,11 +86,11 @@ pub(crate) async fn create_token(
     responses((status = 200, body = Tokens), (status = "default", body = Problem))
 )]
 pub(crate) async fn revoke_token(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(name): Path<String>,
 ) -> Answer<Tokens> {
-    change(&doors, AccessChange::RevokeToken(convert::id("name", &name)?)).await?;
-    tokens(State(doors)).await
+    change(&app, AccessChange::RevokeToken(convert::id("name", &name)?)).await?;
+    tokens(State(app)).await
 }
 
 /// The caller that a token stands for; from agent to agent.
@@ -101,14 +100,14 @@ pub(crate) async fn revoke_token(
     responses((status = 200, body = CheckedToken), (status = "default", body = Problem))
 )]
 pub(crate) async fn check_token(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(TokenCheck { digest }): JsonBody<TokenCheck>,
 ) -> Answer<CheckedToken> {
     let digest = fixed_from_hex(&digest)
         .ok_or_else(|| Failure::invalid("digest", "must be 64 hexadecimal digits"))?;
-    let now = doors.requests.replica()?.next_moment();
+    let now = app.requests.replica()?.next_moment();
     let caller =
-        doors.requests.view(|it| it.access().principal(&digest, now).map(convert::access::header));
+        app.requests.view(|it| it.access().principal(&digest, now).map(convert::access::header));
     Ok(Json(CheckedToken { caller: caller.await? }))
 }
 
@@ -117,10 +116,10 @@ pub(crate) async fn check_token(
     get, path = "/ca", operation_id = "ca_show", tag = "access",
     responses((status = 200, body = AuthorityStatus), (status = "default", body = Problem))
 )]
-pub(crate) async fn authority(State(doors): State<Doors>) -> Answer<AuthorityStatus> {
-    let replica = doors.requests.replica()?;
+pub(crate) async fn authority(State(app): State<AppState>) -> Answer<AuthorityStatus> {
+    let replica = app.requests.replica()?;
     let now = replica.next_moment();
-    let seen = doors.requests.view(|machine| {
+    let seen = app.requests.view(|machine| {
         let valid =
             machine.access().identities().values().filter(|identity| now < identity.expires);
         (
@@ -138,7 +137,7 @@ pub(crate) async fn authority(State(doors): State<Doors>) -> Answer<AuthoritySta
     let mut identities: Vec<_> = identities.collect();
     identities.sort_by(|one, other| one.node_id.cmp(&other.node_id));
     Ok(Json(AuthorityStatus {
-        certificates: doors.port.guard.trust().authorities_pem(),
+        certificates: app.port.authenticator.trust().authorities_pem(),
         identities,
         gossip_generation: generations.sealing,
         rotating,
@@ -151,11 +150,11 @@ pub(crate) async fn authority(State(doors): State<Doors>) -> Answer<AuthoritySta
     responses((status = 200, body = AuthorityStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn rotate(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     session: SessionSlot,
 ) -> Answer<AuthorityStatus> {
-    doors.requests.commit_in(session, Command::ChangeAccess(AccessChange::RotateGossipKey)).await?;
-    authority(State(doors)).await
+    app.requests.commit_in(session, Command::ChangeAccess(AccessChange::RotateGossipKey)).await?;
+    authority(State(app)).await
 }
 
 /// Ends the identity of a node, and replaces the gossip key.
@@ -165,11 +164,11 @@ pub(crate) async fn rotate(
     responses((status = 200, body = AuthorityStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn revoke(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(node_id): Path<String>,
 ) -> Answer<AuthorityStatus> {
-    change(&doors, AccessChange::Revoke(convert::id("node_id", &node_id)?)).await?;
-    authority(State(doors)).await
+    change(&app, AccessChange::Revoke(convert::id("node_id", &node_id)?)).await?;
+    authority(State(app)).await
 }
 
 /// Gives a node its first certificate for a join token; from agent to agent.
@@ -179,25 +178,24 @@ pub(crate) async fn revoke(
     responses((status = 200, body = IssuedCertificate), (status = "default", body = Problem))
 )]
 pub(crate) async fn admit(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(CertificateRequest { node_id, public_key }): JsonBody<CertificateRequest>,
 ) -> Answer<IssuedCertificate> {
     let (node, key): (NodeId, _) = (convert::id("node_id", &node_id)?, key_of(&public_key)?);
     let token = caller::current()
         .ok_or_else(|| Failure::problem(Code::Forbidden, "this needs a join token"))?;
-    let status = doors.requests.replica()?.status();
+    let status = app.requests.replica()?.status();
     let is_member =
         status.voters.iter().chain(&status.learners).any(|member| member.node_id == node);
-    let members = doors.requests.gossip.members();
+    let members = app.requests.gossip.members();
     if is_member || members.iter().any(|it| it.node_id == node && it.state != MemberState::Failed) {
         let text = format!(
             "node_id {node} is the name of another agent; start this one with another --node-id"
         );
         return Err(Failure::conflict(text).at("node_id"));
     }
-    change(&doors, AccessChange::Admit { token: token.name, node, key: digest_of_key(&key) })
-        .await?;
-    certify(&doors, &key)
+    change(&app, AccessChange::Admit { token: token.name, node, key: digest_of_key(&key) }).await?;
+    certify(&app, &key)
 }
 
 /// Gives a node a certificate for another day; from agent to agent.
@@ -207,16 +205,16 @@ pub(crate) async fn admit(
     responses((status = 200, body = IssuedCertificate), (status = "default", body = Problem))
 )]
 pub(crate) async fn renew(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(CertificateRequest { node_id, public_key }): JsonBody<CertificateRequest>,
 ) -> Answer<IssuedCertificate> {
     let key = key_of(&public_key)?;
     let digest = digest_of_key(&key);
     let owner =
-        doors.requests.view(|it| Some(it.access().identities().get(&digest)?.node.to_string()));
+        app.requests.view(|it| Some(it.access().identities().get(&digest)?.node.to_string()));
     caller::must_be(&owner.await?.unwrap_or(node_id))?;
-    change(&doors, AccessChange::Renew(digest)).await?;
-    certify(&doors, &key)
+    change(&app, AccessChange::Renew(digest)).await?;
+    certify(&app, &key)
 }
 
 fn key_of(text: &str) -> Result<NodePublicKey, Failure> {
@@ -226,15 +224,18 @@ fn key_of(text: &str) -> Result<NodePublicKey, Failure> {
 
 /// If the leader's wall clock is right, the certificate ends no later than the identity in the log.
 /// So the log remembers a revoked key for as long as it could be used.
-fn certify(doors: &Doors, key: &NodePublicKey) -> Answer<IssuedCertificate> {
-    let replica = doors.requests.replica()?;
+fn certify(app: &AppState, key: &NodePublicKey) -> Answer<IssuedCertificate> {
+    let replica = app.requests.replica()?;
     let expires =
         replica.read(|it| Some(it.access().identities().get(&digest_of_key(key))?.expires));
     let expires = expires.ok_or_else(|| Failure::internal("the identity is not in the log"))?;
     // TLS reads the wall clock.
     let expires = replica.on_wall_clock(expires);
-    let signed =
-        doors.port.guard.trust().certify_node(key, std::time::Duration::from_millis(expires.0));
+    let signed = app
+        .port
+        .authenticator
+        .trust()
+        .certify_node(key, std::time::Duration::from_millis(expires.0));
     let (certificate, pin) = signed.map_err(|error| Failure::internal(error.to_string()))?;
     let (certificate, authority) = (hex::encode(certificate), pin.to_string());
     Ok(Json(IssuedCertificate {
@@ -250,10 +251,10 @@ fn certify(doors: &Doors, key: &NodePublicKey) -> Answer<IssuedCertificate> {
     responses((status = 200, body = KeysInForce), (status = "default", body = Problem))
 )]
 pub(crate) async fn keys_in_force(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     shown: Option<Extension<Principal>>,
 ) -> Answer<KeysInForce> {
-    let replica = doors.requests.replica()?;
+    let replica = app.requests.replica()?;
     if let Some(silence) = replica.out_of_touch() {
         let text = format!(
             "this agent has not heard its cluster for {} s; ask another one",
@@ -261,8 +262,8 @@ pub(crate) async fn keys_in_force(
         );
         return Err(Failure::problem(Code::Unavailable, text).retry_after(1));
     }
-    let keys = keys::in_force(replica, doors.port.guard.trust());
+    let keys = keys::in_force(replica, app.port.authenticator.trust());
     // The newest key may be the one that shuts this caller out, since it was revoked a moment ago.
-    shown.map(|Extension(shown)| auth::named(&doors, shown)).transpose()?;
+    shown.map(|Extension(shown)| auth::named(&app, shown)).transpose()?;
     Ok(Json(keys))
 }

@@ -21,7 +21,7 @@ use ringrift_wire::problem::{Code, Problem};
 use serde::Deserialize;
 use tokio::sync::MutexGuard;
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -33,8 +33,8 @@ const COMMIT_BYTES_MAX: usize = 64;
     get, path = "/git/status", operation_id = "git_status", tag = "cluster",
     responses((status = 200, body = CheckoutStatus), (status = "default", body = Problem))
 )]
-pub(crate) async fn status(State(doors): State<Doors>) -> Answer<CheckoutStatus> {
-    to_its_end(async move { checkout(&doors)?.status().await.map(Json).map_err(of_git) }).await
+pub(crate) async fn status(State(app): State<AppState>) -> Answer<CheckoutStatus> {
+    to_its_end(async move { checkout(&app)?.status().await.map(Json).map_err(of_git) }).await
 }
 
 /// Moves that checkout forward to its upstream branch, after an event has recorded it. Running tasks go on.
@@ -42,8 +42,8 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Answer<CheckoutStatus>
     post, path = "/git/update", operation_id = "git_update", tag = "cluster",
     responses((status = 200, body = CheckoutUpdated), (status = "default", body = Problem))
 )]
-pub(crate) async fn update(State(doors): State<Doors>) -> Answer<CheckoutUpdated> {
-    to_its_end(advance(doors, caller::current().map(|caller| caller.name))).await
+pub(crate) async fn update(State(app): State<AppState>) -> Answer<CheckoutUpdated> {
+    to_its_end(advance(app, caller::current().map(|caller| caller.name))).await
 }
 
 /// git goes on when its caller leaves, so the checkout must stay locked until it has ended.
@@ -53,8 +53,8 @@ async fn to_its_end<T: Send + 'static>(
     tokio::spawn(work).await.map_err(|error| Failure::internal(error.to_string()))?
 }
 
-async fn advance(doors: Doors, by: Option<CallerName>) -> Answer<CheckoutUpdated> {
-    let checkout = checkout(&doors)?;
+async fn advance(app: AppState, by: Option<CallerName>) -> Answer<CheckoutUpdated> {
+    let checkout = checkout(&app)?;
     let status = checkout.status().await.map_err(of_git)?;
     let old_commit = status.local_commit;
     if !status.has_updates {
@@ -69,7 +69,7 @@ async fn advance(doors: Doors, by: Option<CallerName>) -> Answer<CheckoutUpdated
         old_commit: old_commit.clone(),
         new_commit: new_commit.clone(),
     };
-    incidents::report(&doors.port.own_client, &doors.requests.node_id, &incident, by.as_ref())
+    incidents::report(&app.port.own_client, &app.requests.node_id, &incident, by.as_ref())
         .await
         .map_err(|error| {
             let text = format!(
@@ -82,10 +82,10 @@ async fn advance(doors: Doors, by: Option<CallerName>) -> Answer<CheckoutUpdated
     Ok(Json(CheckoutUpdated { success: true, old_commit, new_commit }))
 }
 
-fn checkout(doors: &Doors) -> Result<MutexGuard<'_, Checkout>, Failure> {
+fn checkout(app: &AppState) -> Result<MutexGuard<'_, Checkout>, Failure> {
     let off = "this agent has no checkout to show or update; start it with --admin-checkout PATH";
     let checkout =
-        doors.port.checkout.as_ref().ok_or_else(|| Failure::problem(Code::NotFound, off))?;
+        app.port.checkout.as_ref().ok_or_else(|| Failure::problem(Code::NotFound, off))?;
     let busy = |_held| {
         Failure::problem(Code::Unavailable, "another request uses the checkout now").retry_after(1)
     };

@@ -12,7 +12,7 @@ use ringrift_wire::artifact::{KeepCheckpoint, KeepLog};
 use ringrift_wire::problem::Problem;
 use ringrift_wire::work::{Change, Changed};
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
 
@@ -38,13 +38,13 @@ pub(crate) async fn checkpoint(
     responses((status = 200, body = Changed), (status = "default", body = Problem))
 )]
 pub(crate) async fn log(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(KeepLog { work_id, attempt, log, switches }): JsonBody<KeepLog>,
 ) -> Answer<Changed> {
     let copy = LogCopy { attempt, log, switches };
-    let kept = keep(&doors.requests, work_id, Artifact::Log(copy)).await?;
+    let kept = keep(&app.requests, work_id, Artifact::Log(copy)).await?;
     for blob in copy.blobs() {
-        if let Err(error) = doors.port.data.sync(blob, &doors.requests.node_id).await {
+        if let Err(error) = app.port.data.sync(blob, &app.requests.node_id).await {
             tracing::warn!(%blob, %error, "cannot copy the log of an attempt to the leader");
         }
     }

@@ -13,7 +13,7 @@ use ringrift_wire::backup::{BackupQuery, BlobChoice};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::store::{BackupRequest, StoreStatus};
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -27,7 +27,7 @@ use crate::middleware::reply::Answer;
     )
 )]
 pub(crate) async fn take(
-    State(Doors { requests, port }): State<Doors>,
+    State(AppState { requests, port }): State<AppState>,
     UrlQuery(BackupQuery { blobs }): UrlQuery<BackupQuery>,
 ) -> Result<Response, Failure> {
     let replica = requests.consensus.as_ref().ok_or_else(|| {
@@ -52,8 +52,8 @@ pub(crate) async fn take(
     get, path = "/cluster/store", operation_id = "cluster_store", tag = "cluster",
     responses((status = 200, body = StoreStatus), (status = "default", body = Problem))
 )]
-pub(crate) async fn store(State(doors): State<Doors>) -> Answer<StoreStatus> {
-    Ok(Json(doors.requests.view(|machine| doors.port.archiver.status(machine)).await?))
+pub(crate) async fn store(State(app): State<AppState>) -> Answer<StoreStatus> {
+    Ok(Json(app.requests.view(|machine| app.port.archiver.status(machine)).await?))
 }
 
 /// Asks for a backup to the object store. It is complete when `last_backup` has reached the requested time.
@@ -63,14 +63,14 @@ pub(crate) async fn store(State(doors): State<Doors>) -> Answer<StoreStatus> {
     responses((status = 200, body = StoreStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn request(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(BackupRequest { since_ms }): JsonBody<BackupRequest>,
 ) -> Answer<StoreStatus> {
-    let status = store(State(doors.clone())).await?;
+    let status = store(State(app.clone())).await?;
     if status.location.is_none() {
         return Err(Failure::conflict("the cluster has no store; start its agents with --store"));
     }
-    doors.port.archiver.request_backup(since_ms);
+    app.port.archiver.request_backup(since_ms);
     Ok(status)
 }
 

@@ -11,41 +11,41 @@ use ringrift_wire::run::{Play, RunSpec};
 use ringrift_wire::training::TrainingSpec;
 
 use super::stored::blocking;
-use crate::Doors;
+use crate::AppState;
 
 /// Bytes of a file that the leader indexes within one request: about 300,000 positions.
 const TEXT_BYTES_MAX: u64 = 20 * 1024 * 1024;
 
 /// [`index`] for the spec of `POST /runs`.
-pub(super) async fn index_in(doors: &Doors, spec: &mut RunSpec) -> Result<(), Failure> {
+pub(super) async fn index_in(app: &AppState, spec: &mut RunSpec) -> Result<(), Failure> {
     match spec {
         RunSpec::Job(_) => Ok(()),
-        RunSpec::Gauntlet(it) => index(doors, "spec.gauntlet.", &mut it.play).await,
-        RunSpec::Tournament(it) => index(doors, "spec.tournament.", &mut it.play).await,
-        RunSpec::Training(it) => index_gate(doors, "spec.training.gate.", it).await,
-        RunSpec::Optimization(it) => index(doors, "spec.optimization.", &mut it.play).await,
+        RunSpec::Gauntlet(it) => index(app, "spec.gauntlet.", &mut it.play).await,
+        RunSpec::Tournament(it) => index(app, "spec.tournament.", &mut it.play).await,
+        RunSpec::Training(it) => index_gate(app, "spec.training.gate.", it).await,
+        RunSpec::Optimization(it) => index(app, "spec.optimization.", &mut it.play).await,
     }
 }
 
 /// [`index`] for the gate of a Training.
 pub(super) async fn index_gate(
-    doors: &Doors,
+    app: &AppState,
     prefix: &str,
     spec: &mut TrainingSpec,
 ) -> Result<(), Failure> {
     let Some(gate) = &mut spec.gate else { return Ok(()) };
-    index(doors, prefix, &mut gate.play).await
+    index(app, prefix, &mut gate.play).await
 }
 
 /// Replaces a plain digest with the address of a stored book. `prefix` is the path of `play` in the body.
-pub(crate) async fn index(doors: &Doors, prefix: &str, play: &mut Play) -> Result<(), Failure> {
+pub(crate) async fn index(app: &AppState, prefix: &str, play: &mut Play) -> Result<(), Failure> {
     let Some(blob) = play.book.as_ref().and_then(|it| it.parse::<BlobId>().ok()) else {
         return Ok(());
     };
     let invalid = |cause: String| {
         Failure::invalid(format!("{prefix}play.book"), format!("is not valid: {cause}"))
     };
-    let bytes = doors
+    let bytes = app
         .requests
         .view(|machine| machine.catalog().blobs().get(&blob).map(|it| it.bytes))
         .await?;
@@ -55,7 +55,7 @@ pub(crate) async fn index(doors: &Doors, prefix: &str, play: &mut Play) -> Resul
             "it has {TEXT_BYTES_MAX} bytes or more; give the address that `ringrift data book` prints"
         )));
     }
-    let path = doors.port.data.fetch(blob).await?;
+    let path = app.port.data.fetch(blob).await?;
     let settings = BookSettings {
         variant: play.rules.variant,
         plies: None,
@@ -70,7 +70,7 @@ pub(crate) async fn index(doors: &Doors, prefix: &str, play: &mut Play) -> Resul
     });
     let (content, count) = read.await?.map_err(invalid)?;
     let blob = match content {
-        Some(content) => doors.port.data.store(&content[..], Source::Upload(None)).await?,
+        Some(content) => app.port.data.store(&content[..], Source::Upload(None)).await?,
         None => blob,
     };
     play.book = Some(StoredBook { blob, count }.to_string());

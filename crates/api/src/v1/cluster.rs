@@ -19,7 +19,7 @@ use ringrift_wire::status::{
 };
 use ringrift_wire::tenure::JoinQuery;
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::forward;
 use crate::middleware::reply::Answer;
@@ -35,7 +35,7 @@ const SEEDS_TOLD_MAX: usize = 16;
     responses((status = 200, body = Joined), (status = "default", body = Problem))
 )]
 pub(crate) async fn join(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     UrlQuery(JoinQuery { temporary }): UrlQuery<JoinQuery>,
     JsonBody(Join { node_id, http_address, swim_address, raft_address }): JsonBody<Join>,
 ) -> Answer<Joined> {
@@ -44,9 +44,8 @@ pub(crate) async fn join(
     host_and_port("http_address", &http_address)?;
     let swim: SocketAddr = convert::id("swim_address", &swim_address)?;
     // Proposing through the log shows that this agent leads and that the name is applied.
-    let cluster_id =
-        doors.requests.view(|machine: &Machine| machine.cluster_id().to_owned()).await?;
-    must_be_free(&doors, &node_id, &http_address).await?;
+    let cluster_id = app.requests.view(|machine: &Machine| machine.cluster_id().to_owned()).await?;
+    must_be_free(&app, &node_id, &http_address).await?;
     // A node with an identity never gets the log.
     let is_node = caller::current().is_some_and(|caller| caller.role == Role::Node);
     let taken_as = match raft_address.filter(|_| !is_node) {
@@ -57,39 +56,39 @@ pub(crate) async fn join(
             let member = Member { node_id, raft_address, http_address, zone: None };
             tracing::info!(node_id = %member.node_id, raft_address = member.raft_address, "taking in");
             let tenure = if temporary { Tenure::Temporary } else { Tenure::Lasting };
-            part(doors.requests.replica()?.add_member_with(member, tenure).await.map_err(refused)?)
+            part(app.requests.replica()?.add_member_with(member, tenure).await.map_err(refused)?)
         }
     };
-    let mut seeds = doors.requests.gossip.members();
+    let mut seeds = app.requests.gossip.members();
     seeds.retain(|member| member.state == MemberState::Alive && member.swim_address != swim);
     seeds.retain(|member| matches!(member.link, Link::Udp | Link::Tcp));
-    let own = doors.requests.gossip.advertised_address();
+    let own = app.requests.gossip.advertised_address();
     // The one who answers is surely there.
     seeds.sort_by_key(|member| member.swim_address != own);
     let swim_seeds =
         seeds.iter().take(SEEDS_TOLD_MAX).map(|member| member.swim_address.to_string());
     if swim != own {
-        doors.requests.gossip.announce(swim).await;
+        app.requests.gossip.announce(swim).await;
     }
     Ok(Json(Joined {
         part: taken_as,
         cluster_id,
         swim_seeds: swim_seeds.collect(),
-        voters_wanted: doors.requests.consensus.as_ref().map(wanted),
+        voters_wanted: app.requests.consensus.as_ref().map(wanted),
     }))
 }
 
 /// Refuses a name while another agent bears it. An agent that started again at another address no
 /// longer answers at its old one.
-async fn must_be_free(doors: &Doors, node_id: &NodeId, http_address: &str) -> Result<(), Failure> {
-    let bearer = doors.requests.gossip.member(node_id);
+async fn must_be_free(app: &AppState, node_id: &NodeId, http_address: &str) -> Result<(), Failure> {
+    let bearer = app.requests.gossip.member(node_id);
     let bearer = bearer.filter(|it| it.link != Link::Relay && it.http_address != http_address);
     // Gossip may be behind, so the bearer itself is asked.
     let place = match bearer {
-        Some(bearer) if forward::answers_at(doors, node_id, &bearer.http_address).await => {
+        Some(bearer) if forward::answers_at(app, node_id, &bearer.http_address).await => {
             format!("at {}", bearer.http_address)
         }
-        _ if doors.port.relay.replies(node_id).await => "behind NAT".to_owned(),
+        _ if app.port.relay.replies(node_id).await => "behind NAT".to_owned(),
         Some(_) | None => return Ok(()),
     };
     let text = format!(
@@ -105,11 +104,11 @@ async fn must_be_free(doors: &Doors, node_id: &NodeId, http_address: &str) -> Re
     responses((status = 200, body = Transferred), (status = "default", body = Problem))
 )]
 pub(crate) async fn transfer(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(Transfer { to }): JsonBody<Transfer>,
 ) -> Answer<Transferred> {
     let to: NodeId = convert::id("to", &to)?;
-    let leader = doors.requests.replica()?.transfer(Some(&to)).await.map_err(not_transferred)?;
+    let leader = app.requests.replica()?.transfer(Some(&to)).await.map_err(not_transferred)?;
     Ok(Json(Transferred { leader_id: leader.node_id.to_string() }))
 }
 
@@ -120,12 +119,12 @@ pub(crate) async fn transfer(
     responses((status = 200, body = Removed), (status = "default", body = Problem))
 )]
 pub(crate) async fn remove(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(node_id): Path<String>,
     UrlQuery(RemoveQuery { force }): UrlQuery<RemoveQuery>,
 ) -> Answer<Removed> {
     let node_id: NodeId = convert::id("node_id", &node_id)?;
-    let replica = doors.requests.replica()?;
+    let replica = app.requests.replica()?;
     let removed = if force {
         replica.remove_member_by_force(&node_id).await
     } else {
@@ -144,14 +143,14 @@ pub(crate) async fn remove(
     post, path = "/cluster/snapshot", operation_id = "cluster_snapshot", tag = "cluster",
     responses((status = 200, body = Snapshotted), (status = "default", body = Problem))
 )]
-pub(crate) async fn snapshot(State(doors): State<Doors>) -> Answer<Snapshotted> {
-    let replica = doors.requests.consensus.as_ref().ok_or_else(|| {
+pub(crate) async fn snapshot(State(app): State<AppState>) -> Answer<Snapshotted> {
+    let replica = app.requests.consensus.as_ref().ok_or_else(|| {
         let text = "this agent takes no part in Raft and has no snapshot; ask a voter";
         Failure::conflict(text)
     })?;
     replica.compact().await?;
     let index = replica.status().snapshot.map_or(0, |position| position.index);
-    Ok(Json(Snapshotted { node_id: doors.requests.node_id.to_string(), index }))
+    Ok(Json(Snapshotted { node_id: app.requests.node_id.to_string(), index }))
 }
 
 /// The part that an agent got, as callers see it.

@@ -27,12 +27,12 @@ use ringrift_wire::problem::{Code, Problem};
 use tokio_util::io::StreamReader;
 
 use super::uploads::{own_queue, visible};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
 /// The rest of a refused upload is read for this long. A client that is still sending would see a broken connection, not the cause.
-const DRAIN_PATIENCE: Duration = Duration::from_secs(30);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Blobs of one page.
 const PAGE_MAX: usize = 1_000;
 
@@ -64,7 +64,7 @@ fn octets(body: impl Into<Body>) -> Response {
     responses((status = 200, body = BlobStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn upload(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     UrlQuery(UploadQuery { name, expect }): UrlQuery<UploadQuery>,
     body: Body,
 ) -> Answer<BlobStatus> {
@@ -72,7 +72,7 @@ pub(crate) async fn upload(
     if expect.as_ref().is_some_and(|it| !it.starts_with("sha256:") && !it.starts_with("blake3:")) {
         return Err(Failure::invalid("expect", "must begin with sha256: or blake3:"));
     }
-    let (leader, queue) = (&doors.port.own_client, own_queue());
+    let (leader, queue) = (&app.port.own_client, own_queue());
     let mut content = StreamReader::new(body.into_data_stream().map_err(io::Error::other));
     let mut source = Source::Upload(expect.as_deref());
     if let Some(queue) = &queue {
@@ -81,10 +81,10 @@ pub(crate) async fn upload(
         let room = if blobs < blobs_max { bytes_max.saturating_sub(bytes) } else { 0 };
         source = Source::Tenant { expected: expect.as_deref(), room };
     }
-    let stored = doors.port.data.store(&mut content, source).await;
+    let stored = app.port.data.store(&mut content, source).await;
     if stored.is_err() {
         let _refused_anyway = tokio::time::timeout(
-            DRAIN_PATIENCE,
+            DRAIN_TIMEOUT,
             tokio::io::copy_buf(&mut content, &mut tokio::io::sink()),
         )
         .await;
@@ -105,7 +105,7 @@ pub(crate) async fn upload(
     responses((status = 200, body = Digests), (status = "default", body = Problem))
 )]
 pub(crate) async fn missing(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(Digests { mut blobs }): JsonBody<Digests>,
 ) -> Answer<Digests> {
     if blobs.len() > limits::BATCH_ITEMS_MAX {
@@ -114,7 +114,7 @@ pub(crate) async fn missing(
             format!("may name {} blobs", limits::BATCH_ITEMS_MAX),
         ));
     }
-    let (requests, queue, alive) = (&doors.requests, own_queue(), doors.port.data.alive());
+    let (requests, queue, alive) = (&app.requests, own_queue(), app.port.data.alive());
     // A queue must send a blob that only others have, or knowing a digest would be enough to read it.
     let is_there = |catalog: &Catalog, id: &BlobId| {
         queue.as_ref().is_none_or(|queue| catalog.is_upload_of(queue, id))
@@ -152,13 +152,13 @@ pub(crate) async fn parts(
     responses((status = 200, body = BlobStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn retain(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(text): Path<String>,
     JsonBody(Digests { blobs }): JsonBody<Digests>,
 ) -> Answer<BlobStatus> {
     let blob = digest(&text)?;
-    doors.requests.commit(Command::ChangeData(DataChange::Retain { blob, parts: blobs })).await?;
-    visible(&doors, blob, own_queue()).await
+    app.requests.commit(Command::ChangeData(DataChange::Retain { blob, parts: blobs })).await?;
+    visible(&app, blob, own_queue()).await
 }
 
 /// For runners of pools: stores an output, a checkpoint or a log on this agent and on one more. It is deleted unless a task needs it.
@@ -169,7 +169,7 @@ pub(crate) async fn retain(
     responses((status = 200, body = Stored), (status = "default", body = Problem))
 )]
 pub(crate) async fn output(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(node_id): Path<String>,
     body: Body,
 ) -> Answer<Stored> {
@@ -177,12 +177,12 @@ pub(crate) async fn output(
     // A voter that is behind may not know the claim. Without a leader it then says so, and the runner tries again.
     let is_expected =
         |machine: &ringrift_core::machine::Machine| machine.held_by(&node).next().is_some();
-    if !doors.requests.replica()?.read(is_expected) && !doors.requests.view(is_expected).await? {
+    if !app.requests.replica()?.read(is_expected) && !app.requests.view(is_expected).await? {
         return Err(Failure::problem(Code::Forbidden, format!("{node} holds no task")));
     }
     let content = StreamReader::new(body.into_data_stream().map_err(io::Error::other));
     Ok(Json(Stored {
-        digest: doors.port.data.store(content, Source::Upload(None)).await?.to_string(),
+        digest: app.port.data.store(content, Source::Upload(None)).await?.to_string(),
     }))
 }
 
@@ -226,10 +226,10 @@ pub(crate) async fn list(
     responses((status = 200, body = BlobStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn show(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(text): Path<String>,
 ) -> Answer<BlobStatus> {
-    visible(&doors, digest(&text)?, own_queue()).await
+    visible(&app, digest(&text)?, own_queue()).await
 }
 
 /// Gives a blob a name, or takes it away.
@@ -240,7 +240,7 @@ pub(crate) async fn show(
     responses((status = 200, body = BlobStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn name(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(text): Path<String>,
     JsonBody(BlobName { name }): JsonBody<BlobName>,
 ) -> Answer<BlobStatus> {
@@ -249,8 +249,8 @@ pub(crate) async fn name(
         Some(queue) => DataChange::NameInQueue { queue, blob, name },
         None => DataChange::Name { blob, name },
     };
-    doors.requests.commit(Command::ChangeData(change)).await?;
-    visible(&doors, blob, own_queue()).await
+    app.requests.commit(Command::ChangeData(change)).await?;
+    visible(&app, blob, own_queue()).await
 }
 
 /// The bytes of a blob. This agent fetches it first if it has no copy. The stream breaks off at a damaged block.
@@ -260,19 +260,18 @@ pub(crate) async fn name(
     responses((status = 200, body = String, content_type = "application/octet-stream"), (status = "default", body = Problem))
 )]
 pub(crate) async fn content(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(text): Path<String>,
 ) -> Result<Response, Failure> {
     let id = digest(&text)?;
     if let Some(queue) = own_queue() {
-        doors
-            .port
+        app.port
             .own_client
             .get::<BlobStatus>(&format!("/uploads/{queue}/{id}"))
             .await
             .map_err(passed_on)?;
     }
-    Ok(octets(Body::from_stream(doors.port.data.content(id).await?)))
+    Ok(octets(Body::from_stream(app.port.data.content(id).await?)))
 }
 
 /// Lets a node fetch a copy of a blob, without its parts.
@@ -282,17 +281,14 @@ pub(crate) async fn content(
     responses((status = 200, body = Synced), (status = "default", body = Problem))
 )]
 pub(crate) async fn sync(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(text): Path<String>,
     UrlQuery(SyncQuery { node_id }): UrlQuery<SyncQuery>,
 ) -> Answer<Synced> {
     let node = node_id
-        .map_or_else(|| Ok(doors.requests.node_id.clone()), |node| convert::id("node_id", &node))?;
-    let done = doors.port.data.sync(digest(&text)?, &node).await?;
-    Ok(Json(Synced {
-        done,
-        leaving: node == doors.requests.node_id && doors.port.data.is_leaving(),
-    }))
+        .map_or_else(|| Ok(app.requests.node_id.clone()), |node| convert::id("node_id", &node))?;
+    let done = app.port.data.sync(digest(&text)?, &node).await?;
+    Ok(Json(Synced { done, leaving: node == app.requests.node_id && app.port.data.is_leaving() }))
 }
 
 /// For agents: the length of a blob on this one, and the hashes of its blocks.
@@ -302,10 +298,10 @@ pub(crate) async fn sync(
     responses((status = 200, body = String, content_type = "application/octet-stream"), (status = "default", body = Problem))
 )]
 pub(crate) async fn blocks(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(text): Path<String>,
 ) -> Result<Response, Failure> {
-    Ok(octets(doors.port.data.blocks(digest(&text)?).await?))
+    Ok(octets(app.port.data.blocks(digest(&text)?).await?))
 }
 
 /// For agents: one block of a blob on this one.
@@ -315,13 +311,13 @@ pub(crate) async fn blocks(
     responses((status = 200, body = String, content_type = "application/octet-stream"), (status = "default", body = Problem))
 )]
 pub(crate) async fn block(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path((text, number)): Path<(String, String)>,
 ) -> Result<Response, Failure> {
     let number = number
         .parse()
         .map_err(|error| Failure::invalid("number", format!("is not valid: {error}")))?;
-    let block = doors.port.data.block(digest(&text)?, number).await?;
+    let block = app.port.data.block(digest(&text)?, number).await?;
     block.map(octets).ok_or_else(|| {
         Failure::problem(Code::NotFound, format!("the blob has no block {number}")).at("number")
     })

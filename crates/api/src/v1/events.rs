@@ -21,7 +21,7 @@ use ringrift_wire::event::{EventStreamQuery, Events, EventsQuery};
 use ringrift_wire::problem::Problem;
 use serde_json::{Value, json};
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::UrlQuery;
 
 /// A stream ends after this time, so that its token is checked again. Clients go on by `Last-Event-ID`.
@@ -66,7 +66,7 @@ pub(crate) async fn list(
     responses((status = 200, body = String, content_type = "text/event-stream"), (status = "default", body = Problem))
 )]
 pub(crate) async fn follow(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     headers: HeaderMap,
     UrlQuery(EventStreamQuery { after, kinds, cloudevents }): UrlQuery<EventStreamQuery>,
 ) -> Result<Response, Failure> {
@@ -74,29 +74,28 @@ pub(crate) async fn follow(
     let last = headers
         .get("last-event-id")
         .map(|id| convert::id("Last-Event-ID", id.to_str().unwrap_or_default()));
-    let (after, stopping) = (last.transpose()?.unwrap_or(after), doors.requests.stopping.clone());
-    let pages = stream::unfold((doors, after, kinds), move |(doors, after, kinds)| async move {
-        let page: Events = if doors.requests.consensus.is_some() {
+    let (after, stopping) = (last.transpose()?.unwrap_or(after), app.requests.stopping.clone());
+    let pages = stream::unfold((app, after, kinds), move |(app, after, kinds)| async move {
+        let page: Events = if app.requests.consensus.is_some() {
             let query = EventsQuery {
                 after,
                 max: PAGE_MAX,
                 wait_seconds: SILENCE_SECONDS,
                 kinds: kinds.clone(),
             };
-            page(&doors.requests, query).await.ok()?
+            page(&app.requests, query).await.ok()?
         } else {
             let (only, _place) = (
                 kinds.iter().map(|it| format!("&kinds={it}")).collect::<String>(),
-                doors.requests.place_to_wait().ok()?,
+                app.requests.place_to_wait().ok()?,
             );
-            doors
-                .port
+            app.port
                 .own_client
                 .get(&format!("/events?after={after}&wait_seconds={SILENCE_SECONDS}{only}"))
                 .await
                 .ok()?
         };
-        Some((stream::iter(sent(&page, after, cloudevents)), (doors, page.next, kinds)))
+        Some((stream::iter(sent(&page, after, cloudevents)), (app, page.next, kinds)))
     });
     let end = async move { tokio::time::timeout(STREAM_MAX, stopping.cancelled()).await };
     Ok(Sse::new(pages.flatten().map(Ok::<_, Infallible>).take_until(end)).into_response())

@@ -20,7 +20,7 @@ use ringrift_wire::run::RunStatus;
 
 use super::runs;
 use super::stored::blocking;
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -34,15 +34,15 @@ pub(crate) const PAGE_PAIRS_MAX: u32 = 1_000;
     responses((status = 200, body = GamesPage), (status = "default", body = Problem))
 )]
 pub(crate) async fn list(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(run_id): Path<String>,
     UrlQuery(query): UrlQuery<GamesQuery>,
 ) -> Answer<GamesPage> {
     let id: RunId = convert::id("run_id", &run_id)?;
-    let run = doors.requests.view(|machine| machine.shared_run(&id)).await?;
+    let run = app.requests.view(|machine| machine.shared_run(&id)).await?;
     let run = run.ok_or(Refusal::UnknownRun(id))?;
     let (mut page, kept) = blocking(move || select(&run, query)).await?;
-    let mut found = reports(&doors, kept).await?;
+    let mut found = reports(&app, kept).await?;
     for pair in &mut page.pairs {
         pair.report = found.remove(&pair.index);
     }
@@ -74,11 +74,11 @@ fn select(run: &Run, query: GamesQuery) -> Result<(GamesPage, Vec<(u32, KeptRepo
 
 /// The reports as their runner wrote them, by the index of their pair. Lost ones are left out.
 pub(crate) async fn reports(
-    doors: &Doors,
+    app: &AppState,
     kept: Vec<(u32, KeptReport)>,
 ) -> Result<BTreeMap<u32, ExactJson>, Failure> {
     let (indexes, kept): (Vec<u32>, Vec<KeptReport>) = kept.into_iter().unzip();
-    let texts = games::read(&doors.port.data, kept).await?;
+    let texts = games::read(&app.port.data, kept).await?;
     let report = |(index, text): (u32, Option<Vec<u8>>)| {
         let result: ExactJson = serde_json::from_slice(&text?).ok()?;
         Some((index, result.get(REPORT_FIELD).unwrap_or(result)))
@@ -94,14 +94,14 @@ pub(crate) async fn reports(
     responses((status = 200, body = RunStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn extend(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(run_id): Path<String>,
     JsonBody(ExtendRun { pairs_max, owner }): JsonBody<ExtendRun>,
 ) -> Answer<RunStatus> {
     let run: RunId = convert::id("run_id", &run_id)?;
     let owner = owner.map(|owner| convert::id("owner", &owner)).transpose()?;
-    match doors.requests.commit(Command::ExtendRun { run: run.clone(), pairs_max, owner }).await? {
-        Reply::Done => runs::status_of(&doors.requests, run).await,
+    match app.requests.commit(Command::ExtendRun { run: run.clone(), pairs_max, owner }).await? {
+        Reply::Done => runs::status_of(&app.requests, run).await,
         other => Err(Failure::unexpected(&other)),
     }
 }

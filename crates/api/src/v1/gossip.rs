@@ -6,7 +6,7 @@ use ringrift_node::requests::failure::Failure;
 use ringrift_wire::network::KnownStates;
 use ringrift_wire::problem::{Code, Problem};
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body;
 
 /// A sealed message of membership, from agent to agent: a heartbeat, a probe, or a list of members.
@@ -15,11 +15,11 @@ use crate::middleware::body;
     responses((status = 200, description = "The sealed reply."), (status = "default", body = Problem))
 )]
 pub(crate) async fn membership(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     request: Request,
 ) -> Result<Vec<u8>, Failure> {
-    let gossip = &doors.requests.gossip;
-    Ok(gossip.calls.seal(&gossip.reply_to(opened(&doors, request).await?).await))
+    let gossip = &app.requests.gossip;
+    Ok(gossip.calls.seal(&gossip.reply_to(opened(&app, request).await?).await))
 }
 
 /// A sealed message about the facts of nodes, from agent to agent.
@@ -28,19 +28,19 @@ pub(crate) async fn membership(
     responses((status = 200, description = "The sealed reply."), (status = "default", body = Problem))
 )]
 pub(crate) async fn facts(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     request: Request,
 ) -> Result<Vec<u8>, Failure> {
-    let reply = doors.port.facts.reply_to(&opened(&doors, request).await?).await;
+    let reply = app.port.facts.reply_to(&opened(&app, request).await?).await;
     let reply =
         reply.map_err(|error| Failure::invalid("body", format!("cannot be used: {error}")))?;
-    Ok(doors.requests.gossip.calls.seal(&reply))
+    Ok(app.requests.gossip.calls.seal(&reply))
 }
 
-async fn opened(doors: &Doors, request: Request) -> Result<Vec<u8>, Failure> {
+async fn opened(app: &AppState, request: Request) -> Result<Vec<u8>, Failure> {
     let (parts, sealed) = request.into_parts();
     let sealed = body::collect(&parts.headers, sealed, body::bytes_max(parts.uri.path())).await?;
-    doors.requests.gossip.calls.open(&sealed).ok_or_else(|| {
+    app.requests.gossip.calls.open(&sealed).ok_or_else(|| {
         Failure::problem(
             Code::OtherCluster,
             "the message was not sealed by an agent of this cluster, or was received before",
@@ -53,9 +53,9 @@ async fn opened(doors: &Doors, request: Request) -> Result<Vec<u8>, Failure> {
     post, path = "/gossip", operation_id = "gossip", tag = "status",
     responses((status = 200, body = KnownStates), (status = "default", body = Problem))
 )]
-pub(crate) async fn known(State(doors): State<Doors>) -> Json<KnownStates> {
+pub(crate) async fn known(State(app): State<AppState>) -> Json<KnownStates> {
     let (sender, mut known_states) =
-        (doors.requests.node_id.to_string(), doors.port.facts.known().await);
+        (app.requests.node_id.to_string(), app.port.facts.known().await);
     Json(KnownStates { sender_state: known_states.remove(&sender), sender, known_states })
 }
 
@@ -64,7 +64,7 @@ pub(crate) async fn known(State(doors): State<Doors>) -> Json<KnownStates> {
     post, path = "/gossip/anti-entropy", operation_id = "gossip_anti_entropy", tag = "status",
     responses((status = 200, body = KnownStates), (status = "default", body = Problem))
 )]
-pub(crate) async fn refresh(State(doors): State<Doors>) -> Json<KnownStates> {
-    doors.port.facts.round().await;
-    known(State(doors)).await
+pub(crate) async fn refresh(State(app): State<AppState>) -> Json<KnownStates> {
+    app.port.facts.round().await;
+    known(State(app)).await
 }

@@ -9,14 +9,14 @@ use ringrift_core::machine::Machine;
 use ringrift_node::requests::convert;
 use ringrift_wire::status::{Health, Role};
 
-use crate::{Doors, VERSION};
+use crate::{AppState, VERSION};
 
 /// Where to go from here, for people. A browser gets the overview.
 #[utoipa::path(
     get, path = "/", operation_id = "index", tag = "status",
     responses((status = 200, body = String, content_type = "text/plain"))
 )]
-pub(crate) async fn index(State(doors): State<Doors>) -> Response {
+pub(crate) async fn index(State(app): State<AppState>) -> Response {
     let text = format!(
         "RingRift agent {} {VERSION}\n\n\
          GET /health          is it well\n\
@@ -27,7 +27,7 @@ pub(crate) async fn index(State(doors): State<Doors>) -> Response {
          GET /runs            jobs, gauntlets, tournaments\n\
          GET /metrics         for Prometheus\n\
          GET /openapi.json    everything\n",
-        doors.requests.node_id
+        app.requests.node_id
     );
     text.into_response()
 }
@@ -38,8 +38,8 @@ pub(crate) async fn index(State(doors): State<Doors>) -> Response {
     get, path = "/health", operation_id = "health", tag = "status",
     responses((status = 200, body = Health), (status = 503, body = Health))
 )]
-pub(crate) async fn health(State(doors): State<Doors>) -> Response {
-    let (role, leader_id, has_cluster) = match &doors.requests.consensus {
+pub(crate) async fn health(State(app): State<AppState>) -> Response {
+    let (role, leader_id, has_cluster) = match &app.requests.consensus {
         Some(consensus) => {
             let leadership = consensus.leadership().borrow().clone();
             let leader_id = leadership.leader.map(|leader| leader.node_id.to_string());
@@ -49,39 +49,39 @@ pub(crate) async fn health(State(doors): State<Doors>) -> Response {
             (convert::role(leadership.role), leader_id, has_cluster)
         }
         None => {
-            let facts = doors.port.facts.known().await;
-            let has_voter = doors.requests.replicas_alive().iter().any(|replica| {
+            let facts = app.port.facts.known().await;
+            let has_voter = app.requests.replicas_alive().iter().any(|replica| {
                 facts.get(replica.node_id.as_str()).is_none_or(|it| it.role != Role::Learner)
             });
             (Role::Client, None, has_voter)
         }
     };
-    let out_of_touch = doors.requests.consensus.as_ref().and_then(Consensus::out_of_touch);
-    let problem = doors.requests.problem().or_else(|| {
+    let out_of_touch = app.requests.consensus.as_ref().and_then(Consensus::out_of_touch);
+    let problem = app.requests.problem().or_else(|| {
         out_of_touch
             .map(|age| format!("it has had no contact with its cluster for {} s", age.as_secs()))
     });
     let problem = problem.or_else(|| {
-        let why_not_joined = || doors.requests.joining.borrow().clone();
+        let why_not_joined = || app.requests.joining.borrow().clone();
         if has_cluster { None } else { why_not_joined() }
     });
     let healthy = has_cluster && problem.is_none();
     let status = if healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let health = Health {
         healthy,
-        node_id: doors.requests.node_id.to_string(),
+        node_id: app.requests.node_id.to_string(),
         role,
         leader_id,
         problem,
-        notice: doors
+        notice: app
             .port
-            .guard
+            .authenticator
             .notice()
-            .or_else(|| doors.requests.missing_majority())
-            .or_else(|| doors.requests.joining.borrow().clone().filter(|_| healthy))
-            .or_else(|| doors.requests.warnings().into_iter().next()),
-        now: Some(convert::unix_seconds(doors.requests.clock.wall())),
-        uptime_seconds: doors.requests.clock.monotonic().as_secs_f64(),
+            .or_else(|| app.requests.missing_majority())
+            .or_else(|| app.requests.joining.borrow().clone().filter(|_| healthy))
+            .or_else(|| app.requests.warnings().into_iter().next()),
+        now: Some(convert::unix_seconds(app.requests.clock.wall())),
+        uptime_seconds: app.requests.clock.monotonic().as_secs_f64(),
         version: VERSION.to_owned(),
     };
     (status, Json(health)).into_response()
@@ -92,7 +92,7 @@ pub(crate) async fn health(State(doors): State<Doors>) -> Response {
     get, path = "/openapi.json", operation_id = "openapi", tag = "status",
     responses((status = 200, body = Object))
 )]
-pub(crate) async fn openapi(State(doors): State<Doors>) -> Response {
-    let document = doors.port.openapi.get().map(|it| String::clone(it)).unwrap_or_default();
+pub(crate) async fn openapi(State(app): State<AppState>) -> Response {
+    let document = app.port.openapi.get().map(|it| String::clone(it)).unwrap_or_default();
     ([(header::CONTENT_TYPE, "application/json")], document).into_response()
 }

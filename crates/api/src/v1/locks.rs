@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::HeaderMap;
-use ringrift_core::command::{Command, FORMAT_WITH_EXACT_VALUES, Reply};
+use ringrift_core::command::{Command, FORMAT_10, Reply};
 use ringrift_core::id::{LockName, Token};
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::lock::{Lock, Waiter};
@@ -33,7 +33,7 @@ fn default_owner(requests: &Requests, headers: &HeaderMap) -> String {
 /// Whether a request without an owner acts as [`SHARED_OWNER`]. A hold must stay renewable if an older
 /// agent granted it, or may become the leader.
 fn is_shared(machine: &Machine, name: &LockName) -> bool {
-    machine.format() < FORMAT_WITH_EXACT_VALUES
+    machine.format() < FORMAT_10
         || machine.lock(name).is_some_and(|lock| lock.owner == SHARED_OWNER)
 }
 

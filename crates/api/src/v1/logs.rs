@@ -28,7 +28,7 @@ use tokio::task::spawn_blocking;
 use tokio_util::io::ReaderStream;
 
 use super::tasks::{Named, named};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::UrlQuery;
 use crate::middleware::forward;
 
@@ -49,11 +49,11 @@ const SEARCH_MAX: Duration = Duration::from_secs(5);
     )
 )]
 pub(crate) async fn of_item(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(work_id): Path<String>,
     UrlQuery(query): UrlQuery<LogsQuery>,
 ) -> Result<Response, Failure> {
-    find(&doors, &work_id, query, Record::Output).await
+    find(&app, &work_id, query, Record::Output).await
 }
 
 /// Processor time, memory and output of an ended attempt that took at least a second.
@@ -63,63 +63,63 @@ pub(crate) async fn of_item(
     responses((status = 200, body = AttemptUsage), (status = "default", body = Problem))
 )]
 pub(crate) async fn usage(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(work_id): Path<String>,
     UrlQuery(UsageQuery { attempt }): UrlQuery<UsageQuery>,
 ) -> Result<Response, Failure> {
     let query = LogsQuery { attempt, from: 0, tail: None, stream: None };
-    find(&doors, &work_id, query, Record::Usage).await
+    find(&app, &work_id, query, Record::Usage).await
 }
 
 async fn find(
-    doors: &Doors,
+    app: &AppState,
     name: &str,
     query: LogsQuery,
     record: Record,
 ) -> Result<Response, Failure> {
-    let Named { id, node, attempts, end } = named(&doors.requests, name).await?;
+    let Named { id, node, attempts, end } = named(&app.requests, name).await?;
     let (node, attempts) = match node {
         // The run remembers the node for longer than the queue remembers the item.
         Some(node) => (Some(node), attempts),
         None => {
-            let item = doors.requests.view(|machine| {
+            let item = app.requests.view(|machine| {
                 machine.item(id).map(|item| (item.last_node.clone(), Some(item.attempts.into())))
             });
             item.await?.ok_or_else(|| Failure::from(Refusal::UnknownWork(id)))?
         }
     };
-    fetch(doors, Named { id, node, attempts, end }, query, record).await
+    fetch(app, Named { id, node, attempts, end }, query, record).await
 }
 
 /// Reads the stored copy of a log. Without one it asks the node of the item's last attempt, and for an earlier attempt the other nodes too.
 pub(crate) async fn fetch(
-    doors: &Doors,
+    app: &AppState,
     item: Named,
     query: LogsQuery,
     record: Record,
 ) -> Result<Response, Failure> {
     let Named { id, node, attempts, end } = item;
-    let attempts = doors.requests.view_own(|machine| machine.starts(id))?.or(attempts);
+    let attempts = app.requests.view_own(|machine| machine.starts(id))?.or(attempts);
     let attempt = query.attempt.or(attempts).filter(|attempt| *attempt > 0);
     let query = LogsQuery { attempt, ..query };
     let node = node.ok_or_else(|| missing(id, record, "nobody has claimed it yet"))?;
     let text =
         |bytes: Vec<u8>| ([(header::CONTENT_TYPE, content_type(record))], bytes).into_response();
     if record == Record::Output
-        && let Some(bytes) = stored::copy(doors, id, query).await
+        && let Some(bytes) = stored::copy(app, id, query).await
     {
         return Ok(text(bytes));
     }
-    let at_last_node = ask(doors, &node, id, query, record).await;
+    let at_last_node = ask(app, &node, id, query, record).await;
     // A caller that names a stream or an offset relies on the exact bytes.
     let takes_tail = record == Record::Output
         && query.from == 0
         && query.stream.is_none()
         && attempt == attempts;
-    let is_gone = at_last_node.is_err() && node != doors.requests.node_id;
+    let is_gone = at_last_node.is_err() && node != app.requests.node_id;
     if takes_tail
         && is_gone
-        && let Some(end) = doors.requests.view_own(|it| end.or_else(|| stored::end_of(it, id)))?
+        && let Some(end) = app.requests.view_own(|it| end.or_else(|| stored::end_of(it, id)))?
     {
         return Ok(text(stored::tail(&node, &end, query.tail)));
     }
@@ -129,12 +129,11 @@ pub(crate) async fn fetch(
         return at_last_node;
     }
     // The cluster remembers only the node of the last attempt.
-    let members = doors.requests.gossip.members().into_iter().map(|member| member.node_id);
-    let mut others: BTreeSet<NodeId> =
-        members.chain(doors.port.relay.nodes().into_keys()).collect();
+    let members = app.requests.gossip.members().into_iter().map(|member| member.node_id);
+    let mut others: BTreeSet<NodeId> = members.chain(app.port.relay.nodes().into_keys()).collect();
     others.retain(|other| pool::of_runner(other.as_str()) == pool::of_runner(node.as_str()));
     let mut replies = futures::stream::iter(others)
-        .map(|other| async move { ask(doors, &other, id, query, record).await })
+        .map(|other| async move { ask(app, &other, id, query, record).await })
         .buffer_unordered(ASKED_AT_ONCE_MAX)
         .filter(|reply| std::future::ready(is_there(reply)));
     let why = "that attempt printed none, or its node is gone or does not keep it any more";
@@ -149,14 +148,14 @@ pub(crate) async fn fetch(
 }
 
 async fn ask(
-    doors: &Doors,
+    app: &AppState,
     node: &NodeId,
     id: WorkId,
     query: LogsQuery,
     record: Record,
 ) -> Result<Response, Failure> {
-    if *node == doors.requests.node_id {
-        return kept(Spool::from_ref(doors), id, query, record).await;
+    if *node == app.requests.node_id {
+        return kept(Spool::from_ref(app), id, query, record).await;
     }
     let LogsQuery { attempt, from, tail, stream } = query;
     let attempt = attempt.map(|attempt| format!("attempt={attempt}")).unwrap_or_default();
@@ -166,13 +165,13 @@ async fn ask(
         Record::Output => format!("/spool/{id}?from={from}&{attempt}{tail}{stream}"),
         Record::Usage => format!("/spool/{id}/usage?{attempt}"),
     };
-    if pool::of_runner(node.as_str()).is_some() && !doors.port.relay.has_stream(node) {
+    if pool::of_runner(node.as_str()).is_some() && !app.port.relay.has_stream(node) {
         let why = format!(
             "the pod of the runner {node} has gone. The log of that pod had the end of the output"
         );
         return Err(missing(id, record, &why));
     }
-    let mut reply = forward::ask_node(doors, node, Method::GET, &path, None).await?;
+    let mut reply = forward::ask_node(app, node, Method::GET, &path, None).await?;
     // A tenant controls its runners, and must not send a web page through this agent.
     let content_type =
         content_type(if reply.status().is_success() { record } else { Record::Usage });
@@ -217,9 +216,9 @@ pub(crate) async fn usage_here(
 #[derive(Clone)]
 pub(crate) struct Spool(PathBuf);
 
-impl FromRef<Doors> for Spool {
-    fn from_ref(doors: &Doors) -> Self {
-        Self(doors.port.spool.clone())
+impl FromRef<AppState> for Spool {
+    fn from_ref(app: &AppState) -> Self {
+        Self(app.port.spool.clone())
     }
 }
 

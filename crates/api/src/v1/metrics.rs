@@ -15,7 +15,7 @@ use ringrift_wire::problem::Problem;
 use super::raft::type_label;
 use super::status::held_by;
 use super::{queue, swim};
-use crate::Doors;
+use crate::AppState;
 
 /// Metrics in Prometheus' text form.
 #[utoipa::path(
@@ -25,13 +25,13 @@ use crate::Doors;
         (status = "default", body = Problem)
     )
 )]
-pub(crate) async fn metrics(State(doors): State<Doors>) -> Result<Response, Failure> {
-    let requests = &*doors.requests;
+pub(crate) async fn metrics(State(app): State<AppState>) -> Result<Response, Failure> {
+    let requests = &*app.requests;
     let summary = swim::summary(&requests.gossip.members());
     let figures = Figures {
         uptime: requests.clock.monotonic(),
         waiting_claims: requests.claims.waiting(),
-        streams: doors.port.streams.open(),
+        streams: app.port.streams.open(),
         members: [
             ("alive", summary.alive),
             ("suspected", summary.suspected),

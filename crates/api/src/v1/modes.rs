@@ -15,7 +15,7 @@ use ringrift_wire::mode::{AgentModes, ClusterModes, ModePlan, ModeRequest};
 use ringrift_wire::problem::Problem;
 
 use super::swim;
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -24,8 +24,8 @@ use crate::middleware::reply::Answer;
     get, path = "/cluster/mode/own", operation_id = "own_mode", tag = "cluster",
     responses((status = 200, body = AgentModes))
 )]
-pub(crate) async fn own(State(doors): State<Doors>) -> Json<AgentModes> {
-    let requests = &doors.requests;
+pub(crate) async fn own(State(app): State<AppState>) -> Json<AgentModes> {
+    let requests = &app.requests;
     let (state, running) = (requests.mode(), requests.gossip.profile().mode);
     let protocol = requests.consensus.as_ref().map(|consensus| consensus.protocol());
     let wanted = state.protocol();
@@ -50,18 +50,18 @@ pub(crate) async fn own(State(doors): State<Doors>) -> Json<AgentModes> {
     get, path = "/cluster/mode", operation_id = "cluster_mode", tag = "cluster",
     responses((status = 200, body = ClusterModes), (status = "default", body = Problem))
 )]
-pub(crate) async fn show(State(doors): State<Doors>) -> Answer<ClusterModes> {
-    let state = doors.requests.view(Machine::mode).await?;
-    let status = doors.requests.replica()?.status();
+pub(crate) async fn show(State(app): State<AppState>) -> Answer<ClusterModes> {
+    let state = app.requests.view(Machine::mode).await?;
+    let status = app.requests.replica()?.status();
     let mut members = [status.voters, status.learners].concat();
     members.sort_by(|one, other| one.node_id.cmp(&other.node_id));
-    let replies = ask_all(&doors.port.peers, &members).await;
+    let replies = ask_all(&app.port.peers, &members).await;
     let silent = members.iter().zip(&replies).filter(|(_, reply)| reply.is_none());
     Ok(Json(ClusterModes {
         cluster: convert::logged(state),
         silent: silent.map(|(member, _)| member.node_id.to_string()).collect(),
         replicas: replies.into_iter().flatten().collect(),
-        differing: differing(&doors).await,
+        differing: differing(&app).await,
     }))
 }
 
@@ -84,10 +84,9 @@ pub(crate) fn running(requests: &Requests) -> ModeState {
 }
 
 /// The living agents whose facts say that their settings ask for other modes.
-pub(crate) async fn differing(doors: &Doors) -> Vec<String> {
-    let (modes, facts) =
-        (convert::modes(doors.requests.mode().modes), doors.port.facts.known().await);
-    let members = doors.requests.gossip.members().into_iter();
+pub(crate) async fn differing(app: &AppState) -> Vec<String> {
+    let (modes, facts) = (convert::modes(app.requests.mode().modes), app.port.facts.known().await);
+    let members = app.requests.gossip.members().into_iter();
     let alive =
         members.filter(|it| it.state != MemberState::Failed).map(|it| it.node_id.to_string());
     alive.filter(|name| facts.get(name).is_some_and(|it| it.wish.differs_from(&modes))).collect()
@@ -100,20 +99,20 @@ pub(crate) async fn differing(doors: &Doors) -> Vec<String> {
     responses((status = 200, body = ModePlan), (status = "default", body = Problem))
 )]
 pub(crate) async fn plan(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     UrlQuery(request): UrlQuery<ModeRequest>,
 ) -> Answer<ModePlan> {
     let change = ModeChange::Set(convert::requested(&request)?);
-    let from = doors.requests.view(Machine::mode).await?;
+    let from = app.requests.view(Machine::mode).await?;
     let to = from.after(change);
-    let unreadable = doors.requests.check_format(&[Command::ChangeMode(change)]).err();
+    let unreadable = app.requests.check_format(&[Command::ChangeMode(change)]).err();
     Ok(Json(ModePlan {
         from: convert::modes(from.modes),
         to: convert::modes(to.modes),
         steps: steps(from, to).into_iter().map(str::to_owned).collect(),
         obstacle: match unreadable {
             Some(text) => Some(text),
-            None => doors.requests.replica()?.closed_port(from.protocol(), to.protocol()).await,
+            None => app.requests.replica()?.closed_port(from.protocol(), to.protocol()).await,
         },
     }))
 }
@@ -125,18 +124,18 @@ pub(crate) async fn plan(
     responses((status = 200, body = ClusterModes), (status = "default", body = Problem))
 )]
 pub(crate) async fn set(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(request): JsonBody<ModeRequest>,
 ) -> Answer<ClusterModes> {
     let change = ModeChange::Set(convert::requested(&request)?);
-    let from = doors.requests.view(Machine::mode).await?;
+    let from = app.requests.view(Machine::mode).await?;
     if let Some(obstacle) =
-        doors.requests.replica()?.closed_port(from.protocol(), from.after(change).protocol()).await
+        app.requests.replica()?.closed_port(from.protocol(), from.after(change).protocol()).await
     {
         return Err(Failure::conflict(format!("the modes are unchanged: {obstacle}")));
     }
-    doors.requests.commit(Command::ChangeMode(change)).await?;
-    show(State(doors)).await
+    app.requests.commit(Command::ChangeMode(change)).await?;
+    show(State(app)).await
 }
 
 fn steps(from: ModeState, to: ModeState) -> Vec<&'static str> {

@@ -15,7 +15,7 @@ use ringrift_wire::exact::ExactJson;
 use ringrift_wire::notify::{Quiet, Receivers, SendNote, WebhookTest, WebhookTestQuery};
 use ringrift_wire::problem::{Code, Problem};
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -28,7 +28,9 @@ fn severity(field: &str, word: Option<&str>) -> Result<Severity, Failure> {
     get, path = "/notify", operation_id = "notify_receivers", tag = "notifications",
     responses((status = 200, body = Receivers), (status = "default", body = Problem))
 )]
-pub(crate) async fn receivers(State(Doors { requests, port }): State<Doors>) -> Answer<Receivers> {
+pub(crate) async fn receivers(
+    State(AppState { requests, port }): State<AppState>,
+) -> Answer<Receivers> {
     let (now, wall) = (requests.replica()?.next_moment(), requests.clock.wall());
     Ok(Json(requests.view_own(|machine| port.notifier.status(machine, now, wall))?))
 }
@@ -40,7 +42,7 @@ pub(crate) async fn receivers(State(Doors { requests, port }): State<Doors>) -> 
     responses((status = 200, body = Receivers), (status = "default", body = Problem))
 )]
 pub(crate) async fn send(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     session: SessionSlot,
     JsonBody(SendNote { event_type, title, message, severity: word, details }): JsonBody<SendNote>,
 ) -> Answer<Receivers> {
@@ -54,9 +56,9 @@ pub(crate) async fn send(
         severity: severity("severity", word.as_deref())?,
         details: details.into_iter().map(text).collect(),
     };
-    let turn = doors.port.notifier.turn_of_note.lock().await;
-    let now = doors.requests.replica()?.next_moment();
-    if doors
+    let turn = app.port.notifier.turn_of_note.lock().await;
+    let now = app.requests.replica()?.next_moment();
+    if app
         .requests
         .view_own(|machine| has_too_many_notes(machine, now) && !session.is_answered(machine))?
     {
@@ -65,10 +67,10 @@ pub(crate) async fn send(
         );
         return Err(Failure::problem(Code::Backpressure, text));
     }
-    doors.port.notifier.enrol(&doors.requests).await?;
-    doors.requests.commit_in(session, Command::Notify(NotifyChange::Send(note))).await?;
+    app.port.notifier.enrol(&app.requests).await?;
+    app.requests.commit_in(session, Command::Notify(NotifyChange::Send(note))).await?;
     drop(turn);
-    receivers(State(doors)).await
+    receivers(State(app)).await
 }
 
 /// Holds back all but critical events for some time. They are sent afterwards.
@@ -78,14 +80,13 @@ pub(crate) async fn send(
     responses((status = 200, body = Receivers), (status = "default", body = Problem))
 )]
 pub(crate) async fn quiet(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(Quiet { seconds }): JsonBody<Quiet>,
 ) -> Answer<Receivers> {
-    doors
-        .requests
+    app.requests
         .commit(Command::Notify(NotifyChange::Quiet(convert::span("seconds", seconds)?)))
         .await?;
-    receivers(State(doors)).await
+    receivers(State(app)).await
 }
 
 /// Sends one message at once, in its real form, and returns what the receivers replied.
@@ -95,7 +96,7 @@ pub(crate) async fn quiet(
     responses((status = 200, body = WebhookTest), (status = "default", body = Problem))
 )]
 pub(crate) async fn test(
-    State(Doors { requests, port }): State<Doors>,
+    State(AppState { requests, port }): State<AppState>,
     UrlQuery(WebhookTestQuery { receiver: only, level, message }): UrlQuery<WebhookTestQuery>,
 ) -> Answer<WebhookTest> {
     let (severity, notifier) = (severity("level", level.as_deref())?, &port.notifier);

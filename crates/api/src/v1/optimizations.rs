@@ -20,7 +20,7 @@ use ringrift_wire::optimization::{
 use ringrift_wire::problem::{Code, Problem};
 
 use super::{books, runs};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -80,11 +80,11 @@ async fn steer(
     responses((status = 200, body = OptimizationSummary), (status = "default", body = Problem))
 )]
 pub(crate) async fn start(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(StartOptimization { optimization_id, queue, mut spec }): JsonBody<StartOptimization>,
 ) -> Answer<OptimizationSummary> {
-    let requests = Arc::clone(&doors.requests);
-    books::index(&doors, "spec.", &mut spec.play).await?;
+    let requests = Arc::clone(&app.requests);
+    books::index(&app, "spec.", &mut spec.play).await?;
     let id: RunId = convert::id(ID, &optimization_id)?;
     let spec = convert::optimization::spec(&id, spec)
         .map_err(|failure| failure.rename(|field| format!("spec.{field}")))?;
@@ -168,7 +168,7 @@ pub(crate) async fn forget(
     responses((status = 200, body = LoopStarted), (status = "default", body = Problem))
 )]
 pub(crate) async fn start_cmaes(
-    doors: State<Doors>,
+    app: State<AppState>,
     JsonBody(mut new): JsonBody<StartOptimization>,
 ) -> Answer<LoopStarted> {
     if *new.spec.method.get_or_insert(SearchMethod::Cmaes) != SearchMethod::Cmaes {
@@ -177,7 +177,7 @@ pub(crate) async fn start_cmaes(
             "must be cmaes; POST /optimizations takes the others",
         ));
     }
-    let Json(started) = start(doors, JsonBody(new)).await?;
+    let Json(started) = start(app, JsonBody(new)).await?;
     Ok(Json(LoopStarted { success: true, job_id: started.optimization_id }))
 }
 

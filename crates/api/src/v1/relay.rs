@@ -16,7 +16,7 @@ use ringrift_wire::status::PeerLink;
 
 use super::stream::upgrade_to;
 use super::swim;
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::auth::Caller;
 use crate::middleware::body::JsonBody;
 use crate::middleware::forward;
@@ -31,20 +31,20 @@ use crate::middleware::forward;
     )
 )]
 pub(crate) async fn open(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(node_id): Path<String>,
     Extension(caller): Extension<Caller>,
     mut request: Request,
 ) -> Result<Response, Failure> {
     let node: NodeId = convert::id("node_id", &node_id)?;
     let (upgrade, response) = upgrade_to(UPGRADE, &mut request)?;
-    let (relay, stopping) = (Arc::clone(&doors.port.relay), doors.requests.stopping.clone());
+    let (relay, stopping) = (Arc::clone(&app.port.relay), app.requests.stopping.clone());
     if relay.is_full() {
         let text =
             format!("this agent holds the streams of {RELAYED_MAX} agents behind NAT already");
         return Err(Failure::problem(Code::Unavailable, text));
     }
-    let share = doors.requests.stream_shares.take(caller::current().as_ref(), 1)?;
+    let share = app.requests.stream_shares.take(caller::current().as_ref(), 1)?;
     tokio::spawn(async move {
         let _held = share;
         let end = async {
@@ -62,8 +62,8 @@ pub(crate) async fn open(
     get, path = "/relay/peers", operation_id = "relay_peers", tag = "cluster",
     responses((status = 200, body = RelayPeers), (status = "default", body = Problem))
 )]
-pub(crate) async fn peers(State(doors): State<Doors>) -> Json<RelayPeers> {
-    let peers = swim::peers(&doors, &doors.requests.gossip.members()).await;
+pub(crate) async fn peers(State(app): State<AppState>) -> Json<RelayPeers> {
+    let peers = swim::peers(&app, &app.requests.gossip.members()).await;
     let nat_blocked_peers =
         peers.values().filter(|peer| peer.link == Some(PeerLink::Relay)).count();
     let total_peers = peers.len();
@@ -80,10 +80,10 @@ pub(crate) async fn peers(State(doors): State<Doors>) -> Json<RelayPeers> {
     get, path = "/relay/status", operation_id = "relay_status", tag = "cluster",
     responses((status = 200, body = RelayStatus), (status = "default", body = Problem))
 )]
-pub(crate) async fn status(State(doors): State<Doors>) -> Json<RelayStatus> {
-    let nodes = doors.port.relay.nodes();
+pub(crate) async fn status(State(app): State<AppState>) -> Json<RelayStatus> {
+    let nodes = app.port.relay.nodes();
     Json(RelayStatus {
-        node_id: doors.requests.node_id.to_string(),
+        node_id: app.requests.node_id.to_string(),
         nat_blocked_nodes: nodes.keys().map(NodeId::to_string).collect(),
         total_pending_commands: nodes.values().sum(),
     })
@@ -96,7 +96,7 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<RelayStatus> {
     responses((status = 200, description = "The reply of that agent."), (status = "default", body = Problem))
 )]
 pub(crate) async fn enqueue(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(RelayRequest { target_node_id, command }): JsonBody<RelayRequest>,
 ) -> Result<Response, Failure> {
     let (method, path) = match command {
@@ -113,5 +113,5 @@ pub(crate) async fn enqueue(
         }
     };
     let node = convert::id("target_node_id", &target_node_id)?;
-    forward::ask_node(&doors, &node, method, path, caller::current()).await
+    forward::ask_node(&app, &node, method, path, caller::current()).await
 }

@@ -30,7 +30,7 @@ use ringrift_wire::training::TrainingStatus;
 
 use self::jobs::JobCopy;
 use super::{optimizations, runs, tasks, trainings};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::UrlQuery;
 use crate::middleware::reply::Answer;
 
@@ -67,8 +67,8 @@ fn question(spec: &RunSpec, matchup: u16) -> Option<Question> {
 
 impl RunView {
     /// From this agent's copy.
-    pub(crate) async fn of(doors: &Doors, id: &str, wanted: Selection) -> Result<Self, Failure> {
-        let (id, requests): (RunId, _) = (convert::id("run_id", id)?, &doors.requests);
+    pub(crate) async fn of(app: &AppState, id: &str, wanted: Selection) -> Result<Self, Failure> {
+        let (id, requests): (RunId, _) = (convert::id("run_id", id)?, &app.requests);
         let Selection { matchup, sort, error, page, is_live } = wanted;
         let (status, run, job) = requests.view_own(|machine| {
             let status = runs::status(requests, machine, &id)?;
@@ -77,9 +77,9 @@ impl RunView {
             Ok::<_, Failure>((status, run, job))
         })??;
         if let Some((job, running)) = job {
-            let job = job.with_blobs(doors).await?;
+            let job = job.with_blobs(app).await?;
             let (ended, may_lag) = (Arc::clone(&job.ended), is_live && status.ended_at.is_none());
-            let survey = doors.port.surveys.get(requests, job, sort, may_lag).await?;
+            let survey = app.port.surveys.get(requests, job, sort, may_lag).await?;
             return Ok(Self::Job(status, JobParts { ended, survey, running, error, page }));
         }
         if status.kind == RunKind::Training {
@@ -163,9 +163,9 @@ fn running(requests: &Requests, machine: &Machine, id: &RunId) -> Vec<Task> {
         .unwrap_or_default()
 }
 
-async fn newest(doors: &Doors, id: &str, matchup: Option<u16>) -> Result<RunView, Failure> {
-    doors.requests.replica()?.barrier().await?;
-    RunView::of(doors, id, Selection { matchup, ..Selection::default() }).await
+async fn newest(app: &AppState, id: &str, matchup: Option<u16>) -> Result<RunView, Failure> {
+    app.requests.replica()?.barrier().await?;
+    RunView::of(app, id, Selection { matchup, ..Selection::default() }).await
 }
 
 /// The evidence and the lead of a match-up after each of its pairs, and the probable end of its test.
@@ -175,11 +175,11 @@ async fn newest(doors: &Doors, id: &str, matchup: Option<u16>) -> Result<RunView
     responses((status = 200, body = MatchupPath), (status = "default", body = Problem))
 )]
 pub(crate) async fn path(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(id): Path<String>,
     UrlQuery(PathQuery { matchup }): UrlQuery<PathQuery>,
 ) -> Answer<MatchupPath> {
-    match newest(&doors, &id, matchup).await? {
+    match newest(&app, &id, matchup).await? {
         RunView::Games(_, path, ..) => Ok(Json(path)),
         RunView::Job(..) | RunView::Training(..) | RunView::Optimization(..) => {
             Err(Failure::invalid("run_id", format!("names {id}, which has no match-ups")))
@@ -194,11 +194,11 @@ pub(crate) async fn path(
     responses((status = 200, body = String, content_type = "text/html"), (status = "default", body = Problem))
 )]
 pub(crate) async fn report(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(id): Path<String>,
     UrlQuery(PathQuery { matchup }): UrlQuery<PathQuery>,
 ) -> Result<Response, Failure> {
-    newest(&doors, &id, matchup).await?.report(&doors.requests)
+    newest(&app, &id, matchup).await?.report(&app.requests)
 }
 
 /// One plot of a gauntlet, a tournament or a Training.
@@ -208,11 +208,11 @@ pub(crate) async fn report(
     responses((status = 200, content((String = "image/svg+xml"), (String = "image/png"))), (status = "default", body = Problem))
 )]
 pub(crate) async fn plot(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(id): Path<String>,
     UrlQuery(PlotQuery { plot, format, matchup }): UrlQuery<PlotQuery>,
 ) -> Result<Response, Failure> {
-    let charts = newest(&doors, &id, matchup).await?.charts();
+    let charts = newest(&app, &id, matchup).await?.charts();
     let names = Vec::from_iter(charts.iter().map(|chart| chart.name.as_str())).join(", ");
     let Some(chart) =
         charts.into_iter().find(|chart| plot.as_ref().is_none_or(|name| *name == chart.name))
@@ -231,7 +231,7 @@ pub(crate) async fn plot(
                 .into_response())
         }
         Some("png") => {
-            let png = doors.requests.compute(move || chart.png()).await?.map_err(unwritten)?;
+            let png = app.requests.compute(move || chart.png()).await?.map_err(unwritten)?;
             Ok(([(header::CONTENT_TYPE, "image/png")], png).into_response())
         }
         Some(other) => Err(Failure::invalid("format", format!("is {other:?}, not svg or png"))),

@@ -22,7 +22,7 @@ use ringrift_wire::run::{
 };
 
 use super::{books, tables};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -40,10 +40,10 @@ pub(crate) const LEDGER_PAGE_MAX: u32 = 10_000;
     responses((status = 200, body = Submitted), (status = "default", body = Problem))
 )]
 pub(crate) async fn submit(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(submit): JsonBody<Submit>,
 ) -> Answer<Submitted> {
-    let requests = Arc::clone(&doors.requests);
+    let requests = Arc::clone(&app.requests);
     let Submit { run_id, queue, owner, cluster_id, after, pool, train_pool, mut spec } = submit;
     let run = convert::id("run_id", &run_id)?;
     let owner = owner.map(|owner| convert::id("owner", &owner)).transpose()?;
@@ -64,7 +64,7 @@ pub(crate) async fn submit(
     if !after.is_empty() && (is_training || matches!(spec, WireSpec::Optimization(_))) {
         return Err(Failure::invalid("after", "is not for a Training or an Optimization"));
     }
-    books::index_in(&doors, &mut spec).await?;
+    books::index_in(&app, &mut spec).await?;
     let start =
         LoopStart { id: run, queue: convert::id("queue", &queue)?, owner, pool, train_pool };
     let command = match spec {
@@ -72,7 +72,7 @@ pub(crate) async fn submit(
         WireSpec::Optimization(spec) => start.optimization(*spec)?,
         spec @ (WireSpec::Job(_) | WireSpec::Gauntlet(_) | WireSpec::Tournament(_)) => {
             let LoopStart { id, owner, pool, .. } = start;
-            let mut spec = tables::spec(&doors, &id, spec).await?;
+            let mut spec = tables::spec(&app, &id, spec).await?;
             pool.iter().try_for_each(|pool| convert::run::put_into_pool(&mut spec, pool))?;
             return submit_spec(
                 &requests,

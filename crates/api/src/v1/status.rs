@@ -15,7 +15,7 @@ use ringrift_wire::status::{
 
 use super::{modes, swim};
 use crate::middleware::forward;
-use crate::{Doors, VERSION};
+use crate::{AppState, VERSION};
 
 /// The part of `/status` about consensus, from this replica or, on a client, from a voter.
 struct Picture {
@@ -32,12 +32,12 @@ struct Picture {
 }
 
 /// This agent, its peers, membership and consensus.
-pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
-    let picture = match &doors.requests.consensus {
-        Some(_) => of_replica(&doors),
-        None => of_client(&doors).await,
+pub(crate) async fn status(State(app): State<AppState>) -> Json<Status> {
+    let picture = match &app.requests.consensus {
+        Some(_) => of_replica(&app),
+        None => of_client(&app).await,
     };
-    let members = doors.requests.gossip.members();
+    let members = app.requests.gossip.members();
     let SwimSummary { members: _, alive, suspected, failed } = swim::summary(&members);
     let is_alive = |voter: &&String| {
         let member = members.iter().find(|member| member.node_id.as_str() == voter.as_str());
@@ -45,10 +45,10 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
     };
     let voters_alive = count(picture.voters.iter().filter(is_alive).count());
     let quorum = count(picture.voters.len() / 2 + 1);
-    let (profile, health) = (doors.requests.gossip.profile(), doors.requests.gossip.health());
-    let mode = modes::running(&doors.requests);
+    let (profile, health) = (app.requests.gossip.profile(), app.requests.gossip.health());
+    let mode = modes::running(&app.requests);
     Json(Status {
-        node_id: doors.requests.node_id.to_string(),
+        node_id: app.requests.node_id.to_string(),
         role: picture.role,
         leader_id: picture.leader_id,
         alive_peers: alive,
@@ -57,14 +57,14 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
         voter_quorum_ok: !picture.voters.is_empty() && voters_alive >= quorum,
         voter_node_ids: picture.voters,
         learner_node_ids: Some(picture.learners),
-        warnings: doors.requests.warnings(),
-        peers: swim::peers(&doors, &members).await,
-        http: swim::http_section(&doors),
+        warnings: app.requests.warnings(),
+        peers: swim::peers(&app, &members).await,
+        http: swim::http_section(&app),
         swim_raft: SwimRaft {
             membership_mode: swim::mode(profile.mode),
             consensus_mode: convert::mode::consensus(mode.modes.consensus),
             phase: mode.modes.phase(),
-            differing: modes::differing(&doors).await,
+            differing: modes::differing(&app).await,
             swim: SwimSection {
                 enabled: profile.has_swim(),
                 available: true,
@@ -74,7 +74,7 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
                 failed_count: failed,
             },
             raft: RaftSection {
-                enabled: doors.requests.consensus.is_some()
+                enabled: app.requests.consensus.is_some()
                     && mode.modes.consensus != ConsensusMode::Bully,
                 available: true,
                 initialized: picture.initialized,
@@ -90,11 +90,11 @@ pub(crate) async fn status(State(doors): State<Doors>) -> Json<Status> {
         },
         local_jobs: u32::try_from(picture.local_jobs).unwrap_or(u32::MAX),
         version: VERSION.to_owned(),
-        uptime_seconds: doors.requests.clock.monotonic().as_secs_f64(),
-        joining: doors.requests.joining.borrow().clone(),
-        problem: doors.requests.problem(),
-        low_disks: doors.requests.consensus.as_ref().map(low_disks).unwrap_or_default(),
-        refuses_new_work: doors.requests.consensus.as_ref().and_then(refuses_new_work),
+        uptime_seconds: app.requests.clock.monotonic().as_secs_f64(),
+        joining: app.requests.joining.borrow().clone(),
+        problem: app.requests.problem(),
+        low_disks: app.requests.consensus.as_ref().map(low_disks).unwrap_or_default(),
+        refuses_new_work: app.requests.consensus.as_ref().and_then(refuses_new_work),
     })
 }
 
@@ -117,14 +117,14 @@ pub(crate) fn held_by(machine: &Machine, node_id: &NodeId) -> u64 {
     machine.held_by(node_id).count() as u64
 }
 
-fn of_replica(doors: &Doors) -> Picture {
-    let Some(consensus) = &doors.requests.consensus else {
+fn of_replica(app: &AppState) -> Picture {
+    let Some(consensus) = &app.requests.consensus else {
         return unknown();
     };
     let status = consensus.status();
     let (unfinished, active_runs, local_jobs) = consensus.read(|machine| {
         let active_runs = machine.active_runs().count() as u64;
-        (machine.counts().unfinished(), active_runs, held_by(machine, &doors.requests.node_id))
+        (machine.counts().unfinished(), active_runs, held_by(machine, &app.requests.node_id))
     });
     let is_leader = consensus.leadership().borrow().is_leader;
     Picture {
@@ -141,13 +141,13 @@ fn of_replica(doors: &Doors) -> Picture {
     }
 }
 
-async fn of_client(doors: &Doors) -> Picture {
-    let Some(status) = forward::ask_replica::<RaftStatus>(doors, "/raft/status").await else {
+async fn of_client(app: &AppState) -> Picture {
+    let Some(status) = forward::ask_replica::<RaftStatus>(app, "/raft/status").await else {
         return unknown();
     };
-    let work = forward::ask_replica::<RaftStats<WorkStats>>(doors, "/raft/work").await;
+    let work = forward::ask_replica::<RaftStats<WorkStats>>(app, "/raft/work").await;
     let unfinished = work.map(|work| work.stats.pending + work.stats.claimed + work.stats.running);
-    let jobs = forward::ask_replica::<RaftStats<JobStats>>(doors, "/raft/jobs").await;
+    let jobs = forward::ask_replica::<RaftStats<JobStats>>(app, "/raft/jobs").await;
     let jobs = jobs.map(|jobs| jobs.stats).unwrap_or_default();
     Picture {
         leader_id: status.leader_id,
@@ -157,7 +157,7 @@ async fn of_client(doors: &Doors) -> Picture {
         learners: status.learners,
         unfinished: unfinished.unwrap_or(0),
         active_runs: jobs.active_runs,
-        local_jobs: jobs.by_node.get(doors.requests.node_id.as_str()).map_or(0, |own| own.active),
+        local_jobs: jobs.by_node.get(app.requests.node_id.as_str()).map_or(0, |own| own.active),
         ..unknown()
     }
 }

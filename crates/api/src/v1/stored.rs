@@ -20,7 +20,7 @@ use ringrift_wire::exact::ExactJson;
 use ringrift_wire::rows::{self, Row, RowFile};
 use ringrift_wire::task::{TaskResult, columns};
 
-use crate::Doors;
+use crate::AppState;
 
 /// Blobs of results that are fetched at once. Most are small, so latency decides.
 const FETCHES_AT_ONCE_MAX: usize = 16;
@@ -55,12 +55,12 @@ impl JobBlobs {
     }
 
     /// Fetches the blob with a task's row, if that is stored. Returns the bytes of the row.
-    pub(crate) async fn fetch_row(&mut self, doors: &Doors, index: u32) -> Result<usize, Failure> {
+    pub(crate) async fn fetch_row(&mut self, app: &AppState, index: u32) -> Result<usize, Failure> {
         let Some((blob, position)) = self.locate(index) else { return Ok(0) };
         if let Some(file) = self.rows.get(&blob) {
             return Ok(file.bytes_of(position));
         }
-        let (path, cache) = (doors.port.data.fetch(blob).await?, doors.port.row_files.clone());
+        let (path, cache) = (app.port.data.fetch(blob).await?, app.port.row_files.clone());
         let file = blocking(move || Ok(cache.open(path).map_err(DataError::from)?)).await?;
         Ok(self.rows.entry(blob).or_insert(file).bytes_of(position))
     }
@@ -68,10 +68,10 @@ impl JobBlobs {
     /// Fetches all that it can, and returns the first error.
     pub(crate) async fn fetch_results(
         &mut self,
-        doors: &Doors,
+        app: &AppState,
         blobs: BTreeSet<BlobId>,
     ) -> Result<(), Failure> {
-        let fetch = |blob: BlobId| async move { (blob, doors.port.data.fetch(blob).await) };
+        let fetch = |blob: BlobId| async move { (blob, app.port.data.fetch(blob).await) };
         let mut fetches =
             futures::stream::iter(blobs).map(fetch).buffer_unordered(FETCHES_AT_ONCE_MAX);
         let mut outcome = Ok(());

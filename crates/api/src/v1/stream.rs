@@ -14,7 +14,7 @@ use ringrift_node::requests::failure::Failure;
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::stream::UPGRADE;
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::auth::Caller;
 use crate::stream::STREAMS_MAX;
 
@@ -27,19 +27,19 @@ use crate::stream::STREAMS_MAX;
     )
 )]
 pub(crate) async fn open(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Extension(connection): Extension<Caller>,
     mut request: Request,
 ) -> Result<Response, Failure> {
     let (upgrade, response) = upgrade_to(UPGRADE, &mut request)?;
-    let streams = &doors.port.streams;
+    let streams = &app.port.streams;
     let Some(place) = streams.place() else {
         let text = format!("this agent holds {STREAMS_MAX} streams already; retry later");
         let failure = Failure::problem(Code::Unavailable, text);
         return Err(failure.retry_after(1));
     };
     let upgrade = async { upgrade.await.map(TokioIo::new).map_err(io::Error::other) };
-    streams.serve(Arc::clone(&doors.requests), upgrade, place, connection.withdrawn);
+    streams.serve(Arc::clone(&app.requests), upgrade, place, connection.withdrawn);
     Ok(response)
 }
 

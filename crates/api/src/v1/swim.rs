@@ -12,7 +12,7 @@ use ringrift_wire::status::{
     SwimMember, SwimMembers, SwimStatus, SwimSummary,
 };
 
-use crate::Doors;
+use crate::AppState;
 
 pub(crate) const fn mode(mode: Mode) -> MembershipMode {
     match mode {
@@ -23,8 +23,8 @@ pub(crate) const fn mode(mode: Mode) -> MembershipMode {
 }
 
 /// The members with their facts, by name.
-pub(crate) async fn peers(doors: &Doors, members: &[Member]) -> BTreeMap<String, Peer> {
-    let mut facts = doors.port.facts.known().await;
+pub(crate) async fn peers(app: &AppState, members: &[Member]) -> BTreeMap<String, Peer> {
+    let mut facts = app.port.facts.known().await;
     let mut peer = |member: &Member| Peer {
         state: state(member.state),
         http_address: member.http_address.clone(),
@@ -41,9 +41,9 @@ pub(crate) async fn peers(doors: &Doors, members: &[Member]) -> BTreeMap<String,
     members.iter().map(|member| (member.node_id.to_string(), peer(member))).collect()
 }
 
-pub(crate) fn http_section(doors: &Doors) -> HttpSection {
-    let (profile, health) = (doors.requests.gossip.profile(), doors.requests.gossip.health());
-    let circuits = doors.port.peers.circuits().into_iter();
+pub(crate) fn http_section(app: &AppState) -> HttpSection {
+    let (profile, health) = (app.requests.gossip.profile(), app.requests.gossip.health());
+    let circuits = app.port.peers.circuits().into_iter();
     HttpSection {
         sends_heartbeats: health.sends_heartbeats,
         heartbeat_interval: profile.heartbeat_interval.as_secs_f64(),

@@ -20,14 +20,14 @@ use ringrift_wire::rows::{Row, RowFile, RowWriter, TableShape};
 use ringrift_wire::run as wire;
 
 use super::stored::blocking;
-use crate::Doors;
+use crate::AppState;
 
 /// Blobs that are fetched and checked at once. Each takes a CPU of the leader.
 const CHECKS_AT_ONCE_MAX: usize = 2;
 
 /// Converts the spec of `POST /runs`. A table that is too large for a run moves into blobs.
 pub(super) async fn spec(
-    doors: &Doors,
+    app: &AppState,
     id: &RunId,
     spec: wire::RunSpec,
 ) -> Result<RunSpec, Failure> {
@@ -39,9 +39,9 @@ pub(super) async fn spec(
         return Err(Failure::invalid("spec.job.each_blobs", "cannot be given together with each"));
     }
     for content in RowWriter::of(&std::mem::take(&mut job.each)).map_err(invalid)?.into_blobs() {
-        job.each_blobs.push(doors.port.data.store(&content[..], Source::Upload(None)).await?);
+        job.each_blobs.push(app.port.data.store(&content[..], Source::Upload(None)).await?);
     }
-    let files = open_all(doors, job.each_blobs.clone()).await?;
+    let files = open_all(app, job.each_blobs.clone()).await?;
     blocking(move || checked(job, &files)).await
 }
 
@@ -64,7 +64,7 @@ fn unreadable(blob: BlobId, error: io::Error) -> Failure {
 
 /// The checked files are cached, so a caller that times out and asks again makes progress.
 async fn open_all(
-    doors: &Doors,
+    app: &AppState,
     blobs: Vec<BlobId>,
 ) -> Result<Vec<(BlobId, Arc<RowFile>)>, Failure> {
     if blobs.len() > TABLE_BLOBS_MAX {
@@ -73,7 +73,7 @@ async fn open_all(
             blobs.len()
         )));
     }
-    let bytes = doors.requests.view(|machine| {
+    let bytes = app.requests.view(|machine| {
         let bytes = |id: &BlobId| machine.catalog().blobs().get(id).map(|it| it.bytes).ok_or(*id);
         blobs.iter().map(bytes).sum::<Result<u64, BlobId>>()
     });
@@ -82,7 +82,7 @@ async fn open_all(
         return Err(invalid(format!("it has {bytes} of at most {TABLE_BYTES_MAX} bytes")));
     }
     let open = |blob: BlobId| async move {
-        let (path, cache) = (doors.port.data.fetch(blob).await?, doors.port.row_files.clone());
+        let (path, cache) = (app.port.data.fetch(blob).await?, app.port.row_files.clone());
         blocking(move || {
             let file = cache.open(path).map_err(|error| unreadable(blob, error))?;
             file.shape().map_err(|error| unreadable(blob, error))?;

@@ -18,7 +18,7 @@ use ringrift_wire::task::{
 };
 
 use super::stored::{self, JobBlobs};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -34,11 +34,11 @@ const PAGE_BYTES: usize = 4 * 1024 * 1024;
     responses((status = 200, body = TaskPage), (status = "default", body = Problem))
 )]
 pub(crate) async fn list(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(run_id): Path<String>,
     UrlQuery(TasksQuery { status, offset, limit, parameters: shown }): UrlQuery<TasksQuery>,
 ) -> Answer<TaskPage> {
-    let (id, requests): (RunId, _) = (convert::id("run_id", &run_id)?, &doors.requests);
+    let (id, requests): (RunId, _) = (convert::id("run_id", &run_id)?, &app.requests);
     let wanted = status.as_ref().map(convert::task::state).transpose()?;
     let bounds = bounds(offset, limit)?;
     let read = |machine: &Machine| {
@@ -49,18 +49,18 @@ pub(crate) async fn list(
     if shown == Some(false) {
         page.tasks.iter_mut().for_each(|task| task.parameters.clear());
     } else if table.stored.is_some() {
-        page = with_stored_rows(&doors, page, JobBlobs::new(table)).await?;
+        page = with_stored_rows(&app, page, JobBlobs::new(table)).await?;
     }
     Ok(Json(page))
 }
 
 async fn with_stored_rows(
-    doors: &Doors,
+    app: &AppState,
     mut page: TaskPage,
     mut blobs: JobBlobs,
 ) -> Result<TaskPage, Failure> {
     let sizes = page.tasks.iter().map(|task| (task.index, 0)).collect();
-    if let Some(next) = fetch_rows(doors, &mut blobs, sizes).await? {
+    if let Some(next) = fetch_rows(app, &mut blobs, sizes).await? {
         page.tasks.retain(|task| task.index < next);
         page.next_offset = Some(next);
     }
@@ -75,7 +75,7 @@ async fn with_stored_rows(
 
 /// Fetches the rows of tasks, each given with the bytes of its stored result. Returns the first task that the page has no room for.
 async fn fetch_rows(
-    doors: &Doors,
+    app: &AppState,
     blobs: &mut JobBlobs,
     sizes: Vec<(u32, u64)>,
 ) -> Result<Option<u32>, Failure> {
@@ -84,7 +84,7 @@ async fn fetch_rows(
         if bytes >= PAGE_BYTES as u64 {
             return Ok(Some(index));
         }
-        bytes += of_result + blobs.fetch_row(doors, index).await? as u64;
+        bytes += of_result + blobs.fetch_row(app, index).await? as u64;
     }
     Ok(None)
 }
@@ -114,13 +114,13 @@ pub(crate) fn tasks(
     responses((status = 200, body = ResultPage), (status = "default", body = Problem))
 )]
 pub(crate) async fn results(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(run_id): Path<String>,
     UrlQuery(ResultsQuery { offset, limit, parameters: shown }): UrlQuery<ResultsQuery>,
 ) -> Answer<ResultPage> {
     let id: RunId = convert::id("run_id", &run_id)?;
     let bounds = bounds(offset, limit)?;
-    let read = doors.requests.view(|machine| {
+    let read = app.requests.view(|machine| {
         let page = machine.tasks(&id, bounds, |state| state == TaskState::Done);
         let page = page.ok_or_else(|| no_tasks(machine, &id))?;
         let records =
@@ -134,11 +134,11 @@ pub(crate) async fn results(
         .iter()
         .map(|(index, record)| (*index, stored::paged(record).map_or(0, |it| it.bytes)))
         .collect();
-    let next_offset = fetch_rows(&doors, &mut blobs, sizes).await?.or(next);
+    let next_offset = fetch_rows(&app, &mut blobs, sizes).await?.or(next);
     records.retain(|(index, _)| next_offset.is_none_or(|next| *index < next));
     let wanted =
         records.iter().filter_map(|(_, record)| Some(stored::paged(record)?.blob)).collect();
-    blobs.fetch_results(&doors, wanted).await?;
+    blobs.fetch_results(&app, wanted).await?;
     let results = stored::blocking(move || {
         records.iter().map(|(index, record)| Ok(blobs.read_result(*index, record)?)).collect()
     });

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use ringrift_core::command::{Command, FORMAT_WITH_EXACT_VALUES, Reply};
+use ringrift_core::command::{Command, FORMAT_10, Reply};
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
 use ringrift_core::run::{Play, RunSpec, TournamentSpec, opening};
@@ -20,7 +20,7 @@ use ringrift_wire::training::{
 };
 
 use super::{books, runs};
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -48,11 +48,11 @@ async fn summary(requests: &Requests, id: &RunId) -> Answer<TrainingSummary> {
     responses((status = 200, body = TrainingSummary), (status = "default", body = Problem))
 )]
 pub(crate) async fn start(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     JsonBody(StartTraining { training_id, queue, mut spec }): JsonBody<StartTraining>,
 ) -> Answer<TrainingSummary> {
-    let requests = Arc::clone(&doors.requests);
-    books::index_gate(&doors, "spec.gate.", &mut spec).await?;
+    let requests = Arc::clone(&app.requests);
+    books::index_gate(&app, "spec.gate.", &mut spec).await?;
     let id: RunId = convert::id("training_id", &training_id)?;
     let spec = convert::training::spec(&id, spec)
         .map_err(|failure| failure.rename(|field| format!("spec.{field}")))?;
@@ -185,16 +185,16 @@ pub(crate) async fn metrics(
     responses((status = 200, body = TrainingSummary), (status = "default", body = Problem))
 )]
 pub(crate) async fn order(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path(id): Path<String>,
     session: SessionSlot,
     JsonBody(mut action): JsonBody<TrainingAction>,
 ) -> Answer<TrainingSummary> {
-    let requests = Arc::clone(&doors.requests);
+    let requests = Arc::clone(&app.requests);
     if let TrainingAction::Update(update) = &mut action
         && let Some(whole) = &mut update.spec
     {
-        books::index_gate(&doors, "gate.", whole).await?;
+        books::index_gate(&app, "gate.", whole).await?;
     }
     let id: RunId = convert::id("training_id", &id)?;
     let training = requests.view(|machine| find(machine, &id)).await??;
@@ -202,7 +202,7 @@ pub(crate) async fn order(
         convert::training::change(action, &training, caller::current().map(|caller| caller.name))?;
     // The controller sends the spec after each edit, also of `suspend`, and older formats refuse updates.
     if matches!(&change, TrainingChange::Update(update) if update.spec == training.spec)
-        && requests.view_own(Machine::format)? < FORMAT_WITH_EXACT_VALUES
+        && requests.view_own(Machine::format)? < FORMAT_10
     {
         return summary(&requests, &id).await;
     }

@@ -18,7 +18,7 @@ use ringrift_node::requests::{Requests, caller, convert};
 use ringrift_wire::data::{BlobName, BlobStatus, QueueUploads, UploadQuota};
 use ringrift_wire::problem::{Code, Problem};
 
-use crate::Doors;
+use crate::AppState;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
 
@@ -32,19 +32,19 @@ pub(super) fn own_queue() -> Option<QueueName> {
 
 /// The record of a blob. For a queue, any blob but its uploads and the outputs of its runs is unknown.
 pub(super) async fn visible(
-    doors: &Doors,
+    app: &AppState,
     id: BlobId,
     queue: Option<QueueName>,
 ) -> Answer<BlobStatus> {
-    let catalog = doors.requests.view(|machine| Arc::clone(machine.catalog())).await?;
+    let catalog = app.requests.view(|machine| Arc::clone(machine.catalog())).await?;
     let status = BlobStatus::of(&catalog, id, queue.as_ref()).ok_or(DataError::Unknown(id))?;
     let Some(queue) = queue.filter(|queue| !catalog.is_upload_of(queue, &id)) else {
         return Ok(Json(status));
     };
-    let mut known = doors.port.known_outputs.lock().await;
+    let mut known = app.port.known_outputs.lock().await;
     if known.0 != queue || !known.1.contains(&id) {
-        let facts = doors.requests.view_own(Machine::freeze)?;
-        *known = doors.requests.compute(move || (queue.clone(), facts.outputs_of(&queue))).await?;
+        let facts = app.requests.view_own(Machine::freeze)?;
+        *known = app.requests.compute(move || (queue.clone(), facts.outputs_of(&queue))).await?;
     }
     Ok(Json(known.1.contains(&id).then_some(status).ok_or(DataError::Unknown(id))?))
 }
@@ -95,10 +95,10 @@ pub(crate) async fn set_quota(
     responses((status = 200, body = BlobStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn check(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path((queue, digest)): Path<(String, String)>,
 ) -> Answer<BlobStatus> {
-    visible(&doors, convert::id("digest", &digest)?, Some(convert::id("queue", &queue)?)).await
+    visible(&app, convert::id("digest", &digest)?, Some(convert::id("queue", &queue)?)).await
 }
 
 /// For agents: a token of a queue has uploaded a blob. Without a name, the blob keeps the one that it has.
@@ -109,19 +109,17 @@ pub(crate) async fn check(
     responses((status = 200, body = BlobStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn charge(
-    State(doors): State<Doors>,
+    State(app): State<AppState>,
     Path((queue, digest)): Path<(String, String)>,
     JsonBody(BlobName { name }): JsonBody<BlobName>,
 ) -> Answer<BlobStatus> {
     let (queue, blob): (QueueName, BlobId) =
         (convert::id("queue", &queue)?, convert::id("digest", &digest)?);
-    doors
-        .requests
+    app.requests
         .commit(Command::ChangeData(DataChange::Charge { queue: queue.clone(), blob }))
         .await?;
     if name.is_some() {
-        doors
-            .requests
+        app.requests
             .commit(Command::ChangeData(DataChange::NameInQueue {
                 queue: queue.clone(),
                 blob,
@@ -129,5 +127,5 @@ pub(crate) async fn charge(
             }))
             .await?;
     }
-    visible(&doors, blob, Some(queue)).await
+    visible(&app, blob, Some(queue)).await
 }

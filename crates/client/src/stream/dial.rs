@@ -14,10 +14,10 @@ use super::{Settings, StreamError};
 use crate::connect::{self, root_cause};
 
 /// A machine that vanished does not refuse a connection; it stays silent.
-const CONNECT_PATIENCE: Duration = Duration::from_millis(500);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// Upgrade and greeting together. An agent that knows no leader holds its welcome back for up to a
 /// second, in the hope of one.
-const GREETING_PATIENCE: Duration = Duration::from_secs(3);
+const GREETING_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pauses between attempts that got nowhere; the last one stays.
 const PAUSES_MS: [u64; 6] = [0, 5, 10, 20, 50, 100];
 
@@ -60,7 +60,7 @@ impl Dialer {
         let unusable = |error: &dyn std::fmt::Display| StreamError::Unusable(error.to_string());
         let trust = connect::trust(settings.token.as_deref()).map_err(|error| unusable(&error))?;
         let http = connect::http(trust.as_ref()).map_err(|error| unusable(&error))?;
-        let http = http.connect_timeout(CONNECT_PATIENCE).http1_only().build();
+        let http = http.connect_timeout(CONNECT_TIMEOUT).http1_only().build();
         let http = http.map_err(|error| unusable(&error))?;
         let token = trust.map(|trust| trust.secrets().token().to_owned());
         let settings = Settings { token, ..settings };
@@ -86,7 +86,7 @@ impl Dialer {
             tokio::time::sleep(Duration::from_millis(pause)).await;
         }
         let address = self.hint.take().unwrap_or_else(|| self.next_address());
-        let opened = tokio::time::timeout(GREETING_PATIENCE, self.open(&address)).await;
+        let opened = tokio::time::timeout(GREETING_TIMEOUT, self.open(&address)).await;
         let opened = opened
             .unwrap_or_else(|_late| Err(DialError::Passing(format!("{address}: no greeting"))));
         match opened {

@@ -28,7 +28,7 @@ const READ_BYTES: usize = 64 * 1024;
 /// Largest number of redirects of one request. If there are more, the agents do not agree on a leader.
 const REDIRECTS_MAX: u32 = 16;
 /// Time that a former leader has to reply to its remaining requests.
-const MOVING_PATIENCE: Duration = Duration::from_secs(1);
+const MOVING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Pause between two checks whether the agent still sends, while it owes a response. A silent agent gets a
 /// ping.
@@ -153,7 +153,7 @@ impl Driver {
                     silent = 0;
                     match self.heard(read, &mut inbox) {
                         Ok(true) if moving.is_none() => {
-                            moving = Some(Box::pin(tokio::time::sleep(MOVING_PATIENCE)));
+                            moving = Some(Box::pin(tokio::time::sleep(MOVING_TIMEOUT)));
                         }
                         Ok(_moving_or_not) => {}
                         Err(cause) => return End::Broken(cause),

@@ -24,9 +24,9 @@ use crate::wire::{Incoming, Purpose, Request, Response, VoteRequest};
 const ENDS_QUEUED_MAX: usize = 16;
 /// Timeout of an attempt to connect. A refusal takes one round trip. A peer that takes longer is far away
 /// or silent, and for silence there is the election timeout.
-const PROBE_PATIENCE: Duration = Duration::from_millis(50);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(50);
 /// Timeout for connecting to a voter and asking for the end of its log.
-const LOG_PATIENCE: Duration = Duration::from_millis(40);
+const LOG_TIMEOUT: Duration = Duration::from_millis(40);
 /// Pause after a successful attempt to connect: a dying process needs some time until it is gone.
 const PROBE_PAUSE: Duration = Duration::from_millis(5);
 
@@ -98,7 +98,7 @@ async fn probe_repeatedly(caller: &Caller, address: &str) -> Verdict {
 }
 
 async fn probe(knocking: impl Future<Output = io::Result<()>>) -> Probe {
-    match tokio::time::timeout(PROBE_PATIENCE, knocking).await {
+    match tokio::time::timeout(PROBE_TIMEOUT, knocking).await {
         Ok(Ok(())) => Probe::Answered,
         Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Probe::Refused,
         // If a listener closes while a connection waits in its backlog, the connection is reset.
@@ -157,7 +157,7 @@ async fn ask_for_logs(
     let asked = others.into_iter().map(|(id, member)| async move {
         let link = Link::new(Arc::clone(caller), id, member, Purpose::Log);
         let request = Request::PreVote(VoteRequest::new(vote, own));
-        match Arc::new(link).call(&request, LOG_PATIENCE).await {
+        match Arc::new(link).call(&request, LOG_TIMEOUT).await {
             Ok(Response::PreVote(answer)) => (id, Some(answer.last_log_id)),
             Ok(_) | Err(_) => (id, None),
         }

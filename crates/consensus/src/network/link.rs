@@ -35,7 +35,7 @@ const LATE_ANSWERS_MAX: u32 = 5;
 /// Shorter than any that openraft makes before it tries again.
 const REOPEN_PAUSE: Duration = Duration::from_millis(10);
 /// Timeout for opening a connection and greeting.
-const GREETING_PATIENCE: Duration = Duration::from_secs(2);
+const GREETING_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why a request got no reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -207,7 +207,7 @@ impl Caller {
         member: &Member,
     ) -> io::Result<Identity> {
         let greeted = self.greet(protocol, member, Purpose::Identify, None);
-        let (_, _, identity) = tokio::time::timeout(GREETING_PATIENCE, greeted).await??;
+        let (_, _, identity) = tokio::time::timeout(GREETING_TIMEOUT, greeted).await??;
         Ok(identity)
     }
 
@@ -349,7 +349,7 @@ impl Link {
         tell: oneshot::Sender<Result<(SendTurn, Arc<Connection>), CallError>>,
     ) {
         *slot = None;
-        let connected = tokio::time::timeout(GREETING_PATIENCE, self.connect()).await;
+        let connected = tokio::time::timeout(GREETING_TIMEOUT, self.connect()).await;
         let opened = connected
             .unwrap_or_else(|_elapsed| Err(io::ErrorKind::TimedOut.into()))
             .map_err(|error| CallError::Unreachable(format!("{}: {error}", self.address())))

@@ -12,7 +12,7 @@ use crate::type_config::{LeaderId, LogId, Vote};
 use crate::wire::VoteRequest;
 
 /// Far more than anything here takes; a hang still ends.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A connection as members open it.
 async fn connect(to: &Consensus) -> Stream {
@@ -28,7 +28,7 @@ fn hello(reminder: Option<(u64, Promise)>) -> Hello {
 async fn greeted(stream: Stream, hello: Hello) -> (Welcome, Incoming, Outgoing) {
     let (mut incoming, mut outgoing) = wire::channel(stream);
     outgoing.send(wire::encode(&hello).unwrap()).await.unwrap();
-    let answer = tokio::time::timeout(PATIENCE, wire::receive(&mut incoming)).await;
+    let answer = tokio::time::timeout(TIMEOUT, wire::receive(&mut incoming)).await;
     let welcome = wire::decode(&answer.unwrap().unwrap().unwrap()).unwrap();
     (welcome, incoming, outgoing)
 }
@@ -36,7 +36,7 @@ async fn greeted(stream: Stream, hello: Hello) -> (Welcome, Incoming, Outgoing) 
 /// Waits until the agent has hung up.
 async fn is_closed(mut incoming: impl AsyncRead + Unpin) {
     let mut rest = Vec::new();
-    let closed = tokio::time::timeout(PATIENCE, incoming.read_to_end(&mut rest)).await;
+    let closed = tokio::time::timeout(TIMEOUT, incoming.read_to_end(&mut rest)).await;
     // It may be a reset: the agent did not read all that was sent.
     drop(closed.unwrap());
 }
@@ -72,10 +72,10 @@ async fn a_half_frame_ends_its_connection_and_silence_does_not() {
     let (ours, mut theirs) = tokio::io::duplex(64);
     let outgoing = Box::new(tokio::io::sink());
     let (mut incoming, _) = wire::channel(Stream { incoming: Box::new(ours), outgoing });
-    let waits = tokio::time::timeout(wire::FRAME_PATIENCE * 10, wire::receive(&mut incoming));
+    let waits = tokio::time::timeout(wire::FRAME_TIMEOUT * 10, wire::receive(&mut incoming));
     assert!(waits.await.is_err(), "a silent connection stays");
     theirs.write_all(&9_u32.to_be_bytes()).await.unwrap();
-    let ended = tokio::time::timeout(wire::FRAME_PATIENCE * 3, wire::receive(&mut incoming));
+    let ended = tokio::time::timeout(wire::FRAME_TIMEOUT * 3, wire::receive(&mut incoming));
     assert_eq!(ended.await.unwrap().unwrap_err().kind(), io::ErrorKind::TimedOut);
 }
 
@@ -124,7 +124,7 @@ async fn a_member_that_was_out_of_reach_at_the_start_still_reports_a_disk_that_w
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, stopped).await.unwrap();
+    tokio::time::timeout(TIMEOUT, stopped).await.unwrap();
     assert!(started.status().stopped.unwrap().contains("entry 350"));
     started.halt().await;
     let again = agent("a", &directory).await;
@@ -142,6 +142,6 @@ async fn a_heartbeat_that_waits_for_the_disk_does_not_hide_that_its_leader_has_g
     let mut heartbeats = FuturesUnordered::new();
     heartbeats.push(Box::pin(std::future::pending()) as Answered);
     drop(theirs);
-    let next = tokio::time::timeout(PATIENCE, next_request(&mut incoming, &mut heartbeats)).await;
+    let next = tokio::time::timeout(TIMEOUT, next_request(&mut incoming, &mut heartbeats)).await;
     assert!(next.unwrap().unwrap().is_none());
 }

@@ -10,11 +10,11 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::log::{Done, Log, LogEnds};
-use crate::transport::guard_of_a_test;
+use crate::transport::authenticator_of_a_test;
 use crate::type_config::{LogId, Vote};
 use crate::{ConsensusConfig, ProposeError, Role, Timing, VoterPolicy};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(5);
 
 fn ms(ms: u64) -> Duration {
@@ -158,7 +158,7 @@ async fn agent(name: &str) -> Agent {
     let fault = Arc::<Fault>::default();
     let on = Arc::clone(&fault);
     let config = config(name, &directory);
-    let consensus = Consensus::open_on(config, guard_of_a_test(), Clock::start(), |log| {
+    let consensus = Consensus::open_on(config, authenticator_of_a_test(), Clock::start(), |log| {
         Box::new(Faulty { log, fault: on })
     });
     Agent { consensus: consensus.await.unwrap(), fault, directory }
@@ -180,7 +180,7 @@ async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
             tokio::time::sleep(POLL).await;
         }
     };
-    assert!(tokio::time::timeout(PATIENCE, poll).await.is_ok(), "not in time: {what}");
+    assert!(tokio::time::timeout(TIMEOUT, poll).await.is_ok(), "not in time: {what}");
 }
 
 fn leads(agent: &Agent) -> bool {
@@ -198,7 +198,7 @@ async fn tick(leader: &Agent) -> u64 {
             tokio::time::sleep(POLL).await;
         }
     };
-    tokio::time::timeout(PATIENCE, accepted).await.expect("no proposal accepted in time")
+    tokio::time::timeout(TIMEOUT, accepted).await.expect("no proposal accepted in time")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -241,8 +241,7 @@ async fn readers_do_not_keep_a_leader_in_office_that_has_given_up() {
     // The watchdog does this if no voter takes over.
     ill.consensus.inner.is_silenced.store(true, Ordering::Relaxed);
     eventually("another leads", || well.iter().any(leads)).await;
-    let passed =
-        tokio::time::timeout(PATIENCE, reads).await.expect("the reads end with the office");
+    let passed = tokio::time::timeout(TIMEOUT, reads).await.expect("the reads end with the office");
     assert!(passed.unwrap() > 0);
 }
 
@@ -278,7 +277,7 @@ async fn what_was_on_its_way_when_an_agent_stops_has_an_unknown_outcome_and_may_
     assert!(matches!(late, Err(ProposeError::Stopped { .. })), "{late:?}");
 
     // The disk had the data; only the reply was missing.
-    let again = Consensus::open(config("a", &directory), guard_of_a_test(), Clock::start());
+    let again = Consensus::open(config("a", &directory), authenticator_of_a_test(), Clock::start());
     let again = again.await.unwrap();
     let applied = || again.read(|machine| machine.members().is_retired(99));
     eventually("it is applied", applied).await;
@@ -316,7 +315,7 @@ async fn an_agent_whose_raft_core_waits_for_a_hung_disk_stops_all_the_same() {
         // The followers commit entries until the log accepts no more.
         while ill.consensus.propose(vec![Command::Tick]).await.is_ok() {}
     };
-    assert!(tokio::time::timeout(PATIENCE, accepted).await.is_ok(), "no end of what it takes");
+    assert!(tokio::time::timeout(TIMEOUT, accepted).await.is_ok(), "no end of what it takes");
     let stopped = tokio::time::timeout(ms(20_000), ill.consensus.shutdown()).await;
     assert!(stopped.is_ok(), "it must not wait for the disk");
     eventually("another leads", || well.iter().any(leads)).await;

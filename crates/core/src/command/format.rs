@@ -52,7 +52,7 @@ pub const FORMAT_WITH_TRAINING_FIXES: u16 = 9;
 
 /// The first format in which values keep their text, the shell's `${…}` is no placeholder, a large task gets a node reserved,
 /// nodes report how long tasks outlive their agent, and queues can cap priorities.
-pub const FORMAT_WITH_EXACT_VALUES: u16 = 10;
+pub const FORMAT_10: u16 = 10;
 
 /// Older agents refuse an engine with more options.
 const OPTIONS_OF_FORMAT_9_MAX: usize = 64;
@@ -62,8 +62,8 @@ impl Command {
     #[must_use]
     pub fn format(&self) -> u16 {
         match self {
-            _ if self.has_fields_of_format_10() => FORMAT_WITH_EXACT_VALUES,
-            Self::Decline { .. } | Self::FailDeclinedRun(_) => FORMAT_WITH_EXACT_VALUES,
+            _ if self.has_fields_of_format_10() => FORMAT_10,
+            Self::Decline { .. } | Self::FailDeclinedRun(_) => FORMAT_10,
             Self::Notify(_) => FORMAT_WITH_NOTIFICATIONS,
             Self::ChangeAccess(AccessChange::TrustPods(_)) => FORMAT_WITH_POOLS,
             Self::By { command, .. } => command.format().max(FORMAT_WITH_MODES),

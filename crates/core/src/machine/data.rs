@@ -8,9 +8,7 @@ use alloc::vec::Vec;
 
 use super::callers::is_kept_for;
 use super::{Frozen, Machine, invalid};
-use crate::command::{
-    FORMAT_WITH_EXACT_VALUES, FORMAT_WITH_REACTIONS, FORMAT_WITH_TRAINING, Refusal, Reply,
-};
+use crate::command::{FORMAT_10, FORMAT_WITH_REACTIONS, FORMAT_WITH_TRAINING, Refusal, Reply};
 use crate::data::{BlobId, Catalog, DataChange, DataWord, Placement};
 use crate::id::{NodeId, QueueName, RunId};
 use crate::queue::item::Item;
@@ -58,9 +56,7 @@ impl Machine {
             trainings.chain(self.facts.optimizations.iter().map(|(id, it)| (id, it.started)));
         let parent = run.and_then(|run| loops.find(|(parent, _)| is_kept_for(parent, run)));
         let submitted = parent.map_or(submitted, |(_, started)| started);
-        match self.facts.format >= FORMAT_WITH_EXACT_VALUES
-            && submitted >= self.facts.catalog.embeds_since
-        {
+        match self.facts.format >= FORMAT_10 && submitted >= self.facts.catalog.embeds_since {
             true => Placement::Anywhere,
             false => Placement::Whole,
         }
@@ -68,7 +64,7 @@ impl Machine {
 
     /// Records the time if the cluster is about to reach the first format with [`Placement::Anywhere`].
     pub(super) fn note_placement(&mut self, format: u16) {
-        if self.facts.format < FORMAT_WITH_EXACT_VALUES && format >= FORMAT_WITH_EXACT_VALUES {
+        if self.facts.format < FORMAT_10 && format >= FORMAT_10 {
             Arc::make_mut(&mut self.facts.catalog).embeds_since = self.facts.now;
         }
     }

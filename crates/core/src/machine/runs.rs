@@ -17,9 +17,7 @@ use alloc::vec::Vec;
 
 use super::items::admission::Source;
 use super::{Machine, clip, invalid};
-use crate::command::{
-    FORMAT_WITH_EXACT_VALUES, FORMAT_WITH_TASKS, PairResult, Refusal, Reply, WorkResult,
-};
+use crate::command::{FORMAT_10, FORMAT_WITH_TASKS, PairResult, Refusal, Reply, WorkResult};
 use crate::event::Event;
 use crate::id::{Owner, QueueName, RunId, WorkId};
 use crate::limits;
@@ -345,7 +343,7 @@ impl Machine {
         }
         self.withdraw_decline(&origin.run, &lease.node);
         self.keep_outputs(&origin, &result.text);
-        let (at, keeps_games) = (self.facts.now, self.facts.format >= FORMAT_WITH_EXACT_VALUES);
+        let (at, keeps_games) = (self.facts.now, self.facts.format >= FORMAT_10);
         let Some(run) = self.facts.run_mut(&origin.run) else {
             return;
         };

@@ -13,9 +13,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::{Machine, invalid};
-use crate::command::{
-    Command, FORMAT_WITH_EXACT_VALUES, FORMAT_WITH_TRAINING_FIXES, Refusal, Reply,
-};
+use crate::command::{Command, FORMAT_10, FORMAT_WITH_TRAINING_FIXES, Refusal, Reply};
 use crate::data::{BlobId, DataChange, DataWord};
 use crate::event::{Event, TrainingNews};
 use crate::id::{NodeId, Owner, QueueName, RunId};
@@ -135,7 +133,7 @@ impl Machine {
     /// The command that must precede [`Command::DisownRun`], which keeps a champion only from format 10 on.
     #[must_use]
     pub fn before_disowning(&self, id: &RunId, deletes_champion: bool) -> Option<Command> {
-        match (self.facts.format >= FORMAT_WITH_EXACT_VALUES, deletes_champion) {
+        match (self.facts.format >= FORMAT_10, deletes_champion) {
             (true, true) => Some(Command::ChangeTraining {
                 training: id.clone(),
                 change: TrainingChange::Discard,
@@ -153,7 +151,7 @@ impl Machine {
 
     /// Forgets a Training that has an owner, also while it runs. Its queue keeps the champion under the Training's id.
     pub(super) fn disown_training(&mut self, id: &RunId) {
-        if self.facts.format >= FORMAT_WITH_EXACT_VALUES
+        if self.facts.format >= FORMAT_10
             && let Some((queue, champion)) = self.owned_champion(id)
         {
             Arc::make_mut(&mut self.facts.catalog).keep_for(queue, champion, id.as_str());
@@ -241,7 +239,7 @@ impl Machine {
             let mut own =
                 [&known.spec, known.spec_at(0)].into_iter().chain(known.declared.as_deref());
             let is_same = known.queue == *queue && own.any(|it| it == spec);
-            let problem = if self.facts.format >= FORMAT_WITH_EXACT_VALUES {
+            let problem = if self.facts.format >= FORMAT_10 {
                 "belongs to a Training with another spec. Choose another id, or change it with `ringrift training update`"
             } else {
                 "belongs to a Training with another spec. Choose another id, and give the old champion as initial.model"

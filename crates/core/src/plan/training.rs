@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 pub use syllabus::Syllabus;
 
 use super::child::{Child, Parent, Runs};
-use crate::command::FORMAT_WITH_EXACT_VALUES;
+use crate::command::FORMAT_10;
 use crate::data::{BlobId, Catalog, DataWord};
 use crate::limits;
 use crate::queue::item::Needs;
@@ -176,7 +176,7 @@ impl Planner<'_> {
         };
         let kept: usize = self.training.generations.iter().map(count).sum();
         let room = limits::TRAINING_METRICS_MAX.saturating_sub(kept).min(limits::METRICS_MAX);
-        (self.format >= FORMAT_WITH_EXACT_VALUES).then_some(room)
+        (self.format >= FORMAT_10).then_some(room)
     }
 
     /// Leads to the model of [`Stage::Init`] or [`Stage::Train`].

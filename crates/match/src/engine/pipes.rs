@@ -17,7 +17,7 @@ use super::output::{self, Line, Tail};
 use super::starvation::Waits;
 use crate::clock::now;
 use crate::group::Group;
-use crate::leash;
+use crate::launcher;
 
 /// Shortest timeout for a reply before the first game.
 const HANDSHAKE_TIMEOUT_MIN: Duration = Duration::from_millis(limits::HANDSHAKE_TIMEOUT_MIN.0);
@@ -112,11 +112,12 @@ impl Pipes {
         let mut refusal = None;
         let outcome = self.send(words).and_then(|()| {
             self.await_line(awaited, self.first_patience(), |line| {
-                refusal = refusal.take().or_else(|| leash::refusal(&line.text).map(str::to_owned));
+                refusal =
+                    refusal.take().or_else(|| launcher::refusal(&line.text).map(str::to_owned));
                 accept(line)
             })
         });
-        // The leash may have found no engine: then its reason is in the output, not in this error.
+        // The launcher may have found no engine: then its reason is in the output, not in this error.
         outcome.map_err(|fault| {
             refusal.map_or(fault, |reason| Fault::CannotStart { engine: self.name.clone(), reason })
         })

@@ -8,7 +8,7 @@ use ringrift_wire::pair::{Contestant, Limit};
 use crate::engine::Fault;
 use crate::engine::pipes::Pipes;
 use crate::group::Group;
-use crate::leash::ENGINE_NICE;
+use crate::launcher::ENGINE_NICE;
 
 /// GTP has no command for nodes or depth. The number takes the place of this word in a contestant's command and options.
 const LIMIT: &str = "{limit}";

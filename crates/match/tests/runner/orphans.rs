@@ -95,7 +95,7 @@ fn a_guard_outside_a_group_of_its_own_kills_nobody() {
 }
 
 #[test]
-fn a_leash_without_its_runner_starts_nothing() {
+fn a_launcher_without_its_runner_starts_nothing() {
     let output = std::process::Command::new(PROGRAM)
         .args(["leash", "--parent", "1", "--", "/bin/echo", "started"])
         .output()

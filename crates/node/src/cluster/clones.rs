@@ -17,7 +17,7 @@ use crate::net::peers::{Peers, collect_reply};
 /// Earlier peers that are asked where the member is. Any living one knows.
 const PEERS_ASKED: usize = 8;
 /// A busy original must not pass for a dead one. A silent address delays the start by this time.
-pub const PATIENCE: Duration = Duration::from_secs(2);
+pub const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Another agent runs with this data directory's Raft id.
 #[derive(Debug, thiserror::Error)]
@@ -67,6 +67,6 @@ pub fn refuse<'a>(
 }
 
 async fn ask<T: DeserializeOwned>(peers: &Peers, address: &str, path: &str) -> Option<T> {
-    let reply = peers.send(Method::GET, address, path, |it| it.timeout(PATIENCE)).await.ok()?;
+    let reply = peers.send(Method::GET, address, path, |it| it.timeout(TIMEOUT)).await.ok()?;
     serde_json::from_slice(&collect_reply(reply).await.ok()?).ok()
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_client::{Client, ClientError};
 use ringrift_core::id::NodeId;
 use ringrift_system::clock::Clock;
@@ -28,7 +28,7 @@ const RENEW_SECONDS_LEFT: f64 = 8.0 * 3_600.0;
 /// The log keeps an identity for a day. A certificate with more time left comes from a leader whose
 /// clock was ahead, and waiting for its end would lose the identity. Clocks may differ by six hours.
 const PLAUSIBLE_SECONDS_LEFT: f64 = 30.0 * 3_600.0;
-const CALL_PATIENCE: Duration = Duration::from_secs(10);
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Tries to get the first certificate, and the pause between them: a minute, for agents that start together.
 const TRIES_MAX: u32 = 30;
 const PAUSE: Duration = Duration::from_secs(2);
@@ -119,7 +119,7 @@ impl OwnIdentity {
         addresses: &[String],
     ) -> Result<IssuedCertificate, IdentityError> {
         let (client, request) =
-            (Client::new(addresses, Some(token.to_owned()), CALL_PATIENCE)?, self.request()?);
+            (Client::new(addresses, Some(token.to_owned()), CALL_TIMEOUT)?, self.request()?);
         for _ in 1..TRIES_MAX {
             match client.post("/ca/identities", &request).await {
                 Err(error) if may_pass(&error) => tracing::info!(%error, "no identity yet"),
@@ -154,8 +154,13 @@ impl OwnIdentity {
     }
 
     /// Takes over the keys that the agent at `address` has told, and renews the certificate there if that is due.
-    pub(crate) async fn keep_fresh(&mut self, keys: &KeysInForce, address: &str, guard: &Guard) {
-        if let Err(error) = self.refresh(keys, address, guard).await {
+    pub(crate) async fn keep_fresh(
+        &mut self,
+        keys: &KeysInForce,
+        address: &str,
+        authenticator: &Authenticator,
+    ) {
+        if let Err(error) = self.refresh(keys, address, authenticator).await {
             tracing::warn!(%error, "cannot renew the identity of this agent; trying again");
         }
     }
@@ -164,16 +169,17 @@ impl OwnIdentity {
         &mut self,
         keys: &KeysInForce,
         address: &str,
-        guard: &Guard,
+        authenticator: &Authenticator,
     ) -> anyhow::Result<()> {
         let mut has_changed = self.stored.authorities != keys.authorities;
         self.stored.authorities.clone_from(&keys.authorities);
-        guard.trust().set_credentials(self.credentials(&keys.gossip_keys))?;
-        let now = unix_seconds(guard.clock().wall());
+        authenticator.trust().set_credentials(self.credentials(&keys.gossip_keys))?;
+        let now = unix_seconds(authenticator.clock().wall());
         if self.stored.issued.as_ref().is_none_or(|issued| is_due(issued, keys, now)) {
-            let client = Client::of_agent(&[address.to_owned()], guard.trust(), CALL_PATIENCE)?;
+            let client =
+                Client::of_agent(&[address.to_owned()], authenticator.trust(), CALL_TIMEOUT)?;
             self.stored.issued = Some(client.post("/ca/renew", &self.request()?).await?);
-            guard.trust().set_credentials(self.credentials(&keys.gossip_keys))?;
+            authenticator.trust().set_credentials(self.credentials(&keys.gossip_keys))?;
             tracing::info!("renewed the certificate of this agent");
             has_changed = true;
         }

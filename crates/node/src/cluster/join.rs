@@ -11,7 +11,7 @@ use futures::future::BoxFuture;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_client::{Client, ClientError};
 use ringrift_consensus::{Consensus, MembershipError};
 use ringrift_core::machine::Machine;
@@ -29,17 +29,17 @@ use crate::settings::config::Entry;
 const PAUSE_FIRST: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// An agent is taken in within a learner's catching up, which the leader bounds at 30 s.
-const JOIN_PATIENCE: Duration = Duration::from_secs(45);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(45);
 /// With `--bootstrap`: so long none of the joined agents has shown a cluster before one is started.
 /// Agents that start together need a moment to listen.
-const BOOTSTRAP_PATIENCE: Duration = Duration::from_secs(10);
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(10);
 /// An agent that is part of nothing says so again after this time.
 const REMINDER_PAUSE: Duration = Duration::from_secs(10);
 /// Earlier peers that one round asks. Each that is gone takes 2 s, and the next round asks others.
 const EARLIER_PEERS_ASKED: usize = 4;
 /// How long a restarted single agent looks for its own leadership before its cluster gets the name
 /// that a crash kept it from getting.
-const NAMING_PATIENCE: Duration = Duration::from_secs(30);
+const NAMING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why an agent cannot start a cluster.
 #[derive(Debug, thiserror::Error)]
@@ -70,7 +70,7 @@ pub struct Joiner {
     /// `None` for a client.
     pub consensus: Option<Consensus>,
     pub gossip: Gossip,
-    pub guard: Guard,
+    pub authenticator: Authenticator,
     pub clock: Clock,
     /// Where the reason is shown while the agent is part of nothing.
     pub joining: watch::Sender<Option<String>>,
@@ -145,7 +145,7 @@ impl Joiner {
         }
         let mut leadership = consensus.leadership();
         let leads = leadership.wait_for(|leadership| leadership.is_leader);
-        let Ok(Ok(_)) = tokio::time::timeout(NAMING_PATIENCE, leads).await.map(|it| it.map(drop))
+        let Ok(Ok(_)) = tokio::time::timeout(NAMING_TIMEOUT, leads).await.map(|it| it.map(drop))
         else {
             return;
         };
@@ -199,7 +199,7 @@ impl Joiner {
                     was_somewhere |= !nowhere;
                     let waited = now.saturating_sub(begun);
                     if !was_somewhere
-                        && waited >= BOOTSTRAP_PATIENCE
+                        && waited >= BOOTSTRAP_TIMEOUT
                         && self.may_bootstrap()
                         && let Some(consensus) = &self.consensus
                     {
@@ -264,8 +264,11 @@ impl Joiner {
         let mut reasons = Vec::with_capacity(addresses.len());
         let (mut nowhere, mut for_good, mut by_name) = (true, false, false);
         for address in addresses {
-            let client =
-                Client::of_agent(std::slice::from_ref(address), self.guard.trust(), JOIN_PATIENCE);
+            let client = Client::of_agent(
+                std::slice::from_ref(address),
+                self.authenticator.trust(),
+                JOIN_TIMEOUT,
+            );
             let client = client.map_err(|error| JoinError::System {
                 what: "set up an HTTP client",
                 cause: error.to_string(),

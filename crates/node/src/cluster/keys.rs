@@ -10,7 +10,7 @@ use ringrift_trust::{Standing, Trust};
 use ringrift_wire::access::KeysInForce;
 
 use super::identity::{IdentityError, OwnIdentity};
-use crate::net::peers::{ASK_BACKOFF, ASK_PATIENCE, Peers, Revoked};
+use crate::net::peers::{ASK_BACKOFF, ASK_TIMEOUT, Peers, Revoked};
 use crate::requests::Requests;
 
 /// Time between two questions of a client. A step of a rotation takes a minute, so two questions in a row may fail.
@@ -62,7 +62,7 @@ pub fn follow<'a>(
 ) -> BoxFuture<'a, Result<(), IdentityError>> {
     Box::pin(async move {
         match &requests.consensus {
-            Some(replica) => follow_log(replica, peers.guard().trust()).await,
+            Some(replica) => follow_log(replica, peers.authenticator().trust()).await,
             None => follow_replicas(requests, peers, known, identity).await?,
         }
         Ok(())
@@ -91,7 +91,7 @@ async fn follow_replicas(
     known: &[String],
     mut identity: Option<OwnIdentity>,
 ) -> Result<(), IdentityError> {
-    let (trust, mut log_index) = (peers.guard().trust(), 0);
+    let (trust, mut log_index) = (peers.authenticator().trust(), 0);
     let mut has_failed = false;
     for turn in (0..usize::MAX).cycle() {
         let replicas = requests.gossip.members().into_iter().filter(|it| it.raft_address.is_some());
@@ -110,7 +110,7 @@ async fn follow_replicas(
         let keys = keys.filter(|keys| keys.log_index >= log_index);
         has_failed = keys.is_none();
         let Some(keys) = keys else {
-            let took = requests.clock.monotonic().saturating_sub(asked).min(ASK_PATIENCE);
+            let took = requests.clock.monotonic().saturating_sub(asked).min(ASK_TIMEOUT);
             tokio::time::sleep(SHORT_PAUSE + ASK_BACKOFF * took).await;
             continue;
         };
@@ -118,7 +118,7 @@ async fn follow_replicas(
         let revoked = keys.revoked.iter().filter_map(|key| fixed_from_hex(key)).collect();
         set(trust, Standing { generations: keys.generations.clone(), revoked });
         if let Some(identity) = &mut identity {
-            identity.keep_fresh(&keys, &address, peers.guard()).await;
+            identity.keep_fresh(&keys, &address, peers.authenticator()).await;
         }
         tokio::time::sleep(CLIENT_PAUSE).await;
     }

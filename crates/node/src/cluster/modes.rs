@@ -10,7 +10,7 @@ use ringrift_core::mode::{ModeChange, ModeState};
 use ringrift_wire::mode::AgentModes;
 
 use crate::net::gossip::State;
-use crate::net::peers::{ASK_BACKOFF, ASK_PATIENCE, Peers};
+use crate::net::peers::{ASK_BACKOFF, ASK_TIMEOUT, Peers};
 use crate::requests::{Requests, convert};
 
 /// Time between two questions of a client to a replica. Agents of different modes work together meanwhile.
@@ -78,7 +78,7 @@ async fn follow_replicas(requests: &Requests, peers: &Peers) {
             requests.learned_mode.send_replace(state);
             run_membership(requests, state).await;
         }
-        let took = requests.clock.monotonic().saturating_sub(asked).min(ASK_PATIENCE);
+        let took = requests.clock.monotonic().saturating_sub(asked).min(ASK_TIMEOUT);
         tokio::time::sleep(ASK_PAUSE + ASK_BACKOFF * took).await;
         if state.is_some() {
             let suspicion = changes.wait_for(|_| suspects_replica());

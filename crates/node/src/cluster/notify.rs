@@ -28,7 +28,7 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 /// The time without a leader after which each voter tells of it, and the longest pause between its tries.
 const LEADERLESS: Duration = Duration::from_secs(60);
 /// The time for the reply to a test. `ringrift notify test` itself waits a little longer.
-const TEST_PATIENCE: Duration = Duration::from_secs(10);
+const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The receivers of this agent.
 pub struct Notifier {
@@ -169,13 +169,13 @@ impl Notifier {
         Box::pin(async move {
             let message = direct(requests, severity, "This is a test", text);
             match tokio::time::timeout(
-                TEST_PATIENCE,
+                TEST_TIMEOUT,
                 self.poster.send(receiver, &message, requests.clock.wall()),
             )
             .await
             {
                 Ok(end) => end.map_err(|it| it.error),
-                Err(_late) => Err(format!("no reply within {} s", TEST_PATIENCE.as_secs())),
+                Err(_late) => Err(format!("no reply within {} s", TEST_TIMEOUT.as_secs())),
             }
         })
     }

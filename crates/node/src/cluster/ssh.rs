@@ -20,7 +20,7 @@ use futures::future::BoxFuture;
 use program::Programs;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_wire::status::Join;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader,
@@ -79,7 +79,7 @@ pub struct SshMachines {
     pub advertise: String,
     pub swim: SocketAddr,
     pub match_program: Option<PathBuf>,
-    pub guard: Guard,
+    pub authenticator: Authenticator,
     /// Seed of ports and pauses.
     pub chance: u64,
 }
@@ -129,7 +129,7 @@ struct Machine {
 
 impl Machine {
     async fn keep(mut self, programs: Programs, stop: CancellationToken) {
-        let (name, clock) = (self.host.node_id.clone(), self.machines.guard.clock());
+        let (name, clock) = (self.host.node_id.clone(), self.machines.authenticator.clock());
         let mut pause = PAUSE_FIRST;
         loop {
             let begun = clock.monotonic();
@@ -180,7 +180,7 @@ impl Machine {
         let settings = Settings {
             words: self.host.words(there),
             upstream: format!("127.0.0.1:{back}"),
-            secret: self.machines.guard.trust().secrets().lines(),
+            secret: self.machines.authenticator.trust().secrets().lines(),
         };
         match streams.spawn() {
             Ok(child) => self.hold(child, &settings, here.port()).await,
@@ -240,8 +240,8 @@ impl Machine {
                     }
                 },
                 _ = beat.tick(), if has_settings => {
-                    self.seen = self.machines.guard.clock().monotonic();
-                    if self.machines.guard.trust().secrets().lines() != settings.secret {
+                    self.seen = self.machines.authenticator.clock().monotonic();
+                    if self.machines.authenticator.trust().secrets().lines() != settings.secret {
                         return "the secret has changed".to_owned();
                     }
                     // If it has gone, its last words follow.
@@ -274,7 +274,7 @@ impl Machine {
 
     /// Also returns where it says why the machine cannot join.
     fn joiner(&self, port: u16) -> Result<(Joiner, watch::Receiver<Option<String>>), String> {
-        let SshMachines { http, advertise, swim, guard, chance, .. } = &self.machines;
+        let SshMachines { http, advertise, swim, authenticator, chance, .. } = &self.machines;
         let (node_id, http_address) = (&self.host.node_id, host_and_port(advertise, port));
         let gossip = GossipConfig {
             node_id: node_id.clone(),
@@ -283,10 +283,11 @@ impl Machine {
             advertise: Some(SocketAddr::new(swim.ip(), 0)),
             http_address: http_address.clone(),
             raft_address: None,
-            generation: guard.clock().wall().0,
+            generation: authenticator.clock().wall().0,
             profile: self.machines.membership,
         };
-        let peers = Peers::new(guard.clone(), gossip.profile).map_err(|error| error.to_string())?;
+        let peers =
+            Peers::new(authenticator.clone(), gossip.profile).map_err(|error| error.to_string())?;
         let gossip = Gossip::start(gossip, peers).map_err(|error| error.to_string())?;
         let (joining, obstacle) = watch::channel(None);
         let own = Join {
@@ -305,8 +306,8 @@ impl Machine {
             earlier_peers: Vec::new(),
             consensus: None,
             gossip,
-            guard: guard.clone(),
-            clock: guard.clock(),
+            authenticator: authenticator.clone(),
+            clock: authenticator.clock(),
             joining,
             chance: *chance,
         };

@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_client::{Client, ClientError};
 use ringrift_cluster::departure::{Departure, Lifetime, Ties};
 use ringrift_cluster::voters::Tenure;
@@ -60,7 +60,7 @@ pub struct TenureWatch<'a> {
     pub requests: &'a Requests,
     /// A client of this agent itself.
     pub client: &'a Client,
-    pub guard: &'a Guard,
+    pub authenticator: &'a Authenticator,
     pub data: &'a Data,
     /// The request with which this agent joined.
     pub own: Join,
@@ -145,8 +145,11 @@ impl<'a> TenureWatch<'a> {
             others.retain(|it| it.node_id != self.requests.node_id);
             let Some(other) = others.into_iter().choose(&mut chance) else { continue };
             let joined = in_time(async {
-                let client =
-                    Client::of_agent(&[other.http_address], self.guard.trust(), REPORT_INTERVAL)?;
+                let client = Client::of_agent(
+                    &[other.http_address],
+                    self.authenticator.trust(),
+                    REPORT_INTERVAL,
+                )?;
                 client.post::<_, Joined>(join_path(self.config.is_temporary()), &self.own).await
             });
             if joined.await.is_ok_and(|joined| joined.part == Part::Client) {

@@ -36,7 +36,7 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(30);
 /// started has no cluster yet.
 const RETRY_FIRST: Duration = Duration::from_millis(250);
 /// Taking the word back is a courtesy: who cannot is lost to the others soon, and its word with it.
-const FAREWELL_PATIENCE: Duration = Duration::from_secs(1);
+const FAREWELL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the line that says what this node offers waits for the drivers of GPUs.
 const GPUS_WAIT: Duration = Duration::from_secs(5);
 
@@ -125,7 +125,7 @@ impl Offer {
             if !self.works || !self.restarts_within.is_zero() {
                 return;
             }
-            let farewell = tokio::time::timeout(FAREWELL_PATIENCE, self.look(false));
+            let farewell = tokio::time::timeout(FAREWELL_TIMEOUT, self.look(false));
             if !matches!(farewell.await, Ok(Ok(()))) {
                 tracing::debug!("cannot remove the capacity of this node");
             }

@@ -8,7 +8,7 @@ use ringrift_wire::admin::CheckoutStatus;
 use tokio::process::Command;
 
 /// Time for one command. A fetch and a merge together end before a forwarded request does.
-const GIT_PATIENCE: &str = "30s";
+const GIT_TIMEOUT: &str = "30s";
 /// The exit code by which the program `timeout` says that the time was over.
 const TIMED_OUT: i32 = 124;
 /// The variables that git gets. Its hooks must not see the cluster's secret.
@@ -56,12 +56,12 @@ impl Checkout {
         let variables =
             VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
         git.env_clear().envs(variables).env("GIT_TERMINAL_PROMPT", "0").stdin(Stdio::null());
-        git.args(["-k", "3s", GIT_PATIENCE, "git", "-C"]).arg(&self.0).args(words);
+        git.args(["-k", "3s", GIT_TIMEOUT, "git", "-C"]).arg(&self.0).args(words);
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
         let cause = match git.output().await {
             Ok(output) if output.status.success() => return Ok(text(&output.stdout)),
             Ok(output) if output.status.code() == Some(TIMED_OUT) => {
-                format!("it did not end within {GIT_PATIENCE}; look at `git status` there")
+                format!("it did not end within {GIT_TIMEOUT}; look at `git status` there")
             }
             Ok(output) => text(&output.stderr),
             Err(error) => error.to_string(),

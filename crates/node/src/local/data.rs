@@ -52,7 +52,7 @@ const SYNCS_MAX: usize = 256;
 /// Reports of fetched blobs that are on their way to the catalog. Further fetches wait for them.
 const REPORTS_MAX: usize = 16;
 /// An upload is ended if one block takes longer.
-const BLOCK_PATIENCE: Duration = Duration::from_secs(300);
+const BLOCK_TIMEOUT: Duration = Duration::from_secs(300);
 /// Time between two reports of a blob that is still being copied: well within [`limits::BLOB_GRACE`].
 const REMINDER_PERIOD: Duration = Duration::from_secs(60);
 /// Requests for one copy, each of which waits for ten seconds: a day.
@@ -316,7 +316,7 @@ impl Data {
             let mut block = Vec::with_capacity(usize::try_from(BLOCK_BYTES).unwrap_or(0));
             let partial = Arc::clone(partial);
             tokio::time::timeout(
-                BLOCK_PATIENCE,
+                BLOCK_TIMEOUT,
                 (&mut content).take(BLOCK_BYTES).read_to_end(&mut block),
             )
             .await

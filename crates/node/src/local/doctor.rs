@@ -23,7 +23,7 @@ use crate::settings::cluster_file;
 use crate::settings::config::Config;
 
 /// The first call of a driver after a boot takes some seconds for each card.
-const PROBE_PATIENCE: Duration = Duration::from_secs(20);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The part of `ringrift doctor` that runs on a node
 #[derive(Debug, Parser)]
@@ -88,8 +88,8 @@ async fn gpus(config: &Config, computes: bool) -> Vec<Finding> {
     let devices = config.gpu_devices.clone();
     let probe = GpuProbe { program: "/proc/self/exe".into(), devices, expected: 0 };
     let Found { mut gpus, faults, driver_version, access, .. } =
-        tokio::time::timeout(PROBE_PATIENCE, probe.run()).await.unwrap_or_else(|_late| {
-            Found::failed(format!("the GPU driver has not replied for {PROBE_PATIENCE:?}"))
+        tokio::time::timeout(PROBE_TIMEOUT, probe.run()).await.unwrap_or_else(|_late| {
+            Found::failed(format!("the GPU driver has not replied for {PROBE_TIMEOUT:?}"))
         });
     gpus.truncate(config.given.gpu_devices.map_or(usize::MAX, usize::from));
     let driver = driver_version.map(|version| Topic::Gpus.ok(format!("NVIDIA driver {version}")));

@@ -121,11 +121,11 @@ impl Gossip {
 
         let chance = |error| GossipError::Thread { cause: io::Error::other(error) };
         let seed = getrandom::u64().map_err(chance)?;
-        let guard = peers.guard().clone();
+        let authenticator = peers.authenticator().clone();
         let envelope = || {
             let mut session = [0; 12];
             getrandom::fill(&mut session).map_err(chance)?;
-            Ok(Envelope::new(guard.clone(), &config.cluster, session))
+            Ok(Envelope::new(authenticator.clone(), &config.cluster, session))
         };
         let (envelope, calls) = (envelope()?, SealedCalls::new(peers, envelope()?));
         let machine = Membership::new(identity, config.profile, seed);
@@ -145,7 +145,7 @@ impl Gossip {
         let mut detector = Detector::new(
             machine,
             envelope,
-            guard,
+            authenticator,
             (listen_address, socket),
             publish,
             Arc::downgrade(&sender),

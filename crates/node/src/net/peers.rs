@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use reqwest::{ClientBuilder, Method, RequestBuilder, Response};
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_client::root_cause;
 use ringrift_cluster::breaker::{Breakers, Circuit};
 use ringrift_cluster::membership::Profile;
@@ -18,16 +18,16 @@ use super::connect_timeout::ConnectTimeout;
 
 /// A machine that vanished does not refuse a connection; it stays silent. The wait for it is a tenth of the failure timeout,
 /// so that slow links need one setting, and at least this.
-const CONNECT_PATIENCE_MIN: Duration = Duration::from_millis(500);
+const CONNECT_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 /// The longest request is a claim that waits 60 s for work.
-pub const CALL_PATIENCE: Duration = Duration::from_secs(70);
+pub const CALL_TIMEOUT: Duration = Duration::from_secs(70);
 /// The largest reply: 256 claimed items with full payloads, and their escapes.
 pub const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The memory that a reply gets before its bytes arrive. It holds one block of a blob.
 const RESERVED_BYTES_MAX: usize = 4 << 20;
 
 /// A question that this agent asks for itself, such as for a status view.
-pub const ASK_PATIENCE: Duration = Duration::from_secs(1);
+pub const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Before a question is repeated, so many times its duration is added to the pause. Each one may cost a slow agent a handshake.
 pub(crate) const ASK_BACKOFF: u32 = 8;
 
@@ -46,7 +46,7 @@ pub struct Peers {
     http: reqwest::Client,
     /// It accepts nodes with an identity too.
     to_any_node: reqwest::Client,
-    guard: Guard,
+    authenticator: Authenticator,
     breakers: Arc<Mutex<Breakers>>,
 }
 
@@ -91,7 +91,7 @@ impl Peers {
         address: &str,
         path: &str,
     ) -> Result<Option<T>, Revoked> {
-        let reply = match self.send(Method::GET, address, path, |it| it.timeout(ASK_PATIENCE)).await
+        let reply = match self.send(Method::GET, address, path, |it| it.timeout(ASK_TIMEOUT)).await
         {
             Ok(reply) => reply,
             // The other agent has proved itself by then. Anybody could send an alert during the handshake.
@@ -107,27 +107,33 @@ impl Peers {
         if field.as_deref() == Some(REVOKED_FIELD) { Err(Revoked) } else { Ok(None) }
     }
 
-    /// Calls with the certificate that comes from the guard's secret.
+    /// Calls with the certificate that comes from the authenticator's secret.
     ///
     /// # Errors
     /// When no TLS or TCP stack can be set up.
-    pub fn new(guard: Guard, membership: Profile) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        Self::connecting_within(guard, (membership.failure_timeout / 10).max(CONNECT_PATIENCE_MIN))
+    pub fn new(
+        authenticator: Authenticator,
+        membership: Profile,
+    ) -> Result<Self, Box<dyn Error + Send + Sync>> {
+        Self::connecting_within(
+            authenticator,
+            (membership.failure_timeout / 10).max(CONNECT_TIMEOUT_MIN),
+        )
     }
 
     /// As [`Peers::new`], with a given timeout for connecting.
     pub fn connecting_within(
-        guard: Guard,
+        authenticator: Authenticator,
         patience: Duration,
     ) -> Result<Self, Box<dyn Error + Send + Sync>> {
         let build = |http: ClientBuilder| {
-            http.connector_layer(ConnectTimeout::new(patience, guard.clock()))
-                .timeout(CALL_PATIENCE)
+            http.connector_layer(ConnectTimeout::new(patience, authenticator.clock()))
+                .timeout(CALL_TIMEOUT)
                 .build()
         };
-        let http = build(ringrift_client::http(Some(guard.trust()))?)?;
-        let to_any_node = build(ringrift_client::http_to_any_node(guard.trust())?)?;
-        Ok(Self { http, to_any_node, guard, breakers: Arc::default() })
+        let http = build(ringrift_client::http(Some(authenticator.trust()))?)?;
+        let to_any_node = build(ringrift_client::http_to_any_node(authenticator.trust())?)?;
+        Ok(Self { http, to_any_node, authenticator, breakers: Arc::default() })
     }
 
     /// Returns peers that also call nodes with an identity. Such a node may lie, so it gets no requests for the leader.
@@ -135,13 +141,13 @@ impl Peers {
         Self { http: self.to_any_node.clone(), ..self.clone() }
     }
 
-    pub fn guard(&self) -> &Guard {
-        &self.guard
+    pub fn authenticator(&self) -> &Authenticator {
+        &self.authenticator
     }
 
     /// The addresses whose last call timed out.
     pub fn circuits(&self) -> BTreeMap<String, Circuit> {
-        self.breakers().circuits(self.guard.clock().monotonic()).clone()
+        self.breakers().circuits(self.authenticator.clock().monotonic()).clone()
     }
 
     /// Sends a request, unless the circuit of the address is open. `fill` adds headers and a body.
@@ -152,7 +158,7 @@ impl Peers {
         path: &str,
         fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, Lost> {
-        if !self.breakers().allows(address, self.guard.clock().monotonic()) {
+        if !self.breakers().allows(address, self.authenticator.clock().monotonic()) {
             return Err(Lost::Unsent("the last calls to it timed out".to_owned()));
         }
         self.send_ignoring_breaker(method, address, path, fill).await
@@ -169,7 +175,7 @@ impl Peers {
         let outcome =
             fill(self.http.request(method, format!("https://{address}{path}"))).send().await;
         let timed_out = outcome.as_ref().is_err_and(reqwest::Error::is_timeout);
-        self.breakers().record(address, timed_out, self.guard.clock().monotonic());
+        self.breakers().record(address, timed_out, self.authenticator.clock().monotonic());
         Ok(outcome?)
     }
 

@@ -16,7 +16,7 @@ use super::gossip::Gossip;
 use super::peers::Peers;
 
 /// Time for the leader's reply on a slow link, and the first pause after a failure.
-const LEADER_PATIENCE: Duration = Duration::from_secs(3);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The pause doubles up to this, since each failure is logged.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// Time between two checks of this machine's addresses.
@@ -30,10 +30,10 @@ pub fn wait_for_leader<'a>(
     contacts: &'a [String],
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
-        let mut pause = LEADER_PATIENCE;
+        let mut pause = LEADER_TIMEOUT;
         while let Some(address) = leader_address(peers, own, contacts).await {
             let reply = peers.send_ignoring_breaker(Method::GET, &address, "/health", |it| {
-                it.timeout(LEADER_PATIENCE)
+                it.timeout(LEADER_TIMEOUT)
             });
             let Err(error) = reply.await else { return };
             tracing::warn!(

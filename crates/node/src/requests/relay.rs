@@ -21,7 +21,7 @@ use ringrift_core::id::NodeId;
 use tokio::sync::Semaphore;
 
 use super::Requests;
-use crate::net::peers::{CALL_PATIENCE, Lost, Peers, REPLY_BYTES_MAX};
+use crate::net::peers::{CALL_TIMEOUT, Lost, Peers, REPLY_BYTES_MAX};
 
 /// The value of the header `Upgrade` that opens a stream.
 pub const UPGRADE: &str = "ringrift-relay";
@@ -34,7 +34,7 @@ const KEEP_ALIVE: Duration = Duration::from_secs(5);
 pub const REOPEN_PAUSE: Duration = Duration::from_secs(1);
 /// Requests to one node without a reply, and how long each waits for its turn.
 const PENDING_MAX: usize = 64;
-const TURN_PATIENCE: Duration = Duration::from_secs(10);
+const TURN_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 struct RelayStream {
@@ -101,11 +101,11 @@ impl Relay {
             })?;
             let busy = || Lost::Unsent("its stream is busy with other requests".to_owned());
             let _place = stream.places.try_acquire().ok().ok_or_else(busy)?;
-            let turn = tokio::time::timeout(TURN_PATIENCE, Arc::clone(&stream.sender).lock_owned());
+            let turn = tokio::time::timeout(TURN_TIMEOUT, Arc::clone(&stream.sender).lock_owned());
             let mut sender = turn.await.ok().ok_or_else(busy)?;
             // A request that is given up would close the stream for all others.
             let reply =
-                tokio::spawn(async move { exchange(&mut sender, request, CALL_PATIENCE).await });
+                tokio::spawn(async move { exchange(&mut sender, request, CALL_TIMEOUT).await });
             reply
                 .await
                 .map_err(io::Error::from)

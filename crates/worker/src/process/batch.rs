@@ -1,4 +1,4 @@
-//! Gives a leash several tasks by one message: `docs/design/execution.md`.
+//! Gives a supervisor several tasks by one message: `docs/design/execution.md`.
 
 use std::future::Future;
 use std::pin::pin;
@@ -11,7 +11,7 @@ use rustix::process::Pid;
 use super::captured::Captured;
 use super::child::Child;
 use super::idle::ProgramKey;
-use super::leash::Leash;
+use super::supervisor::Supervisor;
 use super::{
     Attempt, Deadline, Ending, Finished, GIVE_WAIT_MAX, clear, make_folder, reply, run, supervise,
 };
@@ -22,7 +22,7 @@ const HANGS_AFTER: Duration = Duration::from_millis(500);
 /// The longest time for removing the folders of a batch while its last program runs.
 const CLEARING_MAX: Duration = Duration::from_secs(1);
 
-/// The result of a batch, in the order of its attempts. The remaining attempts did not start, or the leash died before it
+/// The result of a batch, in the order of its attempts. The remaining attempts did not start, or the supervisor died before it
 /// reported them. They can be [run] as usual.
 #[derive(Debug, Default)]
 pub struct BatchResult {
@@ -34,10 +34,10 @@ pub struct BatchResult {
 
 /// An attempt that a batch has begun.
 #[derive(Debug)]
-pub struct Underway(Leash);
+pub struct Underway(Supervisor);
 
-/// Lets one leash do these attempts one after the other, for at most [`BATCH_TIME_MAX`]. Tasks of a persistent
-/// program begin only if that program is idle. If the leash hangs, it is killed with its program when `stop` completes or the
+/// Lets one supervisor do these attempts one after the other, for at most [`BATCH_TIME_MAX`]. Tasks of a persistent
+/// program begin only if that program is idle. If the supervisor hangs, it is killed with its program when `stop` completes or the
 /// time of an attempt is over. The attempts must not need GPUs.
 pub async fn run_batch(
     attempts: Vec<(&Attempt, Deadline)>,
@@ -57,22 +57,24 @@ async fn of_persistent_program(
     attempts: Vec<(&Attempt, Deadline)>,
     stop: impl Future<Output = ()> + Send,
 ) -> BatchResult {
-    let Some(leash) = first.leashes.take_idle(first) else { return BatchResult::default() };
+    let Some(supervisor) = first.supervisors.take_idle(first) else {
+        return BatchResult::default();
+    };
     let command = ProgramKey::of(first);
     let alike = attempts.into_iter().take_while(|(attempt, _)| command.is_of(attempt));
     let tasks: Vec<Task> = alike.map(|(it, mut deadline)| it.task(deadline.at())).collect();
     let until = tasks.iter().map(|task| task.until).min();
-    let keep = |leash| first.leashes.keep_idle(first, leash);
-    carry_out(leash, (Order::GiveBatch(tasks), until), stop, keep).await
+    let keep = |supervisor| first.supervisors.keep_idle(first, supervisor);
+    carry_out(supervisor, (Order::GiveBatch(tasks), until), stop, keep).await
 }
 
-/// If a leash or a folder cannot be made, the remaining attempts run singly and report the error.
+/// If a supervisor or a folder cannot be made, the remaining attempts run singly and report the error.
 async fn of_programs(
     first: &Attempt,
     attempts: Vec<(&Attempt, Deadline)>,
     stop: impl Future<Output = ()> + Send,
 ) -> BatchResult {
-    let Ok(leash) = first.leashes.take().and_then(|it| it.ready_for(first)) else {
+    let Ok(supervisor) = first.supervisors.take().and_then(|it| it.ready_for(first)) else {
         return BatchResult::default();
     };
     let (mut prepared, mut programs) = (Vec::new(), Vec::new());
@@ -83,11 +85,11 @@ async fn of_programs(
         if since_boot() > late || make_folder(attempt).await.is_err() {
             break;
         }
-        programs.push(attempt.program(deadline.at(), leash.checkpoint.as_deref()));
+        programs.push(attempt.program(deadline.at(), supervisor.checkpoint.as_deref()));
     }
     let until = programs.iter().map(|program| program.task.until).min();
-    let keep = |leash| first.leashes.put_back(leash);
-    let result = carry_out(leash, (Order::StartBatch(programs), until), stop, keep).await;
+    let keep = |supervisor| first.supervisors.put_back(supervisor);
+    let result = carry_out(supervisor, (Order::StartBatch(programs), until), stop, keep).await;
     let is_underway = result.underway.is_some();
     if is_underway && result.finished.len() < prepared.len() {
         prepared.remove(result.finished.len());
@@ -103,12 +105,12 @@ async fn of_programs(
     result
 }
 
-/// Gives the order of a batch, whose first deadline is `until`. `keep` gets the leash if it is free afterwards.
+/// Gives the order of a batch, whose first deadline is `until`. `keep` gets the supervisor if it is free afterwards.
 async fn carry_out(
-    mut leash: Leash,
+    mut supervisor: Supervisor,
     (order, until): (Order, Option<Duration>),
     stop: impl Future<Output = ()> + Send,
-    keep: impl FnOnce(Leash) + Send,
+    keep: impl FnOnce(Supervisor) + Send,
 ) -> BatchResult {
     let patience =
         until.map_or(GIVE_WAIT_MAX, |it| it.saturating_sub(since_boot()).min(GIVE_WAIT_MAX));
@@ -119,42 +121,48 @@ async fn carry_out(
     let mut finished = Vec::new();
     let state = tokio::select! {
         biased;
-        state = exchange(&mut leash, order, &mut finished) => state,
-        _ = tokio::time::timeout(patience, must_end) => LeashState::Lost,
+        state = exchange(&mut supervisor, order, &mut finished) => state,
+        _ = tokio::time::timeout(patience, must_end) => SupervisorState::Lost,
     };
     match state {
-        LeashState::Busy => return BatchResult { finished, underway: Some(Underway(leash)) },
-        LeashState::Free => {
-            drop(leash.checkpoint.as_ref().and_then(|it| it.take_files()));
-            keep(leash);
+        SupervisorState::Busy => {
+            return BatchResult { finished, underway: Some(Underway(supervisor)) };
         }
-        LeashState::Lost => {
+        SupervisorState::Free => {
+            drop(supervisor.checkpoint.as_ref().and_then(|it| it.take_files()));
+            keep(supervisor);
+        }
+        SupervisorState::Lost => {
             tracing::warn!("a task supervisor died or hangs in a batch; its tasks will run singly");
-            leash.kill();
+            supervisor.kill();
         }
     }
     BatchResult { finished, underway: None }
 }
 
-/// The state of a leash after a batch.
-enum LeashState {
+/// The state of a supervisor after a batch.
+enum SupervisorState {
     Free,
     Busy,
     Lost,
 }
 
-async fn exchange(leash: &mut Leash, order: Order, finished: &mut Vec<Finished>) -> LeashState {
-    if let Err(error) = leash.order(&order).await {
+async fn exchange(
+    supervisor: &mut Supervisor,
+    order: Order,
+    finished: &mut Vec<Finished>,
+) -> SupervisorState {
+    if let Err(error) = supervisor.order(&order).await {
         tracing::debug!(%error, "tasks are too large for a batch; running them singly");
-        return LeashState::Free;
+        return SupervisorState::Free;
     }
     let mut finish = |ending, captured| {
         finished.push(Finished { ending, is_gone: true, captured, _inherited: None }.checked())
     };
     // Bounded by the number of tasks.
-    while let Some(report) = leash.report().await {
+    while let Some(report) = supervisor.report().await {
         match report {
-            Report::Started { group } => leash.group = Pid::from_raw(group),
+            Report::Started { group } => supervisor.group = Pid::from_raw(group),
             Report::Ended { end, stdout, stderr, usage } => {
                 finish(end.into(), Captured { stdout, stderr, usage })
             }
@@ -163,12 +171,12 @@ async fn exchange(leash: &mut Leash, order: Order, finished: &mut Vec<Finished>)
             }
             // `BatchOver` follows. The program is tried singly, and its error is reported then.
             Report::NotStarted { .. } => {}
-            Report::BatchOver { is_busy: true } => return LeashState::Busy,
-            Report::BatchOver { is_busy: false } => return LeashState::Free,
+            Report::BatchOver { is_busy: true } => return SupervisorState::Busy,
+            Report::BatchOver { is_busy: false } => return SupervisorState::Free,
             Report::Returned { .. } => break,
         }
     }
-    LeashState::Lost
+    SupervisorState::Lost
 }
 
 impl Underway {

@@ -1,4 +1,4 @@
-//! A program on its leash.
+//! A program under its supervisor.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,13 +8,13 @@ use rustix::process::Pid;
 
 use super::captured::Captured;
 use super::checkpoint::CheckpointDir;
-use super::leash::Leash;
+use super::supervisor::Supervisor;
 use super::{Attempt, Deadline, Ending, object, reply};
 
 /// Dropping it leaves the program to the next agent if there will be one, or kills it with all its processes.
 #[derive(Debug)]
 pub(super) struct Child {
-    leash: Leash,
+    supervisor: Supervisor,
     ending: Option<Ending>,
     captured: Captured,
     /// Whether it was asked to end. Then it may do so after its reply.
@@ -24,9 +24,9 @@ pub(super) struct Child {
 }
 
 impl Child {
-    pub(super) fn new(leash: Leash, attempt: &Attempt) -> Self {
+    pub(super) fn new(supervisor: Supervisor, attempt: &Attempt) -> Self {
         Self {
-            leash,
+            supervisor,
             ending: None,
             captured: Captured::default(),
             is_asked: false,
@@ -34,9 +34,9 @@ impl Child {
         }
     }
 
-    /// Gives a program to the leash, or the next task to its persistent program. [`Child::ended`] reports what came of it.
+    /// Gives a program to the supervisor, or the next task to its persistent program. [`Child::ended`] reports what came of it.
     pub(super) async fn begin(&mut self, order: Order) {
-        if let Err(error) = self.leash.order(&order).await {
+        if let Err(error) = self.supervisor.order(&order).await {
             self.ending = Some(Ending::NotStarted { cause: error.to_string() });
         }
     }
@@ -44,9 +44,9 @@ impl Child {
     /// Waits until the program has ended, with all its processes. May be dropped and asked again.
     pub(super) async fn ended(&mut self) {
         while self.ending.is_none() {
-            self.ending = match self.leash.report().await {
+            self.ending = match self.supervisor.report().await {
                 Some(Report::Started { group }) => {
-                    self.leash.group = Pid::from_raw(group);
+                    self.supervisor.group = Pid::from_raw(group);
                     None
                 }
                 Some(Report::NotStarted { cause, errno }) => Some(Ending::not_begun(cause, errno)),
@@ -68,22 +68,22 @@ impl Child {
     }
 
     pub(super) fn checkpoint(&self) -> Option<Arc<CheckpointDir>> {
-        self.leash.checkpoint.clone()
+        self.supervisor.checkpoint.clone()
     }
 
     /// Takes the task's files out of the checkpoint directory, and has them stored if it `is_evicted`.
     pub(super) fn end_checkpoint(&self, attempt: &Attempt, is_evicted: bool) {
-        if let Some(directory) = &self.leash.checkpoint {
+        if let Some(directory) = &self.supervisor.checkpoint {
             directory.end(&attempt.checkpoint, self.ending.as_ref(), is_evicted);
         }
     }
 
     pub(super) fn supervisor(&self) -> Option<u32> {
-        self.leash.pid()
+        self.supervisor.pid()
     }
 
     pub(super) fn keep_until(&self, deadline: Duration) {
-        self.leash.tell(&Order::KeepUntil(deadline));
+        self.supervisor.tell(&Order::KeepUntil(deadline));
     }
 
     /// Sends SIGTERM, and returns whether the program has ended within the grace. A grace can outlast a lease, so the
@@ -96,7 +96,7 @@ impl Child {
     ) -> bool {
         self.is_asked = true;
         let ended = async {
-            let _short = self.leash.order(&Order::AskToEnd).await;
+            let _short = self.supervisor.order(&Order::AskToEnd).await;
             loop {
                 tokio::select! {
                     () = self.ended() => return,
@@ -110,17 +110,17 @@ impl Child {
     /// Kills the program and its processes. Returns false when there may be some left after `patience`.
     pub(super) async fn kill(&mut self, patience: Duration) -> bool {
         let ended = async {
-            let _short = self.leash.order(&Order::Kill).await;
+            let _short = self.supervisor.order(&Order::Kill).await;
             self.ended().await;
         };
         tokio::time::timeout(patience, ended).await.is_ok()
     }
 
-    /// Returns how the program ended, with the end of its output. The leash waits for the next program if it can.
+    /// Returns how the program ended, with the end of its output. The supervisor waits for the next program if it can.
     pub(super) async fn finish(
         mut self,
         attempt: &Attempt,
-    ) -> (Ending, Captured, Option<EarlierLeash>) {
+    ) -> (Ending, Captured, Option<EarlierSupervisor>) {
         let mut inherited = None;
         match &self.ending {
             Some(
@@ -129,17 +129,17 @@ impl Child {
                 | Ending::OutOfMemory { .. }
                 | Ending::TooManyProcesses { .. }
                 | Ending::LeaseEnded,
-            ) if self.leash.is_own() => {
-                attempt.leashes.put_back(self.leash);
+            ) if self.supervisor.is_own() => {
+                attempt.supervisors.put_back(self.supervisor);
             }
             // An error may last, as those of CUDA do, and no later run would replace this process.
-            Some(Ending::Failed { .. }) if self.leash.is_own() && attempt.keeps_programs() => {
-                drop(self.leash.order(&Order::Kill).await);
+            Some(Ending::Failed { .. }) if self.supervisor.is_own() && attempt.keeps_programs() => {
+                drop(self.supervisor.order(&Order::Kill).await);
             }
             Some(Ending::Done { .. } | Ending::Failed { .. })
-                if self.leash.is_own() && !self.is_asked =>
+                if self.supervisor.is_own() && !self.is_asked =>
             {
-                attempt.leashes.keep_idle(attempt, self.leash);
+                attempt.supervisors.keep_idle(attempt, self.supervisor);
             }
             Some(
                 Ending::Exited { .. }
@@ -149,23 +149,23 @@ impl Child {
                 | Ending::Done { .. }
                 | Ending::Failed { .. },
             ) => {
-                inherited = Some(EarlierLeash(self.leash));
+                inherited = Some(EarlierSupervisor(self.supervisor));
             }
             // It was killed from outside, or does not get rid of the program: all that is known is killed.
-            None | Some(Ending::Lost) => self.leash.kill(),
+            None | Some(Ending::Lost) => self.supervisor.kill(),
             // It may have ended too, if it was the one that could not start. Without this order it could look for the
             // next agent.
-            Some(_) => drop(self.leash.order(&Order::Kill).await),
+            Some(_) => drop(self.supervisor.order(&Order::Kill).await),
         }
         (self.ending.unwrap_or(Ending::Lost), self.captured, inherited)
     }
 }
 
-/// The leash of an earlier agent after its program. Until this is dropped, it keeps the result for the next agent.
+/// The supervisor of an earlier agent after its program. Until this is dropped, it keeps the result for the next agent.
 #[derive(Debug)]
-pub(super) struct EarlierLeash(Leash);
+pub(super) struct EarlierSupervisor(Supervisor);
 
-impl Drop for EarlierLeash {
+impl Drop for EarlierSupervisor {
     fn drop(&mut self) {
         self.0.tell(&Order::Kill);
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-/// The moment at which a leash kills its tree, even if the agent hangs. It changes when the lease is
+/// The moment at which a supervisor kills its tree, even if the agent hangs. It changes when the lease is
 /// renewed.
 #[derive(Debug, Clone)]
 pub struct Deadline {

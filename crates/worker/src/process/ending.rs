@@ -59,7 +59,7 @@ pub enum Ending {
     },
     /// It was stopped on request.
     Stopped,
-    /// Its leash killed it, because its deadline or its time was over.
+    /// Its supervisor killed it, because its deadline or its time was over.
     LeaseEnded,
     /// It never ran.
     NotStarted {
@@ -71,7 +71,7 @@ pub enum Ending {
         /// The failed operation, and the error of the operating system.
         cause: String,
     },
-    /// The leash itself was killed, so it is unknown how the program ended.
+    /// The supervisor itself was killed, so it is unknown how the program ended.
     Lost,
 }
 

@@ -67,7 +67,7 @@ fn gpus_in(env: &BTreeMap<String, String>) -> impl Iterator<Item = &str> {
 
 #[derive(Debug)]
 struct IdleProgram<L> {
-    leash: L,
+    supervisor: L,
     command: ProgramKey,
     /// As of its last task; `None` unless it is a resident.
     resident: Option<OfTraining>,
@@ -85,7 +85,7 @@ impl<L> IdleProgram<L> {
     }
 }
 
-/// The idle programs of a node by their leashes, the oldest first.
+/// The idle programs of a node by their supervisors, the oldest first.
 #[derive(Debug)]
 pub(super) struct IdlePrograms<L> {
     programs: Vec<IdleProgram<L>>,
@@ -98,15 +98,15 @@ impl<L> IdlePrograms<L> {
     }
 
     /// Adds the program of an attempt. Returns the one that it displaces.
-    pub(super) fn keep(&mut self, attempt: &Attempt, leash: L) -> Option<L> {
+    pub(super) fn keep(&mut self, attempt: &Attempt, supervisor: L) -> Option<L> {
         let resident = attempt.training.clone().filter(|_| attempt.keeps_programs());
-        self.programs.push(IdleProgram { leash, command: ProgramKey::of(attempt), resident });
+        self.programs.push(IdleProgram { supervisor, command: ProgramKey::of(attempt), resident });
         let new = self.programs.last()?;
         let residents_max = self.slots.saturating_mul(RESIDENTS_OF_SLOT_MAX);
         let at = self
             .oldest_beyond(self.slots, |it| it.competes_with(new))
             .or_else(|| self.oldest_beyond(residents_max, |it| it.resident.is_some()))?;
-        Some(self.programs.remove(at).leash)
+        Some(self.programs.remove(at).supervisor)
     }
 
     /// The position of the oldest program of a kind, if there are more than `most`.
@@ -122,7 +122,7 @@ impl<L> IdlePrograms<L> {
     /// Takes the newest program that has the command of an attempt.
     pub(super) fn take_for(&mut self, attempt: &Attempt) -> Option<L> {
         let at = self.programs.iter().rposition(|it| it.command.is_of(attempt))?;
-        Some(self.programs.remove(at).leash)
+        Some(self.programs.remove(at).supervisor)
     }
 
     /// Takes the programs that see a GPU of this attempt.
@@ -137,7 +137,7 @@ impl<L> IdlePrograms<L> {
             let mut residents = self.programs.iter().filter(|it| it.resident.is_some());
             let at =
                 residents.find_map(|one| self.oldest_beyond(free, |it| it.competes_with(one)))?;
-            Some(self.programs.remove(at).leash)
+            Some(self.programs.remove(at).supervisor)
         };
         std::iter::from_fn(next).collect()
     }
@@ -145,7 +145,7 @@ impl<L> IdlePrograms<L> {
     /// Takes the oldest resident, if there is one and `is_needed` then says so.
     pub(super) fn take_resident_if(&mut self, is_needed: impl FnOnce() -> bool) -> Option<L> {
         let at = self.programs.iter().position(|it| it.resident.is_some())?;
-        is_needed().then(|| self.programs.remove(at).leash)
+        is_needed().then(|| self.programs.remove(at).supervisor)
     }
 
     pub(super) fn take_residents_of(&mut self, key: &str) -> Vec<L> {
@@ -153,11 +153,11 @@ impl<L> IdlePrograms<L> {
     }
 
     fn take_all(&mut self, is_meant: impl Fn(&IdleProgram<L>) -> bool) -> Vec<L> {
-        self.programs.extract_if(.., |it| is_meant(it)).map(|it| it.leash).collect()
+        self.programs.extract_if(.., |it| is_meant(it)).map(|it| it.supervisor).collect()
     }
 
     pub(super) fn residents(&self) -> impl Iterator<Item = &L> {
-        self.programs.iter().filter(|it| it.resident.is_some()).map(|it| &it.leash)
+        self.programs.iter().filter(|it| it.resident.is_some()).map(|it| &it.supervisor)
     }
 
     pub(super) fn programs_keys(&self) -> BTreeSet<String> {

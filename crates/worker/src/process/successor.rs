@@ -10,16 +10,16 @@ use rustix::process::Pid;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::task::JoinSet;
 
-use super::leash::Leash;
+use super::supervisor::Supervisor;
 
-/// A leash says at once which program it has.
+/// A supervisor says at once which program it has.
 const WORDS_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Programs that run come before those that have ended: an item can have an ended attempt and a running one.
 const ENDED_WAIT: Duration = Duration::from_millis(300);
 /// Pause after a connection that could not be accepted: the process may have no open file left.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The place where leashes of an earlier agent look for this one.
+/// The place where supervisors of an earlier agent look for this one.
 #[derive(Debug)]
 pub struct Successor {
     listener: UnixListener,
@@ -32,7 +32,7 @@ pub struct Successor {
 /// A program that runs already, or has just ended.
 #[derive(Debug)]
 pub struct Returned {
-    pub(super) leash: Leash,
+    pub(super) supervisor: Supervisor,
     /// The note of the earlier agent about it.
     pub note: Vec<u8>,
     /// Whether it has ended. The earlier agent may have reported that already.
@@ -42,12 +42,12 @@ pub struct Returned {
 impl Returned {
     /// Kills the program.
     pub fn refuse(self) {
-        self.leash.tell(&Order::Kill);
+        self.supervisor.tell(&Order::Kill);
     }
 }
 
 impl Successor {
-    /// Listens in a folder. Also returns whether an earlier agent did, so that leashes of it may come.
+    /// Listens in a folder. Also returns whether an earlier agent did, so that supervisors of it may come.
     ///
     /// # Errors
     /// When the folder does not take a socket.
@@ -86,14 +86,14 @@ impl Successor {
 }
 
 async fn greet(socket: UnixStream) -> Option<Returned> {
-    let mut leash = Leash::at(socket);
-    match tokio::time::timeout(WORDS_WAIT_MAX, leash.report()).await {
+    let mut supervisor = Supervisor::at(socket);
+    match tokio::time::timeout(WORDS_WAIT_MAX, supervisor.report()).await {
         Ok(Some(Report::Returned { note, group, has_ended })) => {
             if has_ended {
                 tokio::time::sleep(ENDED_WAIT).await;
             }
-            leash.group = Pid::from_raw(group);
-            Some(Returned { leash, note, has_ended })
+            supervisor.group = Pid::from_raw(group);
+            Some(Returned { supervisor, note, has_ended })
         }
         Ok(other) => {
             tracing::warn!(

@@ -39,7 +39,7 @@ pub(super) async fn discard_if_changed(
     let cause = files.change(user, &runners.digests).await?;
     // Warm engines of the other build must not play on if the file is restored.
     if attempt.reply.is_some() {
-        attempt.leashes.end_idle(attempt).await;
+        attempt.supervisors.end_idle(attempt).await;
     }
     Some(decline(work_id, &cause, holding, reporter).await)
 }

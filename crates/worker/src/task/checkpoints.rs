@@ -59,7 +59,7 @@ pub(super) async fn restore(
     (runners, reporter): (&Runners, &Reporter),
 ) -> Result<CheckpointLink, ItemEnd> {
     let (Some(tree), Some(data), Some(root)) =
-        (item.checkpoint, &runners.data, &runners.leashes.checkpoints)
+        (item.checkpoint, &runners.data, &runners.supervisors.checkpoints)
     else {
         return Ok(CheckpointLink::default());
     };

@@ -24,7 +24,7 @@ const REPORT_DELAY_MAX: Duration = Duration::from_secs(5);
 /// With less time to spare, the report goes first.
 const REPORT_DELAY_MIN: Duration = Duration::from_millis(500);
 /// Time for telling a leader of a stored log.
-const LEADER_PATIENCE: Duration = Duration::from_secs(60);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Limits the rate of copies. It holds the time at which a whole burst is allowed again.
 #[derive(Debug, Default)]
@@ -85,7 +85,7 @@ async fn copy(
     let mut blobs = data.outputs(files).await?.into_iter();
     let log = blobs.next().ok_or("no blob was stored")?;
     let body = KeepLog { work_id: work_id.to_string(), attempt, log, switches: blobs.next() };
-    let until = reporter.now().saturating_add(LEADER_PATIENCE);
+    let until = reporter.now().saturating_add(LEADER_TIMEOUT);
     match reporter.insist("/work/log_copy", &body, || until).await {
         ClusterReply::Accepted => Ok(()),
         ClusterReply::Refused(problem) => Err(problem.error),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::cache::{CacheEntry, SetupFailure};
 use crate::data::InputError;
 use crate::lease::{Cause, Holding};
-use crate::process::{self, Attempt, Ending, Interruption, Leashes};
+use crate::process::{self, Attempt, Ending, Interruption, Supervisors};
 use crate::report::Reporter;
 use crate::secrets::TaskSecrets;
 
@@ -71,7 +71,7 @@ impl Requester<'_> {
     ) -> Result<(), Unready> {
         let mut attempt = Attempt {
             // The next agent starts over, so it does not adopt this process.
-            leashes: Leashes::new(None, 0),
+            supervisors: Supervisors::new(None, 0),
             argv: ["/bin/sh", "-c"].iter().chain(arguments).map(ToString::to_string).collect(),
             cwd: Some(cwd.to_string_lossy().into_owned()),
             log: entry.log(),

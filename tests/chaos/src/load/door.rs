@@ -16,9 +16,9 @@ use super::words;
 use crate::history::{Answer, Ask, Outcome, Way};
 
 /// How long one request may take beyond the wait that it asks for: several elections.
-const PATIENCE: Duration = Duration::from_secs(8);
+const TIMEOUT: Duration = Duration::from_secs(8);
 /// A machine that is cut off does not refuse a connection; it stays silent.
-const CONNECT_PATIENCE: Duration = Duration::from_millis(500);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A place in a session, as both interfaces take it.
 #[derive(Debug, Clone, Copy)]
@@ -48,11 +48,11 @@ impl Door {
             addresses: addresses.to_vec(),
             token: None,
             name: name.to_owned(),
-            patience: PATIENCE,
+            patience: TIMEOUT,
         };
         let stream = StreamClient::new(settings).map_err(|error| error.to_string())?;
         let http = ringrift_client::http(None).map_err(|error| error.to_string())?;
-        let http = http.connect_timeout(CONNECT_PATIENCE).timeout(PATIENCE).build();
+        let http = http.connect_timeout(CONNECT_TIMEOUT).timeout(TIMEOUT).build();
         let http = http.map_err(|error| error.to_string())?;
         Ok(Self { stream, http, addresses: addresses.to_vec(), turn: AtomicUsize::new(0) })
     }

@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 use crate::api::world::Checked;
 
 /// A request comes at once or not at all.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Until it is stopped, it answers at one port.
 pub(crate) struct OldAgents(JoinHandle<()>);
@@ -22,7 +22,7 @@ impl OldAgents {
         Ok(Self(tokio::spawn(async move {
             while let Ok((connection, _)) = listener.accept().await {
                 // A caller that goes away is none of the test's business.
-                let _ = tokio::time::timeout(PATIENCE, answer(connection, &members)).await;
+                let _ = tokio::time::timeout(TIMEOUT, answer(connection, &members)).await;
             }
         })))
     }

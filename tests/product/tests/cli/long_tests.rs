@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::any_game::{fixed_runner, typed};
 use super::{agents, one_agent, text};
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const TWO_PLAYERS: &str = "--candidate a=a@nodes=1 --baseline b=b@nodes=1";
 
 /// Different positions, in which each pawn has advanced by up to two squares.
@@ -66,13 +66,13 @@ async fn all_games_survive_a_killed_node(pairs: u32, patience: Duration) {
 
 #[tokio::test]
 async fn a_test_with_a_book_keeps_all_games_while_a_node_is_killed() {
-    all_games_survive_a_killed_node(600, PATIENCE).await;
+    all_games_survive_a_killed_node(600, TIMEOUT).await;
 }
 
 mod beyond_ci {
     #[tokio::test]
     async fn fifty_thousand_pairs_keep_all_games_while_a_node_is_killed() {
-        super::all_games_survive_a_killed_node(50_000, 30 * super::PATIENCE).await;
+        super::all_games_survive_a_killed_node(50_000, 30 * super::TIMEOUT).await;
     }
 }
 
@@ -101,7 +101,7 @@ async fn long_and_short_reports_share_a_blob_and_an_extension_adds_only_new_game
     let lower = first["matchups"][0]["llr_bounds"][0].as_f64().unwrap();
     assert!((lower - (0.1_f64 / 0.95).ln()).abs() < 1e-9, "{lower}");
     let client = cluster.client().unwrap();
-    wait_for("games are packed", PATIENCE, || has_packed(&client, 3 << 20)).await.unwrap();
+    wait_for("games are packed", TIMEOUT, || has_packed(&client, 3 << 20)).await.unwrap();
 
     let fewer = typed(&agent, "gauntlet extend g --pairs-max 19").await;
     assert!(format!("{fewer:?}").contains("must be above the current 20"), "{fewer:?}");
@@ -129,8 +129,7 @@ async fn each_of_a_thousand_parameters_reaches_the_engine() {
     let file = dir.path().join("tune.json");
     std::fs::write(&file, json!({ "optimization_id": "wide", "spec": spec }).to_string()).unwrap();
     let command = format!("optimization start --wait --json -f {}", file.display());
-    let ended =
-        super::json(&tokio::time::timeout(PATIENCE, typed(&agent, &command)).await.unwrap());
+    let ended = super::json(&tokio::time::timeout(TIMEOUT, typed(&agent, &command)).await.unwrap());
     assert_eq!((&ended["pairs"], &ended["parameters"][999]["value"]), (&json!(64), &json!("5")));
     assert_eq!(cluster.stop().await, Vec::<String>::new());
 }

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{one_agent_with, ringrift, text};
 
-const PATIENCE: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Runs a Training of three generations on one slot, and waits until its programs have ended. Returns how often
 /// the programs with each of these names were started.
@@ -44,7 +44,7 @@ async fn starts(names: [&str; 3], gpus: u32) -> [usize; 3] {
             Err(status["why"].to_string())
         }
     };
-    let status = wait_for("the Training is complete", PATIENCE, completion).await.unwrap();
+    let status = wait_for("the Training is complete", TIMEOUT, completion).await.unwrap();
     assert_eq!(status["champion"], 3, "{status}");
     for run in ["t.g3.play", "t.g3.train"] {
         let results = text(&ringrift(&agent, &["results", run, "--json"]).await);
@@ -55,7 +55,7 @@ async fn starts(names: [&str; 3], gpus: u32) -> [usize; 3] {
     let gone = || async {
         Ok(started.iter().all(|(_, pid)| !Path::new("/proc").join(pid).exists()).then_some(()))
     };
-    wait_for("its programs have ended", PATIENCE, gone).await.unwrap();
+    wait_for("its programs have ended", TIMEOUT, gone).await.unwrap();
     assert_eq!(cluster.stop().await, Vec::<String>::new());
     names.map(|name| started.iter().filter(|(own, _)| *own == name).count())
 }

@@ -7,7 +7,7 @@ use super::{AGREE_LIMIT, SmallDisk};
 
 /// A name, flags of `submit`, a script, and words that `get` must say. After a failure, `why` and `logs` must say them too.
 const CASES: &[[&str; 4]] = &[
-    // It doubles 13 times and no more, so it cannot take the machine with it if the leash fails.
+    // It doubles 13 times and no more, so it cannot take the machine with it if the supervisor fails.
     [
         "forks",
         "",

@@ -1,6 +1,6 @@
 //! No small item takes the room of a more urgent large one, unless another node is reserved for that one.
 
-use ringrift_core::command::{Command, FORMAT_WITH_EXACT_VALUES, Reply};
+use ringrift_core::command::{Command, FORMAT_10, Reply};
 use ringrift_core::id::QueueName;
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
@@ -28,9 +28,8 @@ impl Overtaking {
         commands: &[Command],
         replies: &Replies,
     ) -> Result<(), String> {
-        self.is_forbidden |= commands
-            .iter()
-            .any(|it| matches!(it, Command::RaiseFormat { format: FORMAT_WITH_EXACT_VALUES.. }));
+        self.is_forbidden |=
+            commands.iter().any(|it| matches!(it, Command::RaiseFormat { format: FORMAT_10.. }));
         let (true, Some(Command::Claim(claim)), Some(Ok(Reply::Claimed(items)))) =
             (self.is_forbidden, commands.last(), replies.last())
         else {

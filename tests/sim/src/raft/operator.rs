@@ -13,7 +13,7 @@ use crate::raft::{Bug, Told, World};
 /// The operator looks this often.
 const ROUND: u64 = 100;
 /// After so long the operator asks again, whatever became of the first request.
-const CHANGE_PATIENCE: u64 = 12_000;
+const CHANGE_TIMEOUT: u64 = 12_000;
 /// An agent whose disk fails stops; its supervisor starts it again after this.
 const BROKEN_AFTER: u64 = 30;
 const SUPERVISED_AFTER: u64 = 400;
@@ -182,7 +182,7 @@ impl World {
             return;
         };
         let (host, told) = (&self.hosts[leader], Outbox::clone(&self.told));
-        let until = now + CHANGE_PATIENCE;
+        let until = now + CHANGE_TIMEOUT;
         self.operator.changing = Some((target, leader, host.life, until));
         let member = self.hosts[target].member();
         let remove = self.operator.wiped_voters[target];
@@ -360,7 +360,7 @@ impl World {
             Trouble::Removal => {
                 let leads = self.leader() == Some(victim);
                 if leads && self.is_together() && self.operator.changing.is_none() {
-                    let until = self.now + CHANGE_PATIENCE;
+                    let until = self.now + CHANGE_TIMEOUT;
                     self.operator.changing = Some((other, victim, life, until));
                     let way = self.chance.below(3);
                     self.hosts[victim].run(async move {

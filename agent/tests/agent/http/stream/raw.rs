@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 /// Far more than an answer takes; a hang still ends.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Raw {
     connection: TcpStream,
@@ -76,7 +76,7 @@ impl Raw {
                 }
             }
         };
-        tokio::time::timeout(PATIENCE, next).await.expect("an answer in time")
+        tokio::time::timeout(TIMEOUT, next).await.expect("an answer in time")
     }
 
     pub(crate) async fn response(&mut self) -> Response {

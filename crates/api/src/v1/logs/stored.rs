@@ -9,14 +9,14 @@ use ringrift_core::queue::work_type::PROCESS;
 use ringrift_wire::work::LogsQuery;
 use ringrift_worker::logs;
 
-use crate::Doors;
+use crate::AppState;
 
 /// Reads the copy of a failed or evicted attempt's log; `None` if there is none within reach.
-pub(super) async fn copy(doors: &Doors, id: WorkId, query: LogsQuery) -> Option<Vec<u8>> {
-    let copy = doors.requests.view_own(|machine| machine.log_copy(id, query.attempt?)).ok()??;
-    let log = doors.port.data.fetch(copy.log).await.ok()?;
+pub(super) async fn copy(app: &AppState, id: WorkId, query: LogsQuery) -> Option<Vec<u8>> {
+    let copy = app.requests.view_own(|machine| machine.log_copy(id, query.attempt?)).ok()??;
+    let log = app.port.data.fetch(copy.log).await.ok()?;
     let switches = match copy.switches.filter(|_| query.stream.is_some()) {
-        Some(blob) => tokio::fs::read(doors.port.data.fetch(blob).await.ok()?).await.ok()?,
+        Some(blob) => tokio::fs::read(app.port.data.fetch(blob).await.ok()?).await.ok()?,
         None => Vec::new(),
     };
     let read = move || {

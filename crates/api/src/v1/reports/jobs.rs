@@ -21,7 +21,7 @@ use ringrift_wire::spreadsheet::guarded;
 use ringrift_wire::task::columns::COLUMNS_MAX;
 
 use super::unwritten;
-use crate::Doors;
+use crate::AppState;
 use crate::v1::stored::{self, JobBlobs};
 
 /// A Job with at most these bytes of ended tasks takes milliseconds, and is read for each request.
@@ -58,7 +58,7 @@ impl JobCopy {
     }
 
     /// Fetches its stored rows, and as many bytes of stored results as a replica could hold itself.
-    pub(crate) async fn with_blobs(mut self, doors: &Doors) -> Result<Self, Failure> {
+    pub(crate) async fn with_blobs(mut self, app: &AppState) -> Result<Self, Failure> {
         let ended = Arc::clone(&self.ended);
         let search = stored::blocking(move || {
             let (mut results, mut room, mut is_partial) =
@@ -81,9 +81,9 @@ impl JobCopy {
         }
         let rows = table.stored.clone().unwrap_or_default();
         let mut blobs = JobBlobs::new(table);
-        let mut has_failed = blobs.fetch_results(doors, results).await.is_err();
+        let mut has_failed = blobs.fetch_results(app, results).await.is_err();
         for (_, end) in &rows.blobs {
-            has_failed |= blobs.fetch_row(doors, end.saturating_sub(1)).await.is_err();
+            has_failed |= blobs.fetch_row(app, end.saturating_sub(1)).await.is_err();
         }
         if has_failed {
             // Its survey must not count as current once the blobs are back.

@@ -11,11 +11,11 @@ use tempfile::TempDir;
 use super::*;
 use crate::blob::Blob;
 use crate::network::link::Link;
-use crate::transport::guard_of_a_test;
+use crate::transport::authenticator_of_a_test;
 use crate::wire::{Purpose, Request};
 use crate::{Consensus, ConsensusConfig, Timing, VoterPolicy};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(in crate::server) async fn agent(name: &str, directory: &TempDir) -> Consensus {
     let config = ConsensusConfig {
@@ -30,7 +30,7 @@ pub(in crate::server) async fn agent(name: &str, directory: &TempDir) -> Consens
         modes: crate::ModeSettings::default(),
         zone: None,
     };
-    Consensus::open(config, guard_of_a_test(), Clock::start()).await.unwrap()
+    Consensus::open(config, authenticator_of_a_test(), Clock::start()).await.unwrap()
 }
 
 /// A connection of its own, for snapshots.
@@ -56,15 +56,15 @@ async fn a_snapshot_that_is_being_installed_or_is_there_is_not_sent_again() {
     };
 
     let (one, other) = (link(&source, &target), link(&source, &target));
-    let begun = one.call(&begin, PATIENCE).await.unwrap();
+    let begun = one.call(&begin, TIMEOUT).await.unwrap();
     assert!(matches!(begun, Response::SnapshotBegun(0)), "{begun:?}");
-    let more = one.call(&part(0, &bytes[..half]), PATIENCE).await.unwrap();
+    let more = one.call(&part(0, &bytes[..half]), TIMEOUT).await.unwrap();
     assert!(matches!(more, Response::SnapshotPart(None)), "{more:?}");
     let last = part(half, &bytes[half..]);
-    let installed = tokio::spawn(async move { one.call(&last, PATIENCE).await.unwrap() });
+    let installed = tokio::spawn(async move { one.call(&last, TIMEOUT).await.unwrap() });
     let mut arrived = 0;
     while arrived < total {
-        arrived = match other.call(&begin, PATIENCE).await.unwrap() {
+        arrived = match other.call(&begin, TIMEOUT).await.unwrap() {
             Response::SnapshotBegun(arrived) => arrived,
             response => panic!("{response:?}"),
         };
@@ -73,7 +73,7 @@ async fn a_snapshot_that_is_being_installed_or_is_there_is_not_sent_again() {
     let installed = installed.await.unwrap();
     assert!(matches!(installed, Response::SnapshotPart(Some(_))), "{installed:?}");
     // Only the question is left to send.
-    let known = other.call(&part(bytes.len(), &[]), PATIENCE).await.unwrap();
+    let known = other.call(&part(bytes.len(), &[]), TIMEOUT).await.unwrap();
     let Response::SnapshotPart(Some(known)) = known else { panic!("{known:?}") };
     assert_eq!(known.vote, vote);
     assert_eq!(target.read(|machine| machine.cluster_id().to_owned()), "test");

@@ -3,7 +3,7 @@
 use alloc::format;
 use alloc::sync::Arc;
 
-use crate::command::{FORMAT_WITH_EXACT_VALUES, Refusal, Reply};
+use crate::command::{FORMAT_10, Refusal, Reply};
 use crate::data::BlobId;
 use crate::id::{Token, WorkId};
 use crate::limits;
@@ -42,7 +42,7 @@ impl Machine {
 
     /// Takes back an attempt that was interrupted through no fault of its item. It remains a start.
     pub(in crate::machine) fn take_attempt_back(&mut self, id: WorkId) {
-        if self.facts.format >= FORMAT_WITH_EXACT_VALUES && self.starts(id).is_none() {
+        if self.facts.format >= FORMAT_10 && self.starts(id).is_none() {
             let starts = &self.facts.history.starts;
             if starts.len() >= limits::INTERRUPTED_ITEMS_MAX {
                 let has_ended =

@@ -6,7 +6,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use crate::command::FORMAT_WITH_EXACT_VALUES;
+use crate::command::FORMAT_10;
 use crate::id::{NodeId, Token, WorkId};
 use crate::limits;
 use crate::machine::Machine;
@@ -24,7 +24,7 @@ impl Machine {
 
     /// Remembers a claim that is about to end because its holder is silent.
     pub(in crate::machine) fn note_lapse(&mut self, id: WorkId) {
-        let continues = self.facts.format >= FORMAT_WITH_EXACT_VALUES
+        let continues = self.facts.format >= FORMAT_10
             && self.program_of(id).is_some_and(|it| !it.on_disconnect.is_stop());
         // If an earlier claim is still remembered, this one has not started.
         let item = self.item(id).filter(|_| continues && !self.facts.lapsed.contains_key(&id));

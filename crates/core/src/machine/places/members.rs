@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::command::{FORMAT_WITH_EXACT_VALUES, Refusal, Reply};
+use crate::command::{FORMAT_10, Refusal, Reply};
 use crate::event::Event;
 use crate::id::WorkId;
 use crate::limits;
@@ -87,7 +87,7 @@ impl Machine {
         let next = self.facts.mode_epoch.checked_add(1);
         self.facts.mode_epoch = next.ok_or_else(|| invalid("mode_epoch", "has no successor"))?;
         let former = core::mem::replace(&mut self.facts.cluster_id, cluster_id.to_string());
-        if self.facts.format >= FORMAT_WITH_EXACT_VALUES {
+        if self.facts.format >= FORMAT_10 {
             Arc::make_mut(&mut self.facts.catalog).descend_from(former);
         }
         self.pass_over(now.since(self.facts.now));
@@ -149,7 +149,7 @@ impl Machine {
     ) -> Result<Reply, Refusal> {
         let now = self.facts.now;
         // A machine that was only away may join again, and endless replacements must not fill the set.
-        let may_return = automatic && self.facts.format >= FORMAT_WITH_EXACT_VALUES;
+        let may_return = automatic && self.facts.format >= FORMAT_10;
         let members = &mut self.facts.members;
         if let Some(raft_id) = retired.filter(|_| !may_return) {
             let full = members.retired.len() >= limits::MEMBERS_RETIRED_MAX;

@@ -2,7 +2,7 @@
 
 use alloc::format;
 
-use crate::command::{FORMAT_WITH_EXACT_VALUES, Refusal, Reply};
+use crate::command::{FORMAT_10, Refusal, Reply};
 use crate::event::Event;
 use crate::id::{DEFAULT_QUEUE, QueueName};
 use crate::limits;
@@ -153,7 +153,7 @@ impl Machine {
         let RunSpec::Job(_) = run.spec else { return room };
         let (mut waiting, claimed) = self.waiting_and_claimed(run);
         let mut most = limits::JOB_WAITING_FEW.max(u64::from(ended) * 2);
-        if self.facts.format >= FORMAT_WITH_EXACT_VALUES {
+        if self.facts.format >= FORMAT_10 {
             // A claimed task may need minutes for its setup and inputs, and other nodes must not wait for that.
             waiting = waiting.saturating_sub(claimed);
             let running = self.index.runs.get(&run.id).map_or(0, |of_run| of_run.running);

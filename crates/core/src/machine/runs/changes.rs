@@ -143,7 +143,7 @@ impl Machine {
             // A run from before an upgrade keeps its rule.
             first.task.each.braces = given.task.each.braces;
         }
-        if first != *spec && self.facts.format >= crate::command::FORMAT_WITH_EXACT_VALUES {
+        if first != *spec && self.facts.format >= crate::command::FORMAT_10 {
             // A run from before an upgrade has no CPUs for its threads.
             first.reserve_threads();
         }

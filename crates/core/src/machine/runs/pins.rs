@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use serde::Deserialize;
 
-use crate::command::{FORMAT_WITH_EXACT_VALUES, WorkResult};
+use crate::command::{FORMAT_10, WorkResult};
 use crate::id::{NodeId, RunId};
 use crate::limits;
 use crate::machine::{Machine, clip};
@@ -43,7 +43,7 @@ impl Machine {
     /// The files of a pair's contestants, and the words of any contestant that have no pin yet.
     #[must_use]
     pub fn file_checks(&self, origin: &Origin) -> Vec<FileCheck> {
-        let run = self.run(&origin.run).filter(|_| self.facts.format >= FORMAT_WITH_EXACT_VALUES);
+        let run = self.run(&origin.run).filter(|_| self.facts.format >= FORMAT_10);
         let Some((spec, play)) = run.and_then(|run| Some((&run.spec, run.spec.play()?))) else {
             return Vec::new();
         };

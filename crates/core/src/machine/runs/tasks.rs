@@ -5,7 +5,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
-use crate::command::{Command, FORMAT_WITH_EXACT_VALUES, FORMAT_WITH_TASKS, Refusal, Reply};
+use crate::command::{Command, FORMAT_10, FORMAT_WITH_TASKS, Refusal, Reply};
 use crate::event::Event;
 use crate::id::{NodeId, RunId, WorkId};
 use crate::limits;
@@ -89,7 +89,7 @@ impl Machine {
         begun: Option<Moment>,
         result: &str,
     ) {
-        if self.facts.format >= FORMAT_WITH_EXACT_VALUES
+        if self.facts.format >= FORMAT_10
             && !self.make_room_for_task(run, result)
             && has_own_result(result)
         {
@@ -172,7 +172,7 @@ impl Machine {
         let Some((origin, end)) = self.end_of(id, self.item(id).and_then(begun), "") else {
             return;
         };
-        let keeps_log = self.facts.format >= FORMAT_WITH_EXACT_VALUES && end.node.is_some();
+        let keeps_log = self.facts.format >= FORMAT_10 && end.node.is_some();
         if let Some(run) = self.facts.run_mut(&origin.run)
             && matches!(run.spec, RunSpec::Job(_))
         {

@@ -19,8 +19,8 @@ use serde::ser::SerializeTuple as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::command::{
-    FORMAT, FORMAT_WITH_EXACT_VALUES, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS,
-    FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING,
+    FORMAT, FORMAT_10, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS, FORMAT_WITH_POOLS,
+    FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING,
 };
 use crate::cow_map::CowMap;
 use crate::id::RunId;
@@ -78,7 +78,7 @@ pub(in crate::machine) fn write<S: Serializer>(
     if facts.format >= FORMAT_WITH_NOTIFICATIONS {
         parts.serialize_element(&facts.deliveries)?;
     }
-    if facts.format >= FORMAT_WITH_EXACT_VALUES {
+    if facts.format >= FORMAT_10 {
         parts.serialize_element(&(
             &facts.reservations,
             &facts.history,
@@ -161,7 +161,7 @@ impl<'de> Visitor<'de> for Parts {
         if facts.format >= FORMAT_WITH_NOTIFICATIONS {
             facts.deliveries = parts.next_element()?.ok_or_else(|| missing(11))?;
         }
-        if facts.format >= FORMAT_WITH_EXACT_VALUES {
+        if facts.format >= FORMAT_10 {
             let catalog = Arc::make_mut(&mut facts.catalog);
             (facts.reservations, facts.history, catalog.retention, catalog.embeds_since) =
                 parts.next_element()?.ok_or_else(|| missing(12))?;

@@ -1,7 +1,7 @@
 //! Nodes that are reserved for large items.
 
 use super::{Bench, claimer, task};
-use crate::command::{Claim, Command, FORMAT, FORMAT_WITH_EXACT_VALUES};
+use crate::command::{Claim, Command, FORMAT, FORMAT_10};
 use crate::health::Absence;
 use crate::id::{Token, WorkId};
 use crate::queue::item::{Needs, NewItem};
@@ -83,7 +83,7 @@ fn one_node_drains_for_a_large_item_of_any_resource() {
 
 #[test]
 fn older_formats_and_work_of_one_size_reserve_no_node() {
-    for (format, size) in [(FORMAT_WITH_EXACT_VALUES - 1, ALL_CPUS), (FORMAT, ONE_CPU)] {
+    for (format, size) in [(FORMAT_10 - 1, ALL_CPUS), (FORMAT, ONE_CPU)] {
         let (mut bench, _) = busy(format, &["a"], ONE_CPU);
         bench.enqueue(vec![sized(size, 100); 2]);
         assert_eq!(prefetch(&mut bench, "a").len(), 1);

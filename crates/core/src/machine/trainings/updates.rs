@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec;
 
 use crate::check::SpecError;
-use crate::command::{FORMAT_WITH_EXACT_VALUES, Refusal};
+use crate::command::{FORMAT_10, Refusal};
 use crate::event::TrainingNews;
 use crate::id::RunId;
 use crate::machine::{Machine, invalid};
@@ -65,7 +65,7 @@ impl Machine {
     pub(super) fn set_last_generation(&mut self, id: &RunId, last: u32) -> Result<(), Refusal> {
         let (format, training) = (self.facts.format, self.training(id)?);
         training.check_last_generation(last).map_err(refused)?;
-        if format >= FORMAT_WITH_EXACT_VALUES && last != training.spec.generations {
+        if format >= FORMAT_10 && last != training.spec.generations {
             training.declared.get_or_insert_with(|| Arc::new(training.spec.clone()));
         }
         training.spec.generations = last;

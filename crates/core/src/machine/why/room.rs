@@ -1,7 +1,7 @@
 //! Explains why an item has no room on the nodes that are large enough.
 
 use super::{Explainer, TypeAndNeeds};
-use crate::command::FORMAT_WITH_EXACT_VALUES;
+use crate::command::FORMAT_10;
 use crate::id::{NodeId, WorkId};
 use crate::limits;
 use crate::machine::state::class::PlaceInClass;
@@ -30,9 +30,8 @@ impl Explainer<'_> {
                 may_reserve = may_reserve || machine.startable(id, node).is_some();
             }
         }
-        let is_expected = may_reserve
-            && machine.facts.format >= FORMAT_WITH_EXACT_VALUES
-            && self.smaller_items_wait(demand);
+        let is_expected =
+            may_reserve && machine.facts.format >= FORMAT_10 && self.smaller_items_wait(demand);
         let expected = is_expected.then_some(Reservation::NotYet);
         (large_enough > 0).then(|| Reason::NoRoom {
             large_enough,

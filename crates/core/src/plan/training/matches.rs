@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::{Planner, Ruling, results};
-use crate::command::FORMAT_WITH_EXACT_VALUES;
+use crate::command::FORMAT_10;
 use crate::run::{Run, RunSpec};
 use crate::training::{GateMode, Stage, TrainingStep};
 
@@ -84,7 +84,7 @@ impl Planner<'_> {
         } else {
             model(stage.older().or(self.training.champion())?)?
         };
-        let counts_repeats_once = self.format >= FORMAT_WITH_EXACT_VALUES;
+        let counts_repeats_once = self.format >= FORMAT_10;
         spec.contest((stage, number), [model(number)?, opponent], counts_repeats_once)
     }
 }

@@ -8,7 +8,7 @@ use crate::time::Span;
 use crate::training::{GateMode, Initial, Stage, TrainingSpec};
 
 /// A free node that fits takes a run within this time, also if the run prefers other nodes.
-const CLAIM_PATIENCE: Span = Span::seconds(10);
+const CLAIM_TIMEOUT: Span = Span::seconds(10);
 
 impl Planner<'_> {
     /// The run of a stage with the spec that made it, if the newest revision would make another one.
@@ -32,7 +32,7 @@ impl Planner<'_> {
     pub(super) fn is_stranded(&self, stage: Stage, run: &Run, old: &TrainingSpec) -> bool {
         let is_unclaimed = || {
             !(self.is_held)(run)
-                && self.runs.now.since(run.submitted) >= CLAIM_PATIENCE
+                && self.runs.now.since(run.submitted) >= CLAIM_TIMEOUT
                 && ((self.has_errors)(run)
                     || needs(old, stage) != needs(&self.training.spec, stage))
                 && report::report(run, RunItems::default()).done == 0

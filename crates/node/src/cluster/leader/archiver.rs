@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_consensus::Consensus;
-use ringrift_core::command::{Command, FORMAT_WITH_EXACT_VALUES};
+use ringrift_core::command::{Command, FORMAT_10};
 use ringrift_core::data::{BlobId, Catalog, DataChange};
 use ringrift_core::event::Duty;
 use ringrift_core::limits;
@@ -216,7 +216,7 @@ impl Archiver {
                 );
             }
             ensure!(
-                format >= FORMAT_WITH_EXACT_VALUES,
+                format >= FORMAT_10,
                 "the store is used once the upgrade of all voters is complete"
             );
             consensus.propose(vec![Command::ChangeData(DataChange::SetStore { location })]).await?;

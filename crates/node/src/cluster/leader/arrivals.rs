@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ringrift_consensus::Consensus;
-use ringrift_core::command::{Command, FORMAT_WITH_EXACT_VALUES};
+use ringrift_core::command::{Command, FORMAT_10};
 use ringrift_core::event::{Event, EventKind, Incident};
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
@@ -51,7 +51,7 @@ pub(super) async fn announce(consensus: &Consensus, gossip: &Gossip) {
     let (mut members, mut events) = (gossip.changes(), consensus.last_event());
     let mut announced = None;
     while leads(consensus).await {
-        if consensus.read(Machine::format) >= FORMAT_WITH_EXACT_VALUES {
+        if consensus.read(Machine::format) >= FORMAT_10 {
             announced = record(consensus, gossip, announced).await;
             tokio::time::sleep(PAUSE_MIN).await;
             if announced.is_none() {

@@ -26,7 +26,7 @@ use crate::net::gossip::{Gossip, Link, Member, State};
 /// Nodes that are looked at at once. A rack that lost its power is dozens.
 const CHECKS_AT_ONCE_MAX: usize = 16;
 /// A node that lives answers within a round trip; a machine that vanished answers nothing.
-const CHECK_PATIENCE: Duration = Duration::from_secs(1);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause before a node that could not be judged is looked at again.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -211,7 +211,7 @@ async fn wait(changes: &mut watch::Receiver<u64>, open: bool) -> bool {
 }
 
 async fn check(http_address: &str) -> Check {
-    match tokio::time::timeout(CHECK_PATIENCE, TcpStream::connect(http_address)).await {
+    match tokio::time::timeout(CHECK_TIMEOUT, TcpStream::connect(http_address)).await {
         Ok(Ok(_connected)) => Check::Answered,
         Err(_elapsed) => Check::Gone,
         Ok(Err(error)) => match error.kind() {

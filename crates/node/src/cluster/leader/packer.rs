@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_consensus::{Consensus, aside};
-use ringrift_core::command::{Command, FORMAT_WITH_EXACT_VALUES, Refusal};
+use ringrift_core::command::{Command, FORMAT_10, Refusal};
 use ringrift_core::data::BlobId;
 use ringrift_core::id::RunId;
 use ringrift_core::limits::{COPIES_MIN, RESULTS_PACKED_FROM_BYTES};
@@ -58,7 +58,7 @@ pub(super) async fn run(consensus: &Consensus, data: &Data) {
 }
 
 fn large_jobs(machine: &Machine) -> Vec<(RunId, u64)> {
-    if machine.format() < FORMAT_WITH_EXACT_VALUES {
+    if machine.format() < FORMAT_10 {
         return Vec::new();
     }
     let large = machine.runs().filter(|run| run.ledger.tasks.bytes >= RESULTS_PACKED_FROM_BYTES);

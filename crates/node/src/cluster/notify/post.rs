@@ -18,7 +18,7 @@ use crate::requests::convert;
 use crate::settings::config::receivers::{Receiver, ReceiverKind};
 
 /// The time for a reply. Standard Webhooks allows 15 to 30 s.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A failed try.
 pub(super) struct Undelivered {
@@ -45,7 +45,7 @@ fn client() -> Result<Client, Box<dyn std::error::Error + Send + Sync>> {
         .with_root_certificates(roots)
         .with_no_client_auth();
     let builder =
-        Client::builder().tls_backend_preconfigured(tls).user_agent("RingRift").timeout(PATIENCE);
+        Client::builder().tls_backend_preconfigured(tls).user_agent("RingRift").timeout(TIMEOUT);
     // A kept connection that the receiver has closed would look like a lost reply.
     Ok(builder.redirect(Policy::none()).pool_max_idle_per_host(0).build()?)
 }

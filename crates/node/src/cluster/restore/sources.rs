@@ -45,7 +45,7 @@ pub fn at_start<'a>(
             );
             return Ok(());
         }
-        let (wanted, now) = (config.store.backup.as_deref(), peers.guard().clock().wall());
+        let (wanted, now) = (config.store.backup.as_deref(), peers.authenticator().clock().wall());
         from_store((bucket, wanted), directory, node_id.clone(), now).await?.print_summary();
         Ok(())
     })

@@ -15,7 +15,7 @@ const OWN: &str = "ringrift-agent";
 /// Read at once.
 const CHUNK_BYTES: usize = 64 * 1024;
 /// Copying 30 MB takes minutes over a slow line.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 /// The exit code by which `ssh` says that it has failed itself.
 const SSH_FAILED: i32 = 255;
 
@@ -89,9 +89,9 @@ fn check_platform(output: &str) -> Result<(), String> {
 }
 
 async fn run(mut ssh: Command, stdin: Stdio) -> Result<Output, String> {
-    match tokio::time::timeout(PATIENCE, ssh.stdin(stdin).output()).await {
+    match tokio::time::timeout(TIMEOUT, ssh.stdin(stdin).output()).await {
         Ok(output) => output.map_err(|error| format!("cannot start ssh: {error}")),
-        Err(_elapsed) => Err(format!("no reply within {PATIENCE:?}")),
+        Err(_elapsed) => Err(format!("no reply within {TIMEOUT:?}")),
     }
 }
 

@@ -27,7 +27,7 @@ use super::blocks::Blocks;
 use super::store::Store;
 use super::{AT_ONCE_MAX, Data, DataError, SYNC_ROUNDS_MAX, Source, Ways, insist, trees};
 use crate::net::gossip::{Link, Member, State};
-use crate::net::peers::{CALL_PATIENCE, REPLY_BYTES_MAX, collect_reply};
+use crate::net::peers::{CALL_TIMEOUT, REPLY_BYTES_MAX, collect_reply};
 
 /// Nodes that are asked for a further copy, one after the other.
 const CANDIDATES_MAX: usize = 4;
@@ -55,7 +55,7 @@ impl Data {
                 collect_reply(reply).await?.into(),
             ))
         };
-        let problem = match tokio::time::timeout(CALL_PATIENCE, exchange).await {
+        let problem = match tokio::time::timeout(CALL_TIMEOUT, exchange).await {
             Ok(Ok((status, body))) if status.is_success() => return Ok(body),
             Ok(Ok((status, body))) => serde_json::from_slice::<Problem>(&body)
                 .map_or_else(|_| status.to_string(), |it| it.error),

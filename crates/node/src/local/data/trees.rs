@@ -10,7 +10,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::limits;
-use ringrift_snapshot::{Access, Part, Selection, SendError, Snapshot, Summary, Tree};
+use ringrift_snapshot::{Access, Part, Selection, SendError, Snapshot, StoredSnapshot, Summary};
 use ringrift_worker::{Input, InputError, TaskData};
 use tokio::task::spawn_blocking;
 
@@ -92,9 +92,13 @@ impl Trees {
         })
     }
 
-    async fn open(&self, data: &dyn TaskData, id: BlobId) -> Result<Option<Tree>, InputError> {
+    async fn open(
+        &self,
+        data: &dyn TaskData,
+        id: BlobId,
+    ) -> Result<Option<StoredSnapshot>, InputError> {
         data.input(id).await?;
-        self.on_disk(move |store| Tree::open(store.open_for_task(id)?)).await
+        self.on_disk(move |store| StoredSnapshot::open(store.open_for_task(id)?)).await
     }
 
     /// See [`TaskData::resolve`].
@@ -146,7 +150,7 @@ impl Trees {
     }
 
     /// Makes room for a tree, and fetches its parts.
-    async fn prepare(&self, data: &dyn TaskData, tree: &Tree) -> Result<(), InputError> {
+    async fn prepare(&self, data: &dyn TaskData, tree: &StoredSnapshot) -> Result<(), InputError> {
         let (bytes, percent) = (disk_bytes(tree), self.disk_limit);
         let has_room = self
             .on_disk(move |store| store.check_room(bytes.saturating_mul(2), percent))
@@ -184,7 +188,7 @@ impl Trees {
     }
 }
 
-fn disk_bytes(tree: &Tree) -> u64 {
+fn disk_bytes(tree: &StoredSnapshot) -> u64 {
     tree.bytes().saturating_add((tree.entries() as u64 + 1) * ENTRY_BYTES)
 }
 

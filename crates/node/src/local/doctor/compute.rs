@@ -5,23 +5,23 @@ use std::io;
 use std::process::Output;
 use std::time::Duration;
 
-use ringrift_embedded::Carried;
+use ringrift_embedded::Embedded;
 use ringrift_wire::doctor::{Finding, Topic};
 use ringrift_worker::gpus::NVIDIA_VARIABLE;
 use tokio::process::Command;
 
 /// A driver creates the contexts of all cards one after the other, each in a few seconds.
-const PATIENCE: Duration = Duration::from_secs(45);
+const TIMEOUT: Duration = Duration::from_secs(45);
 const NO_ROCM: i32 = 2;
 
 /// Tests the device that a program with this environment knows by `number`. It should be the device `id`.
 pub(super) async fn test(id: &str, number: usize, env: &BTreeMap<String, String>) -> Finding {
     let failed = |cause: &str| Finding::of_gpu_fault(Topic::Task, &format!("{id}: {cause}"));
     let Output { status, stdout, stderr } =
-        match tokio::time::timeout(PATIENCE, run(number, env)).await {
+        match tokio::time::timeout(TIMEOUT, run(number, env)).await {
             Ok(Ok(output)) => output,
             Ok(Err(error)) => return failed(&format!("cannot start the test: {error}")),
-            Err(_late) => return failed(&format!("the driver has not replied for {PATIENCE:?}")),
+            Err(_late) => return failed(&format!("the driver has not replied for {TIMEOUT:?}")),
         };
     let last_line = |bytes: &[u8]| String::from_utf8_lossy(bytes).lines().last().map(str::to_owned);
     let cause = last_line(&stderr).unwrap_or_else(|| format!("the test ended with {status}"));
@@ -47,9 +47,9 @@ pub(super) async fn test(id: &str, number: usize, env: &BTreeMap<String, String>
 }
 
 async fn run(number: usize, env: &BTreeMap<String, String>) -> io::Result<Output> {
-    let program = Carried::gpu_test()?;
+    let program = Embedded::gpu_test()?;
     let runtime = if env.contains_key(NVIDIA_VARIABLE) { "cuda" } else { "hip" };
     let mut command = Command::new(program.path());
     command.arg(runtime).arg(number.to_string()).env_clear().envs(env).kill_on_drop(true);
-    command.output().await.map_err(Carried::explain_start)
+    command.output().await.map_err(Embedded::explain_start)
 }

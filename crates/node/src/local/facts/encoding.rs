@@ -11,12 +11,12 @@ use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
 /// chitchat drops a malformed message in silence.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) async fn encode(envelope: ChitchatEnvelope) -> Result<Vec<u8>> {
     let (mut theirs, ours) = sockets().await?;
     let mut message = vec![0; theirs.send(ours.local_addr()?, envelope).await?.num_bytes_sent];
-    let (_length, from) = timeout(PATIENCE, ours.recv_from(&mut message)).await??;
+    let (_length, from) = timeout(TIMEOUT, ours.recv_from(&mut message)).await??;
     ensure!(from == theirs.local_addr()?, "another program sent a datagram from {from}");
     Ok(message)
 }
@@ -24,7 +24,7 @@ pub(super) async fn encode(envelope: ChitchatEnvelope) -> Result<Vec<u8>> {
 pub(super) async fn decode(message: &[u8]) -> Result<ChitchatEnvelope> {
     let (mut theirs, ours) = sockets().await?;
     ours.send_to(message, theirs.local_addr()?).await?;
-    let come = timeout(PATIENCE, theirs.recv()).await??;
+    let come = timeout(TIMEOUT, theirs.recv()).await??;
     ensure!(
         come.from_addr == ours.local_addr()?,
         "another program sent a datagram from {}",

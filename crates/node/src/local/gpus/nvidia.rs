@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use ringrift_core::queue::resources::Gpu;
-use ringrift_embedded::Carried;
+use ringrift_embedded::Embedded;
 use ringrift_system::exhaustion;
 
 use super::inventory::{Inventory, PhysicalGpu};
@@ -70,9 +70,9 @@ fn run(program: &Path, arguments: &[&str]) -> io::Result<Output> {
 
 /// Asks by `crates/gpu-probe`. That fails without the library, and if the C library of this machine is too old for it.
 fn ask_library() -> io::Result<Inventory> {
-    let program = Carried::nvml()?;
+    let program = Embedded::nvml()?;
     let Output { status, stdout, stderr } =
-        run(&program.path(), &[]).map_err(Carried::explain_start)?;
+        run(&program.path(), &[]).map_err(Embedded::explain_start)?;
     let failed = |how: &str| Inventory::failed(format!("the library of NVIDIA's driver {how}"));
     if let Some(signal) = status.signal() {
         return Ok(failed(&format!("crashed with signal {signal}")));

@@ -15,7 +15,7 @@ use crate::net::peers::{Lost, Peers, collect_reply};
 /// Calls of the detector that are on their way, and as many that wait. Further ones are lost, as on a bad network.
 pub(super) const CALLS_MAX: usize = 64;
 /// Time for one call: enough for the list of 10,000 members on a slow link.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Seals and opens calls; cheap to clone.
 #[derive(Debug, Clone)]
@@ -46,7 +46,7 @@ impl SealedCalls {
     pub async fn call(&self, address: &str, path: &str, message: &[u8]) -> Result<Vec<u8>, Lost> {
         let sealed = self.seal(message);
         let reply = self.peers.send_ignoring_breaker(Method::POST, address, path, |it| {
-            it.timeout(PATIENCE).body(sealed)
+            it.timeout(TIMEOUT).body(sealed)
         });
         let reply = collect_reply(reply.await?.error_for_status()?).await?;
         self.open(&reply).ok_or_else(|| Lost::Unanswered("the reply has no valid seal".to_owned()))

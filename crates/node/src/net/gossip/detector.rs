@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use ringrift_auth::{Door, Guard};
+use ringrift_auth::{Authenticator, Port};
 use ringrift_cluster::membership::{
     Effects, Event, Fault, Health, Input, Member, Membership, Mode, PACKET_BYTES_MAX, TICK, Timers,
 };
@@ -48,7 +48,7 @@ pub(super) struct Detector {
     machine: Membership,
     timers: Timers,
     envelope: Envelope,
-    guard: Guard,
+    authenticator: Authenticator,
     /// The address of the socket. There is no socket while SWIM does not run.
     listen: SocketAddr,
     socket: Option<UdpSocket>,
@@ -71,7 +71,7 @@ impl Detector {
     pub(super) fn new(
         machine: Membership,
         envelope: Envelope,
-        guard: Guard,
+        authenticator: Authenticator,
         (listen, socket): (SocketAddr, Option<UdpSocket>),
         publish: Publish,
         sender: Weak<GossipSender>,
@@ -81,7 +81,7 @@ impl Detector {
             machine,
             timers: Timers::default(),
             envelope,
-            guard,
+            authenticator,
             listen,
             socket,
             problem: None,
@@ -140,7 +140,7 @@ impl Detector {
     }
 
     fn now(&self) -> Duration {
-        self.guard.clock().monotonic()
+        self.authenticator.clock().monotonic()
     }
 
     fn pause(&self) -> Duration {
@@ -202,7 +202,7 @@ impl Detector {
                     Ok(packet) => drop(self.step(Input::Datagram(&packet))),
                     Err(reason) => {
                         if reason == Unopened::OtherSecret {
-                            self.guard.turn_away(from.ip(), Door::Gossip);
+                            self.authenticator.turn_away(from.ip(), Port::Gossip);
                         }
                         tracing::debug!(%from, length, ?reason, "ignored a datagram");
                     }

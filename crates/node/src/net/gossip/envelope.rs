@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::hkdf;
-use ringrift_auth::Guard;
+use ringrift_auth::Authenticator;
 use ringrift_cluster::membership::MEMBERS_MAX;
 
 /// Begins every datagram: `RRG` and the version of the format.
@@ -47,7 +47,7 @@ pub(super) enum Unopened {
 
 /// Seals what this member sends, and opens what others of the cluster sent.
 pub(super) struct Envelope {
-    guard: Guard,
+    authenticator: Authenticator,
     cluster: [u8; 8],
     session: SessionId,
     next_number: u64,
@@ -75,9 +75,9 @@ impl std::fmt::Debug for Envelope {
 
 impl Envelope {
     /// `session` must be random: two senders with the same one would share a key.
-    pub(super) fn new(guard: Guard, cluster: &str, session: SessionId) -> Self {
+    pub(super) fn new(authenticator: Authenticator, cluster: &str, session: SessionId) -> Self {
         let mut envelope = Self {
-            guard,
+            authenticator,
             cluster: hash(cluster).to_be_bytes(),
             session,
             next_number: 0,
@@ -167,7 +167,7 @@ impl Envelope {
     /// Derives new keys when the secrets have changed. Sessions begin anew then, since the key of one may
     /// come from a secret that counts no more.
     fn follow_secrets(&mut self) {
-        let roots = self.guard.trust().gossip_keys();
+        let roots = self.authenticator.trust().gossip_keys();
         if roots != self.roots {
             self.own_key = roots.first().and_then(|root| session_key(root, &self.session));
             self.heard.clear();
@@ -247,7 +247,7 @@ mod tests {
 
     fn envelope(secret: &str, cluster: &str, session: u8) -> Envelope {
         let trust = Trust::new(Secrets::parse(secret).unwrap(), &[]).unwrap();
-        Envelope::new(Guard::of(trust, Clock::start()), cluster, [session; SESSION_BYTES])
+        Envelope::new(Authenticator::of(trust, Clock::start()), cluster, [session; SESSION_BYTES])
     }
 
     #[test]
@@ -293,7 +293,7 @@ mod tests {
             for turn in [0, 1] {
                 let changed = if turn == 0 { &one } else { &other };
                 let secrets = Secrets::parse(step).unwrap();
-                assert!(changed.guard.trust().replace(secrets).unwrap());
+                assert!(changed.authenticator.trust().replace(secrets).unwrap());
                 let (ping, ack) = (one.seal(b"ping").unwrap(), other.seal(b"ack").unwrap());
                 assert!(other.open(&ping).is_ok() && one.open(&ack).is_ok(), "{step:?} {turn}");
             }

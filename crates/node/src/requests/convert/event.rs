@@ -6,7 +6,7 @@ mod tests;
 use std::cell::OnceCell;
 use std::time::{Duration, UNIX_EPOCH};
 
-use ringrift_core::command::FORMAT_WITH_EXACT_VALUES;
+use ringrift_core::command::FORMAT_10;
 use ringrift_core::event::{
     Duty, Event, EventKind, FieldType, Incident, KindFacts, Note, Recorded, Severity,
 };
@@ -79,7 +79,7 @@ impl LegacyNames {
     pub fn of(&self, machine: &Machine, recorded: &Recorded) -> Option<&'static str> {
         let Recorded { at, event, .. } = recorded;
         let is_superseded = matches!(event.kind(), EventKind::TermBegan | EventKind::NodeJoined)
-            && machine.format() >= FORMAT_WITH_EXACT_VALUES
+            && machine.format() >= FORMAT_10
             && self.takeover(machine).is_none_or(|it| it.since(*at) <= ANNOUNCEMENT_DELAY_MAX);
         event.original_name().filter(|_| !is_superseded)
     }

@@ -1,7 +1,7 @@
 //! The tasks of a Training's persistent programs. A worker reuses a process only for an equal command, environment
 //! and directory, so all that differs between the runs moves into the payload.
 
-use ringrift_core::command::FORMAT_WITH_EXACT_VALUES;
+use ringrift_core::command::FORMAT_10;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::item::{Item, Origin};
 use ringrift_core::queue::process::AGENTS_VARIABLES;
@@ -14,8 +14,7 @@ use ringrift_wire::warm::TrainingPart;
 /// The part of an item in a Training. Leaders of older formats could not read the results that it allows.
 pub(super) fn part(machine: &Machine, item: &Item) -> Option<Box<TrainingPart>> {
     let run = machine.run(&item.origin()?.run)?;
-    let training =
-        machine.training_of_run(run).filter(|_| machine.format() >= FORMAT_WITH_EXACT_VALUES)?;
+    let training = machine.training_of_run(run).filter(|_| machine.format() >= FORMAT_10)?;
     Some(Box::new(TrainingPart {
         role: role(run).to_owned(),
         programs_key: training.programs_key(),

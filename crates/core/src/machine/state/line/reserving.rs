@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use super::{Contender, Head, Merge, Rest, suits};
-use crate::command::{Claim, FORMAT_WITH_EXACT_VALUES};
+use crate::command::{Claim, FORMAT_10};
 use crate::id::{NodeId, WorkId};
 use crate::limits;
 use crate::machine::Machine;
@@ -40,7 +40,7 @@ pub(super) struct Reserving<'a> {
 
 impl<'a> Merge<'a> {
     pub(super) fn load_reservations(&mut self, machine: &'a Machine, claim: &'a Claim) {
-        if self.facts.format < FORMAT_WITH_EXACT_VALUES || self.capacity.is_none() {
+        if self.facts.format < FORMAT_10 || self.capacity.is_none() {
             return;
         }
         self.reserving.node = Some((machine, &claim.node));

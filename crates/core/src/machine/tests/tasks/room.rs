@@ -1,7 +1,7 @@
 //! How many tasks of a Job the leader lets wait.
 
 use super::{id, with_job, with_job_of};
-use crate::command::FORMAT_WITH_EXACT_VALUES;
+use crate::command::FORMAT_10;
 use crate::limits;
 
 #[test]
@@ -15,7 +15,7 @@ fn more_tasks_wait_while_they_end_fast() {
 #[test]
 fn below_format_10_a_job_gets_more_tasks_before_its_nodes_run_out_of_them() {
     let mut bench = with_job_of(100_000, 10_000, None);
-    bench.machine.facts.format = FORMAT_WITH_EXACT_VALUES - 1;
+    bench.machine.facts.format = FORMAT_10 - 1;
     assert!(bench.step());
     bench.claim("gpu-1", 40);
     assert!(!bench.step_at_pace(8), "24 are left, which is more than half of 40");

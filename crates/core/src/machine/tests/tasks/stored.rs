@@ -1,7 +1,7 @@
 //! Rows and results in blobs.
 
 use super::{Bench, id, job};
-use crate::command::{Command, FORMAT, FORMAT_WITH_EXACT_VALUES};
+use crate::command::{Command, FORMAT, FORMAT_10};
 use crate::data::{BlobId, DataChange, DataWord};
 use crate::id::QueueName;
 use crate::limits::BLOB_GRACE;
@@ -21,7 +21,7 @@ fn a_job_retains_its_rows_their_references_and_its_results() {
         Some(StoredRows { blobs: vec![(rows, spec.completions)], references }.into());
     let submit =
         Command::SubmitRun { run: id(), queue: QueueName::default(), spec: RunSpec::Job(spec) };
-    assert_eq!(submit.format(), FORMAT_WITH_EXACT_VALUES);
+    assert_eq!(submit.format(), FORMAT_10);
     let mut bench = Bench::default();
     bench.apply(Command::RaiseFormat { format: FORMAT }).unwrap();
     let hold =

@@ -1,4 +1,4 @@
-//! The agent's side of the leashes.
+//! The agent's side of the supervisors.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -8,7 +8,7 @@ use std::process::Stdio;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use ringrift_embedded::Carried;
+use ringrift_embedded::Embedded;
 use ringrift_supervisor::{Inbox, Order, Report, Successor, pack};
 use ringrift_system::clock::since_boot;
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -24,25 +24,25 @@ use super::{Attempt, DISCONNECTED_MAX, Interruption, KILL_WAIT_MAX};
 /// Idle residents end when less than this part of the memory is free.
 const MEMORY_SPARE_PART: u64 = 10;
 
-/// The leashes that wait for a program, and what new ones are started from. There are as many as programs that ever
+/// The supervisors that wait for a program, and what new ones are started from. There are as many as programs that ever
 /// ran at the same time. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Leashes {
-    /// Where the next agent will listen, and how long its leashes look for it; `None` if programs end with this agent.
+pub struct Supervisors {
+    /// Where the next agent will listen, and how long its supervisors look for it; `None` if programs end with this agent.
     successor: Option<(PathBuf, Duration)>,
     /// Whether this agent ends when it loses contact, as on a machine of `--ssh`.
     pub(crate) is_tethered: bool,
-    /// Made with the first leash: an idle agent does not need it.
-    program: Arc<OnceLock<Carried>>,
-    ready: Arc<Mutex<Vec<Leash>>>,
-    idle: Arc<Mutex<IdlePrograms<Leash>>>,
+    /// Made with the first supervisor: an idle agent does not need it.
+    program: Arc<OnceLock<Embedded>>,
+    ready: Arc<Mutex<Vec<Supervisor>>>,
+    idle: Arc<Mutex<IdlePrograms<Supervisor>>>,
     /// `None` outside a pod.
     pub(super) pod_memory: Option<PodMemory>,
     /// `None` if tasks get no checkpoint directories.
     pub(crate) checkpoints: Option<Arc<CheckpointRoot>>,
 }
 
-impl Leashes {
+impl Supervisors {
     /// None yet; the first one starts with the first program. If `successor` names a folder, programs outlive this
     /// agent for that time, and look there for the [next one](super::Successor).
     ///
@@ -74,7 +74,7 @@ impl Leashes {
         self.successor.is_some()
     }
 
-    /// Tells a leash how to find the next agent, and what to say there.
+    /// Tells a supervisor how to find the next agent, and what to say there.
     pub(super) fn successor(&self, note: &[u8], interruption: Interruption) -> Option<Successor> {
         let (folder, patience) = self.successor.clone()?;
         let patience =
@@ -87,43 +87,43 @@ impl Leashes {
         })
     }
 
-    /// A leash that waits for a program.
-    pub(super) fn take(&self) -> io::Result<Leash> {
+    /// A supervisor that waits for a program.
+    pub(super) fn take(&self) -> io::Result<Supervisor> {
         // Each turn takes one away.
         loop {
             let ready = self.ready.lock().unwrap_or_else(PoisonError::into_inner).pop();
             match ready {
-                Some(mut leash) => {
-                    if leash.is_ready() {
-                        return Ok(leash);
+                Some(mut supervisor) => {
+                    if supervisor.is_ready() {
+                        return Ok(supervisor);
                     }
                 }
-                None => return Leash::start(&self.program()?.path()),
+                None => return Supervisor::start(&self.program()?.path()),
             }
         }
     }
 
-    fn program(&self) -> io::Result<&Carried> {
+    fn program(&self) -> io::Result<&Embedded> {
         if let Some(program) = self.program.get() {
             return Ok(program);
         }
-        let program = Carried::leash()?;
+        let program = Embedded::supervisor()?;
         // Another thread may have made one meanwhile; then this one is closed.
         Ok(self.program.get_or_init(|| program))
     }
 
-    fn idle(&self) -> MutexGuard<'_, IdlePrograms<Leash>> {
+    fn idle(&self) -> MutexGuard<'_, IdlePrograms<Supervisor>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The leash of a persistent program that has the command of this attempt and waits for a task.
-    pub(super) fn take_idle(&self, attempt: &Attempt) -> Option<Leash> {
+    /// The supervisor of a persistent program that has the command of this attempt and waits for a task.
+    pub(super) fn take_idle(&self, attempt: &Attempt) -> Option<Supervisor> {
         loop {
-            let mut leash = self.idle().take_for(attempt)?;
-            if leash.is_ready() {
-                return leash.ready_for(attempt).ok();
+            let mut supervisor = self.idle().take_for(attempt)?;
+            if supervisor.is_ready() {
+                return supervisor.ready_for(attempt).ok();
             }
-            leash.tell(&Order::Kill);
+            supervisor.tell(&Order::Kill);
         }
     }
 
@@ -133,8 +133,8 @@ impl Leashes {
     }
 
     /// Keeps a persistent program for its next task. Beyond the bounds an older one ends.
-    pub(super) fn keep_idle(&self, attempt: &Attempt, leash: Leash) {
-        let displaced = self.idle().keep(attempt, leash);
+    pub(super) fn keep_idle(&self, attempt: &Attempt, supervisor: Supervisor) {
+        let displaced = self.idle().keep(attempt, supervisor);
         if let Some(displaced) = displaced {
             // Without this order it would look for the next agent.
             displaced.tell(&Order::Kill);
@@ -156,9 +156,9 @@ impl Leashes {
             limit.saturating_sub(used) < bytes.max(limit / MEMORY_SPARE_PART)
         };
         loop {
-            let Some(leash) = self.idle().take_resident_if(is_short) else { return };
+            let Some(supervisor) = self.idle().take_resident_if(is_short) else { return };
             tracing::info!("memory is short; ending an idle program of a Training");
-            end_all(vec![leash]).await;
+            end_all(vec![supervisor]).await;
         }
     }
 
@@ -172,7 +172,7 @@ impl Leashes {
     #[must_use]
     pub fn renew_residents(&self, time: Duration) -> BTreeSet<String> {
         let (idle, order) = (self.idle(), Order::KeepUntil(since_boot().saturating_add(time)));
-        idle.residents().for_each(|leash| leash.tell(&order));
+        idle.residents().for_each(|supervisor| supervisor.tell(&order));
         idle.programs_keys()
     }
 
@@ -182,17 +182,17 @@ impl Leashes {
         end_all(residents).await;
     }
 
-    /// Keeps a leash for the next program. The one before has ended, with all its processes.
-    pub(super) fn put_back(&self, mut leash: Leash) {
-        leash.group = None;
-        self.ready.lock().unwrap_or_else(PoisonError::into_inner).push(leash);
+    /// Keeps a supervisor for the next program. The one before has ended, with all its processes.
+    pub(super) fn put_back(&self, mut supervisor: Supervisor) {
+        supervisor.group = None;
+        self.ready.lock().unwrap_or_else(PoisonError::into_inner).push(supervisor);
     }
 }
 
-async fn end_all(leashes: Vec<Leash>) {
-    leashes.iter().for_each(|leash| leash.tell(&Order::Kill));
-    for leash in leashes {
-        if tokio::time::timeout(KILL_WAIT_MAX, leash.close()).await.is_err() {
+async fn end_all(supervisors: Vec<Supervisor>) {
+    supervisors.iter().for_each(|supervisor| supervisor.tell(&Order::Kill));
+    for supervisor in supervisors {
+        if tokio::time::timeout(KILL_WAIT_MAX, supervisor.close()).await.is_err() {
             tracing::warn!("an idle program does not end, and may still use memory or a GPU");
         }
     }
@@ -201,7 +201,7 @@ async fn end_all(leashes: Vec<Leash>) {
 /// A process that runs programs, one after the other. When this is dropped, the socket closes. The process then looks
 /// for the next agent if there will be one, or kills its program with all that the program has started, and ends.
 #[derive(Debug)]
-pub(super) struct Leash {
+pub(super) struct Supervisor {
     /// `None` if an earlier agent started it.
     process: Option<Child>,
     socket: UnixStream,
@@ -211,7 +211,7 @@ pub(super) struct Leash {
     pub(super) checkpoint: Option<Arc<CheckpointDir>>,
 }
 
-impl Leash {
+impl Supervisor {
     fn start(program: &Path) -> io::Result<Self> {
         let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
         ours.set_nonblocking(true)?;
@@ -225,7 +225,7 @@ impl Leash {
         Ok(Self { process: Some(process), ..Self::at(UnixStream::from_std(ours)?) })
     }
 
-    /// The leash at the other end of a socket. Without a `process` it counts as one of an earlier agent.
+    /// The supervisor at the other end of a socket. Without a `process` it counts as one of an earlier agent.
     pub(super) fn at(socket: UnixStream) -> Self {
         Self { process: None, socket, inbox: Inbox::default(), group: None, checkpoint: None }
     }
@@ -236,8 +236,8 @@ impl Leash {
     }
 
     /// Opens its checkpoint directory, unless that was done before.
-    pub(super) fn open_checkpoint(&mut self, leashes: &Leashes) -> io::Result<()> {
-        if let (None, Some(root)) = (&self.checkpoint, &leashes.checkpoints) {
+    pub(super) fn open_checkpoint(&mut self, supervisors: &Supervisors) -> io::Result<()> {
+        if let (None, Some(root)) = (&self.checkpoint, &supervisors.checkpoints) {
             let of_adopted = || self.socket.peer_cred().ok()?.pid()?.try_into().ok();
             let pid = self.pid().or_else(of_adopted).ok_or(io::ErrorKind::NotConnected)?;
             self.checkpoint = Some(Arc::new(root.directory_of(pid)?));
@@ -245,9 +245,9 @@ impl Leash {
         Ok(())
     }
 
-    /// Prepares its checkpoint directory for an attempt. On an error the leash ends.
+    /// Prepares its checkpoint directory for an attempt. On an error the supervisor ends.
     pub(super) fn ready_for(mut self, attempt: &Attempt) -> io::Result<Self> {
-        let opened = self.open_checkpoint(&attempt.leashes);
+        let opened = self.open_checkpoint(&attempt.supervisors);
         let begin = |()| self.checkpoint.iter().try_for_each(|it| it.begin(&attempt.checkpoint));
         opened.and_then(begin).inspect_err(|_| self.tell(&Order::Kill))?;
         Ok(self)
@@ -266,14 +266,14 @@ impl Leash {
         is_alive && read.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
     }
 
-    /// Gives an order. If the leash has died, [`Self::report`] says so.
+    /// Gives an order. If the supervisor has died, [`Self::report`] says so.
     pub(super) async fn order(&mut self, order: &Order) -> io::Result<()> {
         let packed = pack(order)?;
-        let _leash_gone = self.socket.write_all(&packed).await;
+        let _supervisor_gone = self.socket.write_all(&packed).await;
         Ok(())
     }
 
-    /// Gives a short order without waiting. If the leash does not read it, the program lives on until its deadline.
+    /// Gives a short order without waiting. If the supervisor does not read it, the program lives on until its deadline.
     pub(super) fn tell(&self, order: &Order) {
         // This few bytes are written completely or not at all.
         let sent = pack(order).and_then(|packed| self.socket.try_write(&packed));
@@ -282,7 +282,7 @@ impl Leash {
         }
     }
 
-    /// Waits for the next report; `None` when the leash has died. May be dropped and asked again.
+    /// Waits for the next report; `None` when the supervisor has died. May be dropped and asked again.
     pub(super) async fn report(&mut self) -> Option<Report> {
         loop {
             match self.inbox.take() {
@@ -302,7 +302,7 @@ impl Leash {
         }
     }
 
-    /// Returns when the leash has ended after its killed program.
+    /// Returns when the supervisor has ended after its killed program.
     async fn close(self) {
         let Self { process, socket, .. } = self;
         drop(socket);
@@ -311,14 +311,14 @@ impl Leash {
         }
     }
 
-    /// Kills this process and its programs, without waiting. For a leash that died or hangs.
+    /// Kills this process and its programs, without waiting. For a supervisor that died or hangs.
     pub(super) fn kill(mut self) {
         let session = self.pid().and_then(|id| i32::try_from(id).ok());
-        // First the leash, so that it starts no further program.
+        // First the supervisor, so that it starts no further program.
         if let Some(process) = &mut self.process {
             let _gone = process.start_kill();
         }
-        // The reported group serves only if an earlier agent started the leash: a program runs before its report, and
+        // The reported group serves only if an earlier agent started the supervisor: a program runs before its report, and
         // its number may belong to others after its end.
         for group in session.map_or_else(|| Vec::from_iter(self.group), groups_in_session) {
             let _gone = kill_process_group(group, Signal::KILL);
@@ -356,7 +356,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_program_that_was_not_reported_yet_is_killed() {
-        // It stands for a leash that hangs between the start of a program and the report.
+        // It stands for a supervisor that hangs between the start of a program and the report.
         let mut process = tokio::process::Command::new("setsid")
             .args(["bash", "-c", "set -m; sleep 60 & echo; wait"])
             .stdout(Stdio::piped())
@@ -364,15 +364,16 @@ mod tests {
             .unwrap();
         let mut output = process.stdout.take().unwrap();
         output.read_u8().await.unwrap();
-        Leash { process: Some(process), ..Leash::at(UnixStream::pair().unwrap().0) }.kill();
+        Supervisor { process: Some(process), ..Supervisor::at(UnixStream::pair().unwrap().0) }
+            .kill();
         let end = tokio::time::timeout(Duration::from_secs(30), output.read_u8()).await;
         assert!(end.is_ok(), "the program still holds the pipe");
     }
 
     #[tokio::test]
     async fn a_number_that_belongs_to_others_now_is_not_killed() {
-        let mut leash = Leashes::new(None, 1).take().unwrap();
-        // It has the number that a program of the leash had before it ended.
+        let mut supervisor = Supervisors::new(None, 1).take().unwrap();
+        // It has the number that a program of the supervisor had before it ended.
         let mut other = tokio::process::Command::new("sleep")
             .arg("600")
             .process_group(0)
@@ -380,8 +381,8 @@ mod tests {
             .spawn()
             .unwrap();
         let pid = Pid::from_raw(other.id().unwrap().try_into().unwrap()).unwrap();
-        leash.group = Some(pid);
-        leash.kill();
+        supervisor.group = Some(pid);
+        supervisor.kill();
         kill_process(pid, Signal::TERM).unwrap();
         assert_eq!(other.wait().await.unwrap().signal(), Some(Signal::TERM.as_raw()));
     }

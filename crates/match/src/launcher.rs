@@ -17,13 +17,13 @@ use rustix::process::{Pid, Signal};
 pub const ENGINE_NICE: i32 = 10;
 /// The shell's exit status for a program that cannot be executed.
 const EXIT_CANNOT_EXECUTE: u8 = 127;
-/// The text that the leash writes if it cannot start the engine.
+/// The text that the launcher writes if it cannot start the engine.
 const REFUSAL: &str = "ringrift-leash: cannot execute ";
 
 /// Ties this process to `parent` and becomes the program, at least as nice as asked for. Returns only
 /// when that failed.
 #[must_use]
-pub fn put_on(parent: i32, nice: i32, argv: &[OsString]) -> ExitCode {
+pub fn launch(parent: i32, nice: i32, argv: &[OsString]) -> ExitCode {
     let Some((program, arguments)) = argv.split_first() else {
         return ExitCode::from(EXIT_CANNOT_EXECUTE);
     };
@@ -62,7 +62,7 @@ fn yield_to_others(nice: i32) -> rustix::io::Result<()> {
     Ok(())
 }
 
-/// The reason why there is no engine, when a line of its output is the leash's.
+/// The reason why there is no engine, when a line of its output is the launcher's.
 #[must_use]
 pub fn refusal(line: &str) -> Option<&str> {
     line.starts_with(REFUSAL).then(|| line.trim_start_matches("ringrift-leash: "))
