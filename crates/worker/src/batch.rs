@@ -23,7 +23,7 @@ use super::lease::Holding;
 use super::process::{self, BatchResult, Finished, Interruption, Underway};
 use super::report::{Reporter, Success};
 use super::slots::{Place, Slot};
-use super::task::{self, ItemEnd, Prepared, Runners};
+use super::task::{self, ItemEnd, Prepared, Runners, TaskContext};
 use super::{TaskOutput, Worker, data};
 
 /// A task's timeout starts with its batch. Its secrets, its folder and the tasks before it may each take one
@@ -99,7 +99,13 @@ impl Worker {
         });
         for (work_id, holding, after) in others {
             self.attend(vec![work_id], |runners, reporter| async move {
-                follow(work_id, after, holding, (&runners, &reporter)).await
+                follow(
+                    work_id,
+                    after,
+                    holding,
+                    TaskContext { runners: &runners, reporter: &reporter },
+                )
+                .await
             });
         }
     }
@@ -160,7 +166,15 @@ async fn run(
             Some((like, _, _)) => {
                 Ok(like.again_for(held.work_id, item, held.holding.token(), &runners))
             }
-            None => prepare_first(item, &held, begun, (&runners, &reporter)).await,
+            None => {
+                prepare_first(
+                    item,
+                    &held,
+                    begun,
+                    TaskContext { runners: &runners, reporter: &reporter },
+                )
+                .await
+            }
         };
         match prepared {
             Ok(prepared) => ready.push((prepared, program, held)),
@@ -214,7 +228,7 @@ async fn prepare_first(
     item: WorkItem,
     held: &BatchItem,
     begun: Duration,
-    shared: (&Runners, &Reporter),
+    shared: TaskContext<'_>,
 ) -> Result<Prepared, ItemEnd> {
     let with_references = data::is_used(&item).then(|| item.config.clone());
     let mut prepared = task::prepare(held.work_id, item, begun, &held.holding, shared).await?;
@@ -229,21 +243,26 @@ async fn follow(
     work_id: WorkId,
     after: AfterBatch,
     holding: Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> ItemEnd {
     // These futures are large, and hundreds of items may wait.
     let rest: futures::future::BoxFuture<'_, ItemEnd> = match after {
         AfterBatch::Finished(prepared, finished) => {
-            Box::pin(task::report(prepared, finished, holding, (runners, reporter)))
+            Box::pin(task::report(prepared, finished, holding, context))
         }
         AfterBatch::Underway(prepared, underway, slot) => {
-            Box::pin(task::run(prepared, Some(underway), slot, holding, (runners, reporter)))
+            Box::pin(task::run(prepared, Some(underway), slot, holding, context))
         }
-        AfterBatch::NotBegun(item, place) => {
-            Box::pin(task::carry_out(work_id, item, place, holding, runners, reporter))
-        }
+        AfterBatch::NotBegun(item, place) => Box::pin(task::carry_out(
+            work_id,
+            item,
+            place,
+            holding,
+            context.runners,
+            context.reporter,
+        )),
         AfterBatch::WithoutSlot => {
-            reporter.release(work_id, holding.token(), holding.until()).await;
+            context.reporter.release(work_id, holding.token(), holding.until()).await;
             return ItemEnd::Settled;
         }
         AfterBatch::Ended(end) => return end,

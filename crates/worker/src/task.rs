@@ -51,6 +51,13 @@ use crate::process::{self, Attempt, Ending, Finished, Returned, Supervisors, Und
 /// Longest try to give an item back when the agent ends: several elections. Without a majority nobody takes it.
 const FAREWELL_MAX: Duration = Duration::from_secs(5);
 
+/// The parts of the worker that each step of a task uses.
+#[derive(Clone, Copy)]
+pub(super) struct TaskContext<'a> {
+    pub(super) runners: &'a Runners,
+    pub(super) reporter: &'a Reporter,
+}
+
 /// How this node runs each kind of item.
 #[derive(Debug)]
 pub(super) struct Runners {
@@ -246,13 +253,17 @@ async fn run_in_slot(
         return stand_in::run(&**stand_in, work_id, slot, holding, reporter).await;
     }
     gpus::await_probe(&runners.gpu_access, &item).await;
-    let checkpoint = match checkpoints::restore(work_id, &item, &holding, (runners, reporter)).await
-    {
-        Ok(checkpoint) => checkpoint,
-        Err(end) => return end,
-    };
+    let checkpoint =
+        match checkpoints::restore(work_id, &item, &holding, TaskContext { runners, reporter })
+            .await
+        {
+            Ok(checkpoint) => checkpoint,
+            Err(end) => return end,
+        };
     let mut prepared =
-        match prepare(work_id, item, reporter.now(), &holding, (runners, reporter)).await {
+        match prepare(work_id, item, reporter.now(), &holding, TaskContext { runners, reporter })
+            .await
+        {
             Ok(prepared) => prepared,
             Err(end) => return end,
         };
@@ -260,7 +271,8 @@ async fn run_in_slot(
     runners.make_way_for(&prepared.item, slot.free_beside()).await;
     if !prepared.item.files.is_empty()
         && let Err(end) =
-            Box::pin(builds::watch(&mut prepared, &holding, (runners, reporter))).await
+            Box::pin(builds::watch(&mut prepared, &holding, TaskContext { runners, reporter }))
+                .await
     {
         return end;
     }
@@ -279,7 +291,7 @@ async fn run_in_slot(
             return ItemEnd::Settled;
         }
     }
-    run(prepared, None, slot, holding, (runners, reporter)).await
+    run(prepared, None, slot, holding, TaskContext { runners, reporter }).await
 }
 
 /// An item with its attempt.
@@ -298,23 +310,23 @@ pub(super) async fn run(
     underway: Option<Underway>,
     slot: Slot,
     holding: Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> ItemEnd {
-    let in_use = runners.workspaces.pin(&prepared.note.workspaces);
+    let in_use = context.runners.workspaces.pin(&prepared.note.workspaces);
     if let Some(training) = &mut prepared.attempt.training {
         training.gpu_milli = prepared.item.devices.iter().map(|it| milli(it.part)).sum();
         training.pins.push(Arc::new((in_use.clone(), prepared.pins.clone())));
     }
     let Prepared { item, attempt, note: Note { work_id, .. }, .. } = &mut prepared;
     tracing::debug!(%work_id, work_type = item.work_type, "attempt started");
-    let deadline = holding.deadline(reporter.timing());
-    let on_gpu = runners.gpu_tasks.begin(item);
-    let uploads = Uploads::begin(*work_id, attempt, &holding, (runners, reporter));
+    let deadline = holding.deadline(context.reporter.timing());
+    let on_gpu = context.runners.gpu_tasks.begin(item);
+    let uploads = Uploads::begin(*work_id, attempt, &holding, context);
     let running = async {
         let keeps_runner = attempt.keeps_programs()
             && item.work_type == PAIR
             && item.config.get("payload").is_some();
-        let stop = stop(*work_id, item.run_id.is_some(), keeps_runner, &holding, reporter);
+        let stop = stop(*work_id, item.run_id.is_some(), keeps_runner, &holding, context.reporter);
         match underway {
             None => process::run(attempt, deadline, stop).await,
             Some(underway) => underway.finish(attempt, deadline, stop).await,
@@ -327,12 +339,12 @@ pub(super) async fn run(
         () = holding.left() => return ItemEnd::Settled,
     };
     // The run may have no more tasks at once than it has now, and this node would be idle until it hears of the result.
-    attempt.is_awaited |= slot.leave(reporter.now().saturating_sub(attempt.begun));
+    attempt.is_awaited |= slot.leave(context.reporter.now().saturating_sub(attempt.begun));
     if let (Some(on_gpu), Some(has_failed)) = (on_gpu, finished.ending.has_failed()) {
-        runners.gpu_tasks.end(on_gpu, item, has_failed);
+        context.runners.gpu_tasks.end(on_gpu, item, has_failed);
     }
     uploads.finish(attempt, &finished).await;
-    report(prepared, finished, holding, (runners, reporter)).await
+    report(prepared, finished, holding, context).await
 }
 
 impl Prepared {
@@ -368,27 +380,26 @@ pub(super) async fn report(
     prepared: Prepared,
     mut finished: Finished,
     holding: Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> ItemEnd {
     let result_file =
-        result::read(&mut finished, &prepared.note, Some(&prepared.secrets), (runners, reporter))
-            .await;
-    prepared.note_end(&mut finished, runners, reporter.now());
+        result::read(&mut finished, &prepared.note, Some(&prepared.secrets), context).await;
+    prepared.note_end(&mut finished, context.runners, context.reporter.now());
     let Prepared { item, attempt, note: Note { work_id, outputs, files, .. }, .. } = prepared;
     if let (Ending::NotStarted { .. }, Some(folder)) = (&finished.ending, &attempt.cwd)
-        && !runners.folders.has(folder).await
+        && !context.runners.folders.has(folder).await
     {
         // It has gone since the last look.
-        runners.clear(outputs).await;
-        return leave_to_others(work_id, folder, &holding, (runners, reporter)).await;
+        context.runners.clear(outputs).await;
+        return leave_to_others(work_id, folder, &holding, context).await;
     }
     if attempt.reply.is_some() && outputs.as_ref().is_some_and(Outputs::has_own_directory) {
         attempt.supervisors.end_idle(&attempt).await;
     }
     if let Some(error) = missing::program(&item, &finished)
-        && reporter.decline(work_id, &holding, &error, true).await
+        && context.reporter.decline(work_id, &holding, &error, true).await
     {
-        runners.clear(outputs).await;
+        context.runners.clear(outputs).await;
         return ItemEnd::Settled;
     }
     let end = conclude(
@@ -397,7 +408,7 @@ pub(super) async fn report(
         &holding,
         (&attempt, outputs, files),
         finished,
-        (runners, reporter),
+        context,
     )
     .await;
     result::remove(result_file).await;
@@ -409,10 +420,10 @@ async fn leave_to_others(
     work_id: WorkId,
     folder: &str,
     holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> ItemEnd {
-    let has_room = runners.folders.note_lacking(folder);
-    reporter.release(work_id, holding.token(), holding.until()).await;
+    let has_room = context.runners.folders.note_lacking(folder);
+    context.reporter.release(work_id, holding.token(), holding.until()).await;
     if has_room { ItemEnd::Settled } else { ItemEnd::NodeExhausted }
 }
 
@@ -427,7 +438,8 @@ pub(super) async fn go_on(
 ) -> ItemEnd {
     let _in_use = runners.workspaces.pin(&note.workspaces);
     let (work_id, mut attempt) = (note.work_id, runners.noted(&note));
-    let uploads = Uploads::begin(work_id, &mut attempt, &holding, (runners, reporter));
+    let uploads =
+        Uploads::begin(work_id, &mut attempt, &holding, TaskContext { runners, reporter });
     let secrets = TaskSecrets::read(&runners.secrets_dir, &note.secrets).await;
     let deadline = holding.deadline(reporter.timing());
     let stop = stop(work_id, note.is_of_run, false, &holding, reporter);
@@ -436,8 +448,13 @@ pub(super) async fn go_on(
         finished = process::resume(&attempt, returned, deadline, stop) => finished,
         () = holding.left() => return ItemEnd::Settled,
     };
-    let result_file =
-        result::read(&mut finished, &note, secrets.as_ref().ok(), (runners, reporter)).await;
+    let result_file = result::read(
+        &mut finished,
+        &note,
+        secrets.as_ref().ok(),
+        TaskContext { runners, reporter },
+    )
+    .await;
     uploads.finish(&mut attempt, &finished).await;
     match secrets {
         Ok(secrets) => secrets.hide_in(&mut finished),
@@ -453,7 +470,7 @@ pub(super) async fn go_on(
         &holding,
         (&attempt, note.outputs, note.files),
         finished,
-        (runners, reporter),
+        TaskContext { runners, reporter },
     )
     .await;
     result::remove(result_file).await;

@@ -2,7 +2,7 @@
 
 use ringrift_core::id::WorkId;
 
-use super::{ItemEnd, Prepared, Runners};
+use super::{ItemEnd, Prepared, TaskContext};
 use crate::lease::Holding;
 use crate::pins::WatchedFiles;
 use crate::process::Attempt;
@@ -12,18 +12,25 @@ use crate::report::Reporter;
 pub(super) async fn watch(
     Prepared { item, attempt, note, .. }: &mut Prepared,
     holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Result<(), ItemEnd> {
     let checks = std::mem::take(&mut item.files);
-    match WatchedFiles::find(checks, attempt, runners.spool.root(), &runners.digests).await {
+    match WatchedFiles::find(
+        checks,
+        attempt,
+        context.runners.spool.root(),
+        &context.runners.digests,
+    )
+    .await
+    {
         Ok(files) => {
             note.files = Some(files);
-            attempt.note = runners.for_successor(note);
+            attempt.note = context.runners.for_successor(note);
             Ok(())
         }
         Err(cause) => {
-            runners.clear(note.outputs.take()).await;
-            Err(decline(note.work_id, &cause, holding, reporter).await)
+            context.runners.clear(note.outputs.take()).await;
+            Err(decline(note.work_id, &cause, holding, context.reporter).await)
         }
     }
 }
@@ -33,15 +40,15 @@ pub(super) async fn discard_if_changed(
     work_id: WorkId,
     (attempt, files): (&Attempt, &WatchedFiles),
     holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Option<ItemEnd> {
-    let user = runners.user.as_ref().map(|user| user.numbers.clone());
-    let cause = files.change(user, &runners.digests).await?;
+    let user = context.runners.user.as_ref().map(|user| user.numbers.clone());
+    let cause = files.change(user, &context.runners.digests).await?;
     // Warm engines of the other build must not play on if the file is restored.
     if attempt.reply.is_some() {
         attempt.supervisors.end_idle(attempt).await;
     }
-    Some(decline(work_id, &cause, holding, reporter).await)
+    Some(decline(work_id, &cause, holding, context.reporter).await)
 }
 
 async fn decline(work_id: WorkId, cause: &str, holding: &Holding, reporter: &Reporter) -> ItemEnd {

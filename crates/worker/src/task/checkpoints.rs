@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::{ItemEnd, Runners, find_program, give_up};
+use super::{ItemEnd, TaskContext, find_program, give_up};
 use crate::data::{InputError, TaskData};
 use crate::lease::{Cause, Holding};
 use crate::process::{Attempt, CheckpointLink, Finished, NewCheckpoint};
@@ -56,10 +56,10 @@ pub(super) async fn restore(
     work_id: WorkId,
     item: &WorkItem,
     holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Result<CheckpointLink, ItemEnd> {
     let (Some(tree), Some(data), Some(root)) =
-        (item.checkpoint, &runners.data, &runners.supervisors.checkpoints)
+        (item.checkpoint, &context.runners.data, &context.runners.supervisors.checkpoints)
     else {
         return Ok(CheckpointLink::default());
     };
@@ -72,14 +72,15 @@ pub(super) async fn restore(
     let unpacked = tokio::select! {
         unpacked = unpacking => unpacked.unwrap_or_else(|error| Err(InputError::Wrong(error.to_string()))),
         cause = holding.stopped() => {
-            give_up(work_id, holding, cause, reporter).await;
+            give_up(work_id, holding, cause, context.reporter).await;
             return Err(ItemEnd::Settled);
         }
     };
     match unpacked {
         Ok(files) => Ok(CheckpointLink { restored: Some(Arc::new(files)), uploads: None }),
         Err(InputError::Wrong(cause)) => {
-            reporter
+            context
+                .reporter
                 .fail(work_id, holding, &format!("cannot restore the checkpoint: {cause}"), true)
                 .await;
             Err(ItemEnd::Settled)
@@ -87,7 +88,7 @@ pub(super) async fn restore(
         // If its holders stay away, the leader offers the task without it.
         Err(InputError::Unavailable(cause) | InputError::NoRoom(cause)) => {
             tracing::warn!(%work_id, cause, "cannot restore a checkpoint; giving the item back");
-            reporter.release(work_id, holding.token(), holding.until()).await;
+            context.reporter.release(work_id, holding.token(), holding.until()).await;
             Err(ItemEnd::NodeExhausted)
         }
     }
@@ -101,15 +102,20 @@ impl Uploads {
         work_id: WorkId,
         attempt: &mut Attempt,
         holding: &Holding,
-        (runners, reporter): (&Runners, &Reporter),
+        context: TaskContext<'_>,
     ) -> Self {
         let mut task = JoinSet::new();
-        if let Some(data) = runners.data.clone() {
+        if let Some(data) = context.runners.data.clone() {
             let (uploads, queue) = mpsc::channel(2);
             attempt.checkpoint.uploads = Some(uploads);
             task.spawn(
-                Uploader { work_id, holding: holding.clone(), data, reporter: reporter.clone() }
-                    .run(queue),
+                Uploader {
+                    work_id,
+                    holding: holding.clone(),
+                    data,
+                    reporter: context.reporter.clone(),
+                }
+                .run(queue),
             );
         }
         Self(task)

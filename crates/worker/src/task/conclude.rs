@@ -3,7 +3,7 @@
 use ringrift_core::id::WorkId;
 use ringrift_core::queue::failure::is_retried;
 
-use super::{ItemEnd, Runners, builds, give_up, large, log_copies};
+use super::{ItemEnd, TaskContext, builds, give_up, large, log_copies};
 use crate::completions::Haste;
 use crate::data::Outputs;
 use crate::lease::{Cause, Holding};
@@ -22,23 +22,18 @@ pub(super) async fn conclude(
     holding: &Holding,
     (attempt, outputs, files): (&Attempt, Option<Outputs>, Option<WatchedFiles>),
     finished: Finished,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> ItemEnd {
     tracing::debug!(%work_id, ending = ?finished.ending, "attempt ended");
     if let Some(files) = &files
         && finished.ending.has_failed().is_some()
-        && let Some(end) = Box::pin(builds::discard_if_changed(
-            work_id,
-            (attempt, files),
-            holding,
-            (runners, reporter),
-        ))
-        .await
+        && let Some(end) =
+            Box::pin(builds::discard_if_changed(work_id, (attempt, files), holding, context)).await
     {
-        runners.clear(outputs).await;
+        context.runners.clear(outputs).await;
         return end;
     }
-    if runners.pod.is_some() && !is_pair {
+    if context.runners.pod.is_some() && !is_pair {
         finished.log_output(work_id, &attempt.env);
     }
     if let Some(usage) = finished.usage() {
@@ -46,7 +41,7 @@ pub(super) async fn conclude(
     }
     match finished.ending {
         Ending::Exited { code: 0 } | Ending::Done { .. } => {}
-        _ => Box::pin(log_copies::keep(work_id, attempt, holding, (runners, reporter))).await,
+        _ => Box::pin(log_copies::keep(work_id, attempt, holding, context)).await,
     }
     let result = match finished.ending {
         Ending::Exited { code: 0 } | Ending::Done { .. } if is_pair => {
@@ -54,21 +49,28 @@ pub(super) async fn conclude(
         }
         Ending::Exited { code: 0 } | Ending::Done { .. } => Ok(finished.result()),
         _ => {
-            runners.clear(outputs).await;
-            return settle_failure(work_id, is_pair, holding, finished, (attempt, reporter)).await;
+            context.runners.clear(outputs).await;
+            return settle_failure(
+                work_id,
+                is_pair,
+                holding,
+                finished,
+                (attempt, context.reporter),
+            )
+            .await;
         }
     };
     let result = match (result, &outputs) {
         (Ok(result), Some(outputs)) => {
-            let store = || outputs.store(runners.data.as_deref(), result.clone());
-            reporter.despite_outage(work_id, holding, store).await
+            let store = || outputs.store(context.runners.data.as_deref(), result.clone());
+            context.reporter.despite_outage(work_id, holding, store).await
         }
         (result, _) => result,
     };
     let result = match result {
         Ok(mut result) if is_pair => {
             files.iter().for_each(|files| files.put_into(&mut result));
-            large::fit_pair(result, &attempt.log, (runners, reporter)).await
+            large::fit_pair(result, &attempt.log, context).await
         }
         other => other,
     };
@@ -79,11 +81,15 @@ pub(super) async fn conclude(
             }
             let haste = if attempt.is_awaited { Haste::Awaited } else { Haste::OfSingleTask };
             let holding = holding.clone();
-            reporter.clone().complete(vec![Success { work_id, holding, result }], haste).await;
+            context
+                .reporter
+                .clone()
+                .complete(vec![Success { work_id, holding, result }], haste)
+                .await;
         }
-        Err(fault) => reporter.fail(work_id, holding, &fault, true).await,
+        Err(fault) => context.reporter.fail(work_id, holding, &fault, true).await,
     }
-    runners.clear(outputs).await;
+    context.runners.clear(outputs).await;
     ItemEnd::Settled
 }
 

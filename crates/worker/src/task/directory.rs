@@ -5,23 +5,22 @@ use std::sync::Arc;
 
 use ringrift_core::queue::workspace::Workspace;
 
-use super::{ItemEnd, Prepared, Runners, give_up};
+use super::{ItemEnd, Prepared, TaskContext, give_up};
 use crate::data::{InputError, Matching, Outputs};
 use crate::lease::Holding;
 use crate::logs;
-use crate::report::Reporter;
 use crate::workspace::{Checkout, Requester, Unready, create_directory};
 
 /// If this node cannot provide the directory, the cluster has been told.
 pub(super) async fn enter(
     mut prepared: Prepared,
     holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Result<Prepared, ItemEnd> {
     let key = prepared.item.workspace_key.clone().unwrap_or_default();
-    let provided = match runners.workspaces.recent(&key) {
+    let provided = match context.runners.workspaces.recent(&key) {
         Some(shared) => Ok(Some(shared)),
-        None => Box::pin(provide(&mut prepared, &key, holding, (runners, reporter))).await,
+        None => Box::pin(provide(&mut prepared, &key, holding, context)).await,
     };
     let Prepared { attempt, note, .. } = &mut prepared;
     match provided {
@@ -32,12 +31,12 @@ pub(super) async fn enter(
             note.workspaces = checkout.pins.iter().map(|it| it.name.clone()).collect();
         }
         Err(unready) => {
-            return Err(Box::pin(refuse(prepared, unready, holding, (runners, reporter))).await);
+            return Err(Box::pin(refuse(prepared, unready, holding, context)).await);
         }
     }
     // An attempt's own directory goes with its outputs.
     note.scratch = None;
-    attempt.note = runners.for_successor(note);
+    attempt.note = context.runners.for_successor(note);
     Ok(prepared)
 }
 
@@ -46,20 +45,22 @@ async fn provide(
     Prepared { item, attempt, note, secrets, .. }: &mut Prepared,
     key: &str,
     holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Result<Option<Checkout>, Unready> {
     let Workspace { cwd: _, upload, setup, output } = serde_json::from_str(item.config.json())
         .map_err(|error| InputError::Wrong(format!("config: {error}")))?;
-    let data = runners
+    let data = context
+        .runners
         .data
         .as_deref()
         .ok_or_else(|| InputError::Wrong("this worker keeps no data".to_owned()))?;
-    let task = Requester { queue: &item.queue, attempt, secrets, holding, reporter };
+    let task =
+        Requester { queue: &item.queue, attempt, secrets, holding, reporter: context.reporter };
     let (own, is_shared) =
-        (runners.spool.attempt_directory(note.work_id, &note.token), output.is_empty());
+        (context.runners.spool.attempt_directory(note.work_id, &note.token), output.is_empty());
     if !is_shared {
         let existing = attempt.cwd.as_ref().filter(|_| upload.is_none());
-        let folder = runners.spool.output_directory(note.work_id, &note.token);
+        let folder = context.runners.spool.output_directory(note.work_id, &note.token);
         note.outputs.get_or_insert_with(|| Outputs::unnamed(folder)).matching = Some(Matching {
             directory: existing.map_or_else(|| own.clone(), PathBuf::from),
             is_temporary: existing.is_none(),
@@ -74,13 +75,14 @@ async fn provide(
         }
         return Ok(None);
     };
-    let snapshot = runners.workspaces.set_up((upload, setup.as_deref()), data, &task).await?;
+    let snapshot =
+        context.runners.workspaces.set_up((upload, setup.as_deref()), data, &task).await?;
     let checkout = match is_shared {
-        true => runners.workspaces.share(snapshot, key, &task).await?,
+        true => context.runners.workspaces.share(snapshot, key, &task).await?,
         false => snapshot.copy_to(own, &task).await?,
     };
     // The setup does not count towards the timeout.
-    note.begun = reporter.now();
+    note.begun = context.reporter.now();
     attempt.begun = note.begun;
     holding.cause().map_or(Ok(Some(checkout)), |cause| Err(Unready::Stopped(cause)))
 }
@@ -89,13 +91,13 @@ async fn refuse(
     Prepared { attempt, note, .. }: Prepared,
     unready: Unready,
     holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> ItemEnd {
     let work_id = note.work_id;
-    runners.clear(note.outputs).await;
+    context.runners.clear(note.outputs).await;
     let (error, failure) = match unready {
         Unready::Stopped(cause) => {
-            give_up(work_id, holding, cause, reporter).await;
+            give_up(work_id, holding, cause, context.reporter).await;
             return ItemEnd::Settled;
         }
         Unready::Failed(failure) => {
@@ -104,9 +106,9 @@ async fn refuse(
             (failure.error.clone(), Some(failure))
         }
         Unready::Input(InputError::Unavailable(_))
-            if !reporter.reaches_leader(work_id, holding).await =>
+            if !context.reporter.reaches_leader(work_id, holding).await =>
         {
-            reporter.release_later(work_id, holding.token());
+            context.reporter.release_later(work_id, holding.token());
             return ItemEnd::Settled;
         }
         Unready::Disk(error) => (format!("cannot prepare the working directory: {error}"), None),
@@ -114,11 +116,11 @@ async fn refuse(
             InputError::Wrong(error) | InputError::Unavailable(error) | InputError::NoRoom(error),
         ) => (format!("cannot prepare the uploaded directory: {error}"), None),
     };
-    if !reporter.decline(work_id, holding, &error, false).await {
-        reporter.fail(work_id, holding, &error, true).await;
+    if !context.reporter.decline(work_id, holding, &error, false).await {
+        context.reporter.fail(work_id, holding, &error, true).await;
     }
     if let Some(failure) = failure {
-        failure.reported.get_or_init(|| reporter.now());
+        failure.reported.get_or_init(|| context.reporter.now());
     }
     ItemEnd::Settled
 }

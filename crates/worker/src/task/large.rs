@@ -15,11 +15,10 @@ use ringrift_wire::exact::{ExactJson, Fields};
 use ringrift_wire::pair::WARM_REPORT_FIELD;
 
 use self::json::{CopyError, JsonCopy};
-use super::Runners;
+use super::TaskContext;
 use crate::games;
 use crate::note::Note;
 use crate::process::{Ending, Finished};
-use crate::report::Reporter;
 use crate::secrets::TaskSecrets;
 
 const _: () = assert!(LONG_LINE_BYTES_MAX == STORED_RESULT_BYTES_MAX);
@@ -31,17 +30,10 @@ pub(super) async fn store(
     result_file: Option<File>,
     note: &Note,
     secrets: Option<&TaskSecrets>,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) {
     let Ending::Oversized { line } = &mut finished.ending else { return };
-    finished.ending = match Box::pin(record(
-        line.take(),
-        result_file,
-        note,
-        secrets,
-        (runners, reporter),
-    ))
-    .await
+    finished.ending = match Box::pin(record(line.take(), result_file, note, secrets, context)).await
     {
         Ok(result) => Ending::Done { result },
         // The last line was ordinary output.
@@ -58,13 +50,16 @@ async fn record(
     result_file: Option<File>,
     note: &Note,
     secrets: Option<&TaskSecrets>,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Result<ExactJson, CopyError> {
     let secrets =
         secrets.ok_or_else(|| io::Error::other("the secrets to hide in it are unknown"))?;
     let (hidden, is_reply) = (secrets.lines().map(str::to_owned).collect(), note.is_persistent);
-    let path =
-        runners.spool.log_path(note.work_id, note.attempt).with_extension(LONG_LINE_EXTENSION);
+    let path = context
+        .runners
+        .spool
+        .log_path(note.work_id, note.attempt)
+        .with_extension(LONG_LINE_EXTENSION);
     let keeps_non_finite = result_file.is_some() || note.training.is_some();
     let copying = tokio::task::spawn_blocking(move || {
         copy(line, result_file, &path, hidden, is_reply, keeps_non_finite)
@@ -78,7 +73,7 @@ async fn record(
         let reading = tokio::task::spawn_blocking(move || read_report(file, bytes, is_reply));
         return reading.await.map_err(io::Error::from)?;
     }
-    upload((file, bytes), fields, (runners, reporter)).await
+    upload((file, bytes), fields, context).await
 }
 
 /// The report on a pair, as if a persistent runner had replied with it. It is checked before [`fit_pair`] stores it.
@@ -97,7 +92,7 @@ fn read_report(file: File, bytes: u64, is_reply: bool) -> Result<ExactJson, Copy
 pub(super) async fn fit_pair(
     result: ExactJson,
     log: &Path,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Result<ExactJson, String> {
     let bytes = result.json().len() as u64;
     if bytes <= RESULT_BYTES_MAX as u64 {
@@ -113,7 +108,7 @@ pub(super) async fn fit_pair(
     });
     let stored = async {
         let file = writing.await.map_err(io::Error::from)??;
-        upload((file, bytes), fields, (runners, reporter)).await
+        upload((file, bytes), fields, context).await
     };
     match Box::pin(stored).await.map_err(|error| error.to_string())? {
         short if short.json().len() <= RESULT_BYTES_MAX => Ok(short),
@@ -125,11 +120,11 @@ pub(super) async fn fit_pair(
 async fn upload(
     (file, bytes): (File, u64),
     mut fields: Fields,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Result<ExactJson, CopyError> {
-    let data = runners.data.as_ref().ok_or(CopyError::TooLong(RESULT_BYTES_MAX as u64))?;
+    let data = context.runners.data.as_ref().ok_or(CopyError::TooLong(RESULT_BYTES_MAX as u64))?;
     for blob in data.outputs(vec![file.into()]).await.map_err(io::Error::other)? {
-        reporter.retain(blob).await.map_err(io::Error::other)?;
+        context.reporter.retain(blob).await.map_err(io::Error::other)?;
         let address = StoredResult { blob, at: 0, bytes }.to_string();
         fields.insert(StoredResult::FIELD.to_owned(), ExactJson::of(&address));
     }

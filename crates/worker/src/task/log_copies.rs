@@ -7,7 +7,7 @@ use ringrift_core::id::WorkId;
 use ringrift_wire::artifact::KeepLog;
 use tokio::fs::File;
 
-use super::Runners;
+use super::TaskContext;
 use crate::data::TaskData;
 use crate::lease::{Cause, Holding};
 use crate::logs;
@@ -47,22 +47,22 @@ pub(super) async fn keep(
     work_id: WorkId,
     attempt: &Attempt,
     holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) {
-    runners.spool.mark_failed(&attempt.log).await;
-    let (Some(data), Some(number)) = (runners.data.clone(), logs::attempt_of(&attempt.log)) else {
+    context.runners.spool.mark_failed(&attempt.log).await;
+    let (Some(data), Some(number)) = (context.runners.data.clone(), logs::attempt_of(&attempt.log)) else {
         return;
     };
     let Ok(log) = File::open(logs::failed(&attempt.log)).await else { return };
     let cause = holding.cause();
     if cause == Some(Cause::Cancelled)
-        || (cause.is_none() && !runners.copy_budget.take(reporter.now()))
+        || (cause.is_none() && !context.runners.copy_budget.take(context.reporter.now()))
     {
         return;
     }
     let switches = File::open(logs::switches(&attempt.log)).await.ok();
     let files = std::iter::once(log).chain(switches).collect();
-    let (holding, reporter) = (holding.clone(), reporter.clone());
+    let (holding, reporter) = (holding.clone(), context.reporter.clone());
     let copying = tokio::spawn(async move {
         // A short attempt has not told the cluster of its start yet.
         reporter.start(work_id, &holding).await;

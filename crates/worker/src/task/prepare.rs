@@ -8,13 +8,13 @@ use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 
 use super::{
-    ItemEnd, Prepared, Runners, directory, give_up, leave_to_others, line, start_of_reply,
+    ItemEnd, Prepared, Runners, TaskContext, directory, give_up, leave_to_others, line,
+    start_of_reply,
 };
 use crate::data::{self, InputError, Outputs};
 use crate::lease::Holding;
 use crate::note::Note;
 use crate::process::Attempt;
-use crate::report::Reporter;
 use crate::secrets::TaskSecrets;
 
 /// Creates the attempt with its data and its secrets. If this node cannot run it, the cluster has been told.
@@ -23,23 +23,23 @@ pub(crate) async fn prepare(
     mut item: work::WorkItem,
     now: Duration,
     holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Result<Prepared, ItemEnd> {
     if !data::is_used(&item) {
-        return with_secrets(work_id, (item, None), now, holding, (runners, reporter)).await;
+        return with_secrets(work_id, (item, None), now, holding, context).await;
     }
     let folder = (
-        runners.spool.output_directory(work_id, holding.token()),
-        runners.user.as_ref().map(|user| &user.numbers),
+        context.runners.spool.output_directory(work_id, holding.token()),
+        context.runners.user.as_ref().map(|user| &user.numbers),
     );
     let filling = async {
-        runners.fill_rows(vec![&mut item]).await?;
-        data::fill(&mut item, runners.data.as_deref(), folder).await
+        context.runners.fill_rows(vec![&mut item]).await?;
+        data::fill(&mut item, context.runners.data.as_deref(), folder).await
     };
     let filled = tokio::select! {
         filled = Box::pin(filling) => filled,
         cause = holding.stopped() => {
-            give_up(work_id, holding, cause, reporter).await;
+            give_up(work_id, holding, cause, context.reporter).await;
             return Err(ItemEnd::Settled);
         }
     };
@@ -49,27 +49,29 @@ pub(crate) async fn prepare(
             let prepared = with_secrets(
                 work_id,
                 (item, outputs.clone()),
-                reporter.now(),
+                context.reporter.now(),
                 holding,
-                (runners, reporter),
+                context,
             )
             .await;
-            runners.clear(outputs.filter(|_| prepared.is_err())).await;
+            context.runners.clear(outputs.filter(|_| prepared.is_err())).await;
             return prepared.map(|prepared| Prepared { pins, ..prepared });
         }
         Err(InputError::NoRoom(cause)) => {
             tracing::warn!(%work_id, cause, "this node has no disk space for the data of a task; giving the item back");
-            reporter.release(work_id, holding.token(), holding.until()).await;
+            context.reporter.release(work_id, holding.token(), holding.until()).await;
             return Err(ItemEnd::NodeExhausted);
         }
         Err(InputError::Wrong(fault)) => (fault, false),
-        Err(InputError::Unavailable(_)) if !reporter.reaches_leader(work_id, holding).await => {
-            reporter.release_later(work_id, holding.token());
+        Err(InputError::Unavailable(_))
+            if !context.reporter.reaches_leader(work_id, holding).await =>
+        {
+            context.reporter.release_later(work_id, holding.token());
             return Err(ItemEnd::Settled);
         }
         Err(InputError::Unavailable(fault)) => (fault, true),
     };
-    reporter.fail(work_id, holding, &fault, retry).await;
+    context.reporter.fail(work_id, holding, &fault, retry).await;
     Err(ItemEnd::Settled)
 }
 
@@ -101,27 +103,27 @@ async fn with_secrets(
     (item, outputs): (work::WorkItem, Option<Outputs>),
     now: Duration,
     holding: &Holding,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Result<Prepared, ItemEnd> {
-    let (mut attempt, note) = match runners.attempt(work_id, holding.token(), (&item, outputs), now)
-    {
-        Ok(both) => both,
-        Err(fault) => {
-            reporter.fail(work_id, holding, &fault, false).await;
-            return Err(ItemEnd::Settled);
-        }
-    };
+    let (mut attempt, note) =
+        match context.runners.attempt(work_id, holding.token(), (&item, outputs), now) {
+            Ok(both) => both,
+            Err(fault) => {
+                context.reporter.fail(work_id, holding, &fault, false).await;
+                return Err(ItemEnd::Settled);
+            }
+        };
     if let Some(folder) = &attempt.cwd
-        && !runners.folders.had(folder, now).await
+        && !context.runners.folders.had(folder, now).await
     {
-        return Err(leave_to_others(work_id, folder, holding, (runners, reporter)).await);
+        return Err(leave_to_others(work_id, folder, holding, context).await);
     }
-    let fault = match TaskSecrets::read(&runners.secrets_dir, &note.secrets).await {
+    let fault = match TaskSecrets::read(&context.runners.secrets_dir, &note.secrets).await {
         Ok(secrets) => {
             secrets.put_into(&mut attempt);
             let prepared = Prepared { item, attempt, note, secrets, pins: Vec::new() };
             return match prepared.item.workspace_key {
-                Some(_) => Box::pin(directory::enter(prepared, holding, (runners, reporter))).await,
+                Some(_) => Box::pin(directory::enter(prepared, holding, context)).await,
                 None => Ok(prepared),
             };
         }
@@ -129,11 +131,11 @@ async fn with_secrets(
     };
     // Only the tasks of Jobs stay away from nodes that lack their secrets.
     for secret in ringrift_core::queue::process::secrets(&attempt.env) {
-        if item.run_id.is_some() && !runners.folders.has(secret).await {
-            return Err(leave_to_others(work_id, secret, holding, (runners, reporter)).await);
+        if item.run_id.is_some() && !context.runners.folders.has(secret).await {
+            return Err(leave_to_others(work_id, secret, holding, context).await);
         }
     }
-    reporter.fail(work_id, holding, &fault, true).await;
+    context.reporter.fail(work_id, holding, &fault, true).await;
     Err(ItemEnd::Settled)
 }
 

@@ -8,11 +8,10 @@ use ringrift_core::queue::work_type::{PAIR, PROCESS};
 use ringrift_wire::exact::ExactJson;
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 
-use super::{Runners, large, returns};
+use super::{Runners, TaskContext, large, returns};
 use crate::data;
 use crate::note::Note;
 use crate::process::{Ending, Finished, object};
-use crate::report::Reporter;
 use crate::secrets::TaskSecrets;
 
 /// Names the file for the result of a task that is not persistent.
@@ -35,9 +34,9 @@ pub(super) async fn read(
     finished: &mut Finished,
     note: &Note,
     secrets: Option<&TaskSecrets>,
-    (runners, reporter): (&Runners, &Reporter),
+    context: TaskContext<'_>,
 ) -> Option<PathBuf> {
-    let path = find_file(note, runners);
+    let path = find_file(note, context.runners);
     // For such a task, the last two are successes whose last line would not fit a result.
     let is_success = matches!(
         finished.ending,
@@ -56,7 +55,7 @@ pub(super) async fn read(
     } else if note.training.is_some() && note.work_type == PROCESS {
         finished.keep_non_finite();
     }
-    large::store(finished, long, note, secrets, (runners, reporter)).await;
+    large::store(finished, long, note, secrets, context).await;
     if path.is_some() && finished.ending == (Ending::Exited { code: 0 }) {
         finished.ending = invalid("it has a syntax error");
     }
