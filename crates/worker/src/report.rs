@@ -235,11 +235,11 @@ impl Reporter {
             let sent = self.now();
             let reply = self.once(path, body).await;
             let has_timed_out = self.now().saturating_sub(sent) >= self.timing.request_wait();
-            let is_over = self.clock.since_boot().saturating_add(pause) >= until();
-            if is_over || !matches!(reply, ClusterReply::Unknown(_)) {
+            let left = until().saturating_sub(self.clock.since_boot());
+            let (ClusterReply::Unknown(_), Some(wait)) = (&reply, pause_within(pause, left)) else {
                 return reply;
-            }
-            tokio::time::sleep(with_jitter(pause)).await;
+            };
+            tokio::time::sleep(with_jitter(wait)).await;
             // One timeout may mean a vanished leader. After the next, it is more likely overloaded.
             pause =
                 if has_timed_out { self.timing.request_wait() } else { (2 * pause).min(RETRY_MAX) };
@@ -253,6 +253,11 @@ impl Reporter {
             Err(reply) => reply,
         }
     }
+}
+
+/// Shortens a pause so that another request fits into the time that is left; `None` if none does.
+fn pause_within(pause: Duration, left: Duration) -> Option<Duration> {
+    (left > RETRY_FIRST).then(|| pause.min(left / 2))
 }
 
 fn log(work_id: WorkId, what: &'static str, reply: &ClusterReply) {
@@ -273,4 +278,17 @@ fn log(work_id: WorkId, what: &'static str, reply: &ClusterReply) {
 /// report.
 fn is_about_the_claim(code: Code) -> bool {
     matches!(code, Code::Fenced | Code::WorkUnknown | Code::WorkEnded | Code::RunEnded)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_pause_does_not_end_the_retries_early() {
+        let pause = |left| {
+            pause_within(Duration::from_secs(10), Duration::from_secs(left)).map(|it| it.as_secs())
+        };
+        assert_eq!([60, 8, 0].map(pause), [Some(10), Some(4), None]);
+    }
 }
