@@ -1,6 +1,7 @@
 //! The tasks of an agent: started as one set, watched, and ended in order.
 
 use std::future::Future;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +14,8 @@ use ringrift_node::cluster::{keys, leader, modes};
 use ringrift_node::net::gossip::{Link, State};
 use ringrift_node::net::incidents::report_recoveries;
 use ringrift_node::net::reachability::watch_own_address;
-use ringrift_system::data_dir::DataDir;
+use ringrift_node::requests::Requests;
+use ringrift_system::data_dir::{DataDir, DataDirError};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -193,38 +195,6 @@ pub(super) async fn keep(
         }
         app.requests.gossip.set_cluster(&cluster_id).await;
     };
-    let keep_generation = async {
-        let mut generation = app.requests.gossip.generation();
-        while generation.changed().await.is_ok() {
-            let grown = *generation.borrow_and_update();
-            if let Err(error) = data_dir.keep_generation(grown) {
-                // The next start takes the wall clock's, which is most likely greater.
-                tracing::warn!(%error, "gossip generation not kept");
-            }
-        }
-    };
-    let keep_peers = async {
-        let mut changes = app.requests.gossip.changes();
-        loop {
-            let mut members = app.requests.gossip.members();
-            members.retain(|member| member.state == State::Alive);
-            members.retain(|member| {
-                member.link != Link::Relay || member.node_id == app.requests.node_id
-            });
-            // The next start sees from the first address whether this agent has moved.
-            members.sort_by_key(|member| member.node_id != app.requests.node_id);
-            let alive: Vec<_> = members.into_iter().map(|member| member.http_address).collect();
-            // Its own address too: `ringrift` looks here when the agent does not listen where it usually does.
-            if let Err(error) = data_dir.keep_peers(&alive) {
-                tracing::warn!(%error, "the addresses of other agents are not kept");
-            }
-            // Changes come in groups.
-            tokio::time::sleep(PEERS_PAUSE).await;
-            if changes.changed().await.is_err() {
-                return;
-            }
-        }
-    };
     let recoveries =
         report_recoveries(&app.port.own_client, &app.requests.node_id, &app.requests.gossip);
     let modes = modes::follow(&app.requests, &app.port.peers);
@@ -234,8 +204,6 @@ pub(super) async fn keep(
     let others = async {
         tokio::join!(
             name_cluster,
-            keep_generation,
-            keep_peers,
             keep_secret,
             app.port.facts.share(),
             recoveries,
@@ -249,10 +217,58 @@ pub(super) async fn keep(
         )
     };
     tokio::select! {
-        () = stop.cancelled() => Ok(()),
+        () = persist_gossip(&app.requests, &data_dir, &stop) => Ok(()),
         _ = others => Ok(()),
         Err(revoked) = keys => Err(revoked.into()),
     }
+}
+
+/// Returns after `stop`, when no write holds the directory's lock any more.
+async fn persist_gossip(requests: &Requests, data_dir: &Arc<DataDir>, stop: &CancellationToken) {
+    let keep_generation = async {
+        let mut generation = requests.gossip.generation();
+        while let Some(Ok(())) = stop.run_until_cancelled(generation.changed()).await {
+            let grown = *generation.borrow_and_update();
+            if let Err(error) = write(data_dir, move |it| it.keep_generation(grown)).await {
+                // The next start takes the wall clock's, which is most likely greater.
+                tracing::warn!(%error, "gossip generation not kept");
+            }
+        }
+    };
+    let keep_peers = async {
+        let mut changes = requests.gossip.changes();
+        loop {
+            let mut members = requests.gossip.members();
+            members.retain(|member| member.state == State::Alive);
+            members
+                .retain(|member| member.link != Link::Relay || member.node_id == requests.node_id);
+            // The next start sees from the first address whether this agent has moved.
+            members.sort_by_key(|member| member.node_id != requests.node_id);
+            let alive: Vec<_> = members.into_iter().map(|member| member.http_address).collect();
+            // Its own address too: `ringrift` looks here when the agent does not listen where it usually does.
+            if let Err(error) = write(data_dir, move |it| it.keep_peers(&alive)).await {
+                tracing::warn!(%error, "the addresses of other agents are not kept");
+            }
+            // Changes come in groups.
+            let changed = async {
+                tokio::time::sleep(PEERS_PAUSE).await;
+                changes.changed().await
+            };
+            if !matches!(stop.run_until_cancelled(changed).await, Some(Ok(()))) {
+                return;
+            }
+        }
+    };
+    tokio::join!(keep_generation, keep_peers, stop.cancelled());
+}
+
+/// Writes on another thread, since a slow disk would stall the other duties of this task.
+async fn write(
+    data_dir: &Arc<DataDir>,
+    work: impl FnOnce(&DataDir) -> Result<(), DataDirError> + Send + 'static,
+) -> io::Result<()> {
+    let data_dir = Arc::clone(data_dir);
+    tokio::task::spawn_blocking(move || work(&data_dir)).await?.map_err(io::Error::other)
 }
 
 /// An agent whose consensus has stopped serves nobody; its supervisor must know.
