@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use reqwest::{Request, Response};
-use ringrift_api::Multiplexer;
 use ringrift_client::Transport;
 use ringrift_node::net::peers::Peers;
 use ringrift_wire::NODE_HEADER;
@@ -17,7 +16,7 @@ const TRIES_MAX: u8 = 12;
 
 #[derive(Debug)]
 pub(crate) struct Forwarder {
-    multiplexer: Multiplexer,
+    peers: Peers,
     /// Names and addresses.
     voters: Vec<(String, String)>,
     last_answerer: AtomicUsize,
@@ -28,7 +27,7 @@ impl Forwarder {
         let voters = cluster.members.iter().map(|it| (it.node_id.clone(), it.http_address.clone()));
         let mut voters = Vec::from_iter(voters);
         voters.sort();
-        Self { multiplexer: Multiplexer::new(peers), voters, last_answerer: AtomicUsize::new(0) }
+        Self { peers, voters, last_answerer: AtomicUsize::new(0) }
     }
 
     /// All requests of a worker may be repeated.
@@ -41,12 +40,12 @@ impl Forwarder {
             let at = self.last_answerer.load(Ordering::Relaxed) + usize::from(turn);
             let (_, address) = &self.voters[at % self.voters.len()];
             let (method, headers) = (request.method().clone(), request.headers().clone());
-            let sent = self.multiplexer.send(method, address, &path, headers, body.to_vec().into());
+            let sent = self.peers.forward(method, address, &path, headers, body.to_vec().into());
             if let Ok(reply) = sent.await {
                 let answerer = reply.headers().get(NODE_HEADER).and_then(|it| it.to_str().ok());
                 let at = self.voters.iter().position(|(name, _)| Some(name.as_str()) == answerer);
                 self.last_answerer.store(at.unwrap_or(0), Ordering::Relaxed);
-                return Ok(reply);
+                return Ok(reply.into());
             }
             tokio::time::sleep(PAUSE * u32::from(turn + 1)).await;
         }

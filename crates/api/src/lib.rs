@@ -43,7 +43,6 @@ use tower_http::catch_panic::CatchPanicLayer;
 
 pub use crate::compat::claims::renew_legacy_claims;
 use crate::middleware::{auth, forward, observe, reply};
-pub use crate::multiplex::Multiplexer;
 use crate::pages::login;
 use crate::stream::Streams;
 
@@ -67,8 +66,6 @@ pub struct HttpPort {
     pub(crate) hosts: auth::Hosts,
     /// For requests to other agents.
     pub peers: Peers,
-    /// For requests that are forwarded to the leader.
-    pub(crate) multiplexer: Multiplexer,
     pub(crate) last_answerer: forward::LastAnswerer,
     /// For requests to agents behind NAT.
     pub relay: Arc<Relay>,
@@ -126,7 +123,6 @@ impl AppState {
             authenticator: peers.authenticator().clone(),
             hosts: auth::Hosts::new(names, &config.allowed_hosts),
             peers: peers.clone(),
-            multiplexer: Multiplexer::new(peers.clone()),
             last_answerer: forward::LastAnswerer::default(),
             relay,
             own_client,

@@ -44,7 +44,7 @@ use tower::util::Oneshot;
 
 use crate::AppState;
 use crate::middleware::auth::{Caller, Certificate};
-use crate::multiplex::server as multiplex;
+use crate::multiplex;
 
 /// Time for the first byte, for each half of the TLS handshake, and for the head of each request. It is also how long
 /// an unused connection stays open; our own clients close theirs a little sooner.
@@ -198,7 +198,7 @@ impl Listener {
         }
         let greeting = LazyConfigAcceptor::new(Acceptor::default(), stream);
         let greeted = tokio::time::timeout(REQUEST_TIMEOUT, greeting).await??;
-        if multiplex::is_offered(&greeted.client_hello()) {
+        if ringrift_trust::tls::is_multiplexed(&greeted.client_hello()) {
             return self.serve_multiplexed(greeted, from, person).await;
         }
         let is_for_log = is_for_log(&greeted.client_hello());

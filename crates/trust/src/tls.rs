@@ -25,6 +25,8 @@ const OWN_PROTOCOL: &[u8] = b"ringrift";
 
 /// The protocol that an agent offers when it calls the HTTP port for the log.
 const LOG_PROTOCOL: &[u8] = b"ringrift-log";
+/// The protocol of forwarded requests. It is not `h2`, since browsers and other programs keep to HTTP/1.1.
+pub const MULTIPLEX_PROTOCOL: &[u8] = b"ringrift-h2";
 
 /// The callers that a port accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -122,6 +124,12 @@ pub fn is_own_client(hello: &ClientHello<'_>) -> bool {
 #[must_use]
 pub fn is_for_log(hello: &ClientHello<'_>) -> bool {
     offers(hello, LOG_PROTOCOL)
+}
+
+/// Whether a caller offers [`MULTIPLEX_PROTOCOL`].
+#[must_use]
+pub fn is_multiplexed(hello: &ClientHello<'_>) -> bool {
+    offers(hello, MULTIPLEX_PROTOCOL)
 }
 
 fn offers(hello: &ClientHello<'_>, protocol: &[u8]) -> bool {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use reqwest::Method;
-use ringrift_api::Multiplexer;
 use ringrift_auth::Authenticator;
 use ringrift_node::net::gossip::Profile;
 use ringrift_node::net::peers::{Lost, Peers};
@@ -25,15 +24,13 @@ fn trust() -> Trust {
     Trust::new(Secrets::parse("s3cret").unwrap(), &["127.0.0.1".to_owned()]).unwrap()
 }
 
-fn multiplexer() -> Multiplexer {
-    Multiplexer::new(
-        Peers::new(Authenticator::of(trust(), Clock::start()), Profile::default()).unwrap(),
-    )
+fn peers() -> Peers {
+    Peers::new(Authenticator::of(trust(), Clock::start()), Profile::default()).unwrap()
 }
 
-async fn health(multiplexer: &Multiplexer, at: SocketAddr) -> Result<u16, Lost> {
+async fn health(peers: &Peers, at: SocketAddr) -> Result<u16, Lost> {
     let (address, headers) = (at.to_string(), reqwest::header::HeaderMap::new());
-    let reply = multiplexer.send(Method::GET, &address, "/health", headers, "".into()).await?;
+    let reply = peers.forward(Method::GET, &address, "/health", headers, "".into()).await?;
     Ok(reply.status().as_u16())
 }
 
@@ -57,29 +54,31 @@ async fn a_hundred_forwarded_claims_need_no_hundred_connections() {
 
 #[tokio::test]
 async fn a_slow_handshake_outlives_its_requests_and_a_broken_connection_is_replaced() {
-    let (agent, multiplexer) = (start(FLAGS).await, multiplexer());
+    let (agent, peers) = (start(FLAGS).await, peers());
     let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = proxy.local_addr().unwrap();
     for _ in 0..10 {
-        assert!(matches!(health(&multiplexer, at).await, Err(Lost::Unsent(_))));
+        assert!(matches!(health(&peers, at).await, Err(Lost::Unsent(_))));
     }
+    assert!(peers.circuits()[&at.to_string()].is_open());
     for _ in 0..2 {
         let one_connection = async {
             let (mut near, _) = proxy.accept().await?;
             copy_bidirectional(&mut near, &mut TcpStream::connect(&agent.address).await?).await
         };
-        let reply = until("a reply", || async { health(&multiplexer, at).await.ok() });
+        let reply = until("a reply", || async { health(&peers, at).await.ok() });
         tokio::select! {
             ended = one_connection => panic!("the connection was abandoned: {ended:?}"),
             status = reply => assert_eq!(status, 200),
         }
+        assert!(peers.circuits().is_empty());
     }
 }
 
 #[tokio::test]
 async fn an_agent_without_http_2_gets_http_1() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (at, multiplexer) = (listener.local_addr().unwrap(), multiplexer());
+    let (at, peers) = (listener.local_addr().unwrap(), peers());
     let acceptor = TlsAcceptor::from(trust().server(Callers::Anybody).unwrap());
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
@@ -92,7 +91,7 @@ async fn an_agent_without_http_2_gets_http_1() {
             }
         }
     });
-    assert_eq!(until("a reply", || async { health(&multiplexer, at).await.ok() }).await, 204);
+    assert_eq!(until("a reply", || async { health(&peers, at).await.ok() }).await, 204);
 }
 
 #[tokio::test]

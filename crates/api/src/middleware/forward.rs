@@ -18,7 +18,7 @@ use ringrift_consensus::{Consensus, Leadership};
 use ringrift_core::access::Principal;
 use ringrift_core::id::NodeId;
 use ringrift_node::net::gossip::{Link, State as MemberState};
-use ringrift_node::net::peers::{ASK_TIMEOUT, Lost, collect_reply};
+use ringrift_node::net::peers::{ASK_TIMEOUT, Lost, WholeReply, whole_reply};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::over_http::Untouched;
 use ringrift_wire::problem::Code;
@@ -312,8 +312,8 @@ async fn pass_on(
 ) -> Result<Response, Lost> {
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
     let (method, headers) = (parts.method.clone(), onward_headers(app, parts));
-    let reply = app.port.multiplexer.send(method, &address, path, headers, body.clone()).await?;
-    pass_back(app, reply).await
+    let reply = app.port.peers.forward(method, &address, path, headers, body.clone()).await?;
+    Ok(pass_back(app, reply))
 }
 
 fn onward_headers(app: &AppState, parts: &Parts) -> HeaderMap {
@@ -331,15 +331,13 @@ fn onward_headers(app: &AppState, parts: &Parts) -> HeaderMap {
     headers
 }
 
-async fn pass_back(app: &AppState, reply: reqwest::Response) -> Result<Response, Lost> {
-    let mut response = Response::new(Body::empty());
-    *response.status_mut() = reply.status();
-    *response.headers_mut() = among(reply.headers(), REPLY_HEADERS);
+fn pass_back(app: &AppState, reply: WholeReply) -> Response {
+    let mut response = reply.map(Body::from);
+    *response.headers_mut() = among(response.headers(), REPLY_HEADERS);
     if let Ok(value) = HeaderValue::from_str(app.requests.node_id.as_str()) {
         response.headers_mut().insert(HeaderName::from_static(PROXIED_BY_HEADER), value);
     }
-    *response.body_mut() = Body::from(collect_reply(reply).await?);
-    Ok(response)
+    response
 }
 
 /// Asks a replica on behalf of a client's own view; nothing when none answers soon.
@@ -396,7 +394,7 @@ pub(crate) async fn ask_node(
                 .send(parts.method, &member.http_address, path, |it| it.headers(headers))
                 .await
             {
-                Ok(reply) => pass_back(app, reply).await,
+                Ok(reply) => whole_reply(reply).await.map(|it| pass_back(app, it)),
                 Err(lost) => Err(lost),
             }
         }

@@ -12,6 +12,7 @@ use ringrift_core::id::Position;
 use ringrift_core::machine::Machine;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::seen;
+use ringrift_node::settings::config::REQUESTS_MAX;
 use ringrift_node::settings::config::WAITS_MAX;
 use ringrift_wire::problem::Code;
 use ringrift_wire::routes;
@@ -20,8 +21,6 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::AppState;
 
-/// Requests in progress, those that wait among them: each may hold a body in memory.
-pub(crate) const REQUESTS_MAX: usize = 2 * WAITS_MAX;
 /// Places of these that only requests get that keep or end work: many more than are on their way at once.
 const REQUESTS_RESERVED: usize = REQUESTS_MAX / 8;
 

@@ -1,12 +1,18 @@
 //! Calls to other agents: by TLS, with bounded replies, and through a [circuit breaker](ringrift_cluster::breaker).
 
+mod multiplex;
+
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use reqwest::{ClientBuilder, Method, RequestBuilder, Response};
+use futures::future::BoxFuture;
+use hyper::body::Bytes;
+use hyper::client::conn::http2::SendRequest;
+use hyper::{HeaderMap, Request};
+use reqwest::{Body, ClientBuilder, Method, RequestBuilder, Response};
 use ringrift_auth::Authenticator;
 use ringrift_client::root_cause;
 use ringrift_cluster::breaker::{Breakers, Circuit};
@@ -14,6 +20,7 @@ use ringrift_cluster::membership::Profile;
 use ringrift_wire::problem::Problem;
 use serde::de::DeserializeOwned;
 
+use self::multiplex::{ConnectionState, SharedConnections};
 use super::connect_timeout::ConnectTimeout;
 
 /// A machine that vanished does not refuse a connection; it stays silent. The wait for it is a tenth of the failure timeout,
@@ -25,6 +32,8 @@ pub const CALL_TIMEOUT: Duration = Duration::from_secs(70);
 pub const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The memory that a reply gets before its bytes arrive. It holds one block of a blob.
 const RESERVED_BYTES_MAX: usize = 4 << 20;
+/// A larger body gets a connection of its own. On a slow link, it would hold up heartbeats.
+const SHARED_BODY_BYTES_MAX: usize = 256 * 1024;
 
 /// A question that this agent asks for itself, such as for a status view.
 pub const ASK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -48,6 +57,7 @@ pub struct Peers {
     to_any_node: reqwest::Client,
     authenticator: Authenticator,
     breakers: Arc<Mutex<Breakers>>,
+    shared: Arc<SharedConnections>,
 }
 
 /// Why another agent did not reply.
@@ -133,7 +143,8 @@ impl Peers {
         };
         let http = build(ringrift_client::http(Some(authenticator.trust()))?)?;
         let to_any_node = build(ringrift_client::http_to_any_node(authenticator.trust())?)?;
-        Ok(Self { http, to_any_node, authenticator, breakers: Arc::default() })
+        let shared = Arc::new(SharedConnections::new(authenticator.trust().clone(), patience));
+        Ok(Self { http, to_any_node, authenticator, breakers: Arc::default(), shared })
     }
 
     /// Returns peers that also call nodes with an identity. Such a node may lie, so it gets no requests for the leader.
@@ -158,9 +169,7 @@ impl Peers {
         path: &str,
         fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, Lost> {
-        if !self.breakers().allows(address, self.authenticator.clock().monotonic()) {
-            return Err(Lost::Unsent("the last calls to it timed out".to_owned()));
-        }
+        self.admit(address)?;
         self.send_ignoring_breaker(method, address, path, fill).await
     }
 
@@ -175,13 +184,93 @@ impl Peers {
         let outcome =
             fill(self.http.request(method, format!("https://{address}{path}"))).send().await;
         let timed_out = outcome.as_ref().is_err_and(reqwest::Error::is_timeout);
-        self.breakers().record(address, timed_out, self.authenticator.clock().monotonic());
+        self.record(address, timed_out);
         Ok(outcome?)
+    }
+
+    /// Passes a request on to an agent that holds the cluster's secret, and reads the whole reply.
+    pub fn forward<'a>(
+        &'a self,
+        method: Method,
+        address: &'a str,
+        path: &'a str,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> BoxFuture<'a, Result<WholeReply, Lost>> {
+        Box::pin(async move {
+            let sender = if body.len() <= SHARED_BODY_BYTES_MAX {
+                self.shared_sender(address).await?
+            } else {
+                None
+            };
+            let Some(mut sender) = sender else {
+                let alone = self.send(method, address, path, |it| it.headers(headers).body(body));
+                return whole_reply(Box::pin(alone).await?).await;
+            };
+            let request = Request::builder().method(method).uri(format!("https://{address}{path}"));
+            let mut request =
+                request.body(body.into()).map_err(|it| Lost::Unsent(it.to_string()))?;
+            *request.headers_mut() = headers;
+            let call = async {
+                let reply = sender.try_send_request(request).await.map_err(|mut failed| {
+                    let lost = if failed.take_message().is_some() {
+                        Lost::Unsent
+                    } else {
+                        Lost::Unanswered
+                    };
+                    lost(root_cause(&failed.into_error()))
+                })?;
+                whole_reply(reply.map(Body::wrap).into()).await
+            };
+            let outcome = tokio::time::timeout(CALL_TIMEOUT, call).await;
+            self.record(address, outcome.is_err());
+            outcome.map_err(|elapsed| Lost::Unanswered(elapsed.to_string()))?
+        })
+    }
+
+    /// `None` if the agent has no HTTP/2. An open circuit only ends the wait for a connection: a slow leader lets short
+    /// questions time out, and must still get the heartbeats.
+    async fn shared_sender(&self, address: &str) -> Result<Option<SendRequest<Body>>, Lost> {
+        let mut state = self.shared.to(address);
+        if matches!(*state.borrow(), ConnectionState::Connecting | ConnectionState::Overdue) {
+            self.admit(address)?;
+        }
+        match state.wait_for(|it| !matches!(it, ConnectionState::Connecting)).await.as_deref() {
+            Ok(ConnectionState::Open(sender)) => Ok(Some(sender.clone())),
+            Ok(ConnectionState::Unsupported) => Ok(None),
+            Ok(ConnectionState::Failed(cause)) => Err(Lost::Unsent(cause.clone())),
+            Ok(ConnectionState::Connecting | ConnectionState::Overdue) | Err(_) => {
+                self.record(address, true);
+                Err(Lost::Unsent("it has not accepted the connection yet".to_owned()))
+            }
+        }
+    }
+
+    fn admit(&self, address: &str) -> Result<(), Lost> {
+        if self.breakers().allows(address, self.authenticator.clock().monotonic()) {
+            return Ok(());
+        }
+        Err(Lost::Unsent("the last calls to it timed out".to_owned()))
+    }
+
+    fn record(&self, address: &str, timed_out: bool) {
+        self.breakers().record(address, timed_out, self.authenticator.clock().monotonic());
     }
 
     fn breakers(&self) -> MutexGuard<'_, Breakers> {
         self.breakers.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// A reply whose body has arrived.
+pub type WholeReply = hyper::Response<Vec<u8>>;
+
+pub async fn whole_reply(mut reply: Response) -> Result<WholeReply, Lost> {
+    let mut whole = WholeReply::default();
+    *whole.status_mut() = reply.status();
+    *whole.headers_mut() = std::mem::take(reply.headers_mut());
+    *whole.body_mut() = collect_reply(reply).await?;
+    Ok(whole)
 }
 
 /// The body of a reply.
