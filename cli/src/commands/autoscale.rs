@@ -83,7 +83,7 @@ impl AutoscaleFlags {
             return Err(Failure::usage(format!("--name must begin a node's name: {error}")));
         }
         let [start_timeout, idle_timeout, lost_timeout] =
-            [self.start_timeout, self.idle_timeout, self.lost_timeout].map(span);
+            [self.start_timeout, self.idle_timeout, self.lost_timeout].map(Span::from);
         Ok(ScalePolicy {
             min,
             max,
@@ -136,7 +136,7 @@ pub(crate) async fn run(client: &Client, flags: &AutoscaleFlags) -> Result<ExitC
             }
             Err(error) => return Err(error.into()),
         };
-        (now, is_reachable) = (now.after(span(POLL_INTERVAL)), true);
+        (now, is_reachable) = (now.after(Span::from(POLL_INTERVAL)), true);
         let paused_until = scaler.paused_until();
         for action in
             scaler.step(now, waiting, |name| presence.get(name).copied().unwrap_or_default())
@@ -202,8 +202,4 @@ async fn drain(client: &Client, name: &str) {
         Ok(Set { .. }) => output::line(&format!("draining {name}")),
         Err(error) => output::note(&format!("Cannot drain {name}, and will retry: {error}")),
     }
-}
-
-fn span(duration: Duration) -> Span {
-    Span(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX))
 }

@@ -261,8 +261,7 @@ impl Consensus {
     pub(super) fn can_spare(&self, leaving: u64) -> Result<(), Obstacle> {
         let seen = self.electorate().map(|seen| seen.members).unwrap_or_default();
         let staying = seen.iter().filter(|it| it.votes && it.raft_id != leaving);
-        let span = |time: Duration| Span(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
-        let known = staying.map(|it| (it.silent_for.map(span), it.behind));
+        let known = staying.map(|it| (it.silent_for.map(Span::from), it.behind));
         spare(&self.inner.voters.rules, known)
     }
 

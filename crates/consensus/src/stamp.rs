@@ -133,7 +133,7 @@ impl Jumps {
         if elapsed > LOOKS_APART_MAX {
             return None;
         }
-        let expected = last_wall.after(Span(u64::try_from(elapsed.as_millis()).unwrap_or(0)));
+        let expected = last_wall.after(Span::from(elapsed));
         let ahead = wall > expected;
         let by = if ahead { wall.since(expected) } else { expected.since(wall) };
         if by <= CLOCK_STEP_MAX {

@@ -18,7 +18,7 @@ use std::io;
 use std::path::Path;
 
 pub use copy::copy;
-pub use part::{Part, PartReader};
+pub use part::{Part, PartReader, open_owned};
 pub use select::{Patterns, Selection};
 pub use send::SendError;
 pub use snapshot::{Snapshot, Summary};

@@ -2,11 +2,11 @@
 //!
 //! A file's own path and rough size decide whether a part ends after it. So an edit changes one part, rarely two.
 
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, Read, Seek as _, SeekFrom};
 use std::ops::Range;
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ringrift_core::data::BlobId;
@@ -67,19 +67,26 @@ impl Files {
         }))
     }
 
-    /// Checks the open file, since its path may lead elsewhere than it did during the walk.
     pub(crate) fn open(&self, entry: &Entry, range: Range<u64>) -> io::Result<io::Take<File>> {
-        let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY).bits().cast_signed();
-        let mut file =
-            File::options().read(true).custom_flags(flags).open(self.root.join(entry.path()))?;
-        let metadata = file.metadata()?;
-        check_owner(&metadata, self.owner)?;
-        if !metadata.is_file() || metadata.len() < range.end {
+        let (mut file, metadata) = open_owned(&self.root.join(entry.path()), self.owner)?;
+        if metadata.len() < range.end {
             return Err(changed());
         }
         file.seek(SeekFrom::Start(range.start))?;
         Ok(file.take(range.end - range.start))
     }
+}
+
+/// Opens a file that a walk has found. It checks the open file, since the path may lead elsewhere by now.
+///
+/// # Errors
+/// It is no regular file, or does not belong to the user id `owner`.
+pub fn open_owned(path: &Path, owner: Option<u32>) -> io::Result<(File, Metadata)> {
+    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY).bits().cast_signed();
+    let file = File::options().read(true).custom_flags(flags).open(path)?;
+    let metadata = file.metadata()?;
+    check_owner(&metadata, owner)?;
+    if metadata.is_file() { Ok((file, metadata)) } else { Err(changed()) }
 }
 
 pub(crate) fn changed() -> io::Error {

@@ -4,6 +4,7 @@
 //! is what the agent changes about its own process, and [`exhaustion`] tells errors that say that the
 //! machine has run out of something, such as open files.
 
+pub mod backoff;
 pub mod clock;
 pub mod data_dir;
 pub mod disk;

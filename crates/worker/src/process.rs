@@ -149,7 +149,7 @@ impl Attempt {
     fn lead_and_grace(&self) -> (Duration, Duration) {
         let grace = self.interruption.grace();
         let timeout = self.timeout.saturating_sub(grace.unwrap_or_default());
-        let timeout = Span(u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX));
+        let timeout = Span::from(timeout);
         let lead = Duration::from_millis(time_to_end(timeout).0);
         grace.map_or((lead, lead / 4 * 3), |grace| (lead.saturating_add(grace), grace))
     }

@@ -79,7 +79,7 @@ impl Words {
         let word = lock(&self.last).get(&raft_id).copied();
         word.map_or(Disk::Unknown, |(low, at)| {
             let age = self.clock.monotonic().saturating_sub(at);
-            Disk::said(low, Span(u64::try_from(age.as_millis()).unwrap_or(u64::MAX)))
+            Disk::said(low, Span::from(age))
         })
     }
 

@@ -15,6 +15,7 @@ use ringrift_auth::Authenticator;
 use ringrift_client::{Client, ClientError};
 use ringrift_consensus::{Consensus, MembershipError};
 use ringrift_core::machine::Machine;
+use ringrift_system::backoff::Backoff;
 use ringrift_system::clock::Clock;
 use ringrift_wire::problem::Code;
 use ringrift_wire::status::{Join, Joined, Part};
@@ -168,7 +169,7 @@ impl Joiner {
     async fn ask_around(&mut self) -> Result<Entered, JoinError> {
         let begun = self.clock.monotonic();
         let mut chance = StdRng::seed_from_u64(self.chance);
-        let mut pause = PAUSE_FIRST;
+        let mut backoff = Backoff::new(PAUSE_FIRST, PAUSE_MAX);
         let mut was_somewhere = false;
         let mut was_told = false;
         let mut said_at = begun;
@@ -215,8 +216,7 @@ impl Joiner {
                     self.joining.send_replace(is_shown.then_some(reason));
                 }
             }
-            tokio::time::sleep(pause.mul_f64(chance.random_range(0.5..1.0))).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            tokio::time::sleep(backoff.pause().mul_f64(chance.random_range(0.5..1.0))).await;
         }
     }
 

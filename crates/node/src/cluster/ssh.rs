@@ -21,6 +21,7 @@ use program::Programs;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use ringrift_auth::Authenticator;
+use ringrift_system::backoff::Backoff;
 use ringrift_wire::status::Join;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader,
@@ -130,7 +131,7 @@ struct Machine {
 impl Machine {
     async fn keep(mut self, programs: Programs, stop: CancellationToken) {
         let (name, clock) = (self.host.node_id.clone(), self.machines.authenticator.clock());
-        let mut pause = PAUSE_FIRST;
+        let mut backoff = Backoff::new(PAUSE_FIRST, PAUSE_MAX);
         loop {
             let begun = clock.monotonic();
             let reason = tokio::select! {
@@ -145,16 +146,15 @@ impl Machine {
             tracing::warn!(host = %name, reason, advice, "no connection over SSH; will try again");
             let now = clock.monotonic();
             if now.saturating_sub(begun) > GOOD_AFTER {
-                pause = PAUSE_FIRST;
+                backoff.reset();
             }
             if now.saturating_sub(self.seen) > MISSED_AFTER {
                 self.gossip = None;
             }
             tokio::select! {
                 () = stop.cancelled() => break,
-                () = tokio::time::sleep(pause.mul_f64(self.chance.random_range(0.5..1.0))) => {}
+                () = tokio::time::sleep(backoff.pause().mul_f64(self.chance.random_range(0.5..1.0))) => {}
             }
-            pause = (pause * 2).min(PAUSE_MAX);
         }
         if let Some(gossip) = self.gossip {
             gossip.leave().await;

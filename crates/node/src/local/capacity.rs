@@ -19,6 +19,7 @@ use ringrift_core::limits;
 use ringrift_core::queue::drain::{Drain, DrainRequest, DrainStep, OwnState, own_step};
 use ringrift_core::queue::resources::{Capacity, CapacityChange, Gpu, ReportedCapacity};
 use ringrift_core::time::Span;
+use ringrift_system::backoff::Backoff;
 use ringrift_system::clock::Clock;
 use ringrift_system::disk;
 use ringrift_wire::problem::Code;
@@ -102,14 +103,16 @@ impl Offer {
                 if self.given.gpu_devices.is_some_and(|count| count > 0) {
                     drop(gpus.wait_for(Option::is_some).await);
                 }
-                let mut retry = RETRY_FIRST;
+                let mut backoff = Backoff::new(RETRY_FIRST, LOOK_INTERVAL);
                 loop {
-                    let pause;
-                    (pause, retry) = match self.look(self.works).await {
-                        Ok(()) => (LOOK_INTERVAL, RETRY_FIRST),
+                    let pause = match self.look(self.works).await {
+                        Ok(()) => {
+                            backoff.reset();
+                            LOOK_INTERVAL
+                        }
                         Err(error) => {
                             tracing::debug!(%error, "cannot report the capacity of this node");
-                            (retry, (retry * 2).min(LOOK_INTERVAL))
+                            backoff.pause()
                         }
                     };
                     tokio::select! {

@@ -147,7 +147,7 @@ impl Watcher {
     }
 
     fn now(&self) -> Span {
-        Span(u64::try_from(self.clock.monotonic().as_millis()).unwrap_or(u64::MAX))
+        Span::from(self.clock.monotonic())
     }
 
     fn report_idle(&mut self, busy: &BTreeMap<String, u8>) {

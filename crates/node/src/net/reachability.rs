@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use reqwest::Method;
 use ringrift_core::id::NodeId;
+use ringrift_system::backoff::Backoff;
 use ringrift_wire::status::ClusterMembers;
 
 use super::gossip::Gossip;
@@ -30,7 +31,7 @@ pub fn wait_for_leader<'a>(
     contacts: &'a [String],
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
-        let mut pause = LEADER_TIMEOUT;
+        let mut backoff = Backoff::new(LEADER_TIMEOUT, PAUSE_MAX);
         while let Some(address) = leader_address(peers, own, contacts).await {
             let reply = peers.send_ignoring_breaker(Method::GET, &address, "/health", |it| {
                 it.timeout(LEADER_TIMEOUT)
@@ -41,8 +42,7 @@ pub fn wait_for_leader<'a>(
                 %error,
                 "cannot reach the leader at its advertised address; if its port is mapped, start it with --advertise HOST:PORT"
             );
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            tokio::time::sleep(backoff.pause()).await;
         }
     })
 }

@@ -64,8 +64,7 @@ pub fn span(field: &str, seconds: f64) -> Result<Span, Failure> {
         Failure::invalid(field, format!("is {seconds}, not a number of seconds: {error}"))
     })?;
     // Whole milliseconds, rounded, so that 0.3 is 300.
-    let millis = duration.saturating_add(Duration::from_micros(500)).as_millis();
-    Ok(Span(u64::try_from(millis).unwrap_or(u64::MAX)))
+    Ok(duration.saturating_add(Duration::from_micros(500)).into())
 }
 
 /// Reads how long a request may wait for its answer.

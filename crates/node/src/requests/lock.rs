@@ -182,7 +182,7 @@ async fn wait_for(
     let begun = requests.clock.monotonic();
     for _ in 0..ASKS_MAX {
         let left = wait.saturating_sub(requests.clock.monotonic().saturating_sub(begun));
-        let span = Span(u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
+        let span = Span::from(left);
         if span == Span::default() {
             break;
         }

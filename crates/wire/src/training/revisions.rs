@@ -2,8 +2,9 @@
 
 use std::fmt;
 
+pub use json_patch::merge as merge_patch;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::run::spec::training::TrainingSpec;
@@ -88,20 +89,6 @@ pub struct StageRevisions {
     pub train: u32,
     /// Of the test of that model.
     pub gate: u32,
-}
-
-/// Applies a JSON merge patch: objects are merged, null removes a field, and any other value replaces it.
-pub fn merge_patch(target: &mut Value, patch: &Value) {
-    let Value::Object(changes) = patch else { return target.clone_from(patch) };
-    let mut fields = if let Value::Object(fields) = target.take() { fields } else { Map::new() };
-    for (name, change) in changes {
-        if change.is_null() {
-            fields.remove(name);
-        } else {
-            merge_patch(fields.entry(name).or_insert(Value::Null), change);
-        }
-    }
-    *target = Value::Object(fields);
 }
 
 /// The merge patch that turns `old` into `new`.

@@ -3,11 +3,9 @@
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
 use std::os::unix::fs::{
-    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, lchown, symlink,
+    DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, lchown, symlink,
 };
 use std::path::Path;
-
-use rustix::fs::OFlags;
 
 pub(super) fn is_virtual_env(directory: &Path) -> bool {
     ["pyvenv.cfg", "conda-meta"].iter().any(|it| directory.join(it).exists())
@@ -47,13 +45,7 @@ pub(super) fn copy(from: &Path, into: &Path, owner: Option<(u32, u32)>) -> io::R
 
 /// Keeps the modification time, so that `make` and Python do not build again.
 fn copy_file(source: &Path, target: &Path, owner: Option<u32>) -> io::Result<()> {
-    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
-    let mut source = File::options().read(true).custom_flags(flags).open(source)?;
-    let metadata = source.metadata()?;
-    // A setup of another user must not make the agent copy a file of its own.
-    if !metadata.is_file() || owner.is_some_and(|uid| uid != metadata.uid()) {
-        return Err(io::Error::other("it is not a file of the task's user"));
-    }
+    let (mut source, metadata) = ringrift_snapshot::open_owned(source, owner)?;
     let mut target = File::create_new(target)?;
     io::copy(&mut source, &mut target)?;
     target.set_permissions(Permissions::from_mode(metadata.mode() & 0o777))?;

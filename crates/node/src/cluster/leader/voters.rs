@@ -25,7 +25,7 @@ pub(super) async fn keep_voters(consensus: &Consensus, gossip: &Gossip) {
         let leadership = consensus.leadership();
         while leadership.borrow().is_leader {
             if let Some(seen) = consensus.electorate() {
-                let now = span(clock.monotonic());
+                let now = Span::from(clock.monotonic());
                 let picture = picture(consensus, &mut watch, now, &seen, &gossip.members());
                 let decision = decide(&consensus.voter_policy().rules, &picture);
                 told.tell(&picture, &decision);
@@ -38,10 +38,6 @@ pub(super) async fn keep_voters(consensus: &Consensus, gossip: &Gossip) {
         consensus.note_outlook(None);
         consensus.forget_tenures();
     }
-}
-
-fn span(duration: Duration) -> Span {
-    Span(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX))
 }
 
 /// The input for the core's decision.
@@ -65,7 +61,7 @@ fn picture(
         votes: progress.votes,
         tenure: consensus.tenure(&progress.member.node_id),
         lives: lives(progress),
-        silent_for: progress.silent_for.map(span),
+        silent_for: progress.silent_for.map(Span::from),
         behind: progress.behind,
     };
     let members = watch.look(&policy.rules, now, seen.members.iter().map(look).collect());
