@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::PodTemplate;
 use k8s_openapi::jiff::Timestamp;
-use ringrift_core::queue::pool::{self, Backlog, Sizing};
-use ringrift_core::time::Span;
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::{ConditionType, Reason, State};
 use ringrift_crds::pool::{AUTOMATIC, RunnerCounts, RunnerPoolStatus, Runners};
+use ringrift_spec::resources::pool;
+use ringrift_spec::resources::pool::{Backlog, Sizing};
+use ringrift_spec::time::Span;
 use ringrift_wire::pool::PoolLoad;
 
 use super::deployment::{Digests, gpu_milli};

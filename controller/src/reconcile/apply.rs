@@ -2,10 +2,10 @@
 
 use kube::api::{Api, PostParams};
 use ringrift_client::ClientError;
-use ringrift_core::limits;
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
 use ringrift_crds::control::Predecessor;
+use ringrift_spec::limits;
 use ringrift_wire::manifest::Spelling;
 use ringrift_wire::problem::Code;
 use ringrift_wire::run::{ChangeRun, Phase, RunSpec, RunStatus, Submit};

@@ -7,13 +7,13 @@ mod fields;
 
 use k8s_openapi::NamespaceResourceScope;
 use kube::core::object::{HasSpec, HasStatus};
-use ringrift_core::limits;
 use ringrift_crds::contest::Contestant;
 use ringrift_crds::control::Control;
 use ringrift_crds::job::Placement;
 use ringrift_crds::program::EnvVar;
 use ringrift_crds::resources::Resources;
 use ringrift_crds::{Gauntlet, Job, Optimization, Status, Tournament, Training};
+use ringrift_spec::limits;
 use serde::Serialize;
 
 use crate::server::Stored;

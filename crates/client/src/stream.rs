@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use driver::Driver;
-use ringrift_core::id::Position;
+use ringrift_spec::id::Position;
 use ringrift_wire::stream::message::{
     AddedWork, Answer, ClaimRenewal, ClaimedWork, Completion, Failing, Hold, NewWork, Operation,
     Outcome, Refused, RenewedClaims, Response, SessionStamp, WorkClaim,

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::Stream;
-use ringrift_core::data::BlobId;
-use ringrift_core::limits;
+use ringrift_spec::data::BlobId;
+use ringrift_spec::limits;
 use ringrift_wire::data::{BlobStatus, Digests};
 use serde::de::DeserializeOwned;
 

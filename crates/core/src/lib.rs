@@ -11,6 +11,8 @@
 //! machine), [`event`] (what others react to), [`machine`] (the one replicated state machine over
 //! them), [`plan`] (planners). Each of them uses only those before it.
 //!
+//! The specs come from `ringrift-spec`. They are re-exported, since programs that use the client name them here.
+//!
 //! Two other crates keep the same rules. `ringrift-stats` computes how much a match result proves;
 //! `ringrift-cluster` decides about nodes.
 #![cfg_attr(not(test), no_std)]
@@ -19,15 +21,11 @@ extern crate alloc;
 
 pub mod access;
 mod by_name;
-pub mod check;
 pub mod command;
 pub mod cow_map;
 pub mod data;
 pub mod event;
-mod fnv;
 pub mod health;
-pub mod id;
-pub mod limits;
 pub mod machine;
 pub mod mode;
 pub mod notify;
@@ -37,5 +35,6 @@ pub mod preference;
 pub mod queue;
 pub mod ratings;
 pub mod run;
-pub mod time;
 pub mod training;
+
+pub use ringrift_spec::{check, id, limits, time};

@@ -5,14 +5,14 @@
 //! gauntlet `tune.g300.confirm` tests the values against those of the start. [`crate::plan::optimization`] decides these steps.
 
 mod search;
-mod spec;
 
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 
+pub use ringrift_spec::optimization::stored::Real;
+pub use ringrift_spec::optimization::stored::{Method, OptimizationSpec, Parameter};
 use serde::{Deserialize, Serialize};
-pub use spec::{Method, OptimizationSpec, Parameter};
 
 use crate::id::{Owner, QueueName, RunId};
 use crate::run::RunSpec;
@@ -21,24 +21,6 @@ use crate::time::Moment;
 
 /// The points of [`Optimization::path`]: enough for a curve.
 const PATH_POINTS_MAX: u32 = 50;
-
-/// A number that is written by its bits. So a new leader goes on with exactly the same search.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Real(u64);
-
-impl Real {
-    /// The number.
-    #[must_use]
-    pub const fn get(self) -> f64 {
-        f64::from_bits(self.0)
-    }
-}
-
-impl From<f64> for Real {
-    fn from(number: f64) -> Self {
-        Self(number.to_bits())
-    }
-}
 
 /// An Optimization as the machine holds it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

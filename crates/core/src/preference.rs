@@ -11,8 +11,9 @@ use alloc::format;
 use alloc::string::String;
 use core::ops::Bound;
 
+use ringrift_spec::fnv::Fnv;
+
 use crate::data::{BlobId, Catalog};
-use crate::fnv::Fnv;
 use crate::id::NodeId;
 use crate::limits;
 use crate::time::{Moment, Span};

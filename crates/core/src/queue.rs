@@ -12,16 +12,17 @@
 //! ```
 
 pub mod artifact;
-pub mod capability;
 pub mod drain;
-pub mod failure;
 pub mod item;
 pub mod lock;
-pub mod pool;
-pub mod process;
 pub mod resources;
 pub mod tenant;
 pub mod waits;
 pub mod why;
-pub mod work_type;
-pub mod workspace;
+
+pub use ringrift_spec::program::failure;
+pub use ringrift_spec::program::process;
+pub use ringrift_spec::program::work_type;
+pub use ringrift_spec::program::workspace;
+pub use ringrift_spec::resources::capability;
+pub use ringrift_spec::resources::pool;

@@ -11,12 +11,13 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use ringrift_spec::fnv::Fnv;
+pub use ringrift_stats::rating::counted::Counted;
 pub use ringrift_stats::rating::{Fit, Lead, PoolError, Rating, Transitivity};
 use ringrift_stats::rating::{LiveFit, Meeting, PLAYERS_MAX, Pool, Results};
 use serde::{Deserialize, Serialize};
 
 use crate::cow_map::CowMap;
-use crate::fnv::Fnv;
 use crate::id::RunId;
 use crate::run::rules::Variant;
 use crate::run::{Openings, Play};
@@ -32,24 +33,6 @@ pub const ROWS_MAX: usize = 5_000;
 const SOURCES_MAX: usize = 8_192;
 /// The newest results that a fit can follow one by one.
 const RECENT_MAX: usize = 64;
-
-/// Results from the side of the first of two players.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Counted {
-    /// Single games in which it had the first move: lost, drawn, won.
-    Games([u32; 3]),
-    /// Pairs: lost twice, lost and drawn, level, won and drawn, won twice.
-    Pairs([u32; 5]),
-}
-
-impl From<Counted> for Results {
-    fn from(counted: Counted) -> Self {
-        match counted {
-            Counted::Games(counts) => Self::Games(counts.into()),
-            Counted::Pairs(counts) => Self::Pairs(counts.into()),
-        }
-    }
-}
 
 /// A change of a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

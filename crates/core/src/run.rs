@@ -1,46 +1,45 @@
 //! A run: what a Job, Gauntlet or Tournament is inside the agents. A spec, the planner's state, the
 //! ledger of accepted results, an outcome.
 
-pub mod book;
 pub mod change;
 pub mod copies;
 mod data;
 mod extension;
 pub mod games;
 pub mod ledger;
-pub mod matchup;
-pub mod opening;
-pub(crate) mod options;
 pub mod packing;
-pub mod parameters;
-pub mod pins;
-mod placeholder;
-mod program;
 pub(crate) mod repeats;
 pub mod report;
-pub mod rules;
-pub mod runner_option;
-pub mod seats;
-pub mod spec;
-pub mod stored;
 pub mod tasks;
+#[cfg(test)]
+mod tests;
 pub mod trial;
-pub mod validate;
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
 pub use ledger::{Ending, Faults, GameResult, Ledger, Pair, Pairs, ScoredGame, Tally};
-pub use options::EngineOptions;
 pub use parameters::Parameters;
-pub use placeholder::Braces;
-pub use program::Program;
+pub use ringrift_spec::engine_options::EngineOptions;
+pub use ringrift_spec::gauntlet::stored::{GauntletSpec, Hypotheses, Stop};
+pub use ringrift_spec::job::blobs as stored;
+pub use ringrift_spec::job::parameters;
+pub use ringrift_spec::job::stored::{JobSpec, Task};
+pub use ringrift_spec::play::book;
+pub use ringrift_spec::play::opening;
+pub use ringrift_spec::play::rules;
+pub use ringrift_spec::play::runner_option;
+pub use ringrift_spec::play::seats;
+pub use ringrift_spec::play::stored::{Contestant, Limit, Openings, Play};
+pub use ringrift_spec::program::placeholder::Braces;
+pub use ringrift_spec::run::matchup;
+pub use ringrift_spec::run::pins;
+pub use ringrift_spec::run::program::Program;
+pub use ringrift_spec::run::stored::RunSpec;
+pub use ringrift_spec::run::validate;
+pub use ringrift_spec::tournament::stored::TournamentSpec;
 pub use ringrift_stats::{Score, Sprt, SprtModel};
 use serde::{Deserialize, Serialize};
-pub use spec::{
-    Contestant, GauntletSpec, Hypotheses, JobSpec, Limit, Openings, Play, RunSpec, Stop, Task,
-    TournamentSpec,
-};
 
 use crate::id::{QueueName, RunId};
 use crate::queue::item::{NewItem, Origin};

@@ -4,15 +4,13 @@
 //! newest games, and writes the model g7. The gauntlet `hex.g7.gate` tests g7 against the champion. If it passes, it is the
 //! champion from that log entry on. [`crate::plan::training`] decides these steps.
 
-mod children;
-mod gate;
 mod metrics;
 mod ratings;
 mod reactions;
 mod retention;
 mod revisions;
-mod spec;
 mod trainers;
+mod verdict;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -20,8 +18,6 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-pub use children::Stage;
-pub use gate::{Baseline, GateMode, GateSpec, MODEL};
 pub use metrics::Metrics;
 pub use ratings::ChampionRatings;
 pub use reactions::{
@@ -29,11 +25,16 @@ pub use reactions::{
 };
 pub(crate) use reactions::{UNCHANGED, decimal};
 pub use revisions::{Revision, SpecUpdate, StageRevisions};
+pub use ringrift_spec::training::children::Stage;
+pub use ringrift_spec::training::gate::{Baseline, GateMode, GateSpec, MODEL};
+pub use ringrift_spec::training::stored::{
+    ImportedGames, Initial, Order, TrainingSpec, Trigger, WindowSpec,
+};
 use ringrift_stats::Pentanomial;
 use serde::{Deserialize, Serialize};
-pub use spec::{ImportedGames, Initial, Order, TrainingSpec, Trigger, WindowSpec};
 pub(crate) use trainers::preferences;
 pub use trainers::training_priority;
+pub(crate) use verdict::gate_verdict;
 
 use crate::data::BlobId;
 use crate::id::{CallerName, Owner, QueueName, RunId};

@@ -7,7 +7,7 @@ mod tests;
 use std::collections::HashSet;
 use std::io::Read;
 
-use ringrift_core::limits::PLIES_MAX;
+use ringrift_spec::limits::PLIES_MAX;
 use ringrift_wire::rules::Variant;
 
 use self::indexed::BookWriter;

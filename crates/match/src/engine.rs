@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use effort::Effort;
 pub use fault::Fault;
 use pipes::Pipes;
-use ringrift_core::run;
-use ringrift_core::run::runner_option::{is_for_the_runner, is_xboard};
+use ringrift_spec::play::runner_option::{is_for_the_runner, is_xboard};
+use ringrift_spec::play::stored;
 use ringrift_wire::pair::{Contestant, EngineOptions, Limit, PairSpec};
 use ringrift_wire::rules::Variant;
 pub use search::{Evaluation, SearchInfo};
@@ -211,7 +211,7 @@ impl Engine {
             }
             // Later an engine could escape a loss in this way.
             if !self.has_moved && effort::is_runaway(self.limit, info) {
-                let limit = run::Limit::from(self.limit);
+                let limit = stored::Limit::from(self.limit);
                 return Err(self
                     .pipes
                     .unfit(format!("it ignores the limit {limit}; give a depth or a time")));
@@ -238,7 +238,7 @@ impl Engine {
             let _ = self.pipes.send(&format!("force\nresult {result}"));
         }
         let errors = self.pipes.take_errors();
-        let (name, limit) = (&self.pipes.name, run::Limit::from(self.limit));
+        let (name, limit) = (&self.pipes.name, stored::Limit::from(self.limit));
         let ignored = std::mem::take(&mut self.effort).deviation(self.limit).map(|deviation| {
             format!(
                 "{name} seems to ignore the limit {limit}: it reports {deviation} for most moves"

@@ -11,7 +11,7 @@ use std::io::{self, Read};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, ExitCode, Stdio};
 
-use ringrift_core::run::validate::pair::OWN_ENGINE;
+use ringrift_spec::run::validate::pair::OWN_ENGINE;
 use rustix::process::{Pid, Signal};
 
 /// This program, also after its file was replaced or removed by an update.

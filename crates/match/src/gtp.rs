@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::{Args, value_parser};
 use player::Player;
-use ringrift_core::run::opening;
+use ringrift_spec::play::opening;
 use ringrift_wire::any_game::{GameFault, RunnerGame, RunnerPair, RunnerReport};
 use ringrift_wire::pair::{Contestant, Ending, Score};
 use serde_json::json;

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 
 use cozy_chess::{Board, Piece};
-use ringrift_core::run::opening::{place, quiet};
+use ringrift_spec::play::opening::{place, quiet};
 use ringrift_wire::pair::{BookEntry, PairSpec};
 use ringrift_wire::rules::Variant;
 
@@ -97,7 +97,7 @@ pub fn draw(seed: u64, index: u32, plies: u16) -> Result<Game, NotLegal> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use ringrift_core::limits;
+    use ringrift_spec::limits;
     use serde_json::json;
 
     use super::*;

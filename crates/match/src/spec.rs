@@ -2,8 +2,8 @@
 
 use std::io::{self, Read};
 
-use ringrift_core::limits;
-use ringrift_core::run::validate;
+use ringrift_spec::limits;
+use ringrift_spec::run::validate;
 use ringrift_wire::pair::PairSpec;
 
 /// The texts of a run's contestants fit a payload of the queue; JSON may double them, by escapes.

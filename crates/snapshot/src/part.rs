@@ -9,7 +9,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ringrift_core::data::BlobId;
+use ringrift_spec::data::BlobId;
 use rustix::fs::OFlags;
 
 use crate::at;

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_client::{Client, ClientError};
-use ringrift_core::data::BlobId;
+use ringrift_spec::data::BlobId;
 
 use crate::part::{Part, changed};
 use crate::snapshot::Snapshot;
 
 /// Parts that are on their way at once. Each waits for two disks and a commit, and takes a block of the agent's memory.
 const PARTS_AT_ONCE_MAX: usize = 3;
-/// Time between two renewals of the parts that have arrived: well within [`ringrift_core::limits::BLOB_GRACE`].
+/// Time between two renewals of the parts that have arrived: well within [`ringrift_spec::limits::BLOB_GRACE`].
 const RENEWAL_PERIOD: Duration = Duration::from_secs(60);
 
 /// Why a snapshot was not stored.

@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 
-use ringrift_core::data::BlobId;
+use ringrift_spec::data::BlobId;
 
 use crate::manifest::{self, Entry, total_bytes};
 use crate::part::{Files, Part, changed};

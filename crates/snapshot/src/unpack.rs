@@ -7,7 +7,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{PermissionsExt as _, lchown, symlink};
 use std::path::Path;
 
-use ringrift_core::data::BlobId;
+use ringrift_spec::data::BlobId;
 
 use crate::at;
 use crate::manifest::{Kind, Manifest, malformed, total_bytes};

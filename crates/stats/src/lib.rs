@@ -26,6 +26,7 @@ pub mod root;
 pub mod sprt;
 mod stopped;
 pub mod tuning;
+pub mod words;
 
 pub use counts::{Counts, Pentanomial, Score};
 pub use estimate::{Estimate, nelo};

@@ -2,6 +2,7 @@
 //!
 //! [`Pool::fit`] is RingRift's own: one fit of all results, with honest errors. It does not depend on the order of the games.
 
+pub mod counted;
 mod covariance;
 mod fit;
 mod live;

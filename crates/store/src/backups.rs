@@ -6,8 +6,8 @@ use std::{fmt, io};
 
 use futures::StreamExt as _;
 use object_store::path::Path;
-use ringrift_core::data::BlobId;
-use ringrift_core::time::Moment;
+use ringrift_spec::data::BlobId;
+use ringrift_spec::time::Moment;
 use serde::{Deserialize, Serialize};
 
 use super::{Bucket, Content};

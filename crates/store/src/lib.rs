@@ -22,7 +22,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use object_store::buffered::BufWriter;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};
-use ringrift_core::data::BlobId;
+use ringrift_spec::data::BlobId;
 use tokio::io::AsyncWriteExt as _;
 
 /// Larger objects are uploaded in parts. S3 needs at least 5 MiB, and allows 10,000 parts.

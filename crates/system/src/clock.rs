@@ -4,7 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
-use ringrift_core::time::Moment;
+use ringrift_spec::time::Moment;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::time::Instant;
 

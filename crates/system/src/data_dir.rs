@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use ringrift_core::id::{IdError, NodeId};
+use ringrift_spec::id::{IdError, NodeId};
 use ringrift_trust::secret::{PEERS_FILE, TOKEN_FILE};
 
 /// Held for as long as the agent runs; the operating system frees it when the process ends.

@@ -1,9 +1,8 @@
 //! Tokens of people and programs, and identities of nodes. Keys, digests and certificates are hexadecimal text.
 
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use crate::word::words;
 
 words! {
     /// The rights that a token gives.

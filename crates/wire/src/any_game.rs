@@ -2,30 +2,12 @@
 //!
 //! The runner is a persistent program. The `payload` of each task is a [`RunnerPair`], and its `result` a [`RunnerReport`].
 
+pub use ringrift_spec::play::http::{GameRunner, OPENINGS_DEFAULT};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::pair::{Contestant, Ending, EngineOptions, Score};
-
-/// The number of openings of a runner that names none. Such a runner takes the number of an opening as a seed.
-pub const OPENINGS_DEFAULT: u32 = 1_000_000_000;
 /// The field of an item's result that holds a [`RunnerReport`]. A report on chess is the whole result.
 pub const REPORT_FIELD: &str = "of_runner";
-
-/// A program of the user that plays the pairs of a run, in any game.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct GameRunner {
-    /// Program and arguments; no shell.
-    pub argv: Vec<String>,
-    /// Number of its openings. Each pair of a match-up gets another number below this one.
-    #[serde(default = "openings_default")]
-    pub openings: u32,
-}
-
-const fn openings_default() -> u32 {
-    OPENINGS_DEFAULT
-}
 
 /// One pair to play: two games from one opening. Of two players, the first contestant has the first side in the first game.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use ringrift_core::data::BlobId;
+use ringrift_spec::data::BlobId;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

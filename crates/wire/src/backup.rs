@@ -11,7 +11,7 @@
 
 use std::io::{self, Read};
 
-use ringrift_core::data::BlobId;
+use ringrift_spec::data::BlobId;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

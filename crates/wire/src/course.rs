@@ -1,8 +1,6 @@
 //! The figures of a match-up after each of its pairs.
 
-use ringrift_core::run::report::course::{Course, CoursePoint, Forecast};
-use ringrift_core::run::report::difference;
-use ringrift_core::run::report::nodes::NodeFigures;
+use ringrift_stats::words::difference;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -89,23 +87,6 @@ impl NodeResults {
     }
 }
 
-impl From<NodeFigures> for NodeResults {
-    fn from(NodeFigures { node, tally, elo, unusual_scores, unusual_faults }: NodeFigures) -> Self {
-        let [elo, elo_lower, elo_upper] = elo;
-        Self {
-            node: node.into(),
-            pairs: tally.count(),
-            pentanomial: tally.pairs.into(),
-            faulty_pairs: tally.faulty_pairs,
-            elo,
-            elo_lower,
-            elo_upper,
-            unusual_scores,
-            unusual_faults,
-        }
-    }
-}
-
 /// A match-up after some pairs.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PathPoint {
@@ -134,26 +115,4 @@ pub struct TestOutlook {
     pub pairs: [u32; 3],
     /// The time between two of its last pairs; null before the second one.
     pub pair_seconds: Option<f64>,
-}
-
-impl MatchupPath {
-    /// The course of this match-up.
-    #[must_use]
-    pub fn new(matchup: u16, Course { points, forecast, pair_seconds, nodes }: Course) -> Self {
-        let point = |CoursePoint { pairs, llr, elo: [elo, elo_lower, elo_upper] }| PathPoint {
-            pairs,
-            llr,
-            elo,
-            elo_lower,
-            elo_upper,
-        };
-        let outlook = forecast.map(|Forecast { pass, inconclusive, pairs }| TestOutlook {
-            pass,
-            inconclusive,
-            pairs,
-            pair_seconds,
-        });
-        let nodes = nodes.into_iter().map(Into::into).collect();
-        Self { matchup, points: points.into_iter().map(point).collect(), outlook, nodes }
-    }
 }

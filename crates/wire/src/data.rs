@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ringrift_core::data::{Blob, BlobId, Catalog};
-use ringrift_core::id::QueueName;
+use ringrift_spec::data::BlobId;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -38,26 +37,6 @@ pub struct BlobParts {
 }
 
 impl BlobStatus {
-    /// The record of a known blob, with the name that it has for the tokens of `queue`.
-    #[must_use]
-    pub fn of(catalog: &Catalog, id: BlobId, queue: Option<&QueueName>) -> Option<Self> {
-        let Blob { bytes, holders, name: _, used: _ } = catalog.blobs().get(&id)?;
-        let parts = catalog.with_parts(catalog.parts(&id));
-        let lengths = parts.iter().filter_map(|part| catalog.blobs().get(part)).map(|it| it.bytes);
-        Some(Self {
-            digest: id.to_string(),
-            bytes: *bytes,
-            holders: holders.iter().map(ToString::to_string).collect(),
-            stored: catalog.store().blobs.contains(&id),
-            name: catalog.name(&id, queue).cloned(),
-            parts: (!parts.is_empty()).then(|| BlobParts {
-                count: parts.len(),
-                bytes: lengths.fold(0, u64::saturating_add),
-                lost: parts.intersection(catalog.lost()).count(),
-            }),
-        })
-    }
-
     /// Its length with those of its parts.
     #[must_use]
     pub fn total_bytes(&self) -> u64 {

@@ -1,6 +1,7 @@
 //! The ratings of the cluster. `docs/guides/ratings.md` explains them.
 
-use ringrift_core::ratings::{Counted, Fit, Rating, Transitivity};
+use ringrift_stats::rating::counted::Counted;
+use ringrift_stats::rating::{Fit, Rating, Transitivity};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

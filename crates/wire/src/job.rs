@@ -2,12 +2,12 @@
 //!
 //! A job here is a Job, a Gauntlet or a Tournament, and its `job_id` is the id of the run.
 
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::pair::Contestant;
 use crate::run::{Play, RunKind, RunSpec, Standing, default_queue};
-use crate::word::words;
 use crate::work::Resources;
 
 /// Body of `POST /api/jobs/submit`.

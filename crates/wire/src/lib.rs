@@ -15,7 +15,6 @@ pub mod data;
 pub mod doctor;
 pub mod elo;
 pub mod event;
-pub mod exact;
 pub mod games;
 pub mod job;
 pub mod lock;
@@ -30,7 +29,6 @@ pub mod problem;
 pub mod process;
 pub mod routes;
 pub mod rows;
-pub mod rules;
 pub mod run;
 pub mod spreadsheet;
 pub mod status;
@@ -39,11 +37,14 @@ pub mod stream;
 pub mod task;
 pub mod tenancy;
 pub mod tenure;
-mod texts;
+#[cfg(test)]
+mod tests;
 pub mod training;
 pub mod warm;
-mod word;
 pub mod work;
+
+pub use ringrift_spec::exact;
+pub use ringrift_spec::play::http::rules;
 
 /// The port on which agents serve HTTP.
 pub const HTTP_PORT: u16 = 8770;

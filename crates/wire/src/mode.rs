@@ -1,9 +1,8 @@
 //! The modes of membership and consensus, and the views of elections.
 
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
-
-use crate::word::words;
 
 words! {
     /// How agents find out which agents are alive.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::status::{NodeFacts, Peer};
-use crate::word::words;
 
 /// Reply of `POST /gossip` and `POST /gossip/anti-entropy`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]

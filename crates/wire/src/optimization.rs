@@ -1,13 +1,13 @@
 //! Optimizations: their spec and their state. `docs/guides/tuning.md` explains them.
 
+pub use ringrift_spec::optimization::http::{
+    OptimizationSpec, SearchMethod, TunedEngine, TunedParameter,
+};
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-pub use crate::run::spec::optimization::{
-    OptimizationSpec, SearchMethod, TunedEngine, TunedParameter,
-};
 use crate::run::{RunStatus, Verdict, default_queue};
-use crate::word::words;
 
 /// Body of `POST /optimizations`. Starting the same Optimization again is harmless.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]

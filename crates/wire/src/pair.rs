@@ -2,20 +2,21 @@
 //! and sides swapped.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use ringrift_core::data::BlobId;
-use ringrift_core::queue::process;
-use ringrift_core::queue::workspace::Workspace;
-pub use ringrift_core::run::EngineOptions;
-use ringrift_core::run::validate::{self, SpecError};
-use ringrift_core::run::{self, Openings};
-use ringrift_core::time::Span;
+use ringrift_spec::check::SpecError;
+use ringrift_spec::data::BlobId;
+pub use ringrift_spec::engine_options::EngineOptions;
+pub(crate) use ringrift_spec::play::http::time_margin_ms;
+pub use ringrift_spec::play::http::{Contestant, Limit};
+use ringrift_spec::play::stored::Openings;
+use ringrift_spec::program::process;
+use ringrift_spec::program::workspace::Workspace;
+use ringrift_spec::run::validate;
+use ringrift_spec::time::Span;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::rules::Rules;
-use crate::texts;
 
 /// The field with the [`PairReport`] in the result of `ringrift-match pairs`. By it a worker knows this runner from a user's.
 pub const WARM_REPORT_FIELD: &str = "of_warm_chess_engines";
@@ -158,113 +159,6 @@ impl PairSpec {
     }
 }
 
-/// An engine with its settings.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Contestant {
-    /// Name; unique within a run.
-    pub name: String,
-    /// Program and arguments; `["own"]` is the runner's own small engine.
-    pub argv: Vec<String>,
-    /// Engine options.
-    #[serde(default, deserialize_with = "texts::options")]
-    #[schema(schema_with = texts::options_schema)]
-    pub options: EngineOptions,
-    /// Limit of each search.
-    pub limit: Limit,
-}
-
-/// Limit of each search: exactly one of nodes, depth, time and a clock.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Limit {
-    /// Nodes searched. Games can be repeated exactly.
-    Nodes(u64),
-    /// Depth in plies. Games can be repeated exactly.
-    Depth(u32),
-    /// Milliseconds of wall-clock time.
-    MovetimeMs(u64),
-    /// A clock for the whole game, such as 10 s and 0.1 s for each move.
-    Clock {
-        /// Milliseconds at the beginning of the game.
-        base_ms: u64,
-        /// Milliseconds that each move adds.
-        #[serde(default)]
-        increment_ms: u64,
-        /// Moves after which `base_ms` is added again; 0 or absent for never.
-        #[serde(default, skip_serializing_if = "is_never")]
-        moves: u16,
-    },
-}
-
-const fn is_never(moves: &u16) -> bool {
-    *moves == 0
-}
-
-impl Limit {
-    /// Reads a clock as cutechess writes it: `[MOVES/][MINUTES:]SECONDS[+INCREMENT]`.
-    ///
-    /// # Errors
-    /// The text has another form, or gives no time.
-    pub fn from_time_control(text: &str) -> Result<Self, String> {
-        let millis = |seconds: &str| {
-            let seconds = seconds.strip_suffix('s').unwrap_or(seconds).parse().ok()?;
-            u64::try_from(Duration::try_from_secs_f64(seconds).ok()?.as_millis()).ok()
-        };
-        let read = || {
-            let (moves, rest) = text.split_once('/').unwrap_or(("0", text));
-            let (base, increment) = rest.split_once('+').unwrap_or((rest, "0"));
-            let (minutes, seconds) = base.split_once(':').unwrap_or(("0", base));
-            let base_ms = millis(minutes)?.checked_mul(60)?.checked_add(millis(seconds)?)?;
-            let (increment_ms, moves) = (millis(increment)?, moves.parse().ok()?);
-            (base_ms > 0 || increment_ms > 0).then_some(Self::Clock {
-                base_ms,
-                increment_ms,
-                moves,
-            })
-        };
-        read().ok_or_else(|| {
-            format!("{text:?} is not a time control such as 10+0.1, 1:30+1 or 40/60+0.6")
-        })
-    }
-}
-
-impl From<Limit> for run::Limit {
-    fn from(limit: Limit) -> Self {
-        match limit {
-            Limit::Nodes(nodes) => Self::Nodes(nodes),
-            Limit::Depth(plies) => Self::Depth(plies),
-            Limit::MovetimeMs(millis) => Self::MoveTime(Span(millis)),
-            Limit::Clock { base_ms, increment_ms, moves } => {
-                Self::Clock { base: Span(base_ms), increment: Span(increment_ms), moves }
-            }
-        }
-    }
-}
-
-impl From<Contestant> for run::Contestant {
-    fn from(contestant: Contestant) -> Self {
-        let Contestant { name, argv, options, limit } = contestant;
-        let limit = limit.into();
-        Self { name, argv, options, limit }
-    }
-}
-
-impl From<run::Contestant> for Contestant {
-    fn from(contestant: run::Contestant) -> Self {
-        let run::Contestant { name, argv, options, limit } = contestant;
-        let limit = match limit {
-            run::Limit::Nodes(nodes) => Limit::Nodes(nodes),
-            run::Limit::Depth(plies) => Limit::Depth(plies),
-            run::Limit::MoveTime(span) => Limit::MovetimeMs(span.0),
-            run::Limit::Clock { base, increment, moves } => {
-                Limit::Clock { base_ms: base.0, increment_ms: increment.0, moves }
-            }
-        };
-        Self { name, argv, options, limit }
-    }
-}
-
 /// Result of a pair.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PairReport {
@@ -349,25 +243,6 @@ pub enum Ending {
     Rules,
 }
 
-impl From<Ending> for run::Ending {
-    fn from(ending: Ending) -> Self {
-        match ending {
-            Ending::Checkmate => Self::Checkmate,
-            Ending::Stalemate => Self::Stalemate,
-            Ending::Repetition => Self::Repetition,
-            Ending::FiftyMoves => Self::FiftyMoves,
-            Ending::InsufficientMaterial => Self::InsufficientMaterial,
-            Ending::PlyLimit => Self::PlyLimit,
-            Ending::IllegalMove => Self::IllegalMove,
-            Ending::TimeLoss => Self::TimeLoss,
-            Ending::Crash => Self::Crash,
-            Ending::Hang => Self::Hang,
-            Ending::Infrastructure => Self::Infrastructure,
-            Ending::Rules => Self::Rules,
-        }
-    }
-}
-
 const fn opening_plies() -> u16 {
     8
 }
@@ -376,9 +251,4 @@ const fn plies_max() -> u16 {
 }
 const fn reply_timeout_ms() -> u64 {
     10_000
-}
-/// Enough for an engine that keeps its time: an operating system wakes a process within some milliseconds,
-/// and time without a processor does not count.
-pub(crate) const fn time_margin_ms() -> u64 {
-    10
 }

@@ -2,17 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringrift_core::check::SpecError;
-use ringrift_core::data::BlobId;
-use ringrift_core::queue::failure::FailureKind;
-use ringrift_core::queue::process::{self, OnDisconnect};
-use ringrift_core::queue::workspace::Workspace;
-use ringrift_core::run::Program;
+use ringrift_spec::check::SpecError;
+use ringrift_spec::data::BlobId;
+use ringrift_spec::program::failure::FailureKind;
+use ringrift_spec::program::process;
+pub use ringrift_spec::program::process::OnDisconnect as Disconnect;
+use ringrift_spec::program::process::OnDisconnect;
+use ringrift_spec::program::workspace::Workspace;
+use ringrift_spec::run::program::Program;
+use ringrift_spec::texts;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::exact::ExactJson;
-use crate::texts;
 
 /// A program with its arguments, its own part of the environment, and its folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,25 +98,6 @@ impl ProcessSpec {
         match self.payload {
             Some(_) => workspace.check_persistent("config.cwd"),
             None => Ok(()),
-        }
-    }
-}
-
-/// The fate of a task whose node cannot reach a leader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Disconnect {
-    /// It is stopped before its lease ends, so attempts never overlap.
-    Stop,
-    /// It keeps running. Attempts may overlap, and one result counts.
-    Continue,
-}
-
-impl From<Disconnect> for OnDisconnect {
-    fn from(choice: Disconnect) -> Self {
-        match choice {
-            Disconnect::Stop => Self::Stop,
-            Disconnect::Continue => Self::Continue,
         }
     }
 }

@@ -7,7 +7,7 @@ mod rights;
 mod table;
 
 pub use rights::Right;
-use ringrift_core::access::Principal;
+use ringrift_spec::access::Principal;
 pub use table::ROUTES;
 
 /// Whether a request whose reply got lost may be sent again.

@@ -2,9 +2,10 @@
 
 mod file;
 
-use ringrift_core::data::{BlobId, Placement};
-use ringrift_core::limits::{ROW_BYTES_MAX, RUN_ITEMS_MAX, TABLE_BYTES_MAX};
-use ringrift_core::run::Braces;
+use ringrift_spec::data::BlobId;
+use ringrift_spec::data::placement::Placement;
+use ringrift_spec::limits::{ROW_BYTES_MAX, RUN_ITEMS_MAX, TABLE_BYTES_MAX};
+use ringrift_spec::program::placeholder::Braces;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

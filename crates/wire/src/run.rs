@@ -1,20 +1,18 @@
 //! Runs: what the controller, the CLI and `POST /gauntlet/execute` submit ([`RunSpec`]), and what they see.
 
-pub(crate) mod spec;
-
 use std::collections::BTreeMap;
 use std::fmt;
 
-use ringrift_core::run::{self, report};
+pub use ringrift_spec::gauntlet::http::{GauntletSpec, Hypotheses, Model, Stop};
+pub use ringrift_spec::job::http::JobSpec;
+pub use ringrift_spec::play::http::Play;
+pub use ringrift_spec::submit::http::{Execute, RunSpec, Submit, default_queue};
+pub use ringrift_spec::tournament::http::TournamentSpec;
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub use self::spec::{
-    Execute, GauntletSpec, Hypotheses, JobSpec, Model, Play, RunSpec, Stop, Submit, TournamentSpec,
-    default_queue,
-};
 use crate::builds::Builds;
-use crate::word::words;
 use crate::work::{Pending, Resources};
 
 /// Reply of `POST /runs` and `POST /gauntlet/execute`.
@@ -280,16 +278,6 @@ impl RunKind {
     }
 }
 
-impl From<report::RunKind> for RunKind {
-    fn from(kind: report::RunKind) -> Self {
-        match kind {
-            report::RunKind::Job => Self::Job,
-            report::RunKind::Gauntlet => Self::Gauntlet,
-            report::RunKind::Tournament => Self::Tournament,
-        }
-    }
-}
-
 words! {
     /// The phase of a run.
     pub enum Phase {
@@ -304,17 +292,6 @@ words! {
     }
 }
 
-impl From<report::Phase> for Phase {
-    fn from(phase: report::Phase) -> Self {
-        match phase {
-            report::Phase::Active => Self::Active,
-            report::Phase::Succeeded => Self::Succeeded,
-            report::Phase::Failed => Self::Failed,
-            report::Phase::Cancelled => Self::Cancelled,
-        }
-    }
-}
-
 words! {
     /// The verdict on a gauntlet's candidate.
     pub enum Verdict {
@@ -324,16 +301,6 @@ words! {
         Reject = "reject",
         /// The pairs ran out before the tests had decided.
         Inconclusive = "inconclusive",
-    }
-}
-
-impl From<run::Verdict> for Verdict {
-    fn from(verdict: run::Verdict) -> Self {
-        match verdict {
-            run::Verdict::Promote => Self::Promote,
-            run::Verdict::Reject => Self::Reject,
-            run::Verdict::Inconclusive => Self::Inconclusive,
-        }
     }
 }
 
@@ -437,16 +404,6 @@ words! {
     }
 }
 
-impl From<run::DecisionKind> for Decision {
-    fn from(decision: run::DecisionKind) -> Self {
-        match decision {
-            run::DecisionKind::AcceptH1 => Self::AcceptH1,
-            run::DecisionKind::AcceptH0 => Self::AcceptH0,
-            run::DecisionKind::Inconclusive => Self::Inconclusive,
-        }
-    }
-}
-
 impl MatchupStatus {
     /// The faults in words, such as `net-0388 lost by 1 hang`; `None` if there were none.
     #[must_use]
@@ -491,7 +448,7 @@ impl MatchupStatus {
     /// game was won; `None` before the first figures.
     #[must_use]
     pub fn difference(&self) -> Option<String> {
-        report::difference(self.elo, self.elo_lower, self.elo_upper)
+        ringrift_stats::words::difference(self.elo, self.elo_lower, self.elo_upper)
     }
 }
 
@@ -525,7 +482,7 @@ impl Standing {
     /// Its Elo with the interval, such as `+13.3 (-0.9 to +26.7)`; `None` before the end.
     #[must_use]
     pub fn difference(&self) -> Option<String> {
-        ringrift_core::run::report::difference(self.elo, self.elo_lower, self.elo_upper)
+        ringrift_stats::words::difference(self.elo, self.elo_lower, self.elo_upper)
     }
 }
 

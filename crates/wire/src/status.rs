@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::mode::ModeWish;
 pub use crate::mode::{ConsensusMode, MembershipMode};
-use crate::word::words;
 
 /// Reply of `GET /status`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]

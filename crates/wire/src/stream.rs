@@ -11,7 +11,7 @@ pub mod frame;
 mod golden;
 pub mod message;
 
-use ringrift_core::limits;
+use ringrift_spec::limits;
 
 /// Path of the upgrade.
 pub const PATH: &str = "/work/stream";

@@ -4,11 +4,11 @@ pub mod columns;
 
 use std::collections::BTreeMap;
 
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::exact::ExactJson;
-use crate::word::words;
 
 words! {
     /// The state of a task.

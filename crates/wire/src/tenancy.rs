@@ -1,9 +1,8 @@
 //! Tenants' queues, what nodes have, and sessions.
 
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use crate::word::words;
 
 /// The highest priority. As a cap it limits no item, so it removes the cap.
 pub const NO_PRIORITY_CAP: u32 = 100;

@@ -6,6 +6,11 @@ pub mod views;
 
 use std::collections::BTreeMap;
 
+pub use ringrift_spec::training::http::{
+    Gate, GateMode, GenerationSize, InitialModel, Learning, PaceSpec, PlateauSpec, Program,
+    RatingBaseline, RatingSpec, React, RollbackSpec, TrainingOrder, TrainingSpec, When, Window,
+};
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
@@ -14,12 +19,7 @@ pub use self::metrics::{Metric, MetricsPage, MetricsQuery, MetricsRow};
 pub use self::revisions::{
     FieldChange, RevisionStatus, SpecQuery, StageRevisions, TrainingUpdate, merge_diff, merge_patch,
 };
-pub use crate::run::spec::training::{
-    Gate, GateMode, GenerationSize, InitialModel, Learning, PaceSpec, PlateauSpec, Program,
-    RatingBaseline, RatingSpec, React, RollbackSpec, TrainingOrder, TrainingSpec, When, Window,
-};
 use crate::run::{RunStatus, Verdict, default_queue};
-use crate::word::words;
 use crate::work::is_zero;
 
 /// Body of `POST /trainings`. Starting the same Training again is harmless.

@@ -5,11 +5,11 @@ mod why;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringrift_core::data::BlobId;
-use ringrift_core::limits;
-use ringrift_core::queue::item::{Cause, Status};
-use ringrift_core::run::pins::FileCheck;
-use ringrift_core::time::Span;
+use ringrift_spec::data::BlobId;
+use ringrift_spec::limits;
+use ringrift_spec::run::pins::FileCheck;
+use ringrift_spec::time::Span;
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -21,7 +21,6 @@ use crate::exact::ExactJson;
 use crate::problem::Problem;
 use crate::rows::RowAddress;
 use crate::warm::TrainingPart;
-use crate::word::words;
 
 /// A node writes this behind the number of bytes where it cut a long output.
 pub const CUT: &str = " bytes were cut here; the end follows]";
@@ -293,21 +292,6 @@ words! {
     }
 }
 
-impl From<Status> for ItemStatus {
-    fn from(status: Status) -> Self {
-        match status {
-            Status::Delayed => Self::Delayed,
-            Status::Blocked => Self::Blocked,
-            Status::Ready => Self::Pending,
-            Status::Claimed => Self::Claimed,
-            Status::Running => Self::Running,
-            Status::Completed => Self::Completed,
-            Status::Dead => Self::Failed,
-            Status::Cancelled => Self::Cancelled,
-        }
-    }
-}
-
 words! {
     /// Why an item failed permanently.
     pub enum DeathCause {
@@ -327,21 +311,6 @@ words! {
         Dependency = "dependency",
         /// Several workers claimed it, but each lost the claim before it started the item.
         NeverStarted = "never_started",
-    }
-}
-
-impl From<Cause> for DeathCause {
-    fn from(cause: Cause) -> Self {
-        match cause {
-            Cause::Final => Self::Final,
-            Cause::AttemptsFailed => Self::AttemptsFailed,
-            Cause::AttemptTimeout => Self::AttemptTimeout,
-            Cause::NodeLost => Self::NodeLost,
-            Cause::PendingTimeout => Self::PendingTimeout,
-            Cause::TotalTimeout => Self::TotalTimeout,
-            Cause::Dependency(_) => Self::Dependency,
-            Cause::NeverStarted => Self::NeverStarted,
-        }
     }
 }
 

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use ringrift_core::id::WorkId;
-use ringrift_core::queue::work_type::PROCESS;
+use ringrift_spec::id::WorkId;
+use ringrift_spec::program::work_type::PROCESS;
 use ringrift_supervisor::BATCH_TIME_MAX;
 use ringrift_wire::work::WorkItem;
 use tokio::task::Id;
@@ -148,6 +148,7 @@ async fn run(
         return end;
     };
     runners.make_way_for(&claimed.item, turn.free_beside()).await;
+    let context = TaskContext { runners: &runners, reporter: &reporter };
     let begun = reporter.now();
     // A folder or a secret may be on a slow drive. That time must not count for other tasks.
     let is_late = || reporter.now().saturating_sub(begun) > BATCH_TIME_MAX;
@@ -166,15 +167,7 @@ async fn run(
             Some((like, _, _)) => {
                 Ok(like.again_for(held.work_id, item, held.holding.token(), &runners))
             }
-            None => {
-                prepare_first(
-                    item,
-                    &held,
-                    begun,
-                    TaskContext { runners: &runners, reporter: &reporter },
-                )
-                .await
-            }
+            None => prepare_first(item, &held, begun, context).await,
         };
         match prepared {
             Ok(prepared) => ready.push((prepared, program, held)),

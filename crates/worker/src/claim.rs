@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use ringrift_client::{Client, ClientError};
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 use ringrift_wire::problem::Code;
 use ringrift_wire::problem::Retry;
 use ringrift_wire::tenancy;

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 use ringrift_wire::exact::ExactJson;
 use ringrift_wire::work::WorkItem;
 

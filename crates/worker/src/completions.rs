@@ -4,7 +4,7 @@ use std::mem::take;
 use std::time::Duration;
 
 use ringrift_client::Client;
-use ringrift_core::limits;
+use ringrift_spec::limits;
 use ringrift_system::clock::Clock;
 use ringrift_wire::exact::ExactJson;
 use ringrift_wire::work;

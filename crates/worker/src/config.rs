@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ringrift_core::id::NodeId;
-use ringrift_core::time::{Moment, Span};
+use ringrift_spec::id::NodeId;
+use ringrift_spec::time::{Moment, Span};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -40,7 +40,7 @@ pub struct WorkerConfig {
     pub restarts_within: Duration,
     /// The ways in which this agent may end.
     pub end: AgentEnd,
-    /// Length of a claim's lease, limited to the range from `LEASE_MIN` to `LEASE_MAX` of [`ringrift_core::limits`].
+    /// Length of a claim's lease, limited to the range from `LEASE_MIN` to `LEASE_MAX` of [`ringrift_spec::limits`].
     pub lease: Span,
     /// The user that tasks run as; `None` for the agent's.
     pub task_user: Option<OtherUser>,

@@ -13,10 +13,11 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _};
-use ringrift_core::data::{BlobId, DataWord, Placement};
-use ringrift_core::queue::work_type::PROCESS;
-use ringrift_core::queue::workspace::OUTPUTS_FIELD;
 use ringrift_snapshot::{Patterns, Selection, Summary};
+use ringrift_spec::data::placement::Placement;
+use ringrift_spec::data::{BlobId, DataWord};
+use ringrift_spec::program::work_type::PROCESS;
+use ringrift_spec::program::workspace::OUTPUTS_FIELD;
 use ringrift_supervisor::TaskUser;
 use ringrift_wire::exact::{ExactJson, Fields};
 use ringrift_wire::task::columns;
@@ -56,7 +57,7 @@ pub trait TaskData: Debug + Send + Sync {
         selection: Selection,
         owner: Option<u32>,
     ) -> BoxFuture<'_, Result<Summary, String>>;
-    /// Tries to keep blobs that no result names yet for another [`ringrift_core::limits::BLOB_GRACE`].
+    /// Tries to keep blobs that no result names yet for another [`ringrift_spec::limits::BLOB_GRACE`].
     fn renew(&self, blobs: Vec<BlobId>) -> BoxFuture<'_, ()>;
     /// Stores files here and on another node, and returns their digests in order.
     fn outputs(&self, files: Vec<File>) -> BoxFuture<'_, Result<Vec<BlobId>, String>>;

@@ -7,7 +7,7 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use ringrift_core::data::BlobId;
+use ringrift_spec::data::BlobId;
 use ringrift_supervisor::TaskUser;
 use rustix::fs::OFlags;
 

@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::future::join_all;
-use ringrift_core::limits::FOLDERS_LACKING_MAX;
-use ringrift_core::queue::capability;
-use ringrift_core::queue::process::SECRET;
+use ringrift_spec::limits::FOLDERS_LACKING_MAX;
+use ringrift_spec::program::process::SECRET;
+use ringrift_spec::resources::capability;
 use tokio::sync::watch;
 
 /// Longest wait for a look at a folder. After that a network drive hangs, and the folder counts as lacking.

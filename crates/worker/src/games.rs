@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ringrift_core::queue::workspace::Workspace;
+use ringrift_spec::program::workspace::Workspace;
 use ringrift_supervisor::INPUT_BYTES_MAX;
 use ringrift_wire::any_game::{REPORT_FIELD, RunnerReport};
 use ringrift_wire::exact::{ExactJson, Fields};

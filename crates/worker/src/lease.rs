@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ringrift_core::limits;
-use ringrift_core::time::Span;
+use ringrift_spec::limits;
+use ringrift_spec::time::Span;
 use tokio::sync::watch;
 
 use crate::process::{self, DISCONNECTED_MAX, Interruption};
@@ -237,7 +237,7 @@ impl Holding {
 
 #[cfg(test)]
 mod tests {
-    use ringrift_core::queue::process::OnDisconnect;
+    use ringrift_spec::program::process::OnDisconnect;
 
     use super::*;
 

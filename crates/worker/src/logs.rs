@@ -13,7 +13,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 use ringrift_supervisor::{SWITCHES_EXTENSION, Usage};
 use ringrift_wire::work::{AttemptUsage, LogsQuery, OutputStream};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ringrift_core::id::WorkId;
-use ringrift_core::queue::failure::FailureKind;
+use ringrift_spec::id::WorkId;
+use ringrift_spec::program::failure::FailureKind;
 use ringrift_wire::warm::TrainingPart;
 use serde::{Deserialize, Serialize};
 

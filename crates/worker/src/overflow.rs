@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringrift_core::queue::failure::{FailureKind, is_retried};
+use ringrift_spec::program::failure::{FailureKind, is_retried};
 use ringrift_wire::work::WorkItem;
 
 use super::Worker;

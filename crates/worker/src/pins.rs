@@ -1,10 +1,10 @@
-//! Compares the files of a pair's contestants with the [pins](ringrift_core::run::pins) of its run, before and after the pair.
+//! Compares the files of a pair's contestants with the [pins](ringrift_spec::run::pins) of its run, before and after the pair.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use ringrift_core::data::BlobId;
-use ringrift_core::run::pins::{FileCheck, PinnedFile, RESULT_FIELD};
+use ringrift_spec::data::BlobId;
+use ringrift_spec::run::pins::{FileCheck, PinnedFile, RESULT_FIELD};
 use ringrift_supervisor::TaskUser;
 use ringrift_wire::exact::ExactJson;
 use serde::{Deserialize, Serialize};

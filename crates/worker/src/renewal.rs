@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 use ringrift_wire::work;
 
 use super::congestion::CongestionWindow;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ringrift_client::Client;
-use ringrift_core::data::BlobId;
-use ringrift_core::id::WorkId;
-use ringrift_core::limits;
+use ringrift_spec::data::BlobId;
+use ringrift_spec::id::WorkId;
+use ringrift_spec::limits;
 use ringrift_system::clock::Clock;
 use ringrift_wire::data::Digests;
 use ringrift_wire::exact::ExactJson;

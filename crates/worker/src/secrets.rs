@@ -8,7 +8,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use ringrift_core::queue::process::{SECRET, is_name_of_secret};
+use ringrift_spec::program::process::{SECRET, is_name_of_secret};
 use tokio::io::AsyncReadExt as _;
 
 use crate::process::{Attempt, Finished};

@@ -3,8 +3,8 @@
 use std::future::pending;
 use std::time::Duration;
 
-use ringrift_core::limits;
-use ringrift_core::queue::drain::LEFT_BEFORE;
+use ringrift_spec::limits;
+use ringrift_spec::program::process::LEFT_BEFORE;
 
 use super::lease::Cause;
 use super::process::{EVICTION_GRACE, Interruption};

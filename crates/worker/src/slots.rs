@@ -11,8 +11,8 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ringrift_core::limits;
-use ringrift_core::queue::work_type::PAIR;
+use ringrift_spec::limits;
+use ringrift_spec::program::work_type::PAIR;
 use ringrift_supervisor::BATCH_TIME_MAX;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
@@ -320,7 +320,7 @@ impl Drop for Place {
 
 #[cfg(test)]
 mod tests {
-    use ringrift_core::queue::work_type::PROCESS;
+    use ringrift_spec::program::work_type::PROCESS;
 
     use super::*;
 

@@ -20,7 +20,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ringrift_core::id::{Token, WorkId};
+use ringrift_spec::id::{Token, WorkId};
 use ringrift_wire::work;
 
 use crate::logs;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use ringrift_client::ClientError;
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 use ringrift_wire::work::Stops;
 
 use super::lease::Cause;

@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 use ringrift_supervisor::LONG_LINE_EXTENSION;
 use ringrift_system::clock::Clock;
 use ringrift_system::disk;

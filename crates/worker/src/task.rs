@@ -21,8 +21,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use prepare::prepare;
-use ringrift_core::id::WorkId;
-use ringrift_core::queue::work_type::{PAIR, PROCESS};
+use ringrift_spec::id::WorkId;
+use ringrift_spec::program::work_type::{PAIR, PROCESS};
 use ringrift_wire::exact::ExactJson;
 use ringrift_wire::rows::RowFiles;
 use ringrift_wire::work;

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ringrift_client::Client;
-use ringrift_core::limits;
-use ringrift_core::queue::capability;
+use ringrift_spec::limits;
+use ringrift_spec::resources::capability;
 use ringrift_supervisor::IDLE_MAX;
 use ringrift_system::clock::Clock;
 use ringrift_wire::warm::ProgramsNeeded;

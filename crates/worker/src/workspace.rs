@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use cache::{Pinned, WorkspaceCache};
-use ringrift_core::data::BlobId;
+use ringrift_spec::data::BlobId;
 use ringrift_system::clock::Clock;
 use ringrift_wire::work::WorkItem;
 pub(crate) use setup::{Requester, Unready};

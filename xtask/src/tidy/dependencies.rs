@@ -61,7 +61,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "ringrift-wire",
         ],
     ),
-    ("ringrift-client", &["ringrift-core", "ringrift-trust", "ringrift-wire"]),
+    ("ringrift-client", &["ringrift-spec", "ringrift-trust", "ringrift-wire"]),
     ("ringrift-cluster", &["ringrift-core"]),
     (
         "ringrift-consensus",
@@ -78,19 +78,19 @@ const ARROWS: &[(&str, &[&str])] = &[
         "ringrift-controller",
         &[
             "ringrift-client",
-            "ringrift-core",
             "ringrift-crds",
+            "ringrift-spec",
             "ringrift-telemetry",
             "ringrift-trust",
             "ringrift-wire",
         ],
     ),
-    ("ringrift-core", &["ringrift-stats"]),
+    ("ringrift-core", &["ringrift-spec", "ringrift-stats"]),
     ("ringrift-crds", &[]),
     ("ringrift-auth", &["ringrift-system", "ringrift-trust"]),
     ("ringrift-supervisor", &[]),
     ("hexzero", &[]),
-    ("ringrift-match", &["ringrift-wire", "ringrift-core"]),
+    ("ringrift-match", &["ringrift-core", "ringrift-spec", "ringrift-wire"]),
     (
         "ringrift-node",
         &[
@@ -102,6 +102,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "ringrift-embedded",
             "ringrift-match",
             "ringrift-snapshot",
+            "ringrift-spec",
             "ringrift-store",
             "ringrift-system",
             "ringrift-telemetry",
@@ -113,22 +114,23 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("ringrift-gpu-probe", &[]),
     ("ringrift-ratings", &["ringrift-stats"]),
+    ("ringrift-spec", &["ringrift-stats"]),
     // Only in the test of its cases: `PURE` keeps them out of the crate itself.
     ("ringrift-stats", &["ringrift-core", "ringrift-match", "ringrift-ratings"]),
-    ("ringrift-store", &["ringrift-core"]),
-    ("ringrift-system", &["ringrift-core", "ringrift-trust"]),
+    ("ringrift-store", &["ringrift-spec"]),
+    ("ringrift-system", &["ringrift-spec", "ringrift-trust"]),
     ("ringrift-telemetry", &[]),
-    ("ringrift-snapshot", &["ringrift-client", "ringrift-core"]),
+    ("ringrift-snapshot", &["ringrift-client", "ringrift-spec"]),
     ("ringrift-trust", &[]),
     ("ringrift-web", &["ringrift-core", "ringrift-wire"]),
-    ("ringrift-wire", &["ringrift-core"]),
+    ("ringrift-wire", &["ringrift-spec", "ringrift-stats"]),
     (
         "ringrift-worker",
         &[
             "ringrift-client",
-            "ringrift-core",
             "ringrift-embedded",
             "ringrift-snapshot",
+            "ringrift-spec",
             "ringrift-supervisor",
             "ringrift-system",
             "ringrift-wire",
@@ -155,7 +157,8 @@ const FREE: &[&str] = &[
 /// these reads a clock, a file, a socket or entropy.
 const PURE: &[(&str, &[&str])] = &[
     ("ringrift-stats", &[]),
-    ("ringrift-core", &["ringrift-stats"]),
+    ("ringrift-spec", &["ringrift-stats"]),
+    ("ringrift-core", &["ringrift-spec", "ringrift-stats"]),
     (
         "ringrift-cluster",
         &[
@@ -167,13 +170,17 @@ const PURE: &[(&str, &[&str])] = &[
             "rand",
             "rand_core",
             "ringrift-core",
+            "ringrift-spec",
             "ringrift-stats",
         ],
     ),
 ];
 /// The dependencies that every crate of [`PURE`] may have.
 const PURE_TREE: &[&str] = &[
+    "equivalent",
     "fearless_simd",
+    "hashbrown",
+    "indexmap",
     "itoa",
     "libm",
     "memchr",
@@ -187,6 +194,8 @@ const PURE_TREE: &[&str] = &[
     "thiserror",
     "thiserror-impl",
     "unicode-ident",
+    "utoipa",
+    "utoipa-gen",
     "zmij",
 ];
 /// Crates that are never in the tree of a product, and why.
@@ -198,6 +207,7 @@ const KEPT_OUT: &[(&str, &[&str], &str)] = &[
     ),
     ("ringrift-supervisor", &["tokio"], "each slot has one, so it must be small"),
     ("ringrift-match", &["reqwest", "hyper", "tokio", "rustls"], "the game runner calls nobody"),
+    ("ringrift-match", &["ringrift-core"], "only its tests may wait for the state machine"),
 ];
 
 /// Checks the workspace under `root`.

@@ -1,4 +1,4 @@
-//! The crates `core`, `cluster` and `stats` only make decisions.
+//! The crates `core`, `cluster`, `spec` and `stats` only make decisions.
 
 use super::source::Token;
 use super::{Tree, Violation};
@@ -10,13 +10,15 @@ const CLOCKS: &[&str] = &["Instant", "SystemTime"];
 
 /// Where the sources of these crates are.
 const PURE: &[&str] = &["crates/core/src/", "crates/cluster/src/", "crates/stats/src/"];
+/// It cannot be `no_std`, since its schemas need the standard library.
+const SPEC: &str = "crates/spec/src/";
 
 /// These crates are `no_std`, and their code outside of tests names nothing that touches the world.
 pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
     let mut broken = Vec::new();
     let in_root =
         |path: &str, name: &str| PURE.iter().any(|root| path.strip_prefix(root) == Some(name));
-    let is_pure = |path: &str| PURE.iter().any(|root| path.starts_with(root));
+    let is_pure = |path: &str| PURE.iter().chain(&[SPEC]).any(|root| path.starts_with(root));
     for (path, text) in tree.ending(".rs").filter(|(path, _)| is_pure(path)) {
         if in_root(path, "lib.rs") && !text.contains("no_std") {
             let what = "a crate that decides is no_std, so that the compiler keeps it pure";
@@ -33,6 +35,7 @@ pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
             let is_world = token.text == "std"
                 && after(1) == ":"
                 && after(2) == ":"
+                && after(6) != "Duration"
                 && (WORLD.contains(&after(3)) || after(3) == "{" || after(3) == "*");
             if is_world || CLOCKS.contains(&token.text.as_str()) {
                 let what =

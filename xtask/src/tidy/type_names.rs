@@ -21,6 +21,9 @@ pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
             continue;
         }
         let Some(source) = tree.source(path) else { continue };
+        // Each form of a spec has its own names.
+        let form = inside.split(['/', '.']).find(|it| *it == "http");
+        let root = form.filter(|_| root == "crates/spec").unwrap_or(root);
         for (name, line) in defined(source) {
             places.entry((root, name)).or_default().push((path, line));
         }

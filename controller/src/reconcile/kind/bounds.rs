@@ -1,8 +1,8 @@
 //! The crate with the definitions cannot use our other crates, so it has its own numbers. This test
 //! compares them with those of the core: the agents must accept everything that the API server accepts.
 
-use ringrift_core::limits;
-use ringrift_core::run::opening::quiet;
+use ringrift_spec::limits;
+use ringrift_spec::play::opening::quiet;
 use serde_json::Value;
 
 /// The schema of a kind's spec.

@@ -73,7 +73,9 @@ pub(crate) async fn list(
     }
     let list = requests.view(|machine| {
         let fits = |run: &&Run| {
-            job_type.as_ref().is_none_or(|wanted| *wanted == RunKind::of(&run.spec).into())
+            job_type
+                .as_ref()
+                .is_none_or(|wanted| *wanted == convert::words::run_kind(RunKind::of(&run.spec)))
                 && status.as_ref().is_none_or(|it| *it == convert::job::status(machine, run))
         };
         let mut fitting = machine.runs().filter(fits);

@@ -196,7 +196,7 @@ pub(super) fn complete(completion: Completion, pair: Option<u32>) -> Result<Comm
     let result = match pair {
         None => {
             serde_json::from_str::<IgnoredAny>(&result).map_err(malformed)?;
-            json::check_depth("result", &result).map_err(of_failure)?;
+            json::check_depth("result", &result).map_err(|it| of_failure(it.into()))?;
             command::WorkResult { text: result, pair: None }
         }
         Some(index) => {

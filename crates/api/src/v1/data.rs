@@ -17,6 +17,7 @@ use ringrift_core::data::{BlobId, Catalog, DataChange, Differences};
 use ringrift_core::id::{NodeId, RunId};
 use ringrift_core::limits;
 use ringrift_node::local::data::{DataError, Source};
+use ringrift_node::requests::convert::data::blob_status;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
 use ringrift_wire::data::{
@@ -206,7 +207,7 @@ pub(crate) async fn list(
     let blobs: Vec<_> = wanted
         .by_ref()
         .take(PAGE_MAX)
-        .filter_map(|id| BlobStatus::of(&catalog, id, queue.as_ref()))
+        .filter_map(|id| blob_status(&catalog, id, queue.as_ref()))
         .collect();
     let next = wanted.next().and(blobs.last()).map(|last| last.digest.clone());
     let own = || catalog.blobs().iter().filter(|(id, _)| is_own(id));

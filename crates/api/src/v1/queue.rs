@@ -189,7 +189,7 @@ pub(crate) async fn why(
 ) -> Answer<Why> {
     let id = named(&requests, &work_id).await?.id;
     let found = requests.view(|machine| {
-        let status = machine.find(id)?.status().into();
+        let status = convert::words::item_status(machine.find(id)?.status());
         let claimers = requests.claimers(machine);
         Some((status, requests.explainer(machine, &claimers).why(id)))
     });

@@ -101,7 +101,7 @@ impl RunView {
         let (question, lineup) = (question(&run.spec, matchup), Lineup::of(&run.spec));
         let drawn = requests.compute(move || {
             Course::of(&run, matchup)
-                .map(|it| MatchupPath::new(matchup, it))
+                .map(|it| convert::course::matchup_path(matchup, it))
                 .map(|path| (last_pairs(&run, &path), path))
         });
         let (last, path) = drawn.await?.ok_or_else(unknown)?;

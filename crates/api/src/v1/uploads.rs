@@ -13,6 +13,7 @@ use ringrift_core::id::QueueName;
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
 use ringrift_node::local::data::DataError;
+use ringrift_node::requests::convert::data::blob_status;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, caller, convert};
 use ringrift_wire::data::{BlobName, BlobStatus, QueueUploads, UploadQuota};
@@ -37,7 +38,7 @@ pub(super) async fn visible(
     queue: Option<QueueName>,
 ) -> Answer<BlobStatus> {
     let catalog = app.requests.view(|machine| Arc::clone(machine.catalog())).await?;
-    let status = BlobStatus::of(&catalog, id, queue.as_ref()).ok_or(DataError::Unknown(id))?;
+    let status = blob_status(&catalog, id, queue.as_ref()).ok_or(DataError::Unknown(id))?;
     let Some(queue) = queue.filter(|queue| !catalog.is_upload_of(queue, &id)) else {
         return Ok(Json(status));
     };

@@ -5,13 +5,13 @@ use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use ringrift_spec::optimization::stored::Use;
 use ringrift_stats::Pentanomial;
 use ringrift_stats::tuning::slopes::Slopes;
 use ringrift_stats::tuning::spsa::{self, Schedule, Spsa};
 use ringrift_stats::tuning::{Range, cma};
 
-use super::spec::Use;
-use super::{Method, Optimization, Parameter, Real, SearchState};
+use super::{Method, Optimization, Real, SearchState};
 use crate::run::RunSpec;
 
 /// The standard deviation of the first generation of CMA-ES, in steps. SPSA begins with changes of about the same size.
@@ -33,15 +33,6 @@ fn floats(numbers: &[Real]) -> Vec<f64> {
 
 fn reals(numbers: &[f64]) -> Vec<Real> {
     numbers.iter().copied().map(Real::from).collect()
-}
-
-impl Parameter {
-    /// The value that lies so many steps from the start, folded into the range.
-    fn at(&self, steps: f64) -> f64 {
-        let [start, step] = [self.start, self.step].map(Real::get);
-        let [lower, upper] = [self.min, self.max].map(|end| (end.get() - start) / step);
-        start + step * Range::new(lower, upper).unwrap_or(Range::ALL).fold(steps)
-    }
 }
 
 impl Optimization {

@@ -28,47 +28,10 @@ use ringrift_stats::{Pentanomial, Status, Test};
 use super::pairs::{Step, repeated_games};
 use crate::run::repeats::RepeatFilter;
 use crate::run::{
-    Advance, Decision, DecisionKind, Faults, GauntletSpec, Hypotheses, Run, RunOutcome, Sprt, Stop,
-    Verdict,
+    Advance, Decision, DecisionKind, Faults, GauntletSpec, Run, RunOutcome, Stop, Verdict,
 };
-
-/// Fewer pairs say nothing about how long a test takes.
-const FORECAST_PAIRS_MIN: u32 = 10;
 /// A baseline may break down once, or once in so many games. That gives an equal candidate about 7 Elo.
 const GAMES_PER_BREAKDOWN_MIN: u32 = 50;
-
-impl GauntletSpec {
-    /// The test of a match-up; `None` when it could not decide anything, which validation refuses.
-    #[must_use]
-    pub fn test(&self, matchup: usize) -> Option<Test> {
-        Test::new(&self.sprt(matchup)?, self.baselines.len()).ok()
-    }
-
-    /// The settings of that test, with the baseline's own hypotheses if it has some.
-    #[must_use]
-    pub fn sprt(&self, matchup: usize) -> Option<Sprt> {
-        let baseline = self.baselines.get(matchup)?;
-        let mut sprt = self.stop.sprt;
-        if let Some(Hypotheses { elo0_milli, elo1_milli }) = self.stop.baselines.get(&baseline.name)
-        {
-            (sprt.elo0_milli, sprt.elo1_milli) = (*elo0_milli, *elo1_milli);
-        }
-        Some(sprt)
-    }
-
-    /// Pairs that an undecided match-up still needs on average, if the contestants are as different as
-    /// `counts` look; `None` after a few pairs, and for a logistic test.
-    #[must_use]
-    pub fn pairs_to_go(&self, matchup: usize, counts: &Pentanomial) -> Option<u32> {
-        let played = u32::try_from(counts.total()).unwrap_or(u32::MAX);
-        if played < FORECAST_PAIRS_MIN {
-            return None;
-        }
-        let [least, most] =
-            [self.stop.pairs_min, self.stop.pairs_max].map(|pairs| pairs.saturating_sub(played));
-        Some(self.test(matchup)?.pairs_to_go(counts)?.max(least).min(most))
-    }
-}
 
 /// The next step of a gauntlet, with at most `items_max` new pairs.
 pub(super) fn step(run: &Run, spec: &GauntletSpec, items_max: usize) -> Advance {

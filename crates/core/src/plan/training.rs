@@ -24,7 +24,9 @@ use super::child::{Child, Parent, Runs};
 use crate::command::FORMAT_10;
 use crate::data::{BlobId, Catalog, DataWord};
 use crate::limits;
+use crate::preference;
 use crate::queue::item::Needs;
+use crate::run::JobSpec;
 use crate::run::{Run, RunSpec};
 use crate::time::{Moment, Span};
 use crate::training::{
@@ -377,7 +379,7 @@ impl Planner<'_> {
             (self.training.spec_of(stage, number), self.training.generation(number)?);
         let run = match (stage, &spec.initial) {
             (Stage::Init, Initial::Program(program)) => {
-                spec.job(program, (stage, 0), 0..1, &[], Vec::new())
+                preferring(spec.job(program, (stage, 0), 0..1, &[]), Vec::new())
             }
             (Stage::Init, Initial::Model(_)) => return None,
             (Stage::Play, _) => self.play_job((stage, number), 0..spec.shards(), Vec::new())?,
@@ -412,6 +414,11 @@ impl Planner<'_> {
             variables.push(("EXPLORATION_FACTOR", decimal(review.exploration_milli)));
             variables.push(("SEARCH_FACTOR", decimal(review.search_milli)));
         }
-        Some(spec.job(&spec.play, (stage, number), shards, &variables, preferences))
+        Some(preferring(spec.job(&spec.play, (stage, number), shards, &variables), preferences))
     }
+}
+
+fn preferring(mut job: JobSpec, preferences: Vec<String>) -> RunSpec {
+    preference::add(&mut job.needs.capabilities, preferences);
+    RunSpec::Job(job)
 }

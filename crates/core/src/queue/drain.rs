@@ -3,6 +3,7 @@
 use alloc::format;
 use alloc::string::{String, ToString};
 
+pub use ringrift_spec::program::process::LEFT_BEFORE;
 use serde::{Deserialize, Serialize};
 
 use crate::queue::resources::ReportedBy;
@@ -46,8 +47,6 @@ impl Drain {
 
 /// How long before its end a node gets no new work. Its agent looks every 30 s.
 pub const LEAVES_WITHIN: Span = Span::seconds(90);
-/// Time between the end of the last program on a node and the end of the node.
-pub const LEFT_BEFORE: Span = Span::seconds(20);
 
 /// The drain with which a node leaves that goes away in this time; `None` if that is later.
 ///

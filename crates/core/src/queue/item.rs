@@ -1,14 +1,15 @@
 //! A work item and its states.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::fmt;
 
+pub use ringrift_spec::resources::stored::Needs;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{GroupName, NodeId, QueueName, RunId, Token, WorkId};
-use crate::queue::resources::{Demand, Share};
+use crate::queue::resources::Share;
 use crate::time::{Moment, Span};
 
 /// A request for a new item.
@@ -126,21 +127,6 @@ pub struct Origin {
     pub index: u32,
     /// How often this pair or task was played before, its result unusable.
     pub replay: u16,
-}
-
-/// Requirements on the claimer of an item.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Needs {
-    /// Each of them must be among the claimer's capabilities.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub capabilities: BTreeSet<String>,
-    /// Each of them must be among the claimer's labels, with this value.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub labels: BTreeMap<String, String>,
-    /// Resources that the claim reserves on its node.
-    #[serde(skip_serializing_if = "Demand::is_nothing")]
-    pub demand: Demand,
 }
 
 /// The right to run an item until its deadline, unless it is renewed.

@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::run::RunSpec;
-
 /// The settings to change. `None` leaves a setting as it is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -28,38 +26,4 @@ pub struct ChangedRun {
     pub first_parallelism: u32,
     /// The priority that it was submitted with.
     pub first_priority: u8,
-}
-
-impl RunSpec {
-    /// Tasks of a Job, or pairs of each match-up, that may be outstanding at once.
-    #[must_use]
-    pub fn parallelism(&self) -> u32 {
-        match self {
-            Self::Job(job) => job.parallelism,
-            Self::Gauntlet(gauntlet) => gauntlet.play.window,
-            Self::Tournament(tournament) => tournament.play.window,
-        }
-    }
-
-    /// The priority of its items.
-    #[must_use]
-    pub fn priority(&self) -> u8 {
-        match self {
-            Self::Job(job) => job.priority,
-            Self::Gauntlet(gauntlet) => gauntlet.play.priority,
-            Self::Tournament(tournament) => tournament.play.priority,
-        }
-    }
-
-    /// Sets the parallelism and the priority.
-    pub fn adjust(&mut self, parallelism: u32, priority: u8) {
-        let (its_parallelism, its_priority) = match self {
-            Self::Job(job) => (&mut job.parallelism, &mut job.priority),
-            Self::Gauntlet(gauntlet) => (&mut gauntlet.play.window, &mut gauntlet.play.priority),
-            Self::Tournament(tournament) => {
-                (&mut tournament.play.window, &mut tournament.play.priority)
-            }
-        };
-        (*its_parallelism, *its_priority) = (parallelism, priority);
-    }
 }

@@ -5,7 +5,7 @@
 
 use alloc::format;
 
-use crate::check::{SpecError, fault, refuse_if};
+use crate::check::{SpecError, refuse_if};
 use crate::limits;
 use crate::run::{DecisionKind, Run, RunOutcome, RunSpec, Verdict};
 
@@ -16,7 +16,7 @@ impl Run {
     /// If it is no such run, or cannot have that many pairs. The run is unchanged then.
     pub fn extend(&mut self, pairs_max: u32) -> Result<(), SpecError> {
         let RunSpec::Gauntlet(spec) = &mut self.spec else {
-            return Err(fault("run_id", "must be a gauntlet".into()));
+            return Err(SpecError::new("run_id", "must be a gauntlet"));
         };
         let is_open =
             matches!(self.outcome, None | Some(RunOutcome::Verdict(Verdict::Inconclusive)));

@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
-use ringrift_core::limits::BOOK_BYTES_MAX;
+use ringrift_spec::limits::BOOK_BYTES_MAX;
 use ringrift_wire::rules::Variant;
 
 use crate::chess::Game;

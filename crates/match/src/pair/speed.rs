@@ -4,8 +4,8 @@
 
 use std::io::{self, Write as _};
 
-use ringrift_core::limits::CLOCK_SCALE_MAX;
-use ringrift_core::run::runner_option::is_xboard;
+use ringrift_spec::limits::CLOCK_SCALE_MAX;
+use ringrift_spec::play::runner_option::is_xboard;
 use ringrift_wire::pair::{Contestant, Limit, PairSpec};
 
 use crate::chess::Game;

@@ -1,4 +1,4 @@
-use ringrift_core::limits;
+use ringrift_spec::limits;
 
 use super::*;
 

@@ -4,6 +4,8 @@ pub mod access;
 mod builds;
 pub mod capacity;
 pub mod config;
+pub mod course;
+pub mod data;
 pub mod event;
 pub mod job;
 pub mod json;
@@ -16,6 +18,7 @@ pub mod run;
 pub mod task;
 pub mod training;
 mod warm;
+pub mod words;
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -29,11 +32,12 @@ use ringrift_core::machine::Machine;
 use ringrift_core::queue::item::{
     Dependency, Item, Needs, NewItem, Payload, Predecessor, State, Status,
 };
-use ringrift_core::queue::resources::Demand;
 use ringrift_core::queue::why::Reason;
 use ringrift_core::run::RunSpec;
 use ringrift_core::run::trial;
 use ringrift_core::time::{Moment, Span};
+use ringrift_spec::resources::http::{demand, resources};
+pub use ringrift_spec::time::seconds;
 use ringrift_wire::exact::ExactJson;
 use ringrift_wire::problem::Code;
 use ringrift_wire::status::Role;
@@ -58,15 +62,6 @@ where
     text.parse().map_err(|error: T::Err| Failure::invalid(field, format!("is not valid: {error}")))
 }
 
-/// Reads seconds. Their bounds are the machine's business, except that a span is never negative.
-pub fn span(field: &str, seconds: f64) -> Result<Span, Failure> {
-    let duration = Duration::try_from_secs_f64(seconds).map_err(|error| {
-        Failure::invalid(field, format!("is {seconds}, not a number of seconds: {error}"))
-    })?;
-    // Whole milliseconds, rounded, so that 0.3 is 300.
-    Ok(duration.saturating_add(Duration::from_micros(500)).into())
-}
-
 /// Reads how long a request may wait for its answer.
 pub fn wait(field: &str, seconds: f64) -> Result<Duration, Failure> {
     let wait = span(field, seconds)?;
@@ -80,11 +75,6 @@ pub fn wait(field: &str, seconds: f64) -> Result<Duration, Failure> {
 /// Unix seconds.
 pub fn unix_seconds(moment: Moment) -> f64 {
     moment.0 as f64 / 1_000.0
-}
-
-/// Seconds.
-pub fn seconds(span: Span) -> f64 {
-    span.0 as f64 / 1_000.0
 }
 
 /// The machine names its own fields; callers know those of the wire.
@@ -175,49 +165,6 @@ fn dependency(at: usize, after: &work::After) -> Result<Dependency, Failure> {
         }
     };
     Ok(Dependency { on, ok: *condition == work::Condition::Ok })
-}
-
-/// The resources that an item asks for.
-fn demand(resources: work::Resources) -> Result<Demand, Failure> {
-    let work::Resources { cpu, memory_mib, gpus, disk_free_mib, gpu_memory_mib, stay_seconds } =
-        resources;
-    Ok(Demand {
-        cpu_milli: milli("resources.cpu", cpu)?,
-        memory_mib,
-        gpu_milli: milli("resources.gpus", gpus)?,
-        disk_floor_mib: disk_free_mib,
-        gpu_memory_mib,
-        stay_s: stay_seconds,
-    })
-}
-
-/// The same the other way round.
-fn resources(demand: &Demand) -> work::Resources {
-    let Demand { cpu_milli, memory_mib, gpu_milli, disk_floor_mib, gpu_memory_mib, stay_s } =
-        *demand;
-    work::Resources {
-        cpu: f64::from(cpu_milli) / 1_000.0,
-        memory_mib,
-        gpus: f64::from(gpu_milli) / 1_000.0,
-        disk_free_mib: disk_floor_mib,
-        gpu_memory_mib,
-        stay_seconds: stay_s,
-    }
-}
-
-/// Thousandths of a number that is not negative.
-fn milli(field: &str, number: f64) -> Result<u32, Failure> {
-    let milli = (number * 1_000.0).round();
-    #[expect(
-        clippy::cast_possible_truncation,
-        clippy::cast_sign_loss,
-        reason = "the range was looked at"
-    )]
-    if (0.0..=f64::from(u32::MAX)).contains(&milli) {
-        Ok(milli as u32)
-    } else {
-        Err(Failure::invalid(field, format!("is {number}, not a number from 0 to 4294967")))
-    }
 }
 
 /// The items that a claim may get.
@@ -338,7 +285,7 @@ fn with_config(machine: &Machine, item: &Item, config: ExactJson) -> work::WorkI
         work_type: request.work_type.clone(),
         queue: request.queue.to_string(),
         priority: request.priority,
-        status: item.status().into(),
+        status: words::item_status(item.status()),
         config,
         attempts: (*attempts).into(),
         starts: machine.starts(*id),
@@ -371,7 +318,7 @@ fn with_config(machine: &Machine, item: &Item, config: ExactJson) -> work::WorkI
 
 fn cause_of_death(state: &State) -> Option<work::DeathCause> {
     match state {
-        State::Dead { cause, .. } => Some((*cause).into()),
+        State::Dead { cause, .. } => Some(words::death_cause(*cause)),
         State::Delayed { .. }
         | State::Blocked { .. }
         | State::Ready { .. }
@@ -383,7 +330,7 @@ fn cause_of_death(state: &State) -> Option<work::DeathCause> {
 
 /// The reasons for which an item waits, as callers see them.
 pub fn reasons(reasons: &[Reason]) -> Vec<work::Pending> {
-    reasons.iter().map(Into::into).collect()
+    reasons.iter().map(words::pending).collect()
 }
 
 /// A status by which history can be filtered.
@@ -458,6 +405,11 @@ pub const fn role(role: ringrift_consensus::Role) -> Role {
         ringrift_consensus::Role::Learner => Role::Learner,
         ringrift_consensus::Role::Stopped => Role::Stopped,
     }
+}
+
+/// Reads seconds.
+pub fn span(field: &str, seconds: f64) -> Result<Span, Failure> {
+    Ok(ringrift_spec::time::span(field, seconds)?)
 }
 
 #[cfg(test)]

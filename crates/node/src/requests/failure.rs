@@ -4,6 +4,7 @@
 //! its client tries again soon.
 
 use ringrift_consensus::{DiskFull, ProposeError, SnapshotError};
+use ringrift_core::check::SpecError;
 use ringrift_core::command::{Refusal, Reply};
 use ringrift_wire::problem::{Code, Problem};
 
@@ -101,6 +102,12 @@ impl Failure {
             *field = renamed;
         }
         self
+    }
+}
+
+impl From<SpecError> for Failure {
+    fn from(SpecError { field, problem }: SpecError) -> Self {
+        Self::invalid(field, problem)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The rights that routes ask for, and the roles that have them.
 
-use ringrift_core::access::{Principal, Role};
+use ringrift_spec::access::{Principal, Role};
 
 /// The right to use a group of routes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

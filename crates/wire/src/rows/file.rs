@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use ringrift_core::data::Placement;
-use ringrift_core::limits::{ROW_BYTES_MAX, RUN_ITEMS_MAX, TABLE_BLOBS_MAX, TASK_WORDS_MAX};
+use ringrift_spec::data::placement::Placement;
+use ringrift_spec::limits::{ROW_BYTES_MAX, RUN_ITEMS_MAX, TABLE_BLOBS_MAX, TASK_WORDS_MAX};
 
 use crate::exact::Fields;
 

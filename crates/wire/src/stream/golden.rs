@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringrift_core::id::{Position, Token, WorkId};
+use ringrift_spec::id::{Position, Token, WorkId};
 use ringrift_support::golden;
 use serde::{Deserialize, Serialize};
 

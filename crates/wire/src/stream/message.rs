@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringrift_core::id::{Position, Token, WorkId};
-use ringrift_core::limits;
+use ringrift_spec::id::{Position, Token, WorkId};
+use ringrift_spec::limits;
 use serde::de::IntoDeserializer;
 use serde::de::value::Error as WordError;
 use serde::{Deserialize, Serialize};

@@ -3,11 +3,10 @@
 use std::fmt;
 
 pub use json_patch::merge as merge_patch;
+use ringrift_spec::training::http::TrainingSpec;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
-
-use crate::run::spec::training::TrainingSpec;
 
 /// The start of a digest, which is enough to recognise it.
 const DIGEST_CHARS_SHOWN: usize = 19;

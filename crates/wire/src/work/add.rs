@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringrift_core::id::DEFAULT_QUEUE;
-use ringrift_core::limits;
+use ringrift_spec::id::DEFAULT_QUEUE;
+use ringrift_spec::limits;
+pub use ringrift_spec::resources::http::Resources;
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::seconds;
 use crate::exact::ExactJson;
-use crate::word::words;
 
 /// Body of `POST /work/add`, and one item of `POST /work/add_batch`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -106,32 +107,6 @@ pub enum Condition {
     Ok,
     /// It may end in any way.
     Any,
-}
-
-/// Resources that a claim reserves on its node. `GET /nodes` shows the capacity of each node.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields, default)]
-pub struct Resources {
-    /// CPUs, with up to three decimals.
-    pub cpu: f64,
-    /// Mebibytes of memory.
-    pub memory_mib: u32,
-    /// GPU devices: less than 1 for a share of one device, or a whole number.
-    pub gpus: f64,
-    /// Mebibytes of disk that must be free when the item is claimed.
-    pub disk_free_mib: u32,
-    /// Mebibytes of memory on each GPU device. Of a shared device at least that part is reserved.
-    #[serde(skip_serializing_if = "is_zero")]
-    pub gpu_memory_mib: u32,
-    /// Seconds for which the node must still be there. Rented machines go away at a known time.
-    #[serde(skip_serializing_if = "is_zero")]
-    pub stay_seconds: u32,
-}
-
-/// Agents of an earlier version refuse unknown fields.
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-const fn is_zero(amount: &u32) -> bool {
-    *amount == 0
 }
 
 /// Body of `POST /work/add_array`: many items that differ only in their index. When one is claimed, its

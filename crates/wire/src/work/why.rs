@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use ringrift_core::queue::why::Reason;
+use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::ItemStatus;
-use crate::word::words;
 
 /// Reply of `GET /work/{work_id}/why`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -33,18 +32,6 @@ pub struct Pending {
     /// The run, queue, group, item, directory, label or node that the reason is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub about: Option<String>,
-}
-
-impl From<&Reason> for Pending {
-    fn from(reason: &Reason) -> Self {
-        let numbers = reason.numbers().into_iter();
-        Self {
-            reason: reason.into(),
-            message: reason.to_string(),
-            numbers: numbers.map(|(name, number)| (name.to_owned(), number)).collect(),
-            about: reason.about(),
-        }
-    }
 }
 
 words! {
@@ -91,33 +78,5 @@ words! {
         NoClaimer = "no_claimer",
         /// A voter or a tenth of the nodes is gone, and its priority is below 50.
         ClusterUnhealthy = "cluster_unhealthy",
-    }
-}
-
-impl From<&Reason> for PendingReason {
-    fn from(reason: &Reason) -> Self {
-        match reason {
-            Reason::Delayed { .. } => Self::Delayed,
-            Reason::Suspended { .. } => Self::Suspended,
-            Reason::AfterRun { .. } => Self::AfterRun,
-            Reason::Dependencies { .. } => Self::Dependencies,
-            Reason::GroupBusy { .. } => Self::GroupBusy,
-            Reason::QueueFull { .. } => Self::QueueFull,
-            Reason::QueueMaxRunning { .. } => Self::QueueMaxRunning,
-            Reason::QueueMaxGpu { .. } => Self::QueueMaxGpu,
-            Reason::NoNodeLargeEnough { .. } => Self::NoNodeLargeEnough,
-            Reason::NoCapableNode { .. } => Self::NoCapableNode,
-            Reason::NoFolder { .. } => Self::NoFolder,
-            Reason::Runners { .. } => Self::Runners,
-            Reason::Drained { .. } => Self::Drained,
-            Reason::NoRoom { .. } => Self::NoRoom,
-            Reason::ArrayFull { .. } => Self::ArrayFull,
-            Reason::Full { .. } => Self::Full,
-            Reason::TooHeavy { .. } => Self::TooHeavy,
-            Reason::InLine { .. } | Reason::Capped(..) => Self::InLine,
-            Reason::Avoids(_) => Self::Delayed,
-            Reason::Unhealthy(_) => Self::ClusterUnhealthy,
-            Reason::NoClaimer { .. } => Self::NoClaimer,
-        }
     }
 }

@@ -1,6 +1,6 @@
 //! The end of an attempt's output.
 
-use ringrift_core::limits;
+use ringrift_spec::limits;
 use ringrift_supervisor::{TAIL_BYTES, Tail, Usage};
 
 const _: () = assert!(

@@ -4,8 +4,8 @@ use std::fmt;
 use std::io;
 use std::time::Duration;
 
-use ringrift_core::limits::RESULT_BYTES_MAX;
-use ringrift_core::queue::failure::FailureKind;
+use ringrift_spec::limits::RESULT_BYTES_MAX;
+use ringrift_spec::program::failure::FailureKind;
 use ringrift_supervisor::End;
 use ringrift_system::exhaustion;
 use ringrift_wire::exact::ExactJson;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ringrift_core::limits;
-use ringrift_core::queue::process::OnDisconnect;
+use ringrift_spec::limits;
+use ringrift_spec::program::process::OnDisconnect;
 use ringrift_wire::exact::ExactJson;
 use serde::{Deserialize, Serialize};
 

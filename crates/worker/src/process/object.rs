@@ -1,6 +1,6 @@
 //! Reads the JSON object that a program prints as its result.
 
-use ringrift_core::limits;
+use ringrift_spec::limits;
 use ringrift_wire::exact::ExactJson;
 use serde::de::{DeserializeOwned, IgnoredAny};
 

@@ -2,7 +2,7 @@
 //!
 //! `{"id": "w7", "result": {"moves": 81}}` or `{"id": "w7", "error": "no such opening", "retry": false}`.
 
-use ringrift_core::limits::RESULT_BYTES_MAX;
+use ringrift_spec::limits::RESULT_BYTES_MAX;
 use ringrift_wire::exact::ExactJson;
 use serde::Deserialize;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringrift_core::id::WorkId;
-use ringrift_core::queue::work_type::{PAIR, PROCESS};
+use ringrift_spec::id::WorkId;
+use ringrift_spec::program::work_type::{PAIR, PROCESS};
 use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 

@@ -1,6 +1,6 @@
 //! Declines the pairs of a run whose files differ on this node.
 
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 
 use super::{ItemEnd, Prepared, TaskContext};
 use crate::lease::Holding;

@@ -9,9 +9,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringrift_core::data::BlobId;
-use ringrift_core::id::WorkId;
 use ringrift_snapshot::Selection;
+use ringrift_spec::data::BlobId;
+use ringrift_spec::id::WorkId;
 use ringrift_wire::artifact::{CheckpointOutcome, KeepCheckpoint};
 use ringrift_wire::work::WorkItem;
 use tokio::sync::mpsc;

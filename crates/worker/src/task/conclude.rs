@@ -1,7 +1,7 @@
 //! Turns the end of an attempt into a report to the cluster.
 
-use ringrift_core::id::WorkId;
-use ringrift_core::queue::failure::is_retried;
+use ringrift_spec::id::WorkId;
+use ringrift_spec::program::failure::is_retried;
 
 use super::{ItemEnd, TaskContext, builds, give_up, large, log_copies};
 use crate::completions::Haste;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ringrift_core::queue::workspace::Workspace;
+use ringrift_spec::program::workspace::Workspace;
 
 use super::{ItemEnd, Prepared, TaskContext, give_up};
 use crate::data::{InputError, Matching, Outputs};

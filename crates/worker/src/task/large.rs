@@ -7,9 +7,9 @@ use std::io::{self, Cursor, Read, Seek as _};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
-use ringrift_core::limits::{PAIR_REPORT_BYTES_MAX, RESULT_BYTES_MAX, STORED_RESULT_BYTES_MAX};
-use ringrift_core::queue::work_type::PAIR;
-use ringrift_core::run::stored::StoredResult;
+use ringrift_spec::job::blobs::StoredResult;
+use ringrift_spec::limits::{PAIR_REPORT_BYTES_MAX, RESULT_BYTES_MAX, STORED_RESULT_BYTES_MAX};
+use ringrift_spec::program::work_type::PAIR;
 use ringrift_supervisor::{LONG_LINE_BYTES_MAX, LONG_LINE_EXTENSION};
 use ringrift_wire::exact::{ExactJson, Fields};
 use ringrift_wire::pair::WARM_REPORT_FIELD;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 use ringrift_wire::artifact::KeepLog;
 use tokio::fs::File;
 
@@ -50,7 +50,8 @@ pub(super) async fn keep(
     context: TaskContext<'_>,
 ) {
     context.runners.spool.mark_failed(&attempt.log).await;
-    let (Some(data), Some(number)) = (context.runners.data.clone(), logs::attempt_of(&attempt.log)) else {
+    let (Some(data), Some(number)) = (context.runners.data.clone(), logs::attempt_of(&attempt.log))
+    else {
         return;
     };
     let Ok(log) = File::open(logs::failed(&attempt.log)).await else { return };

@@ -1,6 +1,6 @@
 //! Recognises attempts whose node lacks the program.
 
-use ringrift_core::queue::work_type::PAIR;
+use ringrift_spec::program::work_type::PAIR;
 use ringrift_wire::pair::{self, PairReport, WARM_REPORT_FIELD};
 use ringrift_wire::work::WorkItem;
 use rustix::io::Errno;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 use ringrift_wire::exact::ExactJson;
 use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
@@ -130,7 +130,7 @@ async fn with_secrets(
         Err(fault) => fault,
     };
     // Only the tasks of Jobs stay away from nodes that lack their secrets.
-    for secret in ringrift_core::queue::process::secrets(&attempt.env) {
+    for secret in ringrift_spec::program::process::secrets(&attempt.env) {
         if item.run_id.is_some() && !context.runners.folders.has(secret).await {
             return Err(leave_to_others(work_id, secret, holding, context).await);
         }

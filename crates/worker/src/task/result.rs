@@ -3,8 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use ringrift_core::limits::RESULT_BYTES_MAX;
-use ringrift_core::queue::work_type::{PAIR, PROCESS};
+use ringrift_spec::limits::RESULT_BYTES_MAX;
+use ringrift_spec::program::work_type::{PAIR, PROCESS};
 use ringrift_wire::exact::ExactJson;
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 

@@ -1,7 +1,7 @@
 //! Scores the games for which a runner reports a number for each seat.
 
-use ringrift_core::queue::work_type::PAIR;
-use ringrift_core::run::{Score, seats};
+use ringrift_spec::play::seats::{self, Score};
+use ringrift_spec::program::work_type::PAIR;
 use ringrift_wire::exact::{ExactJson, Fields};
 use ringrift_wire::work::WorkItem;
 

@@ -1,6 +1,6 @@
 //! Attempts that start no process.
 
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 use serde_json::json;
 
 use super::{ItemEnd, give_up, stop};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringrift_core::id::WorkId;
+use ringrift_spec::id::WorkId;
 
 use crate::lease::{Cause, Holding};
 use crate::report::Reporter;

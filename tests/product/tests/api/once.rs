@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::api::old_agents::OldAgents;
 use crate::api::world::{Agent, Checked, SOON, Trace, USERS, World, condition, sleepers};
 
-/// Runs that the agents keep (`crates/core/src/limits.rs`).
+/// Runs that the agents keep (`crates/spec/src/limits.rs`).
 const RUNS_MAX: usize = 10_000;
 /// Of these, places that the objects of the scenario may use.
 const PLACES: usize = 10;

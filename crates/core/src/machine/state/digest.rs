@@ -1,32 +1,10 @@
 //! Deterministic mixing: the digest of a request, and the chance of a backoff. Written out, since
 //! the standard library's hashes may differ between versions and replicas may not.
 
-use crate::fnv::Fnv;
+use ringrift_spec::fnv::Fnv;
+
 use crate::queue::item::{Dependency, Element, Needs, NewItem, Origin, Payload, Predecessor};
 use crate::queue::resources::Demand;
-
-impl Fnv {
-    fn payload(&mut self, payload: &Payload) {
-        match payload {
-            Payload::Opaque(text) => {
-                self.number(0);
-                self.text(text);
-            }
-            Payload::OfRun(Origin { run, matchup, index, replay }) => {
-                self.number(1);
-                self.text(run.as_str());
-                self.number(u64::from(*matchup));
-                self.number(u64::from(*index));
-                self.number(u64::from(*replay));
-            }
-            Payload::OfArray(Element { array, index }) => {
-                self.number(2);
-                self.number(array.0);
-                self.number(u64::from(*index));
-            }
-        }
-    }
-}
 
 /// The digest of all fields of a request, and of the number of items if it is an array. Somebody who finds a
 /// collision only gets the reply to an older request of their own.
@@ -52,7 +30,7 @@ pub(in crate::machine) fn of_request(request: &NewItem, count: Option<u32>) -> [
     fnv.text(queue.as_str());
     fnv.text(work_type);
     fnv.number(u64::from(*priority));
-    fnv.payload(payload);
+    add_payload(&mut fnv, payload);
     let Needs { capabilities, labels, demand } = needs;
     let Demand { cpu_milli, memory_mib, gpu_milli, disk_floor_mib, gpu_memory_mib, stay_s } =
         demand;
@@ -114,4 +92,25 @@ const fn mix(seed: u64) -> u64 {
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     z ^ (z >> 31)
+}
+
+fn add_payload(fnv: &mut Fnv, payload: &Payload) {
+    match payload {
+        Payload::Opaque(text) => {
+            fnv.number(0);
+            fnv.text(text);
+        }
+        Payload::OfRun(Origin { run, matchup, index, replay }) => {
+            fnv.number(1);
+            fnv.text(run.as_str());
+            fnv.number(u64::from(*matchup));
+            fnv.number(u64::from(*index));
+            fnv.number(u64::from(*replay));
+        }
+        Payload::OfArray(Element { array, index }) => {
+            fnv.number(2);
+            fnv.number(array.0);
+            fnv.number(u64::from(*index));
+        }
+    }
 }

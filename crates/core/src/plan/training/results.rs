@@ -11,6 +11,7 @@ use crate::run::report::{self, Judgement, RunItems};
 use crate::run::tasks::TaskEnd;
 use crate::run::{Run, RunSpec};
 use crate::time::Span;
+use crate::training::gate_verdict;
 use crate::training::{GateMode, GateResult, Model, Played, Signal, TrainingSpec, TrainingStep};
 
 pub(super) const BROKEN: &str =
@@ -111,7 +112,7 @@ pub(super) fn trained(run: &Run, has_state: bool, room: Option<usize>) -> Option
 pub(super) fn gate(run: &Run, against: u32, mode: GateMode) -> Option<GateResult> {
     let Judgement { verdict, pairs, elo } = Judgement::of(run)?;
     let score = run.counts(0, pairs).score().unwrap_or_default();
-    Some(GateResult { against, verdict: mode.verdict(verdict, score, elo[2]), pairs, elo })
+    Some(GateResult { against, verdict: gate_verdict(mode, verdict, score, elo[2]), pairs, elo })
 }
 
 pub(super) fn pairs(run: &Run) -> Option<[u32; 5]> {

@@ -47,16 +47,10 @@ impl Syllabus {
                 .has_reviews()
                 .then(|| ("RATE_FACTOR", decimal(training.last_review().1.rate_milli))),
         );
-        let job = spec.job(
-            &spec.train,
-            (Stage::Train, generation),
-            0..1,
-            &variables,
-            self.preferences.clone(),
-        );
+        let job = spec.job(&spec.train, (Stage::Train, generation), 0..1, &variables);
         let step = TrainingStep::Submit(
             Stage::Train,
-            Box::new(job),
+            Box::new(super::preferring(job, self.preferences.clone())),
             Some(Lesson { parent, oldest, positions, manifest, begun }),
         );
         Some(TrainingChange::Step { version: training.version, generation, step })

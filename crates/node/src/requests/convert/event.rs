@@ -20,12 +20,11 @@ use ringrift_core::run::change::RunChange;
 use ringrift_core::run::{RunOutcome, RunSpec, report};
 use ringrift_core::time::{Moment, Span};
 use ringrift_wire::event;
-use ringrift_wire::run::{Phase, RunKind, Verdict};
-use ringrift_wire::work::{DeathCause, ItemStatus};
 use serde_json::{Value, json};
 
 use super::training::of_news;
 use super::unix_seconds;
+use super::words;
 
 /// Version of every kind's data; a kind whose data changes gets one of its own.
 const VERSION: u32 = 1;
@@ -211,7 +210,7 @@ fn data(machine: &Machine, event: &Event) -> Value {
                 "work_id": work_id.to_string(),
                 "task": task(machine, *work_id),
                 "work_type": work_type,
-                "cause": DeathCause::from(*cause),
+                "cause": words::death_cause(*cause),
                 "dependency": dependency(*cause),
                 "attempts": attempts,
             })
@@ -219,10 +218,10 @@ fn data(machine: &Machine, event: &Event) -> Value {
         Event::ItemEnded { work_id, work_type, status } => json!({
             "work_id": work_id.to_string(),
             "work_type": work_type,
-            "status": ItemStatus::from(*status),
+            "status": words::item_status(*status),
         }),
         Event::RunSubmitted { run, kind } => {
-            json!({ "run_id": run.to_string(), "run_kind": RunKind::from(*kind) })
+            json!({ "run_id": run.to_string(), "run_kind": words::run_kind(*kind) })
         }
         Event::RunEnded { run, outcome } => run_ended(run.as_str(), outcome),
         Event::NodeGone { node, claims } => {
@@ -312,13 +311,13 @@ fn dependency(cause: Cause) -> Option<String> {
 
 fn run_ended(run: &str, outcome: &RunOutcome) -> Value {
     let (verdict, reason, message) = match outcome {
-        RunOutcome::Verdict(verdict) => (Some(Verdict::from(*verdict)), None, None),
+        RunOutcome::Verdict(verdict) => (Some(words::verdict(*verdict)), None, None),
         RunOutcome::Failed { reason, message } => (None, Some(reason), Some(message)),
         RunOutcome::Standings | RunOutcome::Succeeded | RunOutcome::Cancelled => (None, None, None),
     };
     json!({
         "run_id": run,
-        "phase": Phase::from(report::Phase::of(Some(outcome))),
+        "phase": words::phase(report::Phase::of(Some(outcome))),
         "verdict": verdict,
         "reason": reason,
         "message": message,

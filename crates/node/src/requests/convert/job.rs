@@ -28,7 +28,7 @@ pub fn summary(machine: &Machine, run: &Run) -> wire::JobSummary {
     };
     wire::JobSummary {
         job_id: run.id.to_string(),
-        job_type: RunKind::of(&run.spec).into(),
+        job_type: super::words::run_kind(RunKind::of(&run.spec)),
         status: status(machine, run),
         assigned_to: task.and_then(|task| task.node).map(ToString::to_string),
         created_at: unix_seconds(run.submitted),

@@ -1,7 +1,7 @@
 //! JSON of callers: read into a known shape, and refused with the name of the field at fault.
 
-use ringrift_core::limits::JSON_DEPTH_MAX;
-use ringrift_wire::exact::{ExactJson, depth};
+pub use ringrift_spec::exact::check_depth;
+use ringrift_wire::exact::ExactJson;
 use ringrift_wire::problem::Code;
 use serde::de::DeserializeOwned;
 
@@ -17,22 +17,6 @@ pub fn parse_field<T: DeserializeOwned>(field: &str, value: &ExactJson) -> Resul
         };
         of_shape(&path, &error.into_inner().to_string())
     })
-}
-
-/// Refuses JSON text that others could not read any more. It must be valid.
-pub fn check_depth(field: &str, json: &str) -> Result<(), Failure> {
-    // Nearly all text has fewer brackets, and the processor counts them many at a time.
-    if json.bytes().filter(|byte| matches!(byte, b'[' | b'{')).count() <= JSON_DEPTH_MAX {
-        return Ok(());
-    }
-    let depth = depth(json);
-    if depth > JSON_DEPTH_MAX {
-        let problem = format!(
-            "holds {depth} lists and objects inside each other, more than {JSON_DEPTH_MAX}"
-        );
-        return Err(Failure::invalid(field, problem));
-    }
-    Ok(())
 }
 
 /// JSON of another shape than asked for: which field, and what is wrong with it.
@@ -69,6 +53,9 @@ fn joined(path: &str, name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use ringrift_core::limits::JSON_DEPTH_MAX;
+    use ringrift_spec::exact::depth;
+
     use super::*;
 
     #[test]
@@ -81,7 +68,8 @@ mod tests {
         let nested = |levels: usize| "[".repeat(levels) + &"]".repeat(levels);
         assert!(check_depth("config", &nested(JSON_DEPTH_MAX)).is_ok());
         let refused =
-            check_depth("config", &nested(JSON_DEPTH_MAX + 1)).unwrap_err().into_problem();
+            Failure::from(check_depth("config", &nested(JSON_DEPTH_MAX + 1)).unwrap_err())
+                .into_problem();
         assert_eq!((refused.code, refused.field.as_deref()), (Code::InvalidValue, Some("config")));
     }
 }

@@ -29,7 +29,7 @@ pub(crate) fn of_own_runner(report: &Value) -> Result<PairResult, Failure> {
     let refuse = |problem| Failure::invalid(format!("result.{REPORT_FIELD}"), problem);
     let games = RunnerReport::read(report).map_err(refuse)?.games.map(|game| GameResult {
         score: Ok(score_of(game.score)),
-        ending: game.ending().into(),
+        ending: stored_ending(game.ending()),
         plies: u16::try_from(game.moves.len()).unwrap_or(u16::MAX),
         moves_hash: pgn::hash_of(&game.moves.join(" ")),
     });
@@ -51,7 +51,7 @@ pub(crate) fn of_trial(report: &PairReport) -> Result<Option<PairResult>, Failur
 
 fn game(at: usize, report: &GameReport) -> Result<GameResult, Failure> {
     let GameReport { score, ending, at_fault, detail, plies, moves_hash, pgn: _ } = report;
-    let ending = Ending::from(*ending);
+    let ending = stored_ending(*ending);
     if let Some(problem) = score.and_then(|score| contradiction(score, ending, *at_fault)) {
         return Err(Failure::invalid(format!("result.games[{at}].score"), problem));
     }
@@ -89,6 +89,25 @@ fn contradiction(score: pair::Score, ending: Ending, at_fault: Option<u8>) -> Op
         | Ending::InsufficientMaterial
         | Ending::PlyLimit
         | Ending::Rules => None,
+    }
+}
+
+const fn stored_ending(ending: ringrift_wire::pair::Ending) -> ringrift_core::run::Ending {
+    use ringrift_core::run::Ending as Stored;
+    use ringrift_wire::pair::Ending as Sent;
+    match ending {
+        Sent::Checkmate => Stored::Checkmate,
+        Sent::Stalemate => Stored::Stalemate,
+        Sent::Repetition => Stored::Repetition,
+        Sent::FiftyMoves => Stored::FiftyMoves,
+        Sent::InsufficientMaterial => Stored::InsufficientMaterial,
+        Sent::PlyLimit => Stored::PlyLimit,
+        Sent::IllegalMove => Stored::IllegalMove,
+        Sent::TimeLoss => Stored::TimeLoss,
+        Sent::Crash => Stored::Crash,
+        Sent::Hang => Stored::Hang,
+        Sent::Infrastructure => Stored::Infrastructure,
+        Sent::Rules => Stored::Rules,
     }
 }
 

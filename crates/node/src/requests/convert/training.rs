@@ -1,6 +1,5 @@
 //! Trainings between the wire and the core.
 
-mod given;
 mod metrics;
 mod revisions;
 mod spec;
@@ -15,7 +14,8 @@ use ringrift_core::training::{
     ByHand, ChampionRatings, Finding, GateResult, Generation, Reign, StageRevisions, Training,
     TrainingChange, TrainingState, TrainingStep,
 };
-use ringrift_wire::run;
+use ringrift_spec::training::http::from_stored;
+pub use ringrift_spec::training::http::to_stored::trigger;
 use ringrift_wire::training::{
     self as wire, GenerationState, ReignCause, TrainingAction, TrainingPhase,
 };
@@ -24,7 +24,8 @@ use serde_json::{Value, json};
 pub use self::metrics::metrics;
 pub use self::revisions::spec_at;
 pub(super) use self::spec::put_into_pools;
-pub use self::spec::{spec, trigger};
+pub use self::spec::spec;
+use super::words;
 use super::{seconds, unix_seconds};
 use crate::requests::failure::Failure;
 
@@ -142,7 +143,7 @@ pub fn status(training: &Training, last: Option<usize>, now: Moment) -> wire::Tr
         play: program(&training.spec.play),
         train: program(&training.spec.train),
         warnings: Vec::new(),
-        settings: given::settings(&training.spec),
+        settings: from_stored::settings(&training.spec),
         revisions: revisions::history(training),
         rating_anchor: anchor,
         baselines: by_baseline,
@@ -230,7 +231,7 @@ const fn stage_revisions(
 
 fn gate_status(gate: GateResult) -> wire::GateStatus {
     let GateResult { against, verdict, pairs, elo: [elo, elo_lower, elo_upper] } = gate;
-    wire::GateStatus { against, verdict: verdict.into(), pairs, elo, elo_lower, elo_upper }
+    wire::GateStatus { against, verdict: words::verdict(verdict), pairs, elo, elo_lower, elo_upper }
 }
 
 fn reign(
@@ -273,7 +274,7 @@ pub(super) fn of_news(training: &RunId, generation: u32, news: &TrainingNews) ->
         | TrainingNews::Promoted(model)
         | TrainingNews::RolledBack(model) => json!({ "model": model }),
         TrainingNews::Judged { against, verdict } => {
-            json!({ "against": against, "verdict": run::Verdict::from(verdict) })
+            json!({ "against": against, "verdict": words::verdict(verdict) })
         }
         TrainingNews::NotPromoted => json!({}),
         TrainingNews::Rated { against, pairs } => {

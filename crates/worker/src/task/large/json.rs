@@ -5,8 +5,8 @@
 
 use std::io::{self, BufRead as _, BufReader, BufWriter, Read, Write};
 
-use ringrift_core::limits::{JSON_DEPTH_MAX, RESULT_BYTES_MAX};
-use ringrift_core::run::stored::StoredResult;
+use ringrift_spec::job::blobs::StoredResult;
+use ringrift_spec::limits::{JSON_DEPTH_MAX, RESULT_BYTES_MAX};
 use ringrift_wire::exact::Fields;
 use serde::de::IgnoredAny;
 use serde_json::Value;

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::run::{Sprt, SprtModel};
+use crate::training::gate_verdict;
 use crate::training::{Baseline, Generation, Reign};
 
 fn gated(mode: GateMode, pairs_max: u32, generations: u32) -> TrainingSpec {
@@ -43,7 +44,8 @@ fn the_mode_decides_which_candidates_pass_and_an_impassable_gate_is_named() {
 
 #[test]
 fn an_undecided_candidate_is_not_worse_unless_its_score_or_interval_says_so() {
-    let verdict = |(score, upper)| GateMode::NotWorse.verdict(Verdict::Inconclusive, score, upper);
+    let verdict =
+        |(score, upper)| gate_verdict(GateMode::NotWorse, Verdict::Inconclusive, score, upper);
     assert_eq!(
         [(0.45, Some(30)), (0.45, Some(-10)), (0.25, None)].map(verdict),
         [Verdict::Promote, Verdict::Reject, Verdict::Reject]

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use ringrift_core::id::CallerName;
 use ringrift_core::queue::pool;
 use ringrift_core::training::{SpecUpdate, Training, TrainingChange, TrainingSpec};
+use ringrift_spec::training::http::from_stored;
 use ringrift_wire::training::{self as wire, FieldChange, merge_patch};
 use serde_json::{Map, Value, json};
 
-use super::given;
 use super::spec::{put_into_pools, spec};
 use crate::requests::convert::json::of_shape;
 use crate::requests::convert::unix_seconds;
@@ -19,7 +19,7 @@ const LIMIT: &str = "/gate/limit";
 
 /// The spec of a revision, with which another Training could be started.
 pub fn spec_at(training: &Training, revision: u32) -> wire::TrainingSpec {
-    let mut spec = given::spec(training.spec_at(revision));
+    let mut spec = from_stored::spec(training.spec_at(revision));
     if let Some(imported) = &training.spec_at(0).imported {
         spec.initial.games = imported.shards.iter().map(ToString::to_string).collect();
         spec.initial.positions = imported.positions;
@@ -29,8 +29,8 @@ pub fn spec_at(training: &Training, revision: u32) -> wire::TrainingSpec {
 
 /// A spec as JSON. It always has `settings`, so that these are merged and compared one by one.
 fn document(spec: &TrainingSpec) -> Value {
-    let mut document = json!(given::spec(spec));
-    document["settings"] = json!(given::settings(spec));
+    let mut document = json!(from_stored::spec(spec));
+    document["settings"] = json!(from_stored::settings(spec));
     document
 }
 
@@ -88,7 +88,7 @@ fn initial(training: &Training, new: wire::InitialModel) -> Result<wire::Initial
             return Err(Failure::invalid(field, "cannot be changed; start another Training"));
         }
     }
-    let mut initial = given::initial(&training.spec.initial);
+    let mut initial = from_stored::initial(&training.spec.initial);
     if training.champion().is_none() && initial.program.is_some() && new.program.is_some() {
         initial.program = new.program;
     }

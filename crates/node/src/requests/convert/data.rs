@@ -1,0 +1,25 @@
+//! Blobs, as callers see them.
+
+use ringrift_core::data::{Blob, BlobId, Catalog};
+use ringrift_core::id::QueueName;
+use ringrift_wire::data::{BlobParts, BlobStatus};
+
+/// The record of a known blob, with the name that it has for the tokens of `queue`.
+#[must_use]
+pub fn blob_status(catalog: &Catalog, id: BlobId, queue: Option<&QueueName>) -> Option<BlobStatus> {
+    let Blob { bytes, holders, name: _, used: _ } = catalog.blobs().get(&id)?;
+    let parts = catalog.with_parts(catalog.parts(&id));
+    let lengths = parts.iter().filter_map(|part| catalog.blobs().get(part)).map(|it| it.bytes);
+    Some(BlobStatus {
+        digest: id.to_string(),
+        bytes: *bytes,
+        holders: holders.iter().map(ToString::to_string).collect(),
+        stored: catalog.store().blobs.contains(&id),
+        name: catalog.name(&id, queue).cloned(),
+        parts: (!parts.is_empty()).then(|| BlobParts {
+            count: parts.len(),
+            bytes: lengths.fold(0, u64::saturating_add),
+            lost: parts.intersection(catalog.lost()).count(),
+        }),
+    })
+}

@@ -1,0 +1,4 @@
+//! A gauntlet: one candidate against baselines, with a sequential test for each.
+
+pub mod http;
+pub mod stored;

@@ -1,0 +1,6 @@
+//! A Job: one command, run once or many times.
+
+pub mod blobs;
+pub mod http;
+pub mod parameters;
+pub mod stored;

@@ -1,0 +1,9 @@
+//! Contestants, and how they play their games.
+
+pub mod book;
+pub mod http;
+pub mod opening;
+pub mod rules;
+pub mod runner_option;
+pub mod seats;
+pub mod stored;

@@ -1,0 +1,68 @@
+//! The variant, adjudication and clock scaling of a run.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The optional rules of a run's games. All but `log_dialogue` are for chess.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Rules {
+    /// The kind of chess.
+    pub variant: Variant,
+    /// Adjudicates a draw by the engines' scores.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub draw: Option<DrawRule>,
+    /// Adjudicates a loss by the engines' scores.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resign: Option<ResignRule>,
+    /// Nodes per second of the run's second engine on the machine that the time limits are meant for. A node on which it
+    /// is half as fast doubles them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scale_nps: Option<u64>,
+    /// Whether each line to and from the engines goes to the pair's log.
+    pub log_dialogue: bool,
+}
+
+/// A kind of chess.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Variant {
+    /// Standard chess.
+    #[default]
+    Standard,
+    /// Chess960, also with different back ranks for the two sides.
+    Chess960,
+}
+
+/// A game is drawn when both engines have scored it near zero for some moves without a capture or pawn move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DrawRule {
+    /// Full moves that must have been played, including those of the opening.
+    #[serde(default)]
+    pub move_number: u16,
+    /// Consecutive moves of each engine.
+    pub move_count: u16,
+    /// Largest distance from zero, in centipawns.
+    pub score: u32,
+}
+
+/// An engine loses when it has scored the game as lost for some moves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ResignRule {
+    /// Consecutive moves of the engine.
+    pub move_count: u16,
+    /// Smallest disadvantage, in centipawns.
+    pub score: u32,
+    /// Whether its opponent must score it as decided too.
+    #[serde(default)]
+    pub two_sided: bool,
+}
+
+impl Rules {
+    /// Whether none is set.
+    #[must_use]
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+}

@@ -1,0 +1,6 @@
+//! The needs of work: resources, capabilities and pools.
+
+pub mod capability;
+pub mod http;
+pub mod pool;
+pub mod stored;

@@ -1,0 +1,3 @@
+//! The submission of any kind of work.
+
+pub mod http;

@@ -1,0 +1,4 @@
+//! A tournament: every player against every other.
+
+pub mod http;
+pub mod stored;

@@ -1,0 +1,21 @@
+//! The stored form of a tournament.
+
+use serde::{Deserialize, Serialize};
+
+use crate::play::stored::{Contestant, Play};
+
+/// Everyone against everyone, a fixed number of pairs. Match-ups are ordered (0,1), (0,2), ...,
+/// (0,n-1), (1,2), ... Only an Optimization makes one with duels, and checks that itself.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TournamentSpec {
+    /// The players.
+    pub contestants: Vec<Contestant>,
+    /// How games are played.
+    pub play: Play,
+    /// Pairs of each match-up.
+    pub pairs: u32,
+    /// Whether only (0,1), (2,3), ... meet, each on openings of their own. An Optimization plays such duels.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub has_duels: bool,
+}

@@ -1,0 +1,7 @@
+//! A Training: the loop of play, training and judging.
+
+pub mod children;
+pub mod gate;
+pub mod http;
+pub mod reactions;
+pub mod stored;

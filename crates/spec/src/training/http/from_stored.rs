@@ -1,0 +1,206 @@
+//! The spec of a Training as a caller would give it. Derived values are left out, so that they follow a patch.
+
+use std::collections::BTreeMap;
+
+use ringrift_stats::{Sprt, SprtModel};
+use serde_json::Value;
+
+use crate::gauntlet::http::PAIRS_MIN_DEFAULT;
+use crate::gauntlet::stored::Stop;
+use crate::job::stored::JobSpec;
+use crate::play::http::GameRunner;
+use crate::play::stored::{Contestant, Openings, Play};
+use crate::program::process::OnDisconnect;
+use crate::program::workspace::Workspace;
+use crate::resources::http::resources;
+use crate::time::Span;
+use crate::time::seconds;
+use crate::training::gate::{Baseline, GateMode, GateSpec};
+use crate::training::http;
+use crate::training::stored::{Initial, Order, TrainingSpec, Trigger};
+use crate::{gauntlet, limits, play};
+
+/// A spec without its imported games and its pools.
+pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
+    let (shared, priority) = (&spec.play.task, spec.play.priority);
+    let Workspace { cwd, upload, setup, output } = shared.workspace.clone();
+
+    let (order, lag, when) = match spec.order {
+        Order::Lockstep(lag) => {
+            (http::TrainingOrder::Lockstep, Some(lag).filter(|it| *it != 1), None)
+        }
+        Order::Free(trigger) => (
+            http::TrainingOrder::Free,
+            None,
+            Some(when(trigger)).filter(|it| *it != http::When::default()),
+        ),
+    };
+    let baselines =
+        spec.gate.iter().flat_map(|gate| spec.baselines.iter().map(move |it| baseline(it, gate)));
+    http::TrainingSpec {
+        seed: spec.seed,
+        seed_bits: spec.seed_bits,
+        settings: settings(spec),
+        priority: Some(priority)
+            .filter(|it| spec.gate.is_none() && *it != play::http::Play::default().priority),
+        order,
+        lag,
+        when,
+        generations: spec.generations,
+        cwd,
+        upload: upload.map(String::from),
+        setup,
+        output,
+        on_disconnect: (shared.on_disconnect == OnDisconnect::Continue)
+            .then_some(OnDisconnect::Continue),
+        grace_seconds: shared.grace.map(whole_seconds),
+        initial: initial(&spec.initial),
+        generation: http::GenerationSize {
+            games: spec.games,
+            games_per_shard: (!spec.scales_shards).then_some(spec.games_per_shard),
+        },
+        play: program(&spec.play),
+        window: spec.window,
+        train: http::Program { state: spec.has_state, ..program(&spec.train) },
+        learning: http::Learning {
+            reuse_milli: spec.reuse_milli,
+            restart_after: spec.restart_after,
+        },
+        gate: spec.gate.clone().map(|it| gate(it, &spec.play)),
+        rating: http::RatingSpec {
+            pairs: spec.rating_pairs,
+            back: spec.rating_back.clone(),
+            baselines: baselines.collect(),
+        },
+        react: spec.react,
+    }
+}
+
+/// The user's own settings.
+pub fn settings(spec: &TrainingSpec) -> BTreeMap<String, Value> {
+    serde_json::from_str(&spec.settings).unwrap_or_default()
+}
+
+/// The first model, without imported games.
+pub fn initial(initial: &Initial) -> http::InitialModel {
+    let (program, model) = match initial {
+        Initial::Program(job) => (Some(program(job)), None),
+        Initial::Model(digest) => (None, Some(digest.to_string())),
+    };
+    http::InitialModel { program, model, games: Vec::new(), positions: None }
+}
+
+const fn whole_seconds(span: Span) -> u64 {
+    span.0 / 1_000
+}
+
+fn when(Trigger { games_min, time_min, time_max }: Trigger) -> http::When {
+    let [hours_min, hours_max] = [time_min, time_max].map(|it| seconds(it) / 3_600.0);
+    http::When { games_min, hours_min, hours_max }
+}
+
+fn program(job: &JobSpec) -> http::Program {
+    http::Program {
+        argv: job.task.argv.clone(),
+        env: job.task.env.clone(),
+        labels: job.needs.labels.clone(),
+        resources: resources(&job.needs.demand),
+        parallelism: Some(job.parallelism).filter(|it| *it != limits::RUN_OUTSTANDING_MAX),
+        max_attempts: job.attempts_max,
+        timeout_seconds: Some(job.attempt_timeout)
+            .filter(|it| *it != limits::ATTEMPT_TIMEOUT_MAX)
+            .map(whole_seconds),
+        persistent: job.task.persistent,
+        state: false,
+    }
+}
+
+fn baseline(baseline: &Baseline, gate: &GateSpec) -> http::RatingBaseline {
+    let Baseline { name, argv, options, limit } = baseline.clone();
+    let limit = limit.map(|limit| {
+        play::http::Contestant::from(Contestant { limit, ..gate.contestant.clone() }).limit
+    });
+    http::RatingBaseline { name, argv, options, limit }
+}
+
+fn gate(GateSpec { contestant, mut play, stop, mode }: GateSpec, players: &JobSpec) -> http::Gate {
+    let play::http::Contestant { name: _, argv, options, limit } = contestant.into();
+    let (own, shared) = (&mut play.workspace, &players.task.workspace);
+    if own.cwd == shared.cwd
+        && own.upload == shared.upload
+        && (own.setup.is_some() || shared.setup.is_none())
+    {
+        (own.cwd, own.upload) = (None, None);
+        own.setup.take_if(|setup| Some(&*setup) == shared.setup.as_ref());
+    }
+    let reserved = std::mem::take(&mut play.demand.cpu_milli);
+    play.reserve_threads(options.threads());
+    play.demand.cpu_milli = if play.demand.cpu_milli == reserved { 0 } else { reserved };
+    http::Gate {
+        mode: match mode {
+            GateMode::Better => http::GateMode::Better,
+            GateMode::NotWorse => http::GateMode::NotWorse,
+            GateMode::None => http::GateMode::None,
+        },
+        env: BTreeMap::new(),
+        labels: BTreeMap::new(),
+        argv,
+        options,
+        limit,
+        resources: resources(&play.demand),
+        play: rules_of_play(play, players.priority),
+        stop: stopping_rule(stop),
+    }
+}
+
+fn rules_of_play(play: Play, priority: u8) -> play::http::Play {
+    let Workspace { cwd, upload, setup, output } = play.workspace;
+    let mut given = play::http::Play {
+        seed: None,
+        opening_plies: play::http::Play::default().opening_plies,
+        openings: Vec::new(),
+        book: None,
+        runner: None,
+        unpinned: play.unpinned,
+        plies_max: play.plies_max,
+        reply_timeout_seconds: whole_seconds(play.reply_timeout),
+        time_margin_ms: play.time_margin.0,
+        rules: play.rules.into(),
+        window: play.window,
+        priority,
+        cwd,
+        upload: upload.map(String::from),
+        setup,
+        output,
+        env: play.env,
+        labels: play.labels,
+        players: play.players,
+    };
+    match play.openings {
+        Openings::Quiet(plies) => given.opening_plies = plies,
+        Openings::Book(positions) => given.openings = positions.to_vec(),
+        Openings::Stored(book) => given.book = Some(book.to_string()),
+        Openings::Numbered(openings) => {
+            given.runner = Some(GameRunner { argv: play.runner, openings })
+        }
+    }
+    given
+}
+
+fn stopping_rule(Stop { pairs_min, pairs_max, sprt, baselines }: Stop) -> gauntlet::http::Stop {
+    let Sprt { model, elo0_milli, elo1_milli, alpha_ppm, beta_ppm } = sprt;
+
+    gauntlet::http::Stop {
+        pairs_min: Some(pairs_min).filter(|it| *it != PAIRS_MIN_DEFAULT.min(pairs_max)),
+        pairs_max,
+        model: match model {
+            SprtModel::Normalized => gauntlet::http::Model::Normalized,
+            SprtModel::Logistic => gauntlet::http::Model::Logistic,
+        },
+        elo0_milli,
+        elo1_milli,
+        alpha_ppm,
+        beta_ppm,
+        baselines,
+    }
+}

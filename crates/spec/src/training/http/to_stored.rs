@@ -1,0 +1,251 @@
+//! Converts a submitted Training to its stored form.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::check::SpecError;
+use crate::data::BlobId;
+use crate::exact::check_depth;
+use crate::gauntlet::http::stop_of;
+use crate::id::RunId;
+use crate::job::http::job_spec;
+use crate::job::stored::JobSpec;
+use crate::parsers::Parsers;
+use crate::play::http::play_of;
+use crate::resources::http::demand;
+use crate::time::span;
+use crate::training::gate::{Baseline, GateMode, GateSpec};
+use crate::training::http;
+use crate::training::http::TrainingOrder;
+use crate::training::stored::{ImportedGames, Initial, Order, TrainingSpec, Trigger};
+use crate::{job, limits, play};
+
+/// Shards of a generation by default: enough to keep many slots busy, and few enough that their overhead is small.
+const SHARDS_DEFAULT: u32 = 100;
+
+/// A spec that can be run.
+pub fn spec(
+    parsers: Parsers,
+    id: &RunId,
+    given: http::TrainingSpec,
+) -> Result<TrainingSpec, SpecError> {
+    // `job_of` reads the fields that all programs share.
+    let http::TrainingSpec {
+        seed,
+        seed_bits,
+        settings,
+        priority: _,
+        order,
+        lag,
+        when,
+        generations,
+        cwd: _,
+        upload: _,
+        setup: _,
+        output: _,
+        on_disconnect: _,
+        grace_seconds: _,
+        initial,
+        generation: http::GenerationSize { games, games_per_shard },
+        play,
+        window,
+        train,
+        learning: http::Learning { reuse_milli, restart_after },
+        gate,
+        rating: http::RatingSpec { pairs, back, baselines },
+        react,
+    } = given.clone();
+    let [usual, urgent] = priorities(&given);
+    let job = |field: &str, program: &http::Program, priority| {
+        if program.state && field != "train" {
+            return Err(SpecError::new(format!("{field}.state"), "is for train only"));
+        }
+        job_of(parsers, program.clone(), &given, priority)
+            .map_err(|it| it.rename(|inner| as_given(&format!("{field}.{inner}"))))
+    };
+    let gate = gate.map(|gate| gate_of(parsers, id, gate, &given, urgent)).transpose();
+    let spec = TrainingSpec {
+        seed,
+        seed_bits,
+        settings: settings_text(&settings)?,
+        order: order_of(order, lag, when)?,
+        initial: first_model(&initial, |program| job("initial.program", program, urgent))?,
+        imported: imported(&initial)?,
+        play: job("play", &play, usual)?,
+        games,
+        games_per_shard: games_per_shard.unwrap_or((games / SHARDS_DEFAULT).max(1)),
+        scales_shards: games_per_shard.is_none(),
+        window,
+        train: job("train", &train, urgent)?,
+        has_state: train.state,
+        reuse_milli,
+        restart_after,
+        gate: gate.map_err(|it| it.rename(|field| format!("gate.{field}")))?,
+        rating_pairs: pairs,
+        rating_back: back,
+        baselines: baselines.into_iter().map(baseline).collect(),
+        generations,
+        react,
+    };
+    spec.validate().map(|()| spec).map_err(|error| error.rename(as_given))
+}
+
+/// Of the players, and of the trainer and the gate. Players wait for those, so they go first.
+fn priorities(spec: &http::TrainingSpec) -> [u8; 2] {
+    let of_gate = spec.gate.as_ref().map(|gate| gate.play.priority);
+    let usual = spec.priority.or(of_gate).unwrap_or_else(|| play::http::Play::default().priority);
+    [usual, usual.saturating_add(limits::BAND_WIDTH).min(limits::PRIORITY_MAX)]
+}
+
+fn settings_text(settings: &BTreeMap<String, Value>) -> Result<String, SpecError> {
+    let text = if settings.is_empty() { String::new() } else { json!(settings).to_string() };
+    check_depth("settings", &text).map(|()| text)
+}
+
+fn first_model(
+    http::InitialModel { program, model, games: _, positions: _ }: &http::InitialModel,
+    job: impl FnOnce(&http::Program) -> Result<JobSpec, SpecError>,
+) -> Result<Initial, SpecError> {
+    match (program, model) {
+        (Some(program), None) => Ok(Initial::Program(Box::new(job(program)?))),
+        (None, Some(model)) => Ok(Initial::Model(digest("initial.model", model)?)),
+        _ => Err(SpecError::new("initial", "must have either program or model")),
+    }
+}
+
+fn digest(field: &str, text: &str) -> Result<BlobId, SpecError> {
+    text.parse().map_err(|problem: String| SpecError::new(field, problem))
+}
+
+fn imported(
+    http::InitialModel { games, positions, .. }: &http::InitialModel,
+) -> Result<Option<ImportedGames>, SpecError> {
+    if games.is_empty() && positions.is_some() {
+        return Err(SpecError::new("initial.positions", "needs initial.games"));
+    }
+    let shards =
+        games.iter().enumerate().map(|(at, it)| digest(&format!("initial.games[{at}]"), it));
+    let imported =
+        ImportedGames { shards: shards.collect::<Result<_, _>>()?, positions: *positions };
+    Ok((!games.is_empty()).then_some(imported))
+}
+
+fn baseline(http::RatingBaseline { name, argv, options, limit }: http::RatingBaseline) -> Baseline {
+    Baseline { name, argv, options, limit: limit.map(Into::into) }
+}
+
+/// The path of a field in the request, which has the shared fields of all programs at its top.
+fn as_given(path: &str) -> String {
+    let shared = ["cwd", "upload", "setup", "output", "grace_seconds", "priority"];
+    let inner = ["initial.program.", "play.", "train."].iter().find_map(|it| path.strip_prefix(it));
+    inner.filter(|inner| shared.iter().any(|it| inner.starts_with(it))).unwrap_or(path).to_owned()
+}
+
+/// The gate runs in the Training's directory, unless it has its own.
+fn gate_of(
+    parsers: Parsers,
+    id: &RunId,
+    gate: http::Gate,
+    training: &http::TrainingSpec,
+    priority: u8,
+) -> Result<GateSpec, SpecError> {
+    let http::Gate { mode, env, labels, argv, options, limit, mut play, stop, resources } = gate;
+    play.env.extend(env);
+    play.labels.extend(labels);
+    if play.seed.is_some() {
+        return Err(SpecError::new(
+            "play.seed",
+            "must be left out: each gate gets other openings from the Training's seed",
+        ));
+    }
+    if play.cwd.is_none() && play.upload.is_none() {
+        (play.cwd, play.upload) = (training.cwd.clone(), training.upload.clone());
+        play.setup = play.setup.or_else(|| training.setup.clone());
+    }
+    let stop = stop_of(stop, &play);
+    let mut play = play_of(parsers, play::http::Play { priority, ..play }, id, demand(resources)?)?;
+    play.reserve_threads(options.threads());
+    Ok(GateSpec {
+        contestant: play::http::Contestant { name: "model".to_owned(), argv, options, limit }
+            .into(),
+        play,
+        stop,
+        mode: match mode {
+            http::GateMode::Better => GateMode::Better,
+            http::GateMode::NotWorse => GateMode::NotWorse,
+            http::GateMode::None => GateMode::None,
+        },
+    })
+}
+
+fn order_of(
+    order: TrainingOrder,
+    lag: Option<u32>,
+    when: Option<http::When>,
+) -> Result<Order, SpecError> {
+    match (order, lag, when) {
+        (TrainingOrder::Lockstep, lag, None) => Ok(Order::Lockstep(lag.unwrap_or(1))),
+        (TrainingOrder::Lockstep, _, Some(_)) => {
+            Err(SpecError::new("when", "needs order: free; in lockstep each generation is trained"))
+        }
+        (TrainingOrder::Free, Some(_), _) => Err(SpecError::new("lag", "needs order: lockstep")),
+        (TrainingOrder::Free, None, when) => trigger(when.unwrap_or_default())
+            .map(Order::Free)
+            .map_err(|it| it.rename(|field| format!("when.{field}"))),
+    }
+}
+
+/// The stored form of the conditions for a training.
+pub fn trigger(
+    http::When { games_min, hours_min, hours_max }: http::When,
+) -> Result<Trigger, SpecError> {
+    let (time_min, time_max) =
+        (span("hours_min", hours_min * 3_600.0)?, span("hours_max", hours_max * 3_600.0)?);
+    Ok(Trigger { games_min, time_min, time_max })
+}
+
+fn job_of(
+    parsers: Parsers,
+    program: http::Program,
+    training: &http::TrainingSpec,
+    priority: u8,
+) -> Result<JobSpec, SpecError> {
+    let http::Program {
+        argv,
+        env,
+        labels,
+        resources,
+        parallelism,
+        max_attempts,
+        timeout_seconds,
+        persistent,
+        state: _,
+    } = program;
+    job_spec(
+        parsers,
+        job::http::JobSpec {
+            argv,
+            env,
+            cwd: training.cwd.clone(),
+            upload: training.upload.clone(),
+            setup: training.setup.clone(),
+            output: training.output.clone(),
+            on_disconnect: training.on_disconnect,
+            grace_seconds: training.grace_seconds,
+            each: Vec::new(),
+            each_blobs: Vec::new(),
+            completions: 1,
+            parallelism: parallelism.unwrap_or(limits::RUN_OUTSTANDING_MAX),
+            max_attempts,
+            timeout_seconds: timeout_seconds.unwrap_or(limits::ATTEMPT_TIMEOUT_MAX.0 / 1_000),
+            priority,
+            labels,
+            resources,
+            max_failures: None,
+            task_deadline_seconds: None,
+            retry_on: Vec::new(),
+            persistent,
+        },
+    )
+}

@@ -1,0 +1,396 @@
+//! The spec of a Training, and its check.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::check::{Checked, SpecError, at_most, refuse_if, within};
+use crate::data::placement::Placement;
+use crate::data::{BlobId, DataWord};
+use crate::gauntlet::stored::GauntletSpec;
+use crate::job::stored::JobSpec;
+use crate::limits;
+use crate::play::stored::Contestant;
+use crate::resources::pool;
+use crate::run::stored::RunSpec;
+use crate::time::Span;
+use crate::training::gate::{Baseline, GateMode, GateSpec};
+use crate::training::reactions::Reactions;
+
+/// Bits of a seed by default, so that it fits a signed number too.
+pub(crate) const SEED_BITS_MAX: u8 = 63;
+/// Older champions that a new one meets. Each costs a run.
+const OPPONENTS_MAX: usize = 8;
+/// More would be a slip of the finger, and the cube of it still fits into 128 bits.
+const POSITIONS_MAX: u64 = 1 << 40;
+
+/// The spec of a Training. Its Jobs are patterns: each run gets its own number of tasks and its variables.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TrainingSpec {
+    /// All seeds of its programs and openings follow from it.
+    pub seed: u64,
+    /// When generations are played and trained.
+    pub order: Order,
+    /// The first model.
+    pub initial: Initial,
+    /// The program that plays a shard.
+    pub play: JobSpec,
+    /// Games of one generation.
+    pub games: u32,
+    /// Games of one task. The last one plays the rest.
+    pub games_per_shard: u32,
+    /// The games that a training reads.
+    pub window: WindowSpec,
+    /// The program that trains.
+    pub train: JobSpec,
+    /// Samples to train for each new position, in thousandths.
+    pub reuse_milli: u32,
+    /// After so many candidates in a row have failed, the trainer goes on from the champion.
+    pub restart_after: u32,
+    /// Its matches; `None` if it has none.
+    pub gate: Option<GateSpec>,
+    /// Pairs of a new champion against each of some older ones.
+    pub rating_pairs: u32,
+    /// Those older ones: 1 is the champion before it.
+    pub rating_back: BTreeSet<u32>,
+    /// The last generation.
+    pub generations: u32,
+    /// Its reactions to its own results.
+    #[serde(default, skip_serializing_if = "Reactions::is_empty")]
+    pub react: Reactions,
+    /// The settings of its programs as a JSON object; empty if there are none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub settings: String,
+    /// Bits of each seed; `None` for the most.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seed_bits: Option<u8>,
+    /// Whether the trainer writes a state beside its model.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub has_state: bool,
+    /// Whether `games_per_shard` was derived from `games`, so that it follows an update.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub scales_shards: bool,
+    /// The fixed opponents of its champions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub baselines: Vec<Baseline>,
+    /// The games that it begins with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub imported: Option<ImportedGames>,
+}
+
+/// Existing games. They are those of generation 0.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ImportedGames {
+    /// The shards, oldest first.
+    pub shards: Arc<[BlobId]>,
+    /// Their positions; `None` if each counts like a shard of generation 1.
+    pub positions: Option<u64>,
+}
+
+/// When generations are played and trained.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// With this lag, generation g is played by the champion after the verdict on generation g - 1 - lag. The speed of the
+    /// machines changes no model.
+    Lockstep(u32),
+    /// The champion of the moment plays, and a training takes all generations that are there.
+    Free(Trigger),
+}
+
+impl Order {
+    /// The generations that may be played beyond the last verdict.
+    #[must_use]
+    pub const fn ahead(self) -> u32 {
+        match self {
+            Self::Lockstep(lag) => lag.saturating_add(1),
+            Self::Free(_) => limits::GENERATIONS_AHEAD_MAX,
+        }
+    }
+}
+
+/// The conditions for a training in the order [`Order::Free`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Trigger {
+    /// New games.
+    pub games_min: u64,
+    /// Time since the last training began.
+    pub time_min: Span,
+    /// After this time, a quarter of the games is enough.
+    pub time_max: Span,
+}
+
+impl Trigger {
+    /// Whether a training is due.
+    #[must_use]
+    pub fn is_due(&self, games: u64, time: Span) -> bool {
+        games >= self.games_min && time >= self.time_min
+            || games >= self.games_min / 4 && time >= self.time_max
+    }
+
+    /// The figures that [`Self::is_due`] compares.
+    #[must_use]
+    pub fn figures(&self, games: u64, time: Span) -> String {
+        let [minutes, least, most] = [time, self.time_min, self.time_max].map(|it| it.0 / 60_000);
+        let (all, quarter) = (self.games_min, self.games_min / 4);
+        format!(
+            "{games} of {all} new games, {minutes} of {least} min; after {most} min, {quarter} games are enough"
+        )
+    }
+}
+
+/// The first model.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Initial {
+    /// This program writes it.
+    Program(Box<JobSpec>),
+    /// It is there.
+    Model(BlobId),
+}
+
+/// The newest generations, until they have enough positions. That number grows with the power 2/3 of all positions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+#[schema(as = Window)]
+pub struct WindowSpec {
+    /// Up to this number, the replay buffer has all positions.
+    pub positions_min: u64,
+    /// It grows to this number.
+    pub positions_max: u64,
+}
+
+impl Default for WindowSpec {
+    fn default() -> Self {
+        Self { positions_min: 250_000, positions_max: 40_000_000 }
+    }
+}
+
+impl WindowSpec {
+    /// The size of the window when `all` positions were played: 0.4 m + 0.6 m (all / m)^(2/3), with m = `positions_min`. At 8 m
+    /// it is 2.8 m.
+    #[must_use]
+    pub fn positions(&self, all: u64) -> u64 {
+        let least = self.positions_min;
+        let cube = u128::from(all.min(POSITIONS_MAX)).pow(2).saturating_mul(least.into());
+        let bits = (0..=POSITIONS_MAX.ilog2()).rev().map(|bit| 1_u64 << bit);
+        let root =
+            bits.fold(
+                0,
+                |root, bit| if u128::from(root | bit).pow(3) <= cube { root | bit } else { root },
+            );
+        (least.saturating_mul(2).saturating_add(3 * root) / 5).max(least).min(self.positions_max)
+    }
+}
+
+impl TrainingSpec {
+    /// Shards of one generation.
+    #[must_use]
+    pub fn shards(&self) -> u32 {
+        self.games.div_ceil(self.games_per_shard.max(1))
+    }
+
+    /// The games of one shard.
+    pub fn games_of(&self, shard: u32) -> u32 {
+        self.games
+            .saturating_sub(shard.saturating_mul(self.games_per_shard))
+            .min(self.games_per_shard)
+    }
+
+    /// The candidates that become champion.
+    #[must_use]
+    pub fn gate_mode(&self) -> GateMode {
+        self.gate.as_ref().map_or(GateMode::None, |gate| gate.mode)
+    }
+
+    /// The fixed opponent of this name.
+    pub fn baseline(&self, name: &str) -> Option<&Baseline> {
+        self.baselines.iter().find(|it| it.name == name)
+    }
+
+    /// Whether it has fields or values that agents of format 9 do not know.
+    pub fn needs_format_10(&self) -> bool {
+        !self.settings.is_empty()
+            || self.seed_bits.is_some()
+            || self.has_state
+            || self.scales_shards
+            || !self.games.is_multiple_of(self.games_per_shard)
+            || !self.baselines.is_empty()
+            || self.imported.is_some()
+            || self.gate_mode() != GateMode::Better
+            || self.jobs().any(|(_, job)| job.task.persistent)
+    }
+
+    /// The pools of pods that play and that train.
+    pub fn pools(&self) -> impl Iterator<Item = &str> {
+        [&self.play, &self.train].into_iter().filter_map(|job| pool::among(&job.needs.capabilities))
+    }
+
+    fn jobs(&self) -> impl Iterator<Item = (&'static str, &JobSpec)> {
+        let initial = match &self.initial {
+            Initial::Program(program) => Some(("initial.program", &**program)),
+            Initial::Model(_) => None,
+        };
+        initial.into_iter().chain([("play", &self.play), ("train", &self.train)])
+    }
+
+    /// The patterns of its runs, each with its field. The gate comes once more for each baseline.
+    pub fn patterns(&self) -> Vec<(&'static str, RunSpec)> {
+        let mut patterns =
+            Vec::from_iter(self.jobs().map(|(field, job)| (field, RunSpec::Job(job.clone()))));
+        let Some(gate) = &self.gate else { return patterns };
+        let mut stop = gate.stop.clone();
+        if gate.mode == GateMode::None {
+            // A test that is never run needs no openings.
+            (stop.pairs_min, stop.pairs_max) = (1, 1);
+        }
+        let fixed = self.baselines.iter().map(|it| gate.opponent(it));
+        patterns.extend([gate.contestant.clone()].into_iter().chain(fixed).map(|opponent| {
+            let gauntlet = GauntletSpec {
+                candidate: Contestant { name: "g1".into(), ..gate.contestant.clone() },
+                baselines: [opponent].into(),
+                play: gate.play.clone(),
+                stop: stop.clone(),
+            };
+            ("gate", RunSpec::Gauntlet(gauntlet))
+        }));
+        patterns
+    }
+
+    /// The words for data that a person has written into it.
+    ///
+    /// # Errors
+    /// As [`RunSpec::data_words`].
+    pub fn data_words(&self) -> Result<BTreeSet<DataWord>, String> {
+        self.data_words_by(Placement::Anywhere).or_else(|_| self.data_words_by(Placement::Whole))
+    }
+
+    /// The same under one rule for their placement.
+    pub fn data_words_by(&self, placement: Placement) -> Result<BTreeSet<DataWord>, String> {
+        let mut words = BTreeSet::new();
+        if let Initial::Model(model) = self.initial {
+            words.insert(DataWord::Input(model));
+        }
+        for (_, pattern) in self.patterns() {
+            words.extend(pattern.data_words_by(placement)?);
+        }
+        Ok(words)
+    }
+
+    fn validate_matches(&self) -> Checked {
+        refuse_if(
+            self.react.plateau.is_some() && self.gate_mode() == GateMode::None,
+            "react.plateau",
+            || "needs a gate that tests the candidates".into(),
+        )?;
+        let Some(gate) = &self.gate else {
+            for (field, is_set) in [
+                ("rating.baselines", !self.baselines.is_empty()),
+                ("react.pace", self.react.pace.is_some()),
+                ("react.rollback", self.react.rollback.is_some()),
+            ] {
+                refuse_if(is_set, field, || {
+                    "needs gate, which says how matches are played; its mode may be none".into()
+                })?;
+            }
+            return self.react.validate(false);
+        };
+        gate.validate(&self.baselines)?;
+        let openings = u32::try_from(gate.play.openings.available()).unwrap_or(u32::MAX);
+        within("rating.pairs", self.rating_pairs, 1..=limits::RUN_ITEMS_MAX.min(openings))?;
+        at_most("rating.back", "numbers", self.rating_back.len(), OPPONENTS_MAX)?;
+        let is_linked = self.rating_back.first().is_none_or(|first| *first == 1);
+        refuse_if(!is_linked, "rating.back", || {
+            "must be empty, or have 1 as its smallest number".to_string()
+        })?;
+        self.react.validate(!self.rating_back.is_empty())
+    }
+
+    /// Refuses a spec whose runs could not be carried out.
+    ///
+    /// # Errors
+    /// The first fault, with its field.
+    pub fn validate(&self) -> Checked {
+        // The baselines are checked later, under their own fields.
+        let bare = Self { baselines: Vec::new(), ..self.clone() };
+        for (path, mut pattern) in bare.patterns() {
+            if let RunSpec::Job(JobSpec { task, .. }) = &mut pattern {
+                // Unlike that of a Job, a Training's persistent program needs no directory.
+                let is_persistent = core::mem::take(&mut task.persistent);
+                refuse_if(is_persistent && !task.workspace.output.is_empty(), "output", || {
+                    format!(
+                        "must be left out with {path}.persistent: it needs a new process for each task"
+                    )
+                })?;
+            }
+            pattern.validate().map_err(|SpecError { field, problem }| {
+                SpecError::new(
+                    format!("{path}.{}", field.strip_prefix("candidate.").unwrap_or(&field)),
+                    problem,
+                )
+            })?;
+        }
+        at_most("settings", "bytes", self.settings.len(), limits::SETTINGS_BYTES_MAX)?;
+        within("seed_bits", self.seed_bits.unwrap_or(SEED_BITS_MAX), 1..=SEED_BITS_MAX)?;
+        if let Some(ImportedGames { shards, positions }) = &self.imported {
+            at_most("initial.games", "shards", shards.len(), limits::IMPORTED_SHARDS_MAX)?;
+            within("initial.positions", positions.unwrap_or(1), 1..=POSITIONS_MAX)?;
+        }
+        within("generation.games_per_shard", self.games_per_shard, 1..=u32::MAX)?;
+        let most =
+            limits::OUTPUTS_MAX / limits::GENERATIONS_RECENT.saturating_add(self.order.ahead());
+        refuse_if(
+            self.games < self.games_per_shard || self.shards() > most,
+            "generation.games",
+            || {
+                format!(
+                    "must be 1 to {most} times games_per_shard ({}), but is {}",
+                    self.games_per_shard, self.games
+                )
+            },
+        )?;
+        within("window.positions_min", self.window.positions_min, 1..=POSITIONS_MAX)?;
+        within(
+            "window.positions_max",
+            self.window.positions_max,
+            self.window.positions_min..=POSITIONS_MAX,
+        )?;
+        within("learning.reuse_milli", self.reuse_milli, 1..=u32::MAX)?;
+        within("learning.restart_after", self.restart_after, 1..=u32::MAX)?;
+        within("generations", self.generations, 1..=limits::GENERATIONS_MAX)?;
+        self.validate_matches()?;
+        match self.order {
+            Order::Lockstep(lag) => within("lag", lag, 0..=limits::GENERATIONS_AHEAD_MAX - 1),
+            Order::Free(trigger) => {
+                let ahead = u64::from(self.games) * u64::from(limits::GENERATIONS_AHEAD_MAX);
+                within("when.games_min", trigger.games_min, 0..=ahead)?;
+                within("when.hours_max", trigger.time_max, trigger.time_min..=limits::DEADLINE_MAX)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_window_grows_with_the_power_of_two_thirds() {
+        let window = WindowSpec { positions_min: 250_000, positions_max: 40_000_000 };
+        let sizes = [0, 250_000, 2_000_000, 250_000_000, u64::MAX].map(|all| window.positions(all));
+        assert_eq!(sizes, [250_000, 250_000, 700_000, 15_100_000, 40_000_000]);
+    }
+
+    #[test]
+    fn a_training_is_due_with_enough_games_or_after_a_long_time() {
+        let trigger = Trigger { games_min: 5_000, time_min: Span(1), time_max: Span(12) };
+        let cases = [(5_000, 1), (5_000, 0), (4_999, 11), (1_250, 12), (1_249, 99)];
+        assert_eq!(
+            cases.map(|(games, time)| trigger.is_due(games, Span(time))),
+            [true, false, false, true, false]
+        );
+    }
+}
