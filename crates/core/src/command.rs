@@ -9,13 +9,14 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
-
-pub use self::format::{
+pub use ringrift_spec::format::{
     FORMAT, FORMAT_10, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS,
     FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING,
-    FORMAT_WITH_TRAINING_FIXES, in_first_format,
+    FORMAT_WITH_TRAINING_FIXES,
 };
+use serde::{Deserialize, Serialize};
+
+pub use self::format::in_first_format;
 pub use self::reply::{Refusal, Reply};
 use crate::access::AccessChange;
 use crate::data::{BlobId, DataChange};

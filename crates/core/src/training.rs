@@ -361,23 +361,6 @@ impl TrainingChange {
             _ => None,
         }
     }
-
-    /// Whether agents of format 9 cannot read it. The runs in a spec have rules of their own.
-    pub(crate) fn needs_format_10(&self) -> bool {
-        use TrainingStep::{Measured, Revise, Scored, Ungated, Unrated};
-        match self {
-            Self::Start { spec, .. } => spec.needs_format_10(),
-            Self::Step { step, .. } => {
-                matches!(step, Measured(..) | Ungated | Scored(..) | Unrated | Revise(_))
-            }
-            Self::Discard | Self::Update(_) | Self::Retrain { .. } => true,
-            Self::Pause
-            | Self::Resume { .. }
-            | Self::Crown { .. }
-            | Self::Replay { .. }
-            | Self::Forget => false,
-        }
-    }
 }
 
 impl Generation {

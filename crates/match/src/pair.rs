@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use adjudication::Adjudicator;
 use cozy_chess::Color;
 use end::End;
-use ringrift_spec::run::matchup::{clock_time, game_time};
+use ringrift_spec::play::stored::{clock_time, game_time};
 use ringrift_spec::time::Span;
 use ringrift_wire::pair::{Contestant, Ending, GameReport, Limit, PairReport, PairSpec, Score};
 pub use warm::WarmEngines;

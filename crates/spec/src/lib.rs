@@ -13,6 +13,7 @@ pub mod data;
 pub mod engine_options;
 pub mod exact;
 pub mod fnv;
+pub mod format;
 pub mod gauntlet;
 pub mod id;
 pub mod job;

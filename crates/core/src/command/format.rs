@@ -1,197 +1,99 @@
-//! The formats of log entries: which one an agent must know to read a command.
+//! The format that an agent must know to read a command.
+//!
+//! The gate names every variant and field, so a new one does not compile until it has its format here.
+
+use ringrift_spec::format::{
+    FORMAT_10, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS,
+    FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING, newest,
+    since,
+};
 
 use crate::access::{AccessChange, Role};
-use crate::command::Command;
-use crate::data::{DataChange, Placement};
+use crate::command::{Claim, Command, WorkResult};
+use crate::data::DataChange;
 use crate::event::{Duty, Incident};
-use crate::optimization::OptimizationChange;
-use crate::queue::capability;
+use crate::mode::ModeChange;
+use crate::notify::{DeliveryStep, NotifyChange};
+use crate::optimization::{OptimizationChange, OptimizationStep};
+use crate::queue::artifact::Artifact;
+use crate::queue::drain::DrainRequest;
 use crate::queue::item::{NewItem, Payload};
-use crate::queue::pool;
-use crate::queue::resources::{Capacity, Demand, Gpu};
+use crate::queue::resources::{Capacity, Gpu};
+use crate::queue::tenant::QueueSettings;
 use crate::queue::work_type::PROCESS;
-use crate::run::matchup::game_time;
-use crate::run::runner_option::is_xboard;
-use crate::run::{Contestant, Ending, Limit, Play, RunSpec};
-use crate::training::{Reactions, TrainingChange};
-
-/// The newest format of log entries, snapshots and messages between agents that this version knows.
-///
-/// A version that adds a command, or a field to what is in an entry, raises this number. Its agents write the new
-/// format only when [`crate::machine::Machine::format`] has reached it: until then, agents of the version before can
-/// be members too.
-pub const FORMAT: u16 = 10;
-
-/// The first format in which Jobs keep how each task ended, failed tasks can be retried, tasks run in folders, a
-/// lost node costs a task no attempt, a claim can name its item, nodes name their GPUs, nodes can be drained or go away
-/// at a known time, and runs can be changed and wait for others.
-pub const FORMAT_WITH_TASKS: u16 = 2;
-
-/// The first format in which the log names the modes of membership and consensus, tokens, identities, and callers.
-pub const FORMAT_WITH_MODES: u16 = 3;
-
-/// The first format in which engines are tried before the first pair, and pools of pods run work.
-pub const FORMAT_WITH_POOLS: u16 = 4;
-
-/// The first format in which a program of the user plays pairs of any game, and chess engines may resign.
-pub const FORMAT_WITH_ANY_GAME: u16 = 5;
-
-/// The first format with data by digest, Trainings and Optimizations.
-pub const FORMAT_WITH_TRAINING: u16 = 6;
-
-/// The first format in which Trainings react to their results, objects of Kubernetes own Trainings and Optimizations, pairs are
-/// played twice, items prefer nodes, and the log has ratings and the health of the cluster.
-pub const FORMAT_WITH_REACTIONS: u16 = 7;
-
-/// The first format with notes, and with the progress of notifications.
-pub const FORMAT_WITH_NOTIFICATIONS: u16 = 8;
-
-/// The first format in which a trainer that waits does not hide idle GPUs, a person's replay goes on during a pause, and a rollback
-/// ends all rounds of a check. It has no new command.
-pub const FORMAT_WITH_TRAINING_FIXES: u16 = 9;
-
-/// The first format in which values keep their text, the shell's `${…}` is no placeholder, a large task gets a node reserved,
-/// nodes report how long tasks outlive their agent, and queues can cap priorities.
-pub const FORMAT_10: u16 = 10;
-
-/// Older agents refuse an engine with more options.
-const OPTIONS_OF_FORMAT_9_MAX: usize = 64;
+use crate::queue::{capability, pool};
+use crate::ratings::RatingsChange;
+use crate::run::Ending;
+use crate::run::change::RunChange;
+use crate::training::{TrainingChange, TrainingStep};
 
 impl Command {
     /// The first format that has the command. An older agent cannot read it.
     #[must_use]
     pub fn format(&self) -> u16 {
         match self {
-            _ if self.has_fields_of_format_10() => FORMAT_10,
-            Self::Decline { .. } | Self::FailDeclinedRun(_) => FORMAT_10,
-            Self::Notify(_) => FORMAT_WITH_NOTIFICATIONS,
-            Self::ChangeAccess(AccessChange::TrustPods(_)) => FORMAT_WITH_POOLS,
-            Self::By { command, .. } => command.format().max(FORMAT_WITH_MODES),
-            Self::InSession { command, .. } => command.format(),
-            Self::ChangeTraining { change: TrainingChange::Start { spec, owner, .. }, .. }
-                if owner.is_some() || spec.react != Reactions::default() =>
-            {
+            Self::By { caller: _, command } => command.format().max(FORMAT_WITH_MODES),
+            Self::InSession { session: _, seq: _, acknowledged: _, command } => command.format(),
+            Self::Enqueue(items) => of_items(items),
+            Self::EnqueueArray { request, count: _ } => of_item(request),
+            Self::Claim(claim) => of_claim(claim),
+            Self::ClaimItem { work_id: _, claim } => of_claim(claim).max(FORMAT_WITH_TASKS),
+            Self::Complete { work_id: _, token: _, result, then } => {
+                of_result(result).max(of_items(then))
+            }
+            Self::SubmitRun { run: _, queue: _, spec }
+            | Self::SubmitOwnedRun { run: _, queue: _, spec, owner: _ } => spec.format(),
+            Self::SubmitRunAfter { run: _, queue: _, spec, owner: _, after: _ } => {
+                spec.format().max(FORMAT_WITH_TASKS)
+            }
+            Self::ChangeRun { run: _, version: _, change } => of_run_change(change),
+            Self::SetQueue { queue: _, settings } => of_queue(settings),
+            Self::SetCapacity { node: _, capacity, by: _ } => {
+                capacity.as_ref().map_or(1, of_capacity)
+            }
+            Self::DrainNode { node: _, drain, by: _ } => of_drain(drain.as_ref()),
+            Self::RecordIncident { node: _, incident } => of_incident(incident),
+            Self::ChangeMode(change) => of_mode(change),
+            Self::ChangeAccess(change) => of_access(change),
+            Self::ChangeData(change) => of_data(change),
+            Self::ChangeTraining { training: _, change } => of_training(change),
+            Self::ChangeOptimization { id: _, change } => of_optimization(change),
+            Self::ChangeRatings { pool: _, change } => of_ratings(change),
+            Self::Notify(change) => of_notification(change),
+            Self::Keep { work_id: _, artifact } => of_artifact(artifact),
+            Self::Decline { work_id: _, token: _, error: _ }
+            | Self::FailDeclinedRun(_)
+            | Self::PackGames { run: _, blob: _, games: _ }
+            | Self::PackResults { run: _, blob: _, tasks: _ }
+            | Self::ExtendRun { run: _, pairs_max: _, owner: _ } => FORMAT_10,
+            Self::CopyPair { run: _, matchup: _, index: _ } | Self::SetHealth(_) => {
                 FORMAT_WITH_REACTIONS
             }
-            Self::ChangeOptimization {
-                change: OptimizationChange::Start { owner: Some(_), .. },
-                ..
-            }
-            | Self::CopyPair { .. }
-            | Self::ChangeRatings { .. }
-            | Self::SetHealth(_)
-            | Self::RecordIncident {
-                incident:
-                    Incident::Duty { .. }
-                    | Incident::StepFailed { .. }
-                    | Incident::SyncStarted { .. }
-                    | Incident::SyncCompleted { .. }
-                    | Incident::GpuIdle { .. },
-                node: _,
-            } => FORMAT_WITH_REACTIONS,
-            Self::ChangeData(_) | Self::ChangeTraining { .. } | Self::ChangeOptimization { .. } => {
-                FORMAT_WITH_TRAINING
-            }
-            Self::SubmitRun { spec, .. }
-            | Self::SubmitOwnedRun { spec, .. }
-            | Self::SubmitRunAfter { spec, .. }
-                if spec.has_duels()
-                    || !spec
-                        .data_words_by(Placement::Whole)
-                        .is_ok_and(|words| words.is_empty()) =>
-            {
-                FORMAT_WITH_TRAINING
-            }
-            _ if self.has_new_endings() => FORMAT_WITH_ANY_GAME,
-            _ if self.names_pool() => FORMAT_WITH_POOLS,
-            Self::ChangeMode(_)
-            | Self::ChangeAccess(_)
-            | Self::RecordIncident {
-                incident: Incident::ElectionReset | Incident::LeaderForced { .. },
-                node: _,
-            } => FORMAT_WITH_MODES,
-            Self::RetryRun { .. }
-            | Self::ForgetRun { .. }
-            | Self::ClaimItem { .. }
-            | Self::DrainNode { .. }
-            | Self::ChangeRun { .. }
-            | Self::SubmitRunAfter { .. }
-            | Self::CancelTask { .. }
-            | Self::RecordIncident { .. }
-            | Self::StepJob { .. } => FORMAT_WITH_TASKS,
-            Self::SubmitRun { spec, .. } | Self::SubmitOwnedRun { spec, .. } => format_of_run(spec),
-            Self::Enqueue(items) | Self::Complete { then: items, .. } => {
-                items.iter().map(format_of).max().unwrap_or(1)
-            }
-            Self::EnqueueArray { request, .. } => format_of(request),
-            Self::SetCapacity { capacity: Some(capacity), .. }
-                if *capacity != in_first_format(capacity) =>
-            {
-                FORMAT_WITH_TASKS
-            }
-            _ => 1,
-        }
-    }
-
-    /// Whether it brings a field that agents of format 9 cannot read.
-    fn has_fields_of_format_10(&self) -> bool {
-        match self {
-            Self::ChangeAccess(AccessChange::CreateToken { principal, .. }) => {
-                principal.role == Role::JoinMany
-            }
-            Self::ChangeData(
-                DataChange::Retain { .. }
-                | DataChange::Renew { .. }
-                | DataChange::Charge { .. }
-                | DataChange::NameInQueue { .. }
-                | DataChange::SetQuota { .. }
-                | DataChange::SetStore { .. }
-                | DataChange::SetStored { .. },
-            ) => true,
-            Self::RecordIncident {
-                incident: Incident::Elected { .. } | Incident::Online, ..
-            } => true,
-            Self::RecordIncident { incident: Incident::Duty { duty, .. }, .. } => {
-                *duty == Duty::Archiver
-            }
-            Self::PackGames { .. } | Self::ExtendRun { .. } => true,
-            Self::PackResults { .. } | Self::Keep { .. } => true,
-            Self::DrainNode { drain: Some(drain), .. } => drain.leave,
-            Self::SetQueue { settings, .. } => settings.max_priority.is_some(),
-            Self::ChangeTraining { change, .. } if change.needs_format_10() => true,
-            Self::SetCapacity { capacity: Some(it), .. } => {
-                it.restarts_within.is_some() || it.gpus.values().any(Gpu::is_mig)
-            }
-            Self::SubmitRun { spec, .. }
-            | Self::SubmitOwnedRun { spec, .. }
-            | Self::SubmitRunAfter { spec, .. } => run_needs_format_10(spec),
-            Self::ChangeTraining { change: TrainingChange::Start { spec, .. }, .. } => {
-                spec.patterns().iter().any(|(_, run)| run_needs_format_10(run))
-            }
-            Self::ChangeOptimization { change: OptimizationChange::Start { spec, .. }, .. } => {
-                !spec.braces.is_plain()
-                    || spec.parameters.len() + spec.engine.options.len() > OPTIONS_OF_FORMAT_9_MAX
-                    || play_needs_format_10(&spec.play)
-                    || engine_needs_format_10(&spec.engine, &spec.play)
-            }
-            _ => false,
-        }
-    }
-
-    /// Whether it is about games that may end by [`Ending::Rules`].
-    fn has_new_endings(&self) -> bool {
-        match self {
-            Self::SubmitRun { spec, .. }
-            | Self::SubmitOwnedRun { spec, .. }
-            | Self::SubmitRunAfter { spec, .. } => {
-                spec.has_own_runner() || spec.players().any(|player| is_xboard(&player.options))
-            }
-            Self::Complete { result, .. } => result
-                .pair
-                .iter()
-                .flat_map(|pair| &pair.games)
-                .any(|game| game.ending == Ending::Rules),
-            _ => false,
+            Self::RetryRun { run: _, index: _ }
+            | Self::ForgetRun { run: _ }
+            | Self::CancelTask { run: _, index: _ }
+            | Self::StepJob { run: _, most: _ } => FORMAT_WITH_TASKS,
+            Self::Start { work_id: _, token: _ }
+            | Self::Heartbeat { node: _, claims: _, lease: _ }
+            | Self::Fail { work_id: _, token: _, error: _, retry: _ }
+            | Self::Release { work_id: _, token: _, delay: _ }
+            | Self::Cancel { work_id: _ }
+            | Self::CancelArray { array: _ }
+            | Self::Redrive { work_id: _ }
+            | Self::RemoveQueue { queue: _ }
+            | Self::ExpireNode { node: _ }
+            | Self::OpenSession
+            | Self::CloseSession { session: _ }
+            | Self::LockAcquire { name: _, owner: _, ttl: _, wait: _, asker: _ }
+            | Self::LockLeave { name: _, owner: _, asker: _ }
+            | Self::LockRelease { name: _, token: _ }
+            | Self::AdvanceRun { run: _, version: _, advance: _ }
+            | Self::CancelRun { run: _ }
+            | Self::Tick
+            | Self::InitCluster { cluster_id: _ }
+            | Self::ChangeMembers { retired: _, automatic: _ }
+            | Self::RaiseFormat { format: _ }
+            | Self::DisownRun { run: _ } => 1,
         }
     }
 
@@ -221,40 +123,6 @@ impl Command {
     }
 }
 
-fn engine_needs_format_10(engine: &Contestant, play: &Play) -> bool {
-    // The game runner of an older agent refuses a longer clock.
-    let longest = game_time(play.plies_max, play.reply_timeout).0 / 2;
-    !engine.options.is_map()
-        || matches!(engine.limit, Limit::Clock { base, moves, .. }
-            if moves > 0 || base.0 == 0 || engine.limit.thinking_time(play.plies_max).0 > longest)
-}
-
-fn run_needs_format_10(spec: &RunSpec) -> bool {
-    if spec.players().any(|it| it.options.len() > OPTIONS_OF_FORMAT_9_MAX)
-        || spec.play().is_some_and(|play| spec.players().any(|it| engine_needs_format_10(it, play)))
-    {
-        return true;
-    }
-    let RunSpec::Job(job) = spec else { return spec.play().is_some_and(play_needs_format_10) };
-    let task = &job.task;
-    !task.each.braces.is_plain()
-        || task.each.stored.is_some()
-        || task.workspace.transfers_files()
-        || !task.on_disconnect.is_stop()
-        || task.grace.is_some()
-}
-
-fn play_needs_format_10(play: &Play) -> bool {
-    play.workspace.transfers_files()
-        || play.openings.stored().is_some()
-        || !play.unpinned.is_empty()
-        || !play.env.is_empty()
-        || !play.labels.is_empty()
-        || !play.rules.is_default()
-        || play.players.is_some()
-        || play.counts_repeats_once
-}
-
 /// The capacity without the fields that agents of the first format cannot read.
 #[must_use]
 pub fn in_first_format(capacity: &Capacity) -> Capacity {
@@ -271,39 +139,234 @@ pub fn in_first_format(capacity: &Capacity) -> Capacity {
     Capacity { cpu_milli, memory_mib, gpu_devices, disk_free_mib, ..Capacity::default() }
 }
 
-/// The first format that has the needs of an item.
-fn format_of(item: &NewItem) -> u16 {
-    let excludes = item.needs.capabilities.iter().any(|need| need.starts_with(capability::WITHOUT));
-    // Agents write the payload of a process themselves, without blanks.
-    let has_rules =
-        matches!(&item.payload, Payload::Opaque(text) if text.contains("\"retry_on\":["));
-    let is_newer =
-        excludes || is_newer(&item.needs.demand) || has_rules && item.work_type == PROCESS;
-    if is_newer { FORMAT_WITH_TASKS } else { 1 }
+fn of_items(items: &[NewItem]) -> u16 {
+    newest(items.iter().map(of_item))
 }
 
-const fn is_newer(demand: &Demand) -> bool {
-    demand.gpu_memory_mib > 0 || demand.stay_s > 0
+fn of_item(item: &NewItem) -> u16 {
+    let NewItem {
+        key: _,
+        queue: _,
+        work_type,
+        priority: _,
+        payload,
+        needs,
+        attempts_max: _,
+        attempt_timeout: _,
+        pending_timeout: _,
+        total_timeout: _,
+        delay: _,
+        group: _,
+        after: _,
+        notify: _,
+    } = item;
+    let excludes = needs.capabilities.iter().any(|need| need.starts_with(capability::WITHOUT));
+    let has_rules = match payload {
+        // Agents write the payload of a process themselves, without blanks.
+        Payload::Opaque(text) => work_type == PROCESS && text.contains("\"retry_on\":["),
+        Payload::OfRun(_) | Payload::OfArray(_) => false,
+    };
+    since(FORMAT_WITH_TASKS, excludes || has_rules).max(needs.format())
 }
 
-/// The first format that has the fields of a run.
-fn format_of_run(spec: &RunSpec) -> u16 {
-    let is_newer = spec.cwd().is_some()
-        || is_newer(&spec.needs().demand)
-        || spec.play().is_some_and(|play| !play.capabilities.is_empty())
-        || match spec {
-            RunSpec::Job(spec) => {
-                spec.failures_max.is_some()
-                    || spec.task_deadline.is_some()
-                    || !spec.task.each.is_empty()
-                    || !spec.task.retry_on.is_empty()
-                    || spec.task.persistent
-            }
-            RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => spec.players().any(has_clock),
-        };
-    if is_newer { FORMAT_WITH_TASKS } else { 1 }
+fn of_claim(claim: &Claim) -> u16 {
+    let Claim { node: _, capabilities, labels: _, work_types: _, limit: _, lease: _ } = claim;
+    since(FORMAT_WITH_POOLS, pool::among(capabilities).is_some())
 }
 
-fn has_clock(contestant: &Contestant) -> bool {
-    matches!(contestant.limit, Limit::Clock { .. })
+fn of_result(WorkResult { text: _, pair }: &WorkResult) -> u16 {
+    newest(pair.iter().flat_map(|pair| &pair.games).map(|game| match game.ending {
+        Ending::Rules => FORMAT_WITH_ANY_GAME,
+        Ending::Checkmate
+        | Ending::Stalemate
+        | Ending::Repetition
+        | Ending::FiftyMoves
+        | Ending::InsufficientMaterial
+        | Ending::PlyLimit
+        | Ending::IllegalMove
+        | Ending::TimeLoss
+        | Ending::Crash
+        | Ending::Hang
+        | Ending::Infrastructure => 1,
+    }))
+}
+
+fn of_run_change(RunChange { suspended: _, parallelism: _, priority: _ }: &RunChange) -> u16 {
+    FORMAT_WITH_TASKS
+}
+
+fn of_queue(settings: &QueueSettings) -> u16 {
+    let QueueSettings { weight: _, max_running: _, max_queued: _, max_gpu_milli: _, max_priority } =
+        settings;
+    since(FORMAT_10, max_priority.is_some())
+}
+
+fn of_capacity(capacity: &Capacity) -> u16 {
+    let Capacity {
+        cpu_milli: _,
+        memory_mib: _,
+        gpu_devices: _,
+        disk_free_mib: _,
+        gpus,
+        until,
+        gpu_faults,
+        restarts_within,
+    } = capacity;
+    let is_mig = |gpu @ Gpu { id: _, model: _, memory_mib: _, group: _ }: &Gpu| gpu.is_mig();
+    newest([
+        since(FORMAT_WITH_TASKS, !gpus.is_empty() || until.is_some() || !gpu_faults.is_empty()),
+        since(FORMAT_10, restarts_within.is_some() || gpus.values().any(is_mig)),
+    ])
+}
+
+fn of_drain(drain: Option<&DrainRequest>) -> u16 {
+    let leaves = drain.is_some_and(|DrainRequest { reason: _, deadline: _, leave }| *leave);
+    since(FORMAT_10, leaves).max(FORMAT_WITH_TASKS)
+}
+
+fn of_incident(incident: &Incident) -> u16 {
+    match incident {
+        Incident::SwimRecovered { recoveries: _ }
+        | Incident::CheckoutUpdateBegan { from: _, to: _ } => FORMAT_WITH_TASKS,
+        Incident::ElectionReset | Incident::LeaderForced { to: _ } => FORMAT_WITH_MODES,
+        Incident::Elected { term: _ } | Incident::Online => FORMAT_10,
+        Incident::Duty { duty, error: _ } => match duty {
+            Duty::Planner | Duty::Copier => FORMAT_WITH_REACTIONS,
+            Duty::Archiver => FORMAT_10,
+        },
+        Incident::StepFailed { of: _, error: _ }
+        | Incident::SyncStarted { blobs: _ }
+        | Incident::SyncCompleted { blobs: _ }
+        | Incident::GpuIdle { gpu: _ } => FORMAT_WITH_REACTIONS,
+    }
+}
+
+fn of_mode(change: &ModeChange) -> u16 {
+    match change {
+        ModeChange::Set(_) | ModeChange::Wish(_) | ModeChange::Fallback(_) => FORMAT_WITH_MODES,
+    }
+}
+
+fn of_access(change: &AccessChange) -> u16 {
+    match change {
+        AccessChange::CreateToken { principal, digest: _, life: _ } => match principal.role {
+            Role::Read
+            | Role::Submit
+            | Role::Work
+            | Role::Operate
+            | Role::Join
+            | Role::Node
+            | Role::Runner => FORMAT_WITH_MODES,
+            Role::JoinMany => FORMAT_10,
+        },
+        AccessChange::TrustPods(_) => FORMAT_WITH_POOLS,
+        AccessChange::RevokeToken(_)
+        | AccessChange::Admit { token: _, node: _, key: _ }
+        | AccessChange::Renew(_)
+        | AccessChange::Revoke(_)
+        | AccessChange::RotateGossipKey => FORMAT_WITH_MODES,
+    }
+}
+
+fn of_data(change: &DataChange) -> u16 {
+    match change {
+        DataChange::Hold { node: _, blobs: _ }
+        | DataChange::Lose { node: _, blobs: _ }
+        | DataChange::Name { blob: _, name: _ }
+        | DataChange::Forget { blobs: _, unused_since: _ } => FORMAT_WITH_TRAINING,
+        DataChange::Retain { blob: _, parts: _ }
+        | DataChange::Renew { blobs: _ }
+        | DataChange::Charge { queue: _, blob: _ }
+        | DataChange::NameInQueue { queue: _, blob: _, name: _ }
+        | DataChange::SetQuota { queue: _, bytes: _ }
+        | DataChange::SetStore { location: _ }
+        | DataChange::SetStored { blobs: _, is_stored: _ } => FORMAT_10,
+    }
+}
+
+fn of_training(change: &TrainingChange) -> u16 {
+    match change {
+        TrainingChange::Start { queue: _, spec, owner } => {
+            since(FORMAT_WITH_REACTIONS, owner.is_some()).max(spec.format())
+        }
+        TrainingChange::Step { version: _, generation: _, step } => of_training_step(step),
+        TrainingChange::Update(update) => update.spec.format().max(FORMAT_10),
+        TrainingChange::Discard | TrainingChange::Retrain { model: _, reason: _, by: _ } => {
+            FORMAT_10
+        }
+        TrainingChange::Pause
+        | TrainingChange::Resume { generations: _ }
+        | TrainingChange::Crown { champion: _, model: _, by_hand: _ }
+        | TrainingChange::Replay { generation: _ }
+        | TrainingChange::Forget => FORMAT_WITH_TRAINING,
+    }
+}
+
+/// A step needs no format for what the spec of its Training has brought, such as reactions.
+fn of_training_step(step: &TrainingStep) -> u16 {
+    match step {
+        TrainingStep::Measured(_, _)
+        | TrainingStep::Ungated
+        | TrainingStep::Scored(_, _)
+        | TrainingStep::Unrated
+        | TrainingStep::Revise(_) => FORMAT_10,
+        TrainingStep::Open(_)
+        | TrainingStep::Submit(_, _, _)
+        | TrainingStep::Retry(_)
+        | TrainingStep::Close(_)
+        | TrainingStep::Replayed(_)
+        | TrainingStep::Trained(_)
+        | TrainingStep::Judged(_)
+        | TrainingStep::Skip
+        | TrainingStep::Rated(_, _)
+        | TrainingStep::End
+        | TrainingStep::Checked { played: _, same: _, other: _, findings: _ }
+        | TrainingStep::Reviewed(_, _)
+        | TrainingStep::RollBack(_, _) => FORMAT_WITH_TRAINING,
+    }
+}
+
+fn of_optimization(change: &OptimizationChange) -> u16 {
+    match change {
+        OptimizationChange::Start { queue: _, spec, owner } => {
+            since(FORMAT_WITH_REACTIONS, owner.is_some()).max(spec.format())
+        }
+        OptimizationChange::Step { started: _, version: _, step } => match step {
+            OptimizationStep::Submit(_)
+            | OptimizationStep::Learnt(_)
+            | OptimizationStep::Judged(_) => FORMAT_WITH_TRAINING,
+        },
+        OptimizationChange::Pause | OptimizationChange::Resume | OptimizationChange::Forget => {
+            FORMAT_WITH_TRAINING
+        }
+    }
+}
+
+fn of_ratings(change: &RatingsChange) -> u16 {
+    match change {
+        RatingsChange::Import { source: _, rows: _ } | RatingsChange::Forget => {
+            FORMAT_WITH_REACTIONS
+        }
+    }
+}
+
+fn of_notification(change: &NotifyChange) -> u16 {
+    match change {
+        NotifyChange::Step { receiver: _, seen: _, step } => match step {
+            DeliveryStep::Skip(_)
+            | DeliveryStep::Begin(_)
+            | DeliveryStep::Delivered
+            | DeliveryStep::Failed { error: _, is_refused: _, pause: _ }
+            | DeliveryStep::GiveUp => FORMAT_WITH_NOTIFICATIONS,
+        },
+        NotifyChange::Send(_) | NotifyChange::Quiet(_) | NotifyChange::Add(_) => {
+            FORMAT_WITH_NOTIFICATIONS
+        }
+    }
+}
+
+fn of_artifact(artifact: &Artifact) -> u16 {
+    match artifact {
+        Artifact::Checkpoint { token: _, checkpoint: _ } | Artifact::Log(_) => FORMAT_10,
+    }
 }

@@ -12,11 +12,12 @@ use alloc::format;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
+use ringrift_spec::play::stored::{clock_time, game_time};
+
 use super::job::key;
 use crate::limits;
 use crate::queue::item::{NewItem, Origin, Payload};
 use crate::queue::work_type;
-use crate::run::matchup::{clock_time, game_time};
 use crate::run::{Advance, Play, Run, RunOutcome, copies, trial};
 use crate::time::Span;
 

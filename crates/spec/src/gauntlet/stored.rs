@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use ringrift_stats::SprtModel;
 use ringrift_stats::{Pentanomial, Sprt, Test};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::format::newest;
 use crate::play::stored::{Contestant, Play};
 
 /// One candidate against baselines, one sequential test each.
@@ -80,5 +82,27 @@ impl GauntletSpec {
         let [least, most] =
             [self.stop.pairs_min, self.stop.pairs_max].map(|pairs| pairs.saturating_sub(played));
         Some(self.test(matchup)?.pairs_to_go(counts)?.max(least).min(most))
+    }
+
+    pub(crate) fn format(&self) -> u16 {
+        let Self { candidate, baselines, play, stop } = self;
+        newest([
+            newest(baselines.iter().chain([candidate]).map(|it| it.format(play))),
+            play.format(),
+            stop.format(),
+        ])
+    }
+}
+
+impl Stop {
+    pub(crate) fn format(&self) -> u16 {
+        let Self { pairs_min: _, pairs_max: _, sprt, baselines } = self;
+        let Sprt { model, elo0_milli: _, elo1_milli: _, alpha_ppm: _, beta_ppm: _ } = sprt;
+        newest([
+            match model {
+                SprtModel::Normalized | SprtModel::Logistic => 1,
+            },
+            newest(baselines.values().map(|Hypotheses { elo0_milli: _, elo1_milli: _ }| 1)),
+        ])
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::format::{FORMAT_10, FORMAT_WITH_TASKS, newest, since};
 use crate::job::parameters::Parameters;
 use crate::program::failure::FailureKind;
 use crate::program::process::OnDisconnect;
@@ -64,4 +65,47 @@ pub struct Task {
     /// Time between SIGTERM and SIGKILL; `None` for the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace: Option<Span>,
+}
+
+impl JobSpec {
+    pub(crate) fn format(&self) -> u16 {
+        let Self {
+            task,
+            completions: _,
+            parallelism: _,
+            attempts_max: _,
+            attempt_timeout: _,
+            priority: _,
+            needs,
+            failures_max,
+            task_deadline,
+        } = self;
+        newest([
+            task.format(),
+            needs.format(),
+            since(FORMAT_WITH_TASKS, failures_max.is_some() || task_deadline.is_some()),
+        ])
+    }
+}
+
+impl Task {
+    fn format(&self) -> u16 {
+        use FailureKind::{Exit, Memory, Signal, Start, Timeout};
+        let Self { argv: _, env: _, workspace, each, persistent, retry_on, on_disconnect, grace } =
+            self;
+        let Parameters { names: _, rows, braces, stored } = each;
+        newest([
+            workspace.format(),
+            braces.format(),
+            newest(retry_on.iter().map(|failure| match failure {
+                Exit(_) | Signal(_) | Memory | Timeout | Start => FORMAT_WITH_TASKS,
+            })),
+            match on_disconnect {
+                OnDisconnect::Stop => 1,
+                OnDisconnect::Continue => FORMAT_10,
+            },
+            since(FORMAT_WITH_TASKS, !rows.is_empty() || *persistent),
+            since(FORMAT_10, stored.is_some() || grace.is_some()),
+        ])
+    }
 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::check::{Checked, SpecError, quoted, refuse_if, within};
 use crate::data::DataWord;
 use crate::data::placement::Placement;
+use crate::format::{FORMAT_10, FORMAT_WITH_TRAINING, OPTIONS_OF_FORMAT_9_MAX, newest, since};
 use crate::gauntlet::stored::{GauntletSpec, Stop};
 use crate::limits;
 use crate::play::stored::{Contestant, Openings, Play};
@@ -147,6 +148,13 @@ impl Parameter {
             })?;
         }
         within("step", step, Self::step_min(self.decimals)..=max - min)
+    }
+
+    /// The value that lies so many steps from the start, folded into the range.
+    pub fn at(&self, steps: f64) -> f64 {
+        let [start, step] = [self.start, self.step].map(Real::get);
+        let [lower, upper] = [self.min, self.max].map(|end| (end.get() - start) / step);
+        start + step * Range::new(lower, upper).unwrap_or(Range::ALL).fold(steps)
     }
 }
 
@@ -315,6 +323,35 @@ impl OptimizationSpec {
             "are too many for one log entry with so large an engine; take fewer, with more pairs_per_duel".to_string()
         })
     }
+
+    /// The first format of the log that can hold it.
+    #[must_use]
+    pub fn format(&self) -> u16 {
+        let Self {
+            method,
+            engine,
+            parameters,
+            generations: _,
+            duels: _,
+            pairs_per_duel: _,
+            play,
+            confirm,
+            braces,
+        } = self;
+        let of_parameter =
+            |Parameter { name: _, start: _, min: _, max: _, step: _, decimals: _ }: &Parameter| 1;
+        newest([
+            match method {
+                Method::Spsa { rate: _ } | Method::Cma => FORMAT_WITH_TRAINING,
+            },
+            engine.format(play),
+            newest(parameters.iter().map(of_parameter)),
+            play.format(),
+            confirm.format(),
+            braces.format(),
+            since(FORMAT_10, parameters.len() + engine.options.len() > OPTIONS_OF_FORMAT_9_MAX),
+        ])
+    }
 }
 
 /// A number that is written by its bits. So a new leader goes on with exactly the same search.
@@ -332,14 +369,5 @@ impl Real {
 impl From<f64> for Real {
     fn from(number: f64) -> Self {
         Self(number.to_bits())
-    }
-}
-
-impl Parameter {
-    /// The value that lies so many steps from the start, folded into the range.
-    pub fn at(&self, steps: f64) -> f64 {
-        let [start, step] = [self.start, self.step].map(Real::get);
-        let [lower, upper] = [self.min, self.max].map(|end| (end.get() - start) / step);
-        start + step * Range::new(lower, upper).unwrap_or(Range::ALL).fold(steps)
     }
 }

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::format::{FORMAT_10, newest, since};
+
 /// The optional rules of a run's games. All but `log_dialogue` are for chess.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -64,5 +66,18 @@ impl Rules {
     #[must_use]
     pub fn is_default(&self) -> bool {
         *self == Self::default()
+    }
+
+    pub(crate) fn format(&self) -> u16 {
+        let Self { variant, draw, resign, scale_nps, log_dialogue } = *self;
+        newest([
+            match variant {
+                Variant::Standard => 1,
+                Variant::Chess960 => FORMAT_10,
+            },
+            draw.map_or(1, |DrawRule { move_number: _, move_count: _, score: _ }| FORMAT_10),
+            resign.map_or(1, |ResignRule { move_count: _, score: _, two_sided: _ }| FORMAT_10),
+            since(FORMAT_10, scale_nps.is_some() || log_dialogue),
+        ])
     }
 }

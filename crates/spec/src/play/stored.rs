@@ -7,11 +7,18 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::engine_options::EngineOptions;
+use crate::format::{
+    FORMAT_10, FORMAT_WITH_ANY_GAME, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS, OPTIONS_OF_FORMAT_9_MAX,
+    newest, since,
+};
+use crate::limits;
 use crate::play::book::StoredBook;
 use crate::play::opening;
 use crate::play::opening::quiet;
 use crate::play::rules::Rules;
+use crate::play::runner_option::is_xboard;
 use crate::program::workspace::Workspace;
+use crate::resources::pool;
 use crate::resources::stored::Demand;
 use crate::time::Span;
 
@@ -195,4 +202,79 @@ impl Openings {
             }
         }
     }
+}
+
+impl Contestant {
+    pub(crate) fn format(&self, play: &Play) -> u16 {
+        let Self { name: _, argv: _, options, limit } = self;
+        let of_limit = match *limit {
+            Limit::Nodes(_) | Limit::Depth(_) | Limit::MoveTime(_) => 1,
+            Limit::Clock { base, increment: _, moves } => {
+                // The game runner of an older agent refuses a longer clock.
+                let longest = game_time(play.plies_max, play.reply_timeout).0 / 2;
+                let is_long = limit.thinking_time(play.plies_max).0 > longest;
+                since(FORMAT_10, moves > 0 || base.0 == 0 || is_long).max(FORMAT_WITH_TASKS)
+            }
+        };
+        newest([
+            of_limit,
+            since(FORMAT_WITH_ANY_GAME, is_xboard(options)),
+            since(FORMAT_10, !options.is_map() || options.len() > OPTIONS_OF_FORMAT_9_MAX),
+        ])
+    }
+}
+
+impl Play {
+    pub(crate) fn format(&self) -> u16 {
+        let Self {
+            seed: _,
+            openings,
+            plies_max: _,
+            reply_timeout: _,
+            time_margin: _,
+            rules,
+            window: _,
+            priority: _,
+            demand,
+            workspace,
+            unpinned,
+            env,
+            labels,
+            capabilities,
+            runner,
+            players,
+            counts_repeats_once,
+        } = self;
+        newest([
+            rules.format(),
+            demand.format(),
+            workspace.format(),
+            match openings {
+                Openings::Quiet(_) | Openings::Book(_) => 1,
+                Openings::Numbered(_) => FORMAT_WITH_ANY_GAME,
+                Openings::Stored(StoredBook { blob: _, count: _ }) => FORMAT_10,
+            },
+            since(FORMAT_WITH_TASKS, !capabilities.is_empty()),
+            since(FORMAT_WITH_POOLS, pool::among(capabilities).is_some()),
+            since(FORMAT_WITH_ANY_GAME, !runner.is_empty()),
+            since(FORMAT_10, !unpinned.is_empty() || !env.is_empty() || !labels.is_empty()),
+            since(FORMAT_10, players.is_some() || *counts_repeats_once),
+        ])
+    }
+}
+
+/// The time of one game at most, without its [`clock_time`]: each ply as late as the reply timeout allows, from
+/// [`limits::GAME_TIME_MIN`] to [`limits::GAME_TIME_MAX`].
+#[must_use]
+pub fn game_time(plies_max: u16, reply_timeout: Span) -> Span {
+    let longest = u64::from(plies_max).saturating_mul(reply_timeout.0);
+    Span(longest.clamp(limits::GAME_TIME_MIN.0, limits::GAME_TIME_MAX.0))
+}
+
+/// The time that the limits of both players allow in one game, on the slowest node.
+#[must_use]
+pub fn clock_time(both: [Limit; 2], plies_max: u16, rules: &Rules) -> Span {
+    let [first, second] = both.map(|limit| limit.thinking_time(plies_max).0);
+    let factor = if rules.scale_nps.is_some() { limits::CLOCK_SCALE_MAX } else { 1 };
+    Span(first.saturating_add(second).saturating_mul(factor.into()))
 }

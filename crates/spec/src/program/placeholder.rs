@@ -4,6 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::format::FORMAT_10;
+
 /// How a spec's braces are read. It is stored with the spec, so an upgrade never changes a run's commands.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Braces {
@@ -100,6 +102,13 @@ impl Braces {
         match position(inner) {
             Some(at) => Some((Piece::Parameter(at), bytes)),
             None => looks_like_name(inner).then_some((Piece::Unknown(rest.get(..bytes)?), bytes)),
+        }
+    }
+
+    pub(crate) const fn format(self) -> u16 {
+        match self {
+            Self::Plain => 1,
+            Self::Escaping => FORMAT_10,
         }
     }
 }

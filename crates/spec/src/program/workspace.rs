@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::check::{Checked, at_most, quoted, refuse_if};
 use crate::data::BlobId;
+use crate::format::{FORMAT_10, FORMAT_WITH_TASKS, newest, since};
 use crate::limits;
 use crate::program::process;
 
@@ -82,6 +83,15 @@ impl Workspace {
             "must be given, or upload: a persistent program has many tasks, so it gets no temporary directory"
                 .into()
         })
+    }
+
+    pub(crate) fn format(&self) -> u16 {
+        // A setup needs an upload.
+        let Self { cwd, upload, setup: _, output } = self;
+        newest([
+            since(FORMAT_WITH_TASKS, cwd.is_some()),
+            since(FORMAT_10, upload.is_some() || !output.is_empty()),
+        ])
     }
 }
 

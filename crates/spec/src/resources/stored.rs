@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::format::{FORMAT_WITH_POOLS, FORMAT_WITH_TASKS, since};
+use crate::resources::pool;
+
 /// A device that is wholly taken, in thousandths.
 pub const DEVICE_MILLI: u16 = 1_000;
 
@@ -68,6 +71,20 @@ impl Demand {
         let device = DEVICE_MILLI as u32;
         self.gpu_milli < device || self.gpu_milli.is_multiple_of(device)
     }
+
+    /// The first format of the log that can hold it.
+    #[must_use]
+    pub const fn format(&self) -> u16 {
+        let Self {
+            cpu_milli: _,
+            memory_mib: _,
+            gpu_milli: _,
+            disk_floor_mib: _,
+            gpu_memory_mib,
+            stay_s,
+        } = *self;
+        since(FORMAT_WITH_TASKS, gpu_memory_mib > 0 || stay_s > 0)
+    }
 }
 
 /// Requirements on the claimer of an item.
@@ -83,4 +100,13 @@ pub struct Needs {
     /// Resources that the claim reserves on its node.
     #[serde(skip_serializing_if = "Demand::is_nothing")]
     pub demand: Demand,
+}
+
+impl Needs {
+    /// The first format of the log that can hold it.
+    #[must_use]
+    pub fn format(&self) -> u16 {
+        let Self { capabilities, labels: _, demand } = self;
+        since(FORMAT_WITH_POOLS, pool::among(capabilities).is_some()).max(demand.format())
+    }
 }

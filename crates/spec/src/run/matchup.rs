@@ -2,15 +2,12 @@
 
 use crate::gauntlet::stored::GauntletSpec;
 use crate::job::stored::JobSpec;
-use crate::limits;
-use crate::play::rules::Rules;
 use crate::play::runner_option::is_for_the_runner;
 use crate::play::stored::{Contestant, Limit, Openings, Play};
 use crate::program::work_type;
 use crate::resources::pool;
 use crate::resources::stored::Needs;
 use crate::run::stored::RunSpec;
-use crate::time::Span;
 use crate::tournament::stored::TournamentSpec;
 
 impl RunSpec {
@@ -226,22 +223,6 @@ impl Play {
         capabilities.extend(self.capabilities.iter().cloned());
         Needs { capabilities, labels: self.labels.clone(), demand: self.demand }
     }
-}
-
-/// The time of one game at most, without its [`clock_time`]: each ply as late as the reply timeout allows, from
-/// [`limits::GAME_TIME_MIN`] to [`limits::GAME_TIME_MAX`].
-#[must_use]
-pub fn game_time(plies_max: u16, reply_timeout: Span) -> Span {
-    let longest = u64::from(plies_max).saturating_mul(reply_timeout.0);
-    Span(longest.clamp(limits::GAME_TIME_MIN.0, limits::GAME_TIME_MAX.0))
-}
-
-/// The time that the limits of both players allow in one game, on the slowest node.
-#[must_use]
-pub fn clock_time(both: [Limit; 2], plies_max: u16, rules: &Rules) -> Span {
-    let [first, second] = both.map(|limit| limit.thinking_time(plies_max).0);
-    let factor = if rules.scale_nps.is_some() { limits::CLOCK_SCALE_MAX } else { 1 };
-    Span(first.saturating_add(second).saturating_mul(factor.into()))
 }
 
 /// Returns the players of match-up `matchup`, in the order (0,1), (0,2), ..., (0,n-1), (1,2), ...; `None`

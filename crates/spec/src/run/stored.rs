@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::data::placement::Placement;
+use crate::format::FORMAT_WITH_TRAINING;
 use crate::gauntlet::stored::GauntletSpec;
 use crate::job::stored::JobSpec;
 use crate::play::stored::{Contestant, Limit};
@@ -50,9 +52,7 @@ impl RunSpec {
         };
         (*its_parallelism, *its_priority) = (parallelism, priority);
     }
-}
 
-impl RunSpec {
     /// Whether no clock limits the contestants of a match-up, so that its games should be the same on any machine.
     #[must_use]
     pub fn has_fixed_effort(&self, matchup: u16) -> bool {
@@ -66,5 +66,22 @@ impl RunSpec {
             self.contestants(matchup).into_iter().flatten().flat_map(|it| it.options.iter());
         self.has_fixed_effort(matchup)
             && !options.any(|(name, value)| name.eq_ignore_ascii_case("threads") && value != "1")
+    }
+
+    /// The first format of the log that can hold it.
+    #[must_use]
+    pub fn format(&self) -> u16 {
+        let of_fields = match self {
+            Self::Job(spec) => spec.format(),
+            Self::Gauntlet(spec) => spec.format(),
+            Self::Tournament(spec) => spec.format(),
+        };
+        // The search for data reads the whole table of a Job.
+        let names_data = || !self.data_words_by(Placement::Whole).is_ok_and(|it| it.is_empty());
+        if of_fields < FORMAT_WITH_TRAINING && names_data() {
+            FORMAT_WITH_TRAINING
+        } else {
+            of_fields
+        }
     }
 }

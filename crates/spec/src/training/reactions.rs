@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::check::{Checked, refuse_if, within};
+use crate::format::{FORMAT_WITH_REACTIONS, newest, since};
 
 /// Generations that a rule may look back on.
 const GENERATIONS_MAX: u32 = 100;
@@ -111,5 +112,18 @@ impl Reactions {
             "must not be empty, since react.pace and react.rollback rest on those games".into()
         })?;
         within("react.audit_ppm", audit_ppm, 0..=1_000_000)
+    }
+
+    pub(crate) fn format(&self) -> u16 {
+        let Self { pace, plateau, quality, rollback, audit_ppm } = *self;
+        newest([
+            pace.map_or(1, |PaceRule { generations: _, elo_slow: _, elo_fast: _ }| {
+                FORMAT_WITH_REACTIONS
+            }),
+            plateau.map_or(1, |PlateauRule { candidates: _, elo_max: _ }| FORMAT_WITH_REACTIONS),
+            rollback
+                .map_or(1, |RollbackRule { elo_drop: _, per_day_max: _ }| FORMAT_WITH_REACTIONS),
+            since(FORMAT_WITH_REACTIONS, quality || audit_ppm > 0),
+        ])
     }
 }

@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 use crate::check::{Checked, SpecError, at_most, refuse_if, within};
 use crate::data::placement::Placement;
 use crate::data::{BlobId, DataWord};
+use crate::format::{FORMAT_10, FORMAT_WITH_TRAINING, newest, since};
 use crate::gauntlet::stored::GauntletSpec;
 use crate::job::stored::JobSpec;
 use crate::limits;
@@ -211,19 +212,6 @@ impl TrainingSpec {
         self.baselines.iter().find(|it| it.name == name)
     }
 
-    /// Whether it has fields or values that agents of format 9 do not know.
-    pub fn needs_format_10(&self) -> bool {
-        !self.settings.is_empty()
-            || self.seed_bits.is_some()
-            || self.has_state
-            || self.scales_shards
-            || !self.games.is_multiple_of(self.games_per_shard)
-            || !self.baselines.is_empty()
-            || self.imported.is_some()
-            || self.gate_mode() != GateMode::Better
-            || self.jobs().any(|(_, job)| job.task.persistent)
-    }
-
     /// The pools of pods that play and that train.
     pub fn pools(&self) -> impl Iterator<Item = &str> {
         [&self.play, &self.train].into_iter().filter_map(|job| pool::among(&job.needs.capabilities))
@@ -370,6 +358,57 @@ impl TrainingSpec {
                 within("when.hours_max", trigger.time_max, trigger.time_min..=limits::DEADLINE_MAX)
             }
         }
+    }
+
+    /// The first format of the log that can hold it.
+    #[must_use]
+    pub fn format(&self) -> u16 {
+        // The patterns cover the programs and the matches.
+        let Self {
+            seed: _,
+            order,
+            initial: _,
+            play: _,
+            games,
+            games_per_shard,
+            window: WindowSpec { positions_min: _, positions_max: _ },
+            train: _,
+            reuse_milli: _,
+            restart_after: _,
+            gate,
+            rating_pairs: _,
+            rating_back: _,
+            generations: _,
+            react,
+            settings,
+            seed_bits,
+            has_state,
+            scales_shards,
+            baselines,
+            imported,
+        } = self;
+        let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
+            GateMode::Better => FORMAT_WITH_TRAINING,
+            GateMode::NotWorse | GateMode::None => FORMAT_10,
+        };
+        let of_baseline =
+            |Baseline { name: _, argv: _, options: _, limit: _ }: &Baseline| FORMAT_10;
+        newest([
+            newest(self.patterns().iter().map(|(_, run)| run.format())),
+            match order {
+                Order::Lockstep(_)
+                | Order::Free(Trigger { games_min: _, time_min: _, time_max: _ }) => {
+                    FORMAT_WITH_TRAINING
+                }
+            },
+            gate.as_ref().map_or(FORMAT_10, of_gate),
+            react.format(),
+            newest(baselines.iter().map(of_baseline)),
+            imported.as_ref().map_or(1, |ImportedGames { shards: _, positions: _ }| FORMAT_10),
+            since(FORMAT_10, !settings.is_empty() || seed_bits.is_some() || *has_state),
+            since(FORMAT_10, *scales_shards || !games.is_multiple_of(*games_per_shard)),
+            since(FORMAT_10, self.jobs().any(|(_, job)| job.task.persistent)),
+        ])
     }
 }
 
