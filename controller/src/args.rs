@@ -100,7 +100,7 @@ pub struct Settings {
     pub watch_namespace: Option<String>,
 
     /// Handle only the objects whose spec.clusterName is this
-    #[arg(long, env = "RINGRIFT_CLUSTER_NAME", value_name = "NAME", default_value = ringrift_crds::control::DEFAULT)]
+    #[arg(long, env = "RINGRIFT_CLUSTER_NAME", value_name = "NAME", default_value = ringrift_spec::control::DEFAULT)]
     pub cluster_name: String,
 
     /// Action for an object whose run the agents have lost

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use kube::{CustomResource, KubeSchema};
+use ringrift_spec::manifest::schema::IMAGE;
+use ringrift_spec::play::manifest::{command, options};
 use serde::{Deserialize, Serialize};
-
-use crate::contest::{command, options};
-use crate::control::IMAGE;
 
 /// A program that plays. A run keeps the values that it was submitted with.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, CustomResource, KubeSchema)]

@@ -12,36 +12,26 @@
 #![expect(unreachable_pub, reason = "KubeSchema repeats each type inside a function")]
 
 pub mod condition;
-pub mod contest;
-pub mod control;
 mod deprecated;
 pub mod engine;
-pub mod gauntlet;
-pub mod job;
-pub mod optimization;
 pub mod pool;
-pub mod program;
 pub mod queue;
-pub mod resources;
-pub mod rules;
+mod runs;
 pub mod status;
-pub mod tournament;
-pub mod training;
 
 pub use engine::Engine;
-pub use gauntlet::{Gauntlet, GauntletSpec};
-pub use job::{Job, JobSpec};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSONSchemaProps, ValidationRule,
 };
 use kube::CustomResourceExt as _;
-pub use optimization::Optimization;
 pub use pool::RunnerPool;
 pub use queue::WorkQueue;
+pub use runs::{
+    Gauntlet, GauntletSpec, Job, JobSpec, Optimization, OptimizationSpec, Tournament,
+    TournamentSpec, Training, TrainingSpec,
+};
 use serde_json::Value;
 pub use status::Status;
-pub use tournament::{Tournament, TournamentSpec};
-pub use training::Training;
 
 /// The API group of all kinds.
 pub const GROUP: &str = "ringrift.dev";
@@ -56,11 +46,11 @@ const KEEP: (&str, &str) = ("helm.sh/resource-policy", "keep");
 pub fn all() -> Vec<CustomResourceDefinition> {
     let [gauntlet, job, tournament] = [Gauntlet::crd(), Job::crd(), Tournament::crd()]
         .map(deprecated::accept)
-        .map(|kind| freeze(kind, |field| !control::CHANGING.contains(&field)));
+        .map(|kind| freeze(kind, |field| !runs::CHANGING.contains(&field)));
     let optimization = freeze(Optimization::crd(), |field| {
-        field == "priority" || !control::CHANGING.contains(&field)
+        field == "priority" || !runs::CHANGING.contains(&field)
     });
-    let training = freeze(Training::crd(), |field| training::FROZEN.contains(&field));
+    let training = freeze(Training::crd(), |field| runs::FROZEN.contains(&field));
     let [pool, queue] = [RunnerPool::crd(), WorkQueue::crd()]
         .map(|kind| freeze(kind, |field| field == "clusterName"));
     let mut definitions =

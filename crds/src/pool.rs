@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 
 use kube::{CustomResource, KubeSchema};
+use ringrift_spec::control;
+use ringrift_spec::job::manifest::labels;
+use ringrift_spec::manifest::number::Amount;
+use ringrift_spec::manifest::schema::{IMAGE, LABEL, NAME, amount};
+use ringrift_spec::program::manifest::EnvVar;
+use ringrift_spec::resources::manifest::bytes;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-use crate::control::{self, IMAGE, LABEL, NAME};
-use crate::job::labels;
-use crate::program::EnvVar;
-use crate::resources::{Amount, bytes, quantity};
 use crate::status::Summary;
 
 /// The label of a pool that the controller has made, and deletes when it is not used any more.
@@ -222,4 +224,9 @@ const fn one() -> i32 {
 
 const fn minute() -> i32 {
     60
+}
+
+/// Any quantity that a pod may ask for.
+fn quantity(_: &mut SchemaGenerator) -> Schema {
+    amount(0, 1 << 50, r"^[0-9]+(\.[0-9]{1,3})?(m|k|Ki|M|Mi|G|Gi|T|Ti)?$")
 }

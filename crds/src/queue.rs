@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use kube::{CustomResource, KubeSchema};
-use schemars::JsonSchema;
+use ringrift_spec::control;
+use ringrift_spec::job::manifest::labels;
+use ringrift_spec::manifest::number::Amount;
+use ringrift_spec::manifest::schema::{LABEL, NAME, amount};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 
-use crate::control::{self, LABEL, NAME};
-use crate::job::labels;
-use crate::resources::{Amount, gpu_limit};
 use crate::status::Summary;
 
 /// The queue of a tenant.
@@ -120,4 +121,8 @@ pub struct WorkQueueStatus {
 
 const fn one() -> i32 {
     1
+}
+
+fn gpu_limit(_: &mut SchemaGenerator) -> Schema {
+    amount(0, 999_999, r"^([0-9]{1,6}(\.[0-9]{1,3})?|[0-9]{1,9}m)$")
 }

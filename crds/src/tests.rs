@@ -73,7 +73,7 @@ fn every_list_map_string_and_number_of_a_spec_has_its_bound() {
 
 #[test]
 fn what_is_not_given_has_its_default_and_a_typing_error_has_none() {
-    let job = |spec: Value| serde_json::from_value::<JobSpec>(spec);
+    let job = |spec: Value| serde_json::from_value::<JobSpec>(spec).map(|it| it.0);
     let least = job(json!({ "template": { "command": ["/bin/true"] } })).expect("a job");
     assert_eq!((least.completions, least.parallelism, least.max_attempts), (1, 20_000, 1));
     assert_eq!((least.control.queue_name.as_str(), least.control.priority), ("default", 50));

@@ -4,7 +4,7 @@ use kube::api::{Api, PostParams};
 use ringrift_client::ClientError;
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
-use ringrift_crds::control::Predecessor;
+use ringrift_spec::control::Predecessor;
 use ringrift_spec::limits;
 use ringrift_wire::manifest::Spelling;
 use ringrift_wire::problem::Code;
@@ -209,12 +209,9 @@ fn change<K: Kind>(object: &K, run: &RunStatus) -> Option<ChangeRun> {
         suspended: Some(object.control().suspend).filter(|it| *it != run.suspended),
         parallelism: object
             .parallelism()
-            .and_then(|it| u32::try_from(it).ok())
             .map(|it| it.min(widest))
             .filter(|it| *it != run.parallelism),
-        priority: u8::try_from(object.control().priority)
-            .ok()
-            .filter(|it| *it != run.priority && !K::IS_LOOP),
+        priority: Some(object.control().priority).filter(|it| *it != run.priority && !K::IS_LOOP),
     };
     (change != ChangeRun::default()).then_some(change)
 }

@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kube::api::ObjectMeta;
 use ringrift_crds::RunnerPool;
-use ringrift_crds::job::Placement;
 use ringrift_crds::pool::{AUTOMATIC, KUEUE_QUEUE, RunnerPoolSpec};
-use ringrift_crds::program::EnvVar;
+use ringrift_spec::job::manifest::Placement;
+use ringrift_spec::program::manifest::EnvVar;
 use ringrift_trust::pin::digest_of;
-use ringrift_wire::manifest::{self, ManifestError, number};
+use ringrift_wire::manifest::{ManifestError, Target, number};
 use ringrift_wire::run::Submit;
 use serde_json::{Value, json};
 
@@ -72,20 +72,19 @@ pub(super) fn build<K: Kind>(
             train_pool = Some(pool_for(json!(resources), (env, None))?);
         }
     }
-    let mut spec = json!(object.spec());
-    for field in manifest::OF_CONTROLLER {
-        manifest::take(&mut spec, field);
-    }
-    let (queue, spec) = manifest::run(&K::kind(&()), spec)?;
     let name = |given: Option<&String>, made: &Option<RunnerPool>| {
         let name = given.or(made.as_ref().and_then(|pool| pool.metadata.name.as_ref()))?;
         Some(format!("{namespace}:{name}"))
     };
+    let pool_name = name(object.control().runner_pool_name.as_ref(), &pool);
+    let train_pool_name = name(object.pool_of_trainer(), &train_pool);
+    let run_id = run_id::<K>(object.meta());
+    let (queue, spec) = object.into_manifest().into_http(Target::Kubernetes)?;
     let submit = Submit {
         after: referenced.after,
-        pool: name(object.control().runner_pool_name.as_ref(), &pool),
-        train_pool: name(object.pool_of_trainer(), &train_pool),
-        ..Submit::new(run_id::<K>(object.meta()), queue, spec)
+        pool: pool_name,
+        train_pool: train_pool_name,
+        ..Submit::new(run_id, queue, spec)
     };
     Ok(Built { submit, pool, train_pool })
 }
@@ -101,9 +100,7 @@ fn complete_contestants<K: Kind>(
         else {
             continue;
         };
-        if contestant.command.is_empty() {
-            contestant.command.clone_from(&engine.command);
-        }
+        contestant.command.get_or_insert_with(|| engine.command.clone());
         contestant.options = engine
             .options
             .clone()

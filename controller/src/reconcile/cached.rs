@@ -49,7 +49,7 @@ fn upgrade<K: Stored>(text: &str) -> (Cow<'_, str>, Spelling) {
     let mut object: Value = serde_json::from_str(text).unwrap_or_default();
     // The API server fills in the current default, which would hide that of an older Job.
     if object["spec"]["command"].is_array()
-        && object["spec"]["taskTimeoutSeconds"] == ringrift_crds::job::timeout_seconds()
+        && object["spec"]["taskTimeoutSeconds"] == ringrift_spec::job::http::timeout_seconds()
     {
         object["spec"]["taskTimeoutSeconds"] = Value::Null;
     }
@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn an_older_job_keeps_its_default_timeout() {
-        for (stored, expected) in [(ringrift_crds::job::timeout_seconds(), 3_600), (9, 9)] {
+        for (stored, expected) in [(ringrift_spec::job::http::timeout_seconds(), 3_600), (9, 9)] {
             let text = format!(r#"{{"spec":{{"command":["x"],"taskTimeoutSeconds":{stored}}}}}"#);
             let job: Value = serde_json::from_str(&upgrade::<ringrift_crds::Job>(&text).0).unwrap();
             assert_eq!(job["spec"]["taskTimeoutSeconds"], expected);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use ringrift_crds::Status;
 use ringrift_crds::condition::{ConditionType, State};
-use ringrift_crds::control::Control;
+use ringrift_spec::control::Control;
 
 use crate::summary::condition;
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::Api;
 use ringrift_crds::condition::Reason;
-use ringrift_crds::control::{self, Predecessor, PredecessorKind};
 use ringrift_crds::engine::EngineSpec;
 use ringrift_crds::{Engine, Gauntlet, Job, Optimization, Tournament, Training, WorkQueue};
+use ringrift_spec::control::{self, Predecessor, PredecessorKind};
 
 use super::cached::{Cached, Reader};
 use super::claim::{Claim, claim_of};

@@ -7,13 +7,14 @@ mod fields;
 
 use k8s_openapi::NamespaceResourceScope;
 use kube::core::object::{HasSpec, HasStatus};
-use ringrift_crds::contest::Contestant;
-use ringrift_crds::control::Control;
-use ringrift_crds::job::Placement;
-use ringrift_crds::program::EnvVar;
-use ringrift_crds::resources::Resources;
 use ringrift_crds::{Gauntlet, Job, Optimization, Status, Tournament, Training};
+use ringrift_spec::control::Control;
+use ringrift_spec::job::manifest::Placement;
 use ringrift_spec::limits;
+use ringrift_spec::play::manifest::Contestant;
+use ringrift_spec::program::manifest::EnvVar;
+use ringrift_spec::resources::manifest::Resources;
+use ringrift_wire::manifest::Manifest;
 use serde::Serialize;
 
 use crate::server::Stored;
@@ -29,10 +30,12 @@ pub(crate) trait Kind:
     /// make it wait for no other run.
     const IS_LOOP: bool = false;
 
+    fn into_manifest(self) -> Manifest;
+
     fn control(&self) -> &Control;
 
     /// `None` for a loop.
-    fn parallelism(&self) -> Option<i32> {
+    fn parallelism(&self) -> Option<u32> {
         None
     }
 
@@ -80,87 +83,99 @@ pub(crate) trait Kind:
 impl Kind for Job {
     const NAME: &'static str = "job";
 
-    fn control(&self) -> &Control {
-        &self.spec.control
+    fn into_manifest(self) -> Manifest {
+        Manifest::Job(Box::new(self.spec.0))
     }
 
-    fn parallelism(&self) -> Option<i32> {
-        Some(self.spec.parallelism)
+    fn control(&self) -> &Control {
+        &self.spec.0.control
+    }
+
+    fn parallelism(&self) -> Option<u32> {
+        Some(self.spec.0.parallelism)
     }
 
     fn image(&self) -> Option<&String> {
-        self.spec.template.image.as_ref()
+        self.spec.0.template.image.as_ref()
     }
 
     fn lighten(&mut self) {
-        let template = &mut self.spec.template;
+        let template = &mut self.spec.0.template;
         (template.command, template.env, template.each, template.each_blobs) = Default::default();
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
-        (take_sourced(&mut self.spec.template.env), self.spec.placement.take())
+        (take_sourced(&mut self.spec.0.template.env), self.spec.0.placement.take())
     }
 }
 
 impl Kind for Gauntlet {
     const NAME: &'static str = "gauntlet";
 
+    fn into_manifest(self) -> Manifest {
+        Manifest::Gauntlet(Box::new(self.spec.0))
+    }
+
     fn pairs_max(&self) -> Option<u32> {
-        self.spec.test.pairs_max.try_into().ok()
+        Some(self.spec.0.test.pairs_max)
     }
 
     fn control(&self) -> &Control {
-        &self.spec.control
+        &self.spec.0.control
     }
 
-    fn parallelism(&self) -> Option<i32> {
-        Some(self.spec.parallelism)
+    fn parallelism(&self) -> Option<u32> {
+        Some(self.spec.0.parallelism)
     }
 
     fn image(&self) -> Option<&String> {
-        self.spec.image.as_ref()
+        self.spec.0.image.as_ref()
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
-        (take_sourced(&mut self.spec.play.env), None)
+        (take_sourced(&mut self.spec.0.play.env), None)
     }
 
     fn lighten(&mut self) {
-        self.spec.play.openings = Vec::new();
+        self.spec.0.play.openings = Vec::new();
         self.contestants().into_iter().for_each(lighten);
     }
 
     fn contestants(&mut self) -> Vec<&mut Contestant> {
-        std::iter::once(&mut self.spec.candidate).chain(&mut self.spec.baselines).collect()
+        std::iter::once(&mut self.spec.0.candidate).chain(&mut self.spec.0.baselines).collect()
     }
 }
 
 impl Kind for Tournament {
     const NAME: &'static str = "tournament";
 
-    fn control(&self) -> &Control {
-        &self.spec.control
+    fn into_manifest(self) -> Manifest {
+        Manifest::Tournament(Box::new(self.spec.0))
     }
 
-    fn parallelism(&self) -> Option<i32> {
-        Some(self.spec.parallelism)
+    fn control(&self) -> &Control {
+        &self.spec.0.control
+    }
+
+    fn parallelism(&self) -> Option<u32> {
+        Some(self.spec.0.parallelism)
     }
 
     fn image(&self) -> Option<&String> {
-        self.spec.image.as_ref()
+        self.spec.0.image.as_ref()
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
-        (take_sourced(&mut self.spec.play.env), None)
+        (take_sourced(&mut self.spec.0.play.env), None)
     }
 
     fn lighten(&mut self) {
-        self.spec.play.openings = Vec::new();
+        self.spec.0.play.openings = Vec::new();
         self.contestants().into_iter().for_each(lighten);
     }
 
     fn contestants(&mut self) -> Vec<&mut Contestant> {
-        self.spec.contestants.iter_mut().collect()
+        self.spec.0.contestants.iter_mut().collect()
     }
 }
 
@@ -168,28 +183,32 @@ impl Kind for Training {
     const NAME: &'static str = "training";
     const IS_LOOP: bool = true;
 
+    fn into_manifest(self) -> Manifest {
+        Manifest::Training(Box::new(self.spec.0))
+    }
+
     fn control(&self) -> &Control {
-        &self.spec.control
+        &self.spec.0.control
     }
 
     fn image(&self) -> Option<&String> {
-        self.spec.image.as_ref()
+        self.spec.0.image.as_ref()
     }
 
     fn lighten(&mut self) {
-        let initial = &mut self.spec.initial;
+        let initial = &mut self.spec.0.initial;
         (initial.command, initial.env, initial.games) = Default::default();
-        (self.spec.gate, self.spec.rating, self.spec.settings) = Default::default();
-        for program in [&mut self.spec.play, &mut self.spec.train.program] {
+        (self.spec.0.gate, self.spec.0.rating, self.spec.0.settings) = Default::default();
+        for program in [&mut self.spec.0.play, &mut self.spec.0.train.program] {
             (program.command, program.env) = Default::default();
         }
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
         // All but the trainer share their pods.
-        let mut env = take_sourced(&mut self.spec.play.env);
-        let of_gate = self.spec.gate.iter_mut().map(|gate| &mut gate.play.env);
-        for variable in of_gate.chain([&mut self.spec.initial.env]).flat_map(take_sourced) {
+        let mut env = take_sourced(&mut self.spec.0.play.env);
+        let of_gate = self.spec.0.gate.iter_mut().map(|gate| &mut gate.play.env);
+        for variable in of_gate.chain([&mut self.spec.0.initial.env]).flat_map(take_sourced) {
             if !env.contains(&variable) {
                 env.push(variable);
             }
@@ -198,22 +217,22 @@ impl Kind for Training {
     }
 
     fn generations(&self) -> Option<i64> {
-        Some(self.spec.generations.map_or(limits::GENERATIONS_MAX.into(), i64::from))
+        Some(self.spec.0.generations.map_or(limits::GENERATIONS_MAX.into(), i64::from))
     }
 
     fn pool_of_trainer(&self) -> Option<&String> {
-        self.spec.train.runner_pool_name.as_ref()
+        self.spec.0.train.runner_pool_name.as_ref()
     }
 
     fn deletes_champion(&self) -> bool {
-        self.spec.delete_champion == Some(true)
+        self.spec.0.delete_champion == Some(true)
     }
 
     fn take_for_trainer(&mut self) -> Option<(Resources, Vec<EnvVar>)> {
         let (env, own) =
-            (take_sourced(&mut self.spec.train.program.env), self.spec.train.resources.clone());
+            (take_sourced(&mut self.spec.0.train.program.env), self.spec.0.train.resources.clone());
         (own.is_some() || !env.is_empty())
-            .then(|| (own.unwrap_or_else(|| self.spec.control.resources.clone()), env))
+            .then(|| (own.unwrap_or_else(|| self.spec.0.control.resources.clone()), env))
     }
 }
 
@@ -221,20 +240,24 @@ impl Kind for Optimization {
     const NAME: &'static str = "optimization";
     const IS_LOOP: bool = true;
 
+    fn into_manifest(self) -> Manifest {
+        Manifest::Optimization(Box::new(self.spec.0))
+    }
+
     fn control(&self) -> &Control {
-        &self.spec.control
+        &self.spec.0.control
     }
 
     fn image(&self) -> Option<&String> {
-        self.spec.image.as_ref()
+        self.spec.0.image.as_ref()
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
-        (take_sourced(&mut self.spec.play.env), None)
+        (take_sourced(&mut self.spec.0.play.env), None)
     }
 
     fn lighten(&mut self) {
-        (self.spec.play.openings, self.spec.engine.command, self.spec.engine.options) =
+        (self.spec.0.play.openings, self.spec.0.engine.command, self.spec.0.engine.options) =
             Default::default();
     }
 }

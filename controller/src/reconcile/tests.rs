@@ -7,9 +7,9 @@ mod looks;
 use clap::Parser as _;
 use k8s_openapi::jiff::Timestamp;
 use ringrift_crds::condition::{ConditionType, Reason};
-use ringrift_crds::control::Control;
-use ringrift_crds::resources::Amount;
 use ringrift_crds::{Gauntlet, Job, Status, Tournament};
+use ringrift_spec::control::Control;
+use ringrift_spec::manifest::number::Amount;
 use ringrift_wire::pair::Limit;
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::run::Submit;
@@ -138,7 +138,7 @@ fn stored(status: &Status) -> Status {
 
 #[test]
 fn deadlines_count_from_the_end_of_a_suspension() {
-    let mut control = gauntlet().spec.control;
+    let mut control = gauntlet().spec.0.control;
     (control.pending_deadline_seconds, control.active_deadline_seconds) = (Some(10), Some(100));
     let begin = 1_700_000_000;
     let run = RunStatus { done: 0, failed: 0, running: 0, ..seen(Phase::Active) };

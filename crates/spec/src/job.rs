@@ -2,5 +2,6 @@
 
 pub mod blobs;
 pub mod http;
+pub mod manifest;
 pub mod parameters;
 pub mod stored;

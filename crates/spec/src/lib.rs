@@ -3,12 +3,14 @@
 //! Each concept has a module, in which its forms stand side by side:
 //! - `stored` is the form in the log. It has integers only, and names the first format that can hold a value.
 //! - `http` is the form of the HTTP API, and converts to the stored one.
+//! - `manifest` is the form of the custom resource, with its schema, and converts to the HTTP one.
 //!
 //! Conversions destructure exhaustively, so a new field does not compile until each form handles it. Like the state machine
 //! above it, this crate does no I/O.
 
 pub mod access;
 pub mod check;
+pub mod control;
 pub mod data;
 pub mod engine_options;
 pub mod exact;
@@ -18,6 +20,7 @@ pub mod gauntlet;
 pub mod id;
 pub mod job;
 pub mod limits;
+pub mod manifest;
 pub mod optimization;
 pub mod parsers;
 pub mod play;

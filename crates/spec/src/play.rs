@@ -2,6 +2,7 @@
 
 pub mod book;
 pub mod http;
+pub mod manifest;
 pub mod opening;
 pub mod rules;
 pub mod runner_option;

@@ -2,6 +2,7 @@
 
 pub mod failure;
 pub mod http;
+pub mod manifest;
 pub mod placeholder;
 pub mod process;
 pub mod work_type;

@@ -2,5 +2,6 @@
 
 pub mod capability;
 pub mod http;
+pub mod manifest;
 pub mod pool;
 pub mod stored;

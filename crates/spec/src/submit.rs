@@ -1,3 +1,4 @@
 //! The submission of any kind of work.
 
 pub mod http;
+pub mod manifest;

@@ -1,7 +1,7 @@
 //! Moments and spans in milliseconds: arithmetic, no clock.
 
+use core::time::Duration;
 use std::fmt;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 

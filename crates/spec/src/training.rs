@@ -3,5 +3,6 @@
 pub mod children;
 pub mod gate;
 pub mod http;
+pub mod manifest;
 pub mod reactions;
 pub mod stored;

@@ -18,7 +18,6 @@ pub mod event;
 pub mod games;
 pub mod job;
 pub mod lock;
-pub mod manifest;
 pub mod mode;
 pub mod network;
 pub mod notify;
@@ -45,6 +44,7 @@ pub mod work;
 
 pub use ringrift_spec::exact;
 pub use ringrift_spec::play::http::rules;
+pub use ringrift_spec::submit::manifest;
 
 /// The port on which agents serve HTTP.
 pub const HTTP_PORT: u16 = 8770;

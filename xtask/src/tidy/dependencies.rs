@@ -86,7 +86,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("ringrift-core", &["ringrift-spec", "ringrift-stats"]),
-    ("ringrift-crds", &[]),
+    ("ringrift-crds", &["ringrift-spec"]),
     ("ringrift-auth", &["ringrift-system", "ringrift-trust"]),
     ("ringrift-supervisor", &[]),
     ("hexzero", &[]),
@@ -177,10 +177,7 @@ const PURE: &[(&str, &[&str])] = &[
 ];
 /// The dependencies that every crate of [`PURE`] may have.
 const PURE_TREE: &[&str] = &[
-    "equivalent",
     "fearless_simd",
-    "hashbrown",
-    "indexmap",
     "itoa",
     "libm",
     "memchr",
@@ -194,9 +191,21 @@ const PURE_TREE: &[&str] = &[
     "thiserror",
     "thiserror-impl",
     "unicode-ident",
+    "zmij",
+];
+/// The schemas of `ringrift-spec` bring these to the crates above it.
+const SCHEMA_TREE: &[&str] = &[
+    "dyn-clone",
+    "equivalent",
+    "hashbrown",
+    "indexmap",
+    "ref-cast",
+    "ref-cast-impl",
+    "schemars",
+    "schemars_derive",
+    "serde_derive_internals",
     "utoipa",
     "utoipa-gen",
-    "zmij",
 ];
 /// Crates that are never in the tree of a product, and why.
 const KEPT_OUT: &[(&str, &[&str], &str)] = &[
@@ -295,8 +304,12 @@ fn arrows(workspace: &Workspace) -> Vec<Violation> {
 }
 
 fn pure_tree(name: &str, allowed: &[&str], tree: &BTreeSet<String>) -> Vec<Violation> {
-    let is_allowed =
-        |used: &str| used == name || allowed.contains(&used) || PURE_TREE.contains(&used);
+    let is_allowed = |used: &str| {
+        used == name
+            || allowed.contains(&used)
+            || PURE_TREE.contains(&used)
+            || tree.contains("ringrift-spec") && SCHEMA_TREE.contains(&used)
+    };
     tree.iter()
         .filter(|used| !is_allowed(used))
         .map(|used| {

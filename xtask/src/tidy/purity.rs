@@ -35,7 +35,6 @@ pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
             let is_world = token.text == "std"
                 && after(1) == ":"
                 && after(2) == ":"
-                && after(6) != "Duration"
                 && (WORLD.contains(&after(3)) || after(3) == "{" || after(3) == "*");
             if is_world || CLOCKS.contains(&token.text.as_str()) {
                 let what =

@@ -21,9 +21,12 @@ pub(crate) fn check(tree: &Tree) -> Vec<Violation> {
             continue;
         }
         let Some(source) = tree.source(path) else { continue };
-        // Each form of a spec has its own names.
-        let form = inside.split(['/', '.']).find(|it| *it == "http");
-        let root = form.filter(|_| root == "crates/spec").unwrap_or(root);
+        // Each form of a spec has its own names. The HTTP form shares its document with `wire`.
+        let root = match inside.split(['/', '.']).find(|it| matches!(*it, "http" | "manifest")) {
+            Some("http") if root == "crates/spec" => "crates/wire",
+            Some(form) if root == "crates/spec" => form,
+            Some(_) | None => root,
+        };
         for (name, line) in defined(source) {
             places.entry((root, name)).or_default().push((path, line));
         }

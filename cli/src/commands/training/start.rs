@@ -182,7 +182,7 @@ pub(super) async fn manifest(
     if python::is_python(new.path()) {
         python::forget_interpreter(&mut start.spec);
     }
-    let mut object = manifest::training_object(&start)
+    let mut object = manifest::training_object(&start.training_id, &start.queue, start.spec)
         .map_err(|error| Failure::usage(format!("cannot write a Training object: {error}")))?;
     object["spec"]["image"] = image.into();
     output::document(json, &object)

@@ -3,13 +3,28 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringrift_wire::manifest::{self, OF_CONTROLLER, Spelling};
+use ringrift_wire::manifest::Spelling;
 use ringrift_wire::run::RunSpec;
 use serde_json::{Value, json};
 use utoipa::ToSchema as _;
 
 use super::bounds::spec;
 
+/// The fields of a resource that are no part of an HTTP spec.
+const OUTSIDE_SPEC: [&str; 12] = [
+    "activeDeadlineSeconds",
+    "after",
+    "clusterName",
+    "deleteChampion",
+    "engineName",
+    "image",
+    "pendingDeadlineSeconds",
+    "queueName",
+    "runnerPoolName",
+    "suspend",
+    "ttlSecondsAfterFailed",
+    "ttlSecondsAfterSucceeded",
+];
 /// Each kind, with the fields of the HTTP API that its resource omits.
 const OMITTED: [(&str, &[&str]); 5] = [
     ("Job", &["task_deadline_seconds"]),
@@ -91,15 +106,11 @@ fn resources_and_http_have_the_same_fields_but_for_the_listed_ones() {
             faults.push(format!("a {kind} omits {missing:?}"));
         }
         for path in of_resource.keys() {
-            let mut outside_spec = OF_CONTROLLER.iter().chain(&["clusterName", "queueName"]);
-            if !shared.contains(path) && !outside_spec.any(|it| path.ends_with(&format!(".{it}"))) {
+            if !shared.contains(path)
+                && !OUTSIDE_SPEC.iter().any(|it| path.ends_with(&format!(".{it}")))
+            {
                 faults.push(format!("HTTP omits {path} of a {kind}"));
             }
-        }
-        for path in shared {
-            let error = manifest::run(kind, only(&path)).err();
-            faults
-                .extend(error.filter(|it| it.problem == "unknown field").map(|it| it.to_string()));
         }
     }
     assert!(faults.is_empty(), "{faults:#?}");

@@ -49,18 +49,15 @@ fn defaults_are_those_of_the_agents() {
 #[test]
 fn what_the_agents_could_not_take_is_refused_by_the_fields_name() {
     let mut given = gauntlet();
-    given.spec.baselines[0].limit.nodes = Some(5);
+    given.spec.0.baselines[0].limit.nodes = Some(5);
     let refused = submit_of(&given).unwrap_err().to_string();
     assert!(refused.starts_with("spec.baselines[0].limit: must have exactly one of"), "{refused}");
     let mut given = gauntlet();
-    given.spec.play.opening_plies = -1;
+    given.spec.0.test.false_promotion = "-1%".to_owned();
     let refused = submit_of(&given).unwrap_err().to_string();
-    assert!(
-        refused.starts_with("spec.play.openingPlies: invalid value: integer `-1`"),
-        "{refused}"
-    );
+    assert!(refused.starts_with("spec.test.falsePromotion: is \"-1%\""), "{refused}");
     let mut given = gauntlet();
-    given.spec.control.resources.gpu = Some(Amount::Whole(-1));
+    given.spec.0.control.resources.gpu = Some(Amount::Whole(-1));
     let refused = submit_of(&given).unwrap_err().to_string();
     assert!(refused.starts_with("spec.resources.gpu: is -1"), "{refused}");
 }
@@ -189,9 +186,9 @@ fn a_trainer_with_resources_or_secrets_gets_pods_of_its_own() {
     let example: ringrift_crds::Training =
         object(include_str!("../../../../examples/hexzero/kubernetes.yaml"));
     kube::core::cel::validate_cel(&example).expect("the rules hold");
-    let built = |change: fn(&mut ringrift_crds::training::Trainer)| {
+    let built = |change: fn(&mut ringrift_spec::training::manifest::Trainer)| {
         let mut training = example.clone();
-        change(&mut training.spec.train);
+        change(&mut training.spec.0.train);
         build::build(training, Referenced::default(), &settings("")).unwrap()
     };
     let own = built(|_| {});

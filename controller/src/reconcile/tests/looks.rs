@@ -169,7 +169,7 @@ async fn one_submitted() -> (Server, Agents, Arc<Runs>) {
 async fn an_object_that_runs_is_not_judged_again() {
     let (server, _agents, runs) = one_submitted().await;
     // A stricter controller would refuse a spec in the same way.
-    server.edit("j", |job| job["spec"]["maxAttempts"] = json!(-1));
+    server.edit("j", |job| job["spec"]["resources"] = json!({ "gpu": -1 }));
     look_at(&server.read("j"), &runs).await.unwrap();
     assert_eq!(server.read("j")["status"]["reason"], "ItemsRunning");
 }

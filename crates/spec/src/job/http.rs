@@ -96,19 +96,21 @@ pub struct JobSpec {
     pub persistent: bool,
 }
 
-const fn one() -> u32 {
+pub(super) const fn one() -> u32 {
     1
 }
 
-const fn parallelism() -> u32 {
+pub(super) const fn parallelism() -> u32 {
     limits::RUN_OUTSTANDING_MAX
 }
 
-const fn attempts() -> u32 {
+pub(super) const fn attempts() -> u32 {
     1
 }
 
-const fn timeout_seconds() -> u64 {
+/// The default timeout of an attempt.
+#[must_use]
+pub const fn timeout_seconds() -> u64 {
     limits::ATTEMPT_TIMEOUT_MAX.0 / 1_000
 }
 

@@ -2,8 +2,8 @@
 
 pub mod rules;
 
+use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -238,7 +238,7 @@ pub struct GameRunner {
     pub openings: u32,
 }
 
-const fn openings_default() -> u32 {
+pub(super) const fn openings_default() -> u32 {
     OPENINGS_DEFAULT
 }
 

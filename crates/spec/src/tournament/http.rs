@@ -27,7 +27,7 @@ pub struct TournamentSpec {
     pub resources: Resources,
 }
 
-const fn pairs() -> u32 {
+pub(super) const fn pairs() -> u32 {
     20
 }
 

@@ -95,6 +95,13 @@ pub struct TrainingSpec {
     pub react: React,
 }
 
+impl TrainingSpec {
+    pub(crate) fn play_priority(&self) -> u8 {
+        let of_gate = self.gate.as_ref().map(|gate| gate.play.priority);
+        self.priority.or(of_gate).unwrap_or_else(|| Play::default().priority)
+    }
+}
+
 /// When generations are played and trained.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
@@ -292,14 +299,14 @@ impl Default for RatingSpec {
     }
 }
 
-const fn generations() -> u32 {
+pub(super) const fn generations() -> u32 {
     limits::GENERATIONS_MAX
 }
 
-const fn attempts() -> u32 {
+pub(super) const fn attempts() -> u32 {
     limits::ATTEMPTS_DEFAULT
 }
 
-fn model_alone() -> Vec<String> {
+pub(super) fn model_alone() -> Vec<String> {
     vec![MODEL.to_owned()]
 }

@@ -93,8 +93,7 @@ pub fn spec(
 
 /// Of the players, and of the trainer and the gate. Players wait for those, so they go first.
 fn priorities(spec: &http::TrainingSpec) -> [u8; 2] {
-    let of_gate = spec.gate.as_ref().map(|gate| gate.play.priority);
-    let usual = spec.priority.or(of_gate).unwrap_or_else(|| play::http::Play::default().priority);
+    let usual = spec.play_priority();
     [usual, usual.saturating_add(limits::BAND_WIDTH).min(limits::PRIORITY_MAX)]
 }
 

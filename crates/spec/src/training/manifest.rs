@@ -1,74 +1,57 @@
-//! `Training`: the loop of play, training and judging. The agents fill in the defaults that a description names.
+//! The manifest form of a Training. Absent fields get the defaults of the HTTP form.
+
+mod from_http;
+mod to_http;
 
 use std::collections::BTreeMap;
 
-use kube::{CustomResource, KubeSchema};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::contest::{GAME_GOES_ON, Limit, NO_BOOK_WITH_RUNNER, ONE_IMAGE, Play, command, options};
-use crate::control::{Control, IMAGE, LABEL};
-use crate::gauntlet::Test;
-use crate::program::{EnvVar, Interruption, ONE_DIRECTORY, ONE_DIRECTORY_MESSAGE, Workspace};
-use crate::resources::{Amount, Resources, amount};
-use crate::rules::EngineOption;
-use crate::status::Status;
+use crate::control::Control;
+use crate::gauntlet::manifest::Test;
+use crate::manifest::number::Amount;
+use crate::manifest::schema::{IMAGE, LABEL, Rule, amount, without_null};
+use crate::play::manifest::rules::EngineOption;
+use crate::play::manifest::{
+    GAME_GOES_ON, Limit, NO_BOOK_WITH_RUNNER, ONE_IMAGE, Play, command, options,
+};
+use crate::program::manifest::{
+    EnvVar, Interruption, ONE_DIRECTORY, ONE_DIRECTORY_MESSAGE, Workspace,
+};
+use crate::resources::manifest::Resources;
 
-/// The fields that must not change. A change of any other one applies from the next generation.
-pub(crate) const FROZEN: [&str; 5] = ["after", "clusterName", "order", "queueName", "seed"];
 /// The largest window of the agents.
 const POSITIONS_MAX: i64 = 1 << 40;
 
 /// A loop of self-play, training and evaluation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, CustomResource, KubeSchema)]
-#[kube(
-    group = "ringrift.dev",
-    version = "v1alpha1",
-    kind = "Training",
-    plural = "trainings",
-    shortname = "rrtr",
-    category = "ringrift",
-    namespaced,
-    status = "Status",
-    derive = "PartialEq",
-    doc = "Improves a model in a loop of play, training and judging. Its champion outlives the object.",
-    selectable = ".spec.queueName",
-    selectable = ".status.state",
-    printcolumn(name = "State", type_ = "string", json_path = ".status.state"),
-    printcolumn(name = "Generations", type_ = "string", json_path = ".status.progress"),
-    printcolumn(name = "Champion", type_ = "string", json_path = ".status.results.champion"),
-    printcolumn(name = "Active", type_ = "integer", json_path = ".status.active"),
-    printcolumn(name = "Reason", type_ = "string", json_path = ".status.reason"),
-    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(name = "Run", type_ = "string", json_path = ".status.runId", priority = 1),
-    printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1)
-)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new(ONE_IMAGE).field_path(".runnerPoolName").message("the pool decides about the image: leave out one of the two"))]
-#[x_kube(validation = Rule::new("self.order == 'Lockstep' ? !has(self.when) : !has(self.lag)")
+#[schemars(transform = Rule::new(ONE_IMAGE).field_path(".runnerPoolName").message("the pool decides about the image: leave out one of the two"))]
+#[schemars(transform = Rule::new("self.order == 'Lockstep' ? !has(self.when) : !has(self.lag)")
     .message("lag must be left out with the order Free, and when with Lockstep"))]
-#[x_kube(validation = Rule::new("!has(self.runnerPoolName) || !has(self.train.resources) || has(self.train.runnerPoolName)")
+#[schemars(transform = Rule::new("!has(self.runnerPoolName) || !has(self.train.resources) || has(self.train.runnerPoolName)")
     .message("train.runnerPoolName must name the pool for train.resources, since runnerPoolName is set"))]
-#[x_kube(validation = Rule::new("(!has(self.runnerPoolName) || !has(self.play.env) || !self.play.env.exists(one, has(one.valueFrom))) \
+#[schemars(transform = Rule::new("(!has(self.runnerPoolName) || !has(self.play.env) || !self.play.env.exists(one, has(one.valueFrom))) \
     && (!has(self.runnerPoolName) && !has(self.train.runnerPoolName) || !has(self.train.env) || !self.train.env.exists(one, has(one.valueFrom)))")
     .message("a pool decides about valueFrom: leave that out, or runnerPoolName"))]
-#[x_kube(validation = Rule::new("!has(self.react) || !has(self.react.pace) && !has(self.react.rollback) \
+#[schemars(transform = Rule::new("!has(self.react) || !has(self.react.pace) && !has(self.react.rollback) \
     || !has(self.rating) || !has(self.rating.back) || size(self.rating.back) > 0")
     .message("rating.back must not be empty with react.pace or react.rollback"))]
-#[x_kube(validation = Rule::new(ONE_DIRECTORY).message(ONE_DIRECTORY_MESSAGE))]
-#[x_kube(validation = Rule::new("has(self.gate) || !has(self.rating) || !has(self.rating.baselines) || size(self.rating.baselines) == 0")
+#[schemars(transform = Rule::new(ONE_DIRECTORY).message(ONE_DIRECTORY_MESSAGE))]
+#[schemars(transform = Rule::new("has(self.gate) || !has(self.rating) || !has(self.rating.baselines) || size(self.rating.baselines) == 0")
     .message("rating.baselines need a gate, whose mode may be None"))]
 pub struct TrainingSpec {
     /// All seeds of its programs and openings follow from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
-    pub seed: Option<i64>,
+    pub seed: Option<u64>,
     /// Seeds have at most this many bits. NumPy needs 32.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 63))]
-    pub seed_bits: Option<i32>,
+    pub seed_bits: Option<u8>,
     /// Values of any type for the programs, which get them as JSON in `RINGRIFT_SETTINGS`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "settings")]
@@ -76,7 +59,7 @@ pub struct TrainingSpec {
     /// The last generation; 10,000 by default. Raising it reopens a complete Training.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]
-    pub generations: Option<i32>,
+    pub generations: Option<u32>,
     /// With `Lockstep`, deterministic programs give the same models for the same seed. `Free` keeps the players busy.
     #[serde(default)]
     pub order: Order,
@@ -84,7 +67,7 @@ pub struct TrainingSpec {
     /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 63))]
-    pub lag: Option<i32>,
+    pub lag: Option<u32>,
     /// With `Free`: the conditions that trigger training. By default each training starts when the previous
     /// one ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -141,14 +124,14 @@ pub enum Order {
 }
 
 /// The conditions for a training.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
 pub struct When {
     /// New games.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
-    pub games_min: Option<i64>,
+    pub games_min: Option<u64>,
     /// Hours since the last training began, such as 2 or "0.5".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "hours")]
@@ -160,19 +143,19 @@ pub struct When {
 }
 
 /// The first model.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new("has(self.command) != has(self.model)").message("exactly one of command, model must be set"))]
+#[schemars(transform = Rule::new("has(self.command) != has(self.model)").message("exactly one of command, model must be set"))]
 pub struct Initial {
     /// The program that writes it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "command")]
-    pub command: Vec<String>,
+    pub command: Option<Vec<String>>,
     /// Environment variables of that program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub env: Vec<EnvVar>,
     /// Whether the process stays, and reads its tasks as lines of JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -192,26 +175,26 @@ pub struct Initial {
     /// The positions in all of `games`. By default each shard counts like one of the first generation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = POSITIONS_MAX))]
-    pub positions: Option<i64>,
+    pub positions: Option<u64>,
 }
 
 /// The size of a generation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new("!has(self.gamesPerShard) || self.games >= self.gamesPerShard").message("games must be at least gamesPerShard"))]
+#[schemars(transform = Rule::new("!has(self.gamesPerShard) || self.games >= self.gamesPerShard").message("games must be at least gamesPerShard"))]
 pub struct Generation {
     /// Its games.
     #[schemars(range(min = 1))]
-    pub games: i32,
+    pub games: u32,
     /// The games of one task; a hundredth of `games` by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
-    pub games_per_shard: Option<i32>,
+    pub games_per_shard: Option<u32>,
 }
 
 /// A program of a Training.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
 pub struct Program {
@@ -221,7 +204,7 @@ pub struct Program {
     /// Environment variables in addition to those of the image and of the Training.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub env: Vec<EnvVar>,
     /// Whether the process stays, and reads its tasks as lines of JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -229,15 +212,15 @@ pub struct Program {
     /// Tasks of one generation that may run at the same time. By default they use all free slots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 20_000))]
-    pub parallelism: Option<i32>,
+    pub parallelism: Option<u32>,
     /// Attempts of each task; 3 by default. One that is lost with its pod does not count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100))]
-    pub max_attempts: Option<i32>,
+    pub max_attempts: Option<u32>,
     /// Seconds that one attempt may take. The default is 31 days, the maximum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 2_678_400))]
-    pub task_timeout_seconds: Option<i32>,
+    pub task_timeout_seconds: Option<u32>,
 }
 
 /// The program that trains. It has pods of its own if it has `resources`, `runnerPoolName` or a variable with `valueFrom`.
@@ -268,11 +251,11 @@ pub struct Window {
     /// The replay buffer keeps all positions up to this number; 250,000 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = POSITIONS_MAX))]
-    pub positions_min: Option<i64>,
+    pub positions_min: Option<u64>,
     /// Maximum positions in the replay buffer; 40 million by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = POSITIONS_MAX))]
-    pub positions_max: Option<i64>,
+    pub positions_max: Option<u64>,
 }
 
 /// How much the trainer trains, and from which model.
@@ -283,28 +266,28 @@ pub struct Learning {
     /// Samples to train for each new position, in thousandths; 4,000 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
-    pub reuse_milli: Option<i32>,
+    pub reuse_milli: Option<u32>,
     /// After this many candidates have failed in a row, the trainer continues from the champion; 3 by
     /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
-    pub restart_after: Option<i32>,
+    pub restart_after: Option<u32>,
 }
 
 /// The test of a candidate: a gauntlet against the champion.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
 pub struct Gate {
     /// A candidate must be `Better` (the default) or `NotWorse`. With `None`, matches only rate the champions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("enum" = ["Better", "NotWorse", "None"]))]
-    pub mode: Option<String>,
+    #[schemars(transform = without_null)]
+    pub mode: Option<GateMode>,
     /// The arguments of each contestant. The argument `{model}` becomes the file of its model; by default
     /// that is the only one.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "command")]
-    pub command: Vec<String>,
+    pub command: Option<Vec<String>>,
     /// The options of each contestant. The value `{model}` becomes that file too.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "options")]
@@ -317,18 +300,27 @@ pub struct Gate {
     pub limit: Limit,
     /// How games are played. The Training sets the seed.
     #[serde(default)]
-    #[x_kube(validation = Rule::new(GAME_GOES_ON).message("pliesMax must be greater than openingPlies"))]
-    #[x_kube(validation = Rule::new(NO_BOOK_WITH_RUNNER).message("openings must be left out with runner, since they are positions of chess"))]
-    #[x_kube(validation = Rule::new(ONE_DIRECTORY).message(ONE_DIRECTORY_MESSAGE))]
+    #[schemars(transform = Rule::new(GAME_GOES_ON).message("pliesMax must be greater than openingPlies"))]
+    #[schemars(transform = Rule::new(NO_BOOK_WITH_RUNNER).message("openings must be left out with runner, since they are positions of chess"))]
+    #[schemars(transform = Rule::new(ONE_DIRECTORY).message(ONE_DIRECTORY_MESSAGE))]
     pub play: Play,
     /// Pairs that wait or run at the same time; 32 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 20_000))]
-    pub parallelism: Option<i32>,
+    pub parallelism: Option<u32>,
     /// The stopping rule (SPRT) of the test.
     #[serde(default)]
-    #[x_kube(validation = Rule::new("double(self.elo0) < double(self.elo1)").message("elo0 must be less than elo1"))]
+    #[schemars(transform = Rule::new("double(self.elo0) < double(self.elo1)").message("elo0 must be less than elo1"))]
     pub test: Test,
+}
+
+/// The candidates that become champion.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[expect(missing_docs, reason = "a doc comment would split the schema's enum in a oneOf")]
+pub enum GateMode {
+    Better,
+    NotWorse,
+    None,
 }
 
 /// The games that rate the champions.
@@ -339,12 +331,12 @@ pub struct Rating {
     /// Pairs of a new champion against each older one of `back`; 100 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000))]
-    pub pairs: Option<i32>,
+    pub pairs: Option<u32>,
     /// The earlier champions to play: 1 is the previous one. The default is 1 and 4. With an empty list,
     /// it plays only the baselines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8), inner(range(min = 1)), extend("x-kubernetes-list-type" = "set"))]
-    pub back: Option<Vec<i32>>,
+    pub back: Option<Vec<u32>>,
     /// Fixed opponents of each champion, which anchor the ratings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), extend("x-kubernetes-list-type" = "atomic"))]
@@ -396,7 +388,7 @@ pub struct React {
     /// Shards per million that another node replays as a check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_000_000))]
-    pub audit_ppm: Option<i32>,
+    pub audit_ppm: Option<u32>,
 }
 
 /// The meaning of fast and stalled.
@@ -407,15 +399,15 @@ pub struct Pace {
     /// Number of generations over which the gain is measured; 6 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100))]
-    pub generations: Option<i32>,
+    pub generations: Option<u32>,
     /// Below this gain the Training has stalled; 10 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]
-    pub elo_slow: Option<i32>,
+    pub elo_slow: Option<u32>,
     /// Above this one it is fast; 100 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]
-    pub elo_fast: Option<i32>,
+    pub elo_fast: Option<u32>,
 }
 
 /// The meaning of a plateau.
@@ -426,11 +418,11 @@ pub struct Plateau {
     /// At least this many candidates in a row were not promoted; 6 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100))]
-    pub candidates: Option<i32>,
+    pub candidates: Option<u32>,
     /// The 95 % confidence interval of their mean gain ends below this; 30 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 10_000))]
-    pub elo_max: Option<i32>,
+    pub elo_max: Option<u32>,
 }
 
 /// The conditions for a rollback.
@@ -441,11 +433,11 @@ pub struct Rollback {
     /// In two rating matches, the 95 % confidence interval shows a loss of more than this; 30 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 10_000))]
-    pub elo_drop: Option<i32>,
+    pub elo_drop: Option<u32>,
     /// Maximum rollbacks in 24 hours; 1 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10))]
-    pub per_day_max: Option<i32>,
+    pub per_day_max: Option<u32>,
 }
 
 /// The agents limit their bytes.

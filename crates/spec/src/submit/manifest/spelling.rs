@@ -1,24 +1,40 @@
 //! Names the fields in a refusal as the user's resource spells them.
 //!
 //! The agents refuse `spec.job.timeout_seconds`. The resource says `spec.taskTimeoutSeconds`, or
-//! the deprecated `spec.timeoutSeconds`.
+//! the deprecated `spec.timeoutSeconds`. The names here serve only messages, never a conversion.
 
 use serde_json::Value;
 
 use super::deprecated::{self, DeprecatedField};
-use super::{CONTESTANT, Field, GAUNTLET, ManifestError, PLAY, RESOURCES, fields_of, loops};
+use super::file::schema;
+use crate::manifest::ManifestError;
+use crate::{gauntlet, optimization, training};
 
-/// Paths that the agents name in refusals, besides those of the tables.
-const ALIASES: &[Field] = &[
-    ("test", "stop", Ok),
-    ("priority", "play.priority", Ok),
-    ("priority", "gate.play.priority", Ok),
-    ("play", "play.rules", Ok),
-    ("gate.play", "gate.play.rules", Ok),
-    ("initial", "initial.program", Ok),
-    ("resources", "initial.program.resources", Ok),
-    ("resources", "initial.resources", Ok),
-    ("resources", "gate.resources", Ok),
+/// The fields that stand elsewhere in a resource, with the agents' path first.
+const MOVED_IN_JOB: &[(&str, &str)] = &[
+    ("argv", "template.command"),
+    ("cwd", "template.workingDir"),
+    ("each", "template.each"),
+    ("each_blobs", "template.eachBlobs"),
+    ("env", "template.env"),
+    ("labels", "placement.nodeLabels"),
+    ("output", "template.output"),
+    ("persistent", "template.mode"),
+    ("setup", "template.setup"),
+    ("upload", "template.upload"),
+];
+const MOVED_IN_OTHERS: &[(&str, &str)] = &[
+    ("gate.play.priority", "priority"),
+    ("gate.play.rules", "gate.play"),
+    ("gate.play.window", "gate.parallelism"),
+    ("gate.resources", "resources"),
+    ("initial.program", "initial"),
+    ("initial.program.resources", "resources"),
+    ("initial.resources", "resources"),
+    ("play.priority", "priority"),
+    ("play.resources", "resources"),
+    ("play.rules", "play"),
+    ("play.window", "parallelism"),
 ];
 /// The keys inside these fields are the user's own.
 const MAPS: [&str; 5] = ["each", "env", "labels", "options", "settings"];
@@ -43,10 +59,10 @@ impl Spelling {
     /// The resource's path for a path of the agents; `None` if that is no field of a spec.
     #[must_use]
     pub fn field(&self, path: &str) -> Option<String> {
-        let path = path.strip_prefix("spec.")?;
+        let path = path.strip_prefix("spec.").filter(|_| !self.kind.is_empty())?;
         let path =
             path.strip_prefix(&format!("{}.", self.kind.to_ascii_lowercase())).unwrap_or(path);
-        Some(self.as_written(&format!("spec.{}", in_resource(path, &fields_of(&self.kind)?))))
+        Some(self.as_written(&format!("spec.{}", in_resource(&self.kind, path))))
     }
 
     /// Rewrites a refusal of the agents, which begins with its field. Any other message stays.
@@ -62,7 +78,7 @@ impl Spelling {
     }
 
     fn rewrite(&self, message: &str) -> Option<String> {
-        let (fields, (path, problem)) = (fields_of(&self.kind)?, message.split_once(' ')?);
+        let (path, problem) = message.split_once(' ').filter(|_| !self.kind.is_empty())?;
         let field = match path {
             "run_id" | "training_id" | "optimization_id" => "metadata.name".to_owned(),
             "queue" if problem.starts_with("is not valid") => self.as_written("spec.queueName"),
@@ -75,10 +91,10 @@ impl Spelling {
         // A problem may name a second field. That of a Job may name the user's parameters instead.
         let word = |word: &str| {
             let path = word.trim_end_matches([',', ';', '.']);
-            if self.kind == "Job" || !path.contains('_') || known_name(last(path)).is_none() {
+            if self.kind == "Job" || !path.contains('_') || !is_field(&inner_name(last(path))) {
                 return word.to_owned();
             }
-            let written = self.as_written(&format!("spec.{}", in_resource(path, &fields)));
+            let written = self.as_written(&format!("spec.{}", in_resource(&self.kind, path)));
             word.replace(path, written.trim_start_matches("spec."))
         };
         Some(format!(
@@ -98,13 +114,11 @@ impl Spelling {
 }
 
 /// `baselines[0].argv[1]` becomes `baselines[0].command[1]`.
-pub(super) fn in_resource(path: &str, fields: &[Field]) -> String {
-    let outer = fields
-        .iter()
-        .chain(ALIASES)
-        .filter_map(|(from, to, _)| Some((*from, *to, below(path, to)?)));
-    let (from, to, rest) = outer.max_by_key(|(_, to, _)| to.len()).unwrap_or(("", "", path));
-    let (mut spelled, mut parent) = (from.to_owned(), last(to));
+pub(super) fn in_resource(kind: &str, path: &str) -> String {
+    let moved = if kind == "Job" { MOVED_IN_JOB } else { MOVED_IN_OTHERS };
+    let outer = moved.iter().filter_map(|(from, to)| Some((*from, *to, below(path, from)?)));
+    let (from, to, rest) = outer.max_by_key(|(from, _, _)| from.len()).unwrap_or(("", "", path));
+    let (mut spelled, mut parent) = (to.to_owned(), last(from));
     let mut is_users = false;
     for (at, part) in rest.split('.').enumerate() {
         let (name, index) = part.split_at(part.find('[').unwrap_or(part.len()));
@@ -121,15 +135,6 @@ pub(super) fn in_resource(path: &str, fields: &[Field]) -> String {
     spelled.replacen(".options[", ".orderedOptions[", 1)
 }
 
-/// Rewrites the names in a message of serde, such as "missing field `argv`".
-pub(super) fn of_parser(message: &str) -> String {
-    if message.starts_with("unknown field") {
-        return "unknown field".to_owned();
-    }
-    let missing = message.strip_prefix("missing field `").and_then(|it| it.strip_suffix('`'));
-    missing.map_or_else(|| message.to_owned(), |it| format!("missing field `{}`", inner_name(it)))
-}
-
 /// The rest of `path`, if it is `outer` or inside of it.
 fn below<'a>(path: &'a str, outer: &str) -> Option<&'a str> {
     path.strip_prefix(outer).filter(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
@@ -139,24 +144,37 @@ fn last(path: &str) -> &str {
     path.rsplit('.').next().unwrap_or(path)
 }
 
-/// The resource's name for a field of a nested object.
-fn known_name(name: &str) -> Option<&'static str> {
-    let tables = [
-        loops::TRAINING,
-        loops::OPTIMIZATION,
-        loops::PROGRAM,
-        CONTESTANT,
-        GAUNTLET,
-        PLAY,
-        RESOURCES,
-    ];
-    let paths = tables.into_iter().flatten().map(|(from, to, _)| (*from, *to));
-    let mut paths = paths.chain(deprecated::TRAINING.iter().map(|(old, new, _)| (*new, *old)));
-    paths.find(|(_, to)| last(to) == name).map(|(from, _)| last(from))
+/// Whether a kind that plays games has a field of this name, at any depth.
+fn is_field(name: &str) -> bool {
+    fn has(schema: &Value, name: &str) -> bool {
+        let schema = schema.get("items").unwrap_or(schema);
+        let mut fields = schema["properties"].as_object().into_iter().flatten();
+        fields.any(|(field, inner)| field == name || has(inner, name))
+    }
+    has(&schema::<gauntlet::manifest::GauntletSpec>(), name)
+        || has(&schema::<training::manifest::TrainingSpec>(), name)
+        || has(&schema::<optimization::manifest::OptimizationSpec>(), name)
 }
 
-pub(super) fn inner_name(name: &str) -> String {
-    let mut words = known_name(name).unwrap_or(name).split('_');
+fn inner_name(name: &str) -> String {
+    let name = match name {
+        "alpha_ppm" => "false_promotion",
+        "argv" => "command",
+        "beta_ppm" => "false_rejection",
+        "cwd" => "working_dir",
+        "disk_free_mib" => "disk",
+        "elo0_milli" => "elo0",
+        "elo1_milli" => "elo1",
+        "gpu_memory_mib" => "gpu_memory",
+        "gpus" => "gpu",
+        "memory_mib" => "memory",
+        "movetime_ms" => "move_time_milliseconds",
+        "stop" => "test",
+        "time_margin_ms" => "time_margin_milliseconds",
+        "timeout_seconds" => "task_timeout_seconds",
+        same => same,
+    };
+    let mut words = name.split('_');
     let mut camel_case = words.next().unwrap_or_default().to_owned();
     for mut letters in words.map(str::chars) {
         camel_case.extend(letters.next().map(|first| first.to_ascii_uppercase()));

@@ -1,17 +1,12 @@
-//! Resources that each item of a run reserves, as the quantities of Kubernetes.
+//! The manifest form of resources, as the quantities of Kubernetes.
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 
-/// A quantity: a whole number, or a text such as `500m` or `2Gi`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged)]
-pub enum Amount {
-    /// A whole number.
-    Whole(i64),
-    /// A number with a fraction or a suffix.
-    Text(String),
-}
+use crate::manifest::Converted;
+use crate::manifest::number::Amount;
+use crate::manifest::schema::amount;
+use crate::resources::http;
 
 /// Resources that each task or pair reserves while it runs. By default it reserves none and runs wherever there is a free slot.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -41,21 +36,15 @@ pub struct Resources {
     /// Minimum remaining lifetime of the node, in seconds, for rented machines that expire at a known time.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_000_000_000))]
-    pub stay_seconds: Option<i32>,
-}
-
-/// A whole number within bounds, or a text of a pattern.
-pub(crate) fn amount(minimum: i64, maximum: i64, pattern: &str) -> Schema {
-    json_schema!({
-        "x-kubernetes-int-or-string": true, "minimum": minimum, "maximum": maximum, "maxLength": 20, "pattern": pattern,
-    })
+    pub stay_seconds: Option<u32>,
 }
 
 fn processors(_: &mut SchemaGenerator) -> Schema {
     amount(0, 9_999, r"^([0-9]{1,4}(\.[0-9]{1,3})?|[0-9]{1,7}m)$")
 }
 
-pub(crate) fn bytes(_: &mut SchemaGenerator) -> Schema {
+/// The schema of a quantity of bytes.
+pub fn bytes(_: &mut SchemaGenerator) -> Schema {
     amount(
         0,
         1 << 50,
@@ -68,11 +57,32 @@ fn gpus(_: &mut SchemaGenerator) -> Schema {
     amount(0, 64, r"^(([1-5]?[0-9]|6[0-4])(000m)?|[0-9]{1,3}m|0\.[0-9]{1,3})$")
 }
 
-/// Any quantity that a pod may ask for.
-pub(crate) fn quantity(_: &mut SchemaGenerator) -> Schema {
-    amount(0, 1 << 50, r"^[0-9]+(\.[0-9]{1,3})?(m|k|Ki|M|Mi|G|Gi|T|Ti)?$")
+impl Resources {
+    pub(crate) fn into_http(self) -> Converted<http::Resources> {
+        let Self { cpu, memory, gpu, gpu_memory, disk, stay_seconds } = self;
+        Ok(http::Resources {
+            cpu: cpu.map_or(Ok(0.0), |it| it.devices("cpu"))?,
+            memory_mib: memory.map_or(Ok(0), |it| it.mebibytes("memory"))?,
+            gpus: gpu.map_or(Ok(0.0), |it| it.devices("gpu"))?,
+            gpu_memory_mib: gpu_memory.map_or(Ok(0), |it| it.mebibytes("gpuMemory"))?,
+            disk_free_mib: disk.map_or(Ok(0), |it| it.mebibytes("disk"))?,
+            stay_seconds: stay_seconds.unwrap_or(0),
+        })
+    }
 }
 
-pub(crate) fn gpu_limit(_: &mut SchemaGenerator) -> Schema {
-    amount(0, 999_999, r"^([0-9]{1,6}(\.[0-9]{1,3})?|[0-9]{1,9}m)$")
+impl From<http::Resources> for Resources {
+    fn from(given: http::Resources) -> Self {
+        let http::Resources { cpu, memory_mib, gpus, disk_free_mib, gpu_memory_mib, stay_seconds } =
+            given;
+        let [cpu, gpu] = [cpu, gpus].map(|devices| {
+            let milli = format!("{:.0}m", devices * 1_000.0);
+            let text = milli.strip_suffix("000m").unwrap_or(&milli);
+            (devices != 0.0).then(|| Amount::Text(text.to_owned()))
+        });
+        let [memory, gpu_memory, disk] = [memory_mib, gpu_memory_mib, disk_free_mib]
+            .map(|mib| (mib > 0).then(|| Amount::Text(format!("{mib}Mi"))));
+        let stay_seconds = Some(stay_seconds).filter(|it| *it > 0);
+        Self { cpu, memory, gpu, gpu_memory, disk, stay_seconds }
+    }
 }

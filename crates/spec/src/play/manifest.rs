@@ -1,20 +1,20 @@
-//! The common parts of Gauntlet and Tournament: contestants and rules of play.
+//! The manifest form of contestants and games.
+
+mod convert;
+pub mod rules;
 
 use std::collections::BTreeMap;
 
-use kube::KubeSchema;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-use crate::control::NAME;
-use crate::program::{EnvVar, Workspace};
-use crate::rules::{DrawRule, EngineOption, ResignRule, Variant};
+use self::rules::{DrawRule, EngineOption, ResignRule, Variant};
+use crate::manifest::schema::{NAME, PROGRAM, Rule, without_null};
+use crate::play::http;
+use crate::program::manifest::{EnvVar, Workspace};
 
 /// A pool has its own image.
 pub(crate) const ONE_IMAGE: &str = "!has(self.image) || !has(self.runnerPoolName)";
-
-/// A command must begin with a program.
-pub(crate) const PROGRAM: &str = r"self[0].matches('\\S')";
 
 /// The opening must be shorter than the game. With a book or a runner, `openingPlies` is not used.
 pub(crate) const GAME_GOES_ON: &str = "self.openingPlies < self.pliesMax || has(self.runner) || has(self.book) \
@@ -56,10 +56,10 @@ pub(crate) fn text_bytes(one: &str) -> String {
 }
 
 /// An engine with its settings.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new("has(self.command) || has(self.engineName)").message("command or engineName must be set"))]
+#[schemars(transform = Rule::new("has(self.command) || has(self.engineName)").message("command or engineName must be set"))]
 pub struct Contestant {
     /// Name; unique within the object.
     #[schemars(
@@ -72,9 +72,9 @@ pub struct Contestant {
     #[schemars(length(min = 1, max = 253), regex(pattern = NAME))]
     pub engine_name: Option<String>,
     /// Program and arguments; no shell. `own` alone is the game runner's built-in small engine.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "command")]
-    pub command: Vec<String>,
+    pub command: Option<Vec<String>>,
     /// Engine options, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "options")]
@@ -88,28 +88,28 @@ pub struct Contestant {
 }
 
 /// How long an engine thinks for a move.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new(
+#[schemars(transform = Rule::new(
     "[has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds), has(self.clock)].exists_one(limit, limit)"
 ).message("exactly one of nodes, depth, moveTimeMilliseconds, clock must be set"))]
-#[x_kube(validation = Rule::new("!has(self.clock) || self.clock.matches('[1-9][^/]*$')")
+#[schemars(transform = Rule::new("!has(self.clock) || self.clock.matches('[1-9][^/]*$')")
     .field_path(".clock").message("clock must have a time or an increment above 0"))]
 pub struct Limit {
     /// Nodes searched for each move. Games can be repeated exactly, and machines of different speed play
     /// equally well.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
-    pub nodes: Option<i64>,
+    pub nodes: Option<u64>,
     /// Search depth of each move, in plies. Games can be repeated exactly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 245))]
-    pub depth: Option<i32>,
+    pub depth: Option<u32>,
     /// Thinking time of each move, in milliseconds. Games cannot be repeated exactly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 3_600_000))]
-    pub move_time_milliseconds: Option<i64>,
+    pub move_time_milliseconds: Option<u64>,
     /// A clock as `[MOVES/][MINUTES:]SECONDS[+INCREMENT]`: `10+0.1` begins with 10 seconds, and each move adds 0.1. Games
     /// cannot be repeated exactly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -131,11 +131,11 @@ pub struct Play {
     /// status of an earlier run to play its openings again.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
-    pub seed: Option<i64>,
+    pub seed: Option<u64>,
     /// Plies of each random opening; both sides move only pawns and knights. Ignored if `openings` or
     /// `runner` is given.
     #[schemars(range(min = 0, max = 18))]
-    pub opening_plies: i32,
+    pub opening_plies: u16,
     /// Start positions from a book, as FEN or EPD; they replace the random openings. Duplicates count once.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 10_000), inner(length(max = 256)))]
@@ -153,15 +153,16 @@ pub struct Play {
     pub unpinned: Vec<String>,
     /// A game that reaches this number of plies is a draw.
     #[schemars(range(min = 1, max = 2_000))]
-    pub plies_max: i32,
+    pub plies_max: u16,
     /// Seconds that an engine may take to reply. An engine that takes longer hangs and loses the game.
     #[schemars(range(min = 1, max = 3_600))]
-    pub reply_timeout_seconds: i64,
+    pub reply_timeout_seconds: u64,
     /// Milliseconds by which an engine may exceed its move time. Beyond that it loses the game.
     #[schemars(range(min = 0, max = 10_000))]
-    pub time_margin_milliseconds: i64,
-    /// The kind of chess. The default is `Standard`.
+    pub time_margin_milliseconds: u64,
+    /// A kind of chess.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(transform = without_null)]
     pub variant: Option<Variant>,
     /// Ends a game as a draw when both engines score it near zero.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -173,7 +174,7 @@ pub struct Play {
     /// to its own speed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
-    pub scale_nps: Option<i64>,
+    pub scale_nps: Option<u64>,
     /// Whether each line to and from the engines goes to the pair's log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log_dialogue: Option<bool>,
@@ -191,7 +192,7 @@ pub struct Play {
     /// Players in one game of the runner. If given, each request to the runner has `seats`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2, max = 8))]
-    pub players: Option<i32>,
+    pub players: Option<u8>,
 }
 
 /// A program of the image that reads pairs as lines of JSON, and replies with their games.
@@ -203,40 +204,13 @@ pub struct GameRunner {
     #[schemars(schema_with = "command")]
     pub command: Vec<String>,
     /// Number of its openings. Each pair of a match-up gets another number below this one.
-    #[serde(default = "runner_openings")]
+    #[serde(default = "http::openings_default")]
     #[schemars(range(min = 1))]
-    pub openings: i32,
+    pub openings: u32,
 }
 
-const fn runner_openings() -> i32 {
-    1_000_000_000
-}
-
-impl Default for Play {
-    fn default() -> Self {
-        Self {
-            seed: None,
-            opening_plies: 8,
-            openings: Vec::new(),
-            book: None,
-            unpinned: Vec::new(),
-            plies_max: 400,
-            reply_timeout_seconds: 10,
-            time_margin_milliseconds: 10,
-            variant: None,
-            draw: None,
-            resign: None,
-            scale_nps: None,
-            log_dialogue: None,
-            workspace: Workspace::default(),
-            env: Vec::new(),
-            runner: None,
-            players: None,
-        }
-    }
-}
-
-pub(crate) fn command(_: &mut SchemaGenerator) -> Schema {
+/// The schema of an engine's command.
+pub fn command(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "array",
         "minItems": 1,
@@ -257,8 +231,8 @@ pub(crate) fn command(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// The agents accept values of 4,096 bytes, and a character can take four.
-pub(crate) fn options(_: &mut SchemaGenerator) -> Schema {
+/// The schema of its options. The agents accept values of 4,096 bytes, and a character can take four.
+pub fn options(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "object",
         "maxProperties": 64,
@@ -270,6 +244,6 @@ pub(crate) fn options(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-pub(crate) const fn parallelism() -> i32 {
-    32
+pub(crate) fn parallelism() -> u32 {
+    http::Play::default().window
 }

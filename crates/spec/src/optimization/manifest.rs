@@ -1,46 +1,27 @@
-//! `Optimization`: the search for the strongest values of an engine's parameters.
+//! The manifest form of an Optimization.
 
 use std::collections::BTreeMap;
 
-use kube::{CustomResource, KubeSchema};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 
-use crate::contest::{GAME_GOES_ON, Limit, NO_BOOK_WITH_RUNNER, ONE_IMAGE, Play, command, options};
-use crate::control::{Control, IMAGE};
-use crate::gauntlet::Test;
-use crate::program::{ONE_DIRECTORY, ONE_DIRECTORY_MESSAGE};
-use crate::resources::{Amount, amount};
-use crate::rules::EngineOption;
-use crate::status::Status;
+use crate::control::Control;
+use crate::gauntlet::manifest::Test;
+use crate::manifest::number::Amount;
+use crate::manifest::schema::{IMAGE, Rule, amount};
+use crate::manifest::{Converted, Target, convert_list, inside};
+use crate::optimization::http;
+use crate::play::manifest::rules::{EngineOption, join_options};
+use crate::play::manifest::{
+    GAME_GOES_ON, Limit, NO_BOOK_WITH_RUNNER, ONE_IMAGE, Play, command, options, parallelism,
+};
+use crate::program::manifest::{ONE_DIRECTORY, ONE_DIRECTORY_MESSAGE};
 
 /// The search for the strongest values of an engine's parameters.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, CustomResource, KubeSchema)]
-#[kube(
-    group = "ringrift.dev",
-    version = "v1alpha1",
-    kind = "Optimization",
-    plural = "optimizations",
-    shortname = "rro",
-    category = "ringrift",
-    namespaced,
-    status = "Status",
-    derive = "PartialEq",
-    doc = "Tunes the parameters of an engine by SPSA or CMA-ES, and tests the result against the start.",
-    selectable = ".spec.queueName",
-    selectable = ".status.state",
-    printcolumn(name = "State", type_ = "string", json_path = ".status.state"),
-    printcolumn(name = "Pairs", type_ = "string", json_path = ".status.progress"),
-    printcolumn(name = "Verdict", type_ = "string", json_path = ".status.verdict"),
-    printcolumn(name = "Active", type_ = "integer", json_path = ".status.active"),
-    printcolumn(name = "Reason", type_ = "string", json_path = ".status.reason"),
-    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(name = "Run", type_ = "string", json_path = ".status.runId", priority = 1),
-    printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1)
-)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new(ONE_IMAGE).field_path(".runnerPoolName").message("the pool decides about the image: leave out one of the two"))]
+#[schemars(transform = Rule::new(ONE_IMAGE).field_path(".runnerPoolName").message("the pool decides about the image: leave out one of the two"))]
 pub struct OptimizationSpec {
     /// The search.
     #[serde(default)]
@@ -49,19 +30,19 @@ pub struct OptimizationSpec {
     pub engine: Tuned,
     /// Its parameters. CMA-ES takes at most 64.
     #[schemars(length(min = 1, max = 1_024))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub parameters: Vec<Parameter>,
     /// The pairs of the whole search. They are rounded up to whole generations.
     #[schemars(range(min = 1))]
-    pub pairs: i32,
+    pub pairs: u32,
     /// Duels of one generation. The default is 32 for SPSA, and 128 for CMA-ES.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 256))]
-    pub duels: Option<i32>,
+    pub duels: Option<u32>,
     /// Pairs of one duel. The default is 1 for SPSA, and 2 for CMA-ES.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
-    pub pairs_per_duel: Option<i32>,
+    pub pairs_per_duel: Option<u32>,
     /// For SPSA: how far a value moves for each net win in the last pair, as a fraction of its step. The
     /// default is "0.002".
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -69,13 +50,13 @@ pub struct OptimizationSpec {
     pub rate: Option<Amount>,
     /// How games are played. All randomness derives from its seed.
     #[serde(default)]
-    #[x_kube(validation = Rule::new(GAME_GOES_ON).message("pliesMax must be greater than openingPlies"))]
-    #[x_kube(validation = Rule::new(NO_BOOK_WITH_RUNNER).message("openings must be left out with runner, since they are positions of chess"))]
-    #[x_kube(validation = Rule::new(ONE_DIRECTORY).message(ONE_DIRECTORY_MESSAGE))]
+    #[schemars(transform = Rule::new(GAME_GOES_ON).message("pliesMax must be greater than openingPlies"))]
+    #[schemars(transform = Rule::new(NO_BOOK_WITH_RUNNER).message("openings must be left out with runner, since they are positions of chess"))]
+    #[schemars(transform = Rule::new(ONE_DIRECTORY).message(ONE_DIRECTORY_MESSAGE))]
     pub play: Play,
     /// The stopping rule (SPRT) of the gauntlet between the final and the initial values.
     #[serde(default)]
-    #[x_kube(validation = Rule::new("double(self.elo0) < double(self.elo1)").message("elo0 must be less than elo1"))]
+    #[schemars(transform = Rule::new("double(self.elo0) < double(self.elo1)").message("elo0 must be less than elo1"))]
     pub confirm: Test,
     /// The image that has all programs. They run in long-lived pods of it, in this namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -118,10 +99,10 @@ pub struct Tuned {
 }
 
 /// A parameter of the engine. Its values are whole numbers, or strings such as "0.5".
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new("double(self.min) <= double(self.start) && double(self.start) <= double(self.max)").message("start must be between min and max"))]
+#[schemars(transform = Rule::new("double(self.min) <= double(self.start) && double(self.start) <= double(self.max)").message("start must be between min and max"))]
 pub struct Parameter {
     /// Its name.
     #[schemars(length(min = 1, max = 64))]
@@ -142,9 +123,62 @@ pub struct Parameter {
     /// Decimal places of the value passed to the engine. By default it gets integers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 6))]
-    pub decimals: Option<i32>,
+    pub decimals: Option<u8>,
 }
 
 fn decimal(_: &mut SchemaGenerator) -> Schema {
     amount(-999_999_999, 999_999_999, r"^-?[0-9]{1,9}(\.[0-9]{1,9})?$")
+}
+
+impl OptimizationSpec {
+    pub(crate) fn into_http(self, target: Target) -> Converted<http::OptimizationSpec> {
+        let Self {
+            method,
+            engine: Tuned { command, options, ordered_options, limit },
+            parameters,
+            pairs,
+            duels,
+            pairs_per_duel,
+            rate,
+            play,
+            confirm,
+            image,
+            control,
+        } = self;
+        target.needs_controller("image", image.is_some())?;
+        let (priority, resources) = control.into_http(target)?;
+        Ok(http::OptimizationSpec {
+            method: Some(match method {
+                Method::Spsa => http::SearchMethod::Spsa,
+                Method::Cmaes => http::SearchMethod::Cmaes,
+            }),
+            engine: http::TunedEngine {
+                argv: command,
+                options: join_options(options, ordered_options),
+                limit: limit.into_http().map_err(inside("engine"))?,
+            },
+            parameters: convert_list("parameters", parameters, Parameter::into_http)?,
+            pairs,
+            duels,
+            pairs_per_duel,
+            rate: rate.map(|it| it.decimal("rate")).transpose()?,
+            play: play.into_http(parallelism(), priority).map_err(inside("play"))?,
+            confirm: confirm.into_http().map_err(inside("confirm"))?,
+            resources,
+        })
+    }
+}
+
+impl Parameter {
+    fn into_http(self) -> Converted<http::TunedParameter> {
+        let Self { name, start, min, max, step, decimals } = self;
+        Ok(http::TunedParameter {
+            name,
+            start: start.decimal("start")?,
+            min: min.decimal("min")?,
+            max: max.decimal("max")?,
+            step: step.map(|it| it.decimal("step")).transpose()?,
+            decimals: decimals.unwrap_or(0),
+        })
+    }
 }

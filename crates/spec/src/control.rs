@@ -1,28 +1,16 @@
-//! The fields that all kinds of runs have in common: where and when a run goes on, and for how long its object stays.
+//! The fields that the manifests of all kinds share: where and when a run goes on, and for how long its object stays.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::resources::Resources;
+use crate::manifest::schema::{LABEL, NAME};
+use crate::manifest::{Converted, Target, inside};
+use crate::resources::http;
+use crate::resources::manifest::Resources;
 
-/// The fields of a spec that may change at any time.
-pub const CHANGING: [&str; 8] = [
-    "activeDeadlineSeconds",
-    "deleteChampion",
-    "parallelism",
-    "pendingDeadlineSeconds",
-    "priority",
-    "suspend",
-    "ttlSecondsAfterFailed",
-    "ttlSecondsAfterSucceeded",
-];
 /// The installation and the queue of an object that names none.
 pub const DEFAULT: &str = "default";
 
-/// The name of an object, and a name without dots.
-pub(crate) const NAME: &str = r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$";
-pub(crate) const LABEL: &str = r"^[a-z0-9]([a-z0-9-]*[a-z0-9])?$";
-pub(crate) const IMAGE: &str = r"^[!-~]+$";
 /// Ten years.
 const SECONDS_MAX: i32 = 315_360_000;
 
@@ -41,7 +29,7 @@ pub struct Control {
     /// Priority; larger numbers run first. Mutable, except in an Optimization.
     #[serde(default = "priority")]
     #[schemars(range(min = 0, max = 100))]
-    pub priority: i32,
+    pub priority: u8,
     /// While true, no new task or pair starts; running ones finish. Mutable.
     #[serde(default)]
     pub suspend: bool,
@@ -101,10 +89,56 @@ pub enum PredecessorKind {
     Optimization,
 }
 
-pub(crate) fn default() -> String {
+/// [`DEFAULT`], for serde.
+#[must_use]
+pub fn default() -> String {
     DEFAULT.to_owned()
 }
 
-const fn priority() -> i32 {
+const fn priority() -> u8 {
     50
+}
+
+impl Control {
+    pub(crate) fn new(queue: &str, priority: u8, resources: http::Resources) -> Self {
+        Self {
+            cluster_name: default(),
+            queue_name: queue.to_owned(),
+            priority,
+            suspend: false,
+            after: Vec::new(),
+            resources: resources.into(),
+            runner_pool_name: None,
+            pending_deadline_seconds: None,
+            active_deadline_seconds: None,
+            ttl_seconds_after_succeeded: None,
+            ttl_seconds_after_failed: None,
+        }
+    }
+
+    /// The priority and the resources. In HTTP, the queue stands beside the spec.
+    pub(crate) fn into_http(self, target: Target) -> Converted<(u8, http::Resources)> {
+        let Self {
+            cluster_name: _,
+            queue_name: _,
+            priority,
+            suspend,
+            after,
+            resources,
+            runner_pool_name,
+            pending_deadline_seconds,
+            active_deadline_seconds,
+            ttl_seconds_after_succeeded,
+            ttl_seconds_after_failed,
+        } = self;
+        target.needs_controller("suspend", suspend)?;
+        target.needs_controller("after", !after.is_empty())?;
+        target.needs_controller("runnerPoolName", runner_pool_name.is_some())?;
+        target.needs_controller("pendingDeadlineSeconds", pending_deadline_seconds.is_some())?;
+        target.needs_controller("activeDeadlineSeconds", active_deadline_seconds.is_some())?;
+        target
+            .needs_controller("ttlSecondsAfterSucceeded", ttl_seconds_after_succeeded.is_some())?;
+        target.needs_controller("ttlSecondsAfterFailed", ttl_seconds_after_failed.is_some())?;
+        Ok((priority, resources.into_http().map_err(inside("resources"))?))
+    }
 }

@@ -1,7 +1,11 @@
 //! Variants, adjudication, and engine options in order.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::engine_options::EngineOptions;
 
 /// One option of an engine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -18,10 +22,9 @@ pub struct EngineOption {
 
 /// A kind of chess.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[expect(missing_docs, reason = "a doc comment would split the schema's enum in a oneOf")]
 pub enum Variant {
-    /// Standard chess.
     Standard,
-    /// Chess960.
     Chess960,
 }
 
@@ -33,13 +36,13 @@ pub struct DrawRule {
     /// Full moves that must have been played, including those of the opening.
     #[serde(default)]
     #[schemars(range(min = 0, max = 65_535))]
-    pub move_number: i32,
+    pub move_number: u16,
     /// Consecutive moves of each engine, without a capture or pawn move.
     #[schemars(range(min = 1, max = 65_535))]
-    pub move_count: i32,
+    pub move_count: u16,
     /// Largest distance from zero, in centipawns.
     #[schemars(range(min = 0))]
-    pub score: i32,
+    pub score: u32,
 }
 
 /// Adjudication of losses.
@@ -49,11 +52,31 @@ pub struct DrawRule {
 pub struct ResignRule {
     /// Consecutive moves of the losing engine.
     #[schemars(range(min = 1, max = 65_535))]
-    pub move_count: i32,
+    pub move_count: u16,
     /// Smallest disadvantage, in centipawns.
     #[schemars(range(min = 0))]
-    pub score: i32,
+    pub score: u32,
     /// Whether its opponent must score it as decided too.
     #[serde(default)]
     pub two_sided: bool,
+}
+
+/// A field of a resource cannot be either a map or a list, so `orderedOptions` is a field of its own.
+pub(crate) fn join_options(
+    options: BTreeMap<String, String>,
+    ordered: Vec<EngineOption>,
+) -> EngineOptions {
+    let ordered = ordered.into_iter().map(|EngineOption { name, value }| (name, value));
+    options.into_iter().chain(ordered).collect()
+}
+
+pub(crate) fn split_options(
+    options: &EngineOptions,
+) -> (BTreeMap<String, String>, Vec<EngineOption>) {
+    let pairs = options.iter().map(|(name, value)| (name.clone(), value.clone()));
+    if options.is_map() {
+        (pairs.collect(), Vec::new())
+    } else {
+        (BTreeMap::new(), pairs.map(|(name, value)| EngineOption { name, value }).collect())
+    }
 }

@@ -1,19 +1,20 @@
-//! `Gauntlet`: one candidate against baselines, with a sequential test for each baseline and one verdict.
+//! The manifest form of a gauntlet.
 
 use std::collections::BTreeMap;
 
-use kube::{CustomResource, KubeSchema};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 
-use crate::contest::{
+use crate::control::Control;
+use crate::gauntlet::http;
+use crate::manifest::number::{Amount, millionths};
+use crate::manifest::schema::{IMAGE, Rule, amount};
+use crate::manifest::{Converted, Target, convert_list, inside};
+use crate::play::manifest::{
     Contestant, GAME_GOES_ON, NO_BOOK_WITH_RUNNER, ONE_IMAGE, Play, is_in_time, openings_suffice,
     parallelism, text_bytes,
 };
-use crate::control::{Control, IMAGE};
-use crate::program::{ONE_DIRECTORY, ONE_DIRECTORY_MESSAGE};
-use crate::resources::{Amount, amount};
-use crate::status::Status;
+use crate::program::manifest::{ONE_DIRECTORY, ONE_DIRECTORY_MESSAGE};
 
 /// More than 0 % and less than 50 %.
 const RATE: &str = r"^(([1-9]|[1-4][0-9])(\.[0-9]{1,4})?|0\.([1-9][0-9]{0,3}|0[1-9][0-9]{0,2}|00[1-9][0-9]?|000[1-9]))%$";
@@ -23,56 +24,23 @@ const PAIRS_MAX: &str =
     "(has(self.stop) && has(self.stop.pairsMax) ? self.stop.pairsMax : self.test.pairsMax)";
 
 /// One candidate against baselines.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, CustomResource, KubeSchema)]
-#[kube(
-    group = "ringrift.dev",
-    version = "v1alpha1",
-    kind = "Gauntlet",
-    plural = "gauntlets",
-    shortname = "rrg",
-    category = "ringrift",
-    namespaced,
-    status = "Status",
-    derive = "PartialEq",
-    doc = "Tests a candidate against baselines: pairs of games, with a sequential test for each baseline.",
-    scale(spec_replicas_path = ".spec.parallelism", status_replicas_path = ".status.active"),
-    selectable = ".spec.queueName",
-    selectable = ".status.state",
-    printcolumn(name = "State", type_ = "string", json_path = ".status.state"),
-    printcolumn(name = "Pairs", type_ = "string", json_path = ".status.progress"),
-    printcolumn(name = "Verdict", type_ = "string", json_path = ".status.verdict"),
-    // Objects that ended under an earlier controller have only the second field.
-    printcolumn(name = "Elo", type_ = "string", json_path = ".status['results.eloLead','elo']"),
-    printcolumn(name = "Reason", type_ = "string", json_path = ".status.reason"),
-    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(name = "Active", type_ = "integer", json_path = ".status.active", priority = 1),
-    printcolumn(name = "Failed", type_ = "integer", json_path = ".status.failed", priority = 1),
-    printcolumn(name = "Queue", type_ = "string", json_path = ".spec.queueName", priority = 1),
-    printcolumn(
-        name = "Pool",
-        type_ = "string",
-        json_path = ".status.runnerPoolName",
-        priority = 1
-    ),
-    printcolumn(name = "Run", type_ = "string", json_path = ".status.runId", priority = 1),
-    printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1)
-)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new(ONE_IMAGE).field_path(".runnerPoolName").message("the pool decides about the image: leave out one of the two"))]
-#[x_kube(validation = Rule::new("!self.baselines.exists(b, b.name == self.candidate.name)")
+#[schemars(transform = Rule::new(ONE_IMAGE).field_path(".runnerPoolName").message("the pool decides about the image: leave out one of the two"))]
+#[schemars(transform = Rule::new("!self.baselines.exists(b, b.name == self.candidate.name)")
     .message("candidate.name must not be the name of a baseline"))]
-#[x_kube(validation = Rule::new("self.test.pairsMax * size(self.baselines) <= 1000000")
+#[schemars(transform = Rule::new("self.test.pairsMax * size(self.baselines) <= 1000000")
     .message("test.pairsMax must be at most 1000000 against all baselines together"))]
-#[x_kube(validation = Rule::new(openings_suffice(PAIRS_MAX))
+#[schemars(transform = Rule::new(openings_suffice(PAIRS_MAX))
     .message("test.pairsMax must not be more than there are openings: raise play.openingPlies or play.runner.openings, or give more play.openings"))]
-#[x_kube(validation = Rule::new("!has(self.test.baselines) || self.test.baselines.all(name, self.baselines.exists(one, one.name == name))")
+#[schemars(transform = Rule::new("!has(self.test.baselines) || self.test.baselines.all(name, self.baselines.exists(one, one.name == name))")
     .message("test.baselines must name baselines of this gauntlet"))]
-#[x_kube(validation = Rule::new(format!(
+#[schemars(transform = Rule::new(format!(
     "{} && self.baselines.all(one, {})", is_in_time("self.candidate"), is_in_time("one")
 ))
     .message("moveTimeMilliseconds must be below play.replyTimeoutSeconds"))]
-#[x_kube(validation = Rule::new(format!(
+#[schemars(transform = Rule::new(format!(
     "{} + self.baselines.map(one, {}).sum() <= 65536", text_bytes("self.candidate"), text_bytes("one")
 ))
     .message("candidate and baselines must have at most 65536 bytes together"))]
@@ -81,19 +49,19 @@ pub struct GauntletSpec {
     pub candidate: Contestant,
     /// The opponents of the candidate.
     #[schemars(length(min = 1, max = 63))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub baselines: Vec<Contestant>,
     /// How games are played.
     #[serde(default)]
-    #[x_kube(validation = Rule::new(GAME_GOES_ON).message("pliesMax must be greater than openingPlies"))]
-    #[x_kube(validation = Rule::new(NO_BOOK_WITH_RUNNER).message("openings must be left out with runner, since they are positions of chess"))]
-    #[x_kube(validation = Rule::new(ONE_DIRECTORY).message(ONE_DIRECTORY_MESSAGE))]
+    #[schemars(transform = Rule::new(GAME_GOES_ON).message("pliesMax must be greater than openingPlies"))]
+    #[schemars(transform = Rule::new(NO_BOOK_WITH_RUNNER).message("openings must be left out with runner, since they are positions of chess"))]
+    #[schemars(transform = Rule::new(ONE_DIRECTORY).message(ONE_DIRECTORY_MESSAGE))]
     pub play: Play,
     /// The stopping rule (SPRT) of each match-up.
     #[serde(default)]
-    #[x_kube(validation = Rule::new("!has(self.pairsMin) || self.pairsMin <= self.pairsMax").message("pairsMin must be less than or equal to pairsMax"))]
-    #[x_kube(validation = Rule::new("double(self.elo0) < double(self.elo1)").message("elo0 must be less than elo1"))]
-    #[x_kube(validation = Rule::new("!has(self.baselines) || self.baselines.all(name, double(self.baselines[name].elo0) < double(self.baselines[name].elo1))")
+    #[schemars(transform = Rule::new("!has(self.pairsMin) || self.pairsMin <= self.pairsMax").message("pairsMin must be less than or equal to pairsMax"))]
+    #[schemars(transform = Rule::new("double(self.elo0) < double(self.elo1)").message("elo0 must be less than elo1"))]
+    #[schemars(transform = Rule::new("!has(self.baselines) || self.baselines.all(name, double(self.baselines[name].elo0) < double(self.baselines[name].elo1))")
         .message("baselines must each have elo0 less than elo1"))]
     pub test: Test,
     /// The image that has all engines. The pairs are played in long-lived pods of it, in this namespace. By default it is the
@@ -105,7 +73,7 @@ pub struct GauntletSpec {
     /// at most 20,000; with 64 players that is 9 for each. Mutable, also with `kubectl scale`.
     #[serde(default = "parallelism")]
     #[schemars(range(min = 1, max = 20_000))]
-    pub parallelism: i32,
+    pub parallelism: u32,
     /// The fields of every run.
     #[serde(flatten)]
     pub control: Control,
@@ -119,10 +87,10 @@ pub struct Test {
     /// Smallest number of valid pairs before a verdict. The default is 20, or `pairsMax` if that is smaller.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_000_000))]
-    pub pairs_min: Option<i32>,
+    pub pairs_min: Option<u32>,
     /// After this number of pairs the match-up is inconclusive. In a Gauntlet it may be raised, also after an inconclusive end.
     #[schemars(range(min = 1, max = 1_000_000))]
-    pub pairs_max: i32,
+    pub pairs_max: u32,
     /// The Elo scale of the two hypotheses.
     pub model: Model,
     /// Lower hypothesis, in Elo: a whole number, or a string such as "2.5".
@@ -157,21 +125,6 @@ pub struct Hypotheses {
     pub elo1: Amount,
 }
 
-impl Default for Test {
-    fn default() -> Self {
-        Self {
-            pairs_min: None,
-            pairs_max: 2_000,
-            model: Model::Normalized,
-            elo0: Amount::Whole(0),
-            elo1: Amount::Whole(30),
-            false_promotion: "5%".to_owned(),
-            false_rejection: "5%".to_owned(),
-            baselines: BTreeMap::new(),
-        }
-    }
-}
-
 /// The Elo scale of the two hypotheses. `Normalized` is Elo divided by its standard deviation, so that the
 /// length of a test does not depend on the rate of draws. `Logistic` is plain Elo.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -184,4 +137,91 @@ pub enum Model {
 
 fn elo(_: &mut SchemaGenerator) -> Schema {
     amount(-1_000, 1_000, r"^-?[0-9]{1,3}(\.[0-9]{1,3})?$")
+}
+
+impl GauntletSpec {
+    pub(crate) fn into_http(self, target: Target) -> Converted<http::GauntletSpec> {
+        let Self { candidate, baselines, play, test, image, parallelism, control } = self;
+        target.needs_controller("image", image.is_some())?;
+        let (priority, resources) = control.into_http(target)?;
+        Ok(http::GauntletSpec {
+            candidate: candidate.into_http().map_err(inside("candidate"))?,
+            baselines: convert_list("baselines", baselines, Contestant::into_http)?,
+            play: play.into_http(parallelism, priority).map_err(inside("play"))?,
+            stop: test.into_http().map_err(inside("test"))?,
+            resources,
+        })
+    }
+}
+
+impl Test {
+    pub(crate) fn into_http(self) -> Converted<http::Stop> {
+        let Self {
+            pairs_min,
+            pairs_max,
+            model,
+            elo0,
+            elo1,
+            false_promotion,
+            false_rejection,
+            baselines,
+        } = self;
+        let own = |(name, Hypotheses { elo0, elo1 })| {
+            let elo0_milli = elo0.thousandths(&format!("baselines.{name}.elo0"))?;
+            let elo1_milli = elo1.thousandths(&format!("baselines.{name}.elo1"))?;
+            Ok((name, http::Hypotheses { elo0_milli, elo1_milli }))
+        };
+        Ok(http::Stop {
+            pairs_min,
+            pairs_max,
+            model: match model {
+                Model::Normalized => http::Model::Normalized,
+                Model::Logistic => http::Model::Logistic,
+            },
+            elo0_milli: elo0.thousandths("elo0")?,
+            elo1_milli: elo1.thousandths("elo1")?,
+            alpha_ppm: millionths("falsePromotion", &false_promotion)?,
+            beta_ppm: millionths("falseRejection", &false_rejection)?,
+            baselines: baselines.into_iter().map(own).collect::<Converted<_>>()?,
+        })
+    }
+}
+
+impl From<http::Stop> for Test {
+    fn from(given: http::Stop) -> Self {
+        let http::Stop {
+            pairs_min,
+            pairs_max,
+            model,
+            elo0_milli,
+            elo1_milli,
+            alpha_ppm,
+            beta_ppm,
+            baselines,
+        } = given;
+        let elo = |milli: i32| Amount::from_decimal(f64::from(milli) / 1e3);
+        let percentage = |ppm: u32| format!("{}%", f64::from(ppm) / 1e4);
+        let own = |(name, http::Hypotheses { elo0_milli, elo1_milli })| {
+            (name, Hypotheses { elo0: elo(elo0_milli), elo1: elo(elo1_milli) })
+        };
+        Self {
+            pairs_min,
+            pairs_max,
+            model: match model {
+                http::Model::Normalized => Model::Normalized,
+                http::Model::Logistic => Model::Logistic,
+            },
+            elo0: elo(elo0_milli),
+            elo1: elo(elo1_milli),
+            false_promotion: percentage(alpha_ppm),
+            false_rejection: percentage(beta_ppm),
+            baselines: baselines.into_iter().map(own).collect(),
+        }
+    }
+}
+
+impl Default for Test {
+    fn default() -> Self {
+        http::Stop::default().into()
+    }
 }

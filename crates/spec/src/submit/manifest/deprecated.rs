@@ -44,7 +44,8 @@ const CONTESTANT: &[Rename] = &[
     ("moveTimeMilliseconds", "limit.moveTimeMilliseconds", identity),
 ];
 /// Only files could have these, which are the agents' spellings.
-pub(super) const TRAINING: &[Rename] = &[
+const TRAINING: &[Rename] = &[
+    ("play.resources", "resources", identity),
     ("generation.games_per_shard", "generation.gamesPerShard", identity),
     ("window.positions_min", "window.positionsMin", identity),
     ("window.positions_max", "window.positionsMax", identity),
@@ -89,6 +90,9 @@ pub(super) fn upgrade(kind: &str, spec: &mut Value) -> Vec<DeprecatedField> {
     }
     if spec["stop"].as_object().is_some_and(|rest| rest.is_empty()) {
         take(spec, "stop");
+    }
+    if kind == "Training" && spec["play"]["state"] == false {
+        take(spec, "play.state");
     }
     for name in ["candidate", "baselines", "contestants"] {
         match spec.get_mut(name) {

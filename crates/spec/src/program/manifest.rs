@@ -1,10 +1,14 @@
-//! The fields that describe a program in the same way in all kinds.
+//! The manifest form of the fields that describe a program in all kinds.
 
-use kube::KubeSchema;
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::control::NAME;
+use crate::manifest::number::saturated;
+use crate::manifest::schema::{NAME, Rule, without_null};
+use crate::manifest::{Converted, ManifestError, NEEDS_KUBERNETES, convert_list};
+use crate::program::process;
 
 /// The rule for an object with a [`Workspace`], and its message.
 pub(crate) const ONE_DIRECTORY: &str =
@@ -48,19 +52,27 @@ pub struct Interruption {
     /// With `Continue`, a task keeps running while its pod cannot reach a leader, and attempts may
     /// overlap. The default is `Stop`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("enum" = ["Stop", "Continue"]))]
-    pub on_disconnect: Option<String>,
+    #[schemars(transform = without_null)]
+    pub on_disconnect: Option<OnDisconnect>,
     /// Seconds between SIGTERM and SIGKILL. For evictions the default is 30.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 3_600))]
-    pub grace_seconds: Option<i32>,
+    pub grace_seconds: Option<u32>,
+}
+
+/// The fate of a task whose pod cannot reach a leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[expect(missing_docs, reason = "a doc comment would split the schema's enum in a oneOf")]
+pub enum OnDisconnect {
+    Stop,
+    Continue,
 }
 
 /// An environment variable.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new("!has(self.value) || !has(self.valueFrom)").message("value and valueFrom must not both be set"))]
+#[schemars(transform = Rule::new("!has(self.value) || !has(self.valueFrom)").message("value and valueFrom must not both be set"))]
 pub struct EnvVar {
     /// Its name.
     #[schemars(length(min = 1, max = 128), regex(pattern = r"^[A-Za-z_][A-Za-z0-9_]*$"))]
@@ -75,10 +87,10 @@ pub struct EnvVar {
 }
 
 /// The source of a value.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[x_kube(validation = Rule::new("has(self.secretKeyRef) != has(self.configMapKeyRef)").message("exactly one of secretKeyRef, configMapKeyRef must be set"))]
+#[schemars(transform = Rule::new("has(self.secretKeyRef) != has(self.configMapKeyRef)").message("exactly one of secretKeyRef, configMapKeyRef must be set"))]
 pub struct EnvSource {
     /// A key of a Secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -99,4 +111,39 @@ pub struct KeyRef {
     /// The key.
     #[schemars(length(min = 1, max = 253), regex(pattern = r"^[-._a-zA-Z0-9]+$"))]
     pub key: String,
+}
+
+impl EnvVar {
+    /// The controller has moved the variables with a source to its pods, if it makes any.
+    pub(crate) fn into_map(env: Vec<Self>) -> Converted<BTreeMap<String, String>> {
+        let pair = |Self { name, value, value_from }| match value_from {
+            Some(_) => Err(ManifestError::new("valueFrom", NEEDS_KUBERNETES)),
+            None => Ok((name, value.unwrap_or_default())),
+        };
+        convert_list("env", env, pair).map(BTreeMap::from_iter)
+    }
+
+    pub(crate) fn from_map(env: BTreeMap<String, String>) -> Vec<Self> {
+        let variable = |(name, value)| Self { name, value: Some(value), value_from: None };
+        env.into_iter().map(variable).collect()
+    }
+}
+
+impl Interruption {
+    pub(crate) fn new(on_disconnect: Option<process::OnDisconnect>, grace: Option<u64>) -> Self {
+        let on_disconnect = on_disconnect.map(|it| match it {
+            process::OnDisconnect::Stop => OnDisconnect::Stop,
+            process::OnDisconnect::Continue => OnDisconnect::Continue,
+        });
+        Self { on_disconnect, grace_seconds: grace.map(saturated) }
+    }
+
+    pub(crate) fn into_http(self) -> (Option<process::OnDisconnect>, Option<u64>) {
+        let Self { on_disconnect, grace_seconds } = self;
+        let on_disconnect = on_disconnect.map(|it| match it {
+            OnDisconnect::Stop => process::OnDisconnect::Stop,
+            OnDisconnect::Continue => process::OnDisconnect::Continue,
+        });
+        (on_disconnect, grace_seconds.map(u64::from))
+    }
 }

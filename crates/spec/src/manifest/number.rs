@@ -1,6 +1,9 @@
-//! Quantities and decimals as people write them in a resource: `500m`, `1.5Gi`, `"2.5"`. No float comes between.
+//! Quantities and decimals as people write them in a resource: `500m`, `1.5Gi`, `"2.5"`.
 
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Converted, ManifestError};
 
 /// The suffixes of quantities, each with its factor.
 const SUFFIXES: [(&str, u128); 9] = [
@@ -15,8 +18,67 @@ const SUFFIXES: [(&str, u128); 9] = [
     ("", 1),
 ];
 
+/// A quantity: a whole number, or a text such as `500m` or `2Gi`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Amount {
+    /// A whole number.
+    Whole(i64),
+    /// A number with a fraction or a suffix.
+    Text(String),
+}
+
+impl Amount {
+    pub(crate) fn from_decimal(number: f64) -> Self {
+        let text = number.to_string();
+        text.parse().map_or(Self::Text(text), Self::Whole)
+    }
+
+    /// CPUs or GPUs.
+    pub(crate) fn devices(self, field: &str) -> Converted<f64> {
+        let milli = read(field, &json!(self), "a quantity such as 2 or 500m", milli)?;
+        Ok(f64::from(milli) / 1_000.0)
+    }
+
+    pub(crate) fn mebibytes(self, field: &str) -> Converted<u32> {
+        read(field, &json!(self), "a quantity such as 512Mi or 4Gi", mebibytes)
+    }
+
+    pub(crate) fn thousandths(self, field: &str) -> Converted<i32> {
+        read(field, &json!(self), "a small number with at most three decimals", |it| {
+            scaled(&text(it), 3)?.try_into().ok()
+        })
+    }
+
+    pub(crate) fn decimal(self, field: &str) -> Converted<f64> {
+        read(field, &json!(self), "a number such as 2 or \"0.5\"", |it| {
+            text(it).parse::<f64>().ok().filter(|number| number.is_finite())
+        })
+    }
+}
+
+pub(crate) fn millionths(field: &str, percentage: &str) -> Converted<u32> {
+    read(field, &json!(percentage), "a percentage such as 5%", |it| {
+        scaled(it.as_str()?.strip_suffix('%')?, 4)?.try_into().ok()
+    })
+}
+
+fn read<T>(
+    field: &str,
+    given: &Value,
+    expected: &str,
+    parse: fn(&Value) -> Option<T>,
+) -> Converted<T> {
+    parse(given).ok_or_else(|| ManifestError::new(field, format!("is {given}, not {expected}")))
+}
+
+/// For seconds that have 64 bits in HTTP. The largest value is out of bounds in both forms.
+pub(crate) fn saturated(seconds: u64) -> u32 {
+    seconds.try_into().unwrap_or(u32::MAX)
+}
+
 /// A text without its quotes, or a number as it is written.
-pub(super) fn text(value: &Value) -> String {
+fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
@@ -52,8 +114,6 @@ pub fn mebibytes(quantity: &Value) -> Option<u32> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

@@ -1,0 +1,181 @@
+//! Converts the HTTP form of a Training to its manifest. The caller checks that no field was lost.
+
+use super::{
+    Gate, GateMode, Generation, Initial, Learning, Order, Pace, Plateau, Program, Rating,
+    RatingBaseline, React, Rollback, Trainer, TrainingSpec, When, Window,
+};
+use crate::control::Control;
+use crate::manifest::number::{Amount, saturated};
+use crate::play::manifest::rules::split_options;
+use crate::program::manifest::{EnvVar, Interruption, Workspace};
+use crate::training::http;
+
+impl TrainingSpec {
+    pub(crate) fn from_http(spec: http::TrainingSpec, queue: &str) -> Self {
+        let control = Control::new(queue, spec.play_priority(), spec.play.resources);
+        let http::TrainingSpec {
+            seed,
+            seed_bits,
+            settings,
+            priority: _,
+            order,
+            lag,
+            when,
+            generations,
+            cwd,
+            upload,
+            setup,
+            output,
+            on_disconnect,
+            grace_seconds,
+            initial,
+            generation: http::GenerationSize { games, games_per_shard },
+            play,
+            window,
+            train,
+            learning,
+            gate,
+            rating,
+            react,
+        } = spec;
+        Self {
+            seed: Some(seed),
+            seed_bits,
+            settings,
+            generations: Some(generations),
+            order: match order {
+                http::TrainingOrder::Lockstep => Order::Lockstep,
+                http::TrainingOrder::Free => Order::Free,
+            },
+            lag,
+            when: when.map(When::from),
+            image: None,
+            workspace: Workspace { working_dir: cwd, upload, setup, output },
+            initial: initial.into(),
+            generation: Generation { games, games_per_shard },
+            play: play.into(),
+            window: Some(window.into()),
+            train: Trainer {
+                state: Some(train.state),
+                resources: Some(train.resources.into()),
+                runner_pool_name: None,
+                program: train.into(),
+            },
+            learning: Some(learning.into()),
+            gate: gate.map(Gate::from),
+            rating: Some(rating.into()),
+            react: Some(react.into()),
+            interruption: Interruption::new(on_disconnect, grace_seconds),
+            delete_champion: None,
+            control,
+        }
+    }
+}
+
+impl From<http::When> for When {
+    fn from(http::When { games_min, hours_min, hours_max }: http::When) -> Self {
+        let [hours_min, hours_max] = [hours_min, hours_max].map(Amount::from_decimal).map(Some);
+        Self { games_min: Some(games_min), hours_min, hours_max }
+    }
+}
+
+impl From<http::InitialModel> for Initial {
+    fn from(http::InitialModel { program, model, games, positions }: http::InitialModel) -> Self {
+        let program =
+            program.map(Program::from).map(|it| (Some(it.command), it.env, it.persistent));
+        let (command, env, persistent) = program.unwrap_or_default();
+        Self { command, env, persistent, model, games, positions }
+    }
+}
+
+impl From<http::Program> for Program {
+    fn from(program: http::Program) -> Self {
+        let http::Program {
+            argv,
+            env,
+            labels: _,
+            resources: _,
+            parallelism,
+            max_attempts,
+            timeout_seconds,
+            persistent,
+            state: _,
+        } = program;
+        Self {
+            command: argv,
+            env: EnvVar::from_map(env),
+            persistent: Some(persistent),
+            parallelism,
+            max_attempts: Some(max_attempts),
+            task_timeout_seconds: timeout_seconds.map(saturated),
+        }
+    }
+}
+
+impl From<http::Window> for Window {
+    fn from(http::Window { positions_min, positions_max }: http::Window) -> Self {
+        Self { positions_min: Some(positions_min), positions_max: Some(positions_max) }
+    }
+}
+
+impl From<http::Learning> for Learning {
+    fn from(http::Learning { reuse_milli, restart_after }: http::Learning) -> Self {
+        Self { reuse_milli: Some(reuse_milli), restart_after: Some(restart_after) }
+    }
+}
+
+impl From<http::Gate> for Gate {
+    fn from(gate: http::Gate) -> Self {
+        let http::Gate { mode, env: _, labels: _, argv, options, limit, play, stop, resources: _ } =
+            gate;
+        let (options, ordered_options) = split_options(&options);
+        Self {
+            mode: Some(match mode {
+                http::GateMode::Better => GateMode::Better,
+                http::GateMode::NotWorse => GateMode::NotWorse,
+                http::GateMode::None => GateMode::None,
+            }),
+            command: Some(argv),
+            options,
+            ordered_options,
+            limit: limit.into(),
+            parallelism: Some(play.window),
+            play: play.into(),
+            test: stop.into(),
+        }
+    }
+}
+
+impl From<http::RatingSpec> for Rating {
+    fn from(http::RatingSpec { pairs, back, baselines }: http::RatingSpec) -> Self {
+        let baseline = |http::RatingBaseline { name, argv, options, limit }| {
+            let (options, ordered_options) = split_options(&options);
+            let limit = limit.map(Into::into);
+            RatingBaseline { name, command: argv, options, ordered_options, limit }
+        };
+        let baselines = baselines.into_iter().map(baseline).collect();
+        Self { pairs: Some(pairs), back: Some(Vec::from_iter(back)), baselines }
+    }
+}
+
+impl From<http::React> for React {
+    fn from(http::React { pace, plateau, quality, rollback, audit_ppm }: http::React) -> Self {
+        Self {
+            pace: pace.map(|http::PaceSpec { generations, elo_slow, elo_fast }| Pace {
+                generations: Some(generations),
+                elo_slow: Some(elo_slow),
+                elo_fast: Some(elo_fast),
+            }),
+            plateau: plateau.map(|http::PlateauSpec { candidates, elo_max }| Plateau {
+                candidates: Some(candidates),
+                elo_max: Some(elo_max),
+            }),
+            quality: Some(quality),
+            rollback: rollback.map(|http::RollbackSpec { elo_drop, per_day_max }| Rollback {
+                elo_drop: Some(elo_drop),
+                per_day_max: Some(per_day_max),
+            }),
+            audit_ppm: Some(audit_ppm),
+        }
+    }
+}

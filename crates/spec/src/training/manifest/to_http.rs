@@ -1,0 +1,230 @@
+//! Converts the manifest of a Training to its HTTP form.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    Gate, GateMode, Generation, Initial, Learning, Order, Pace, Plateau, Program, Rating,
+    RatingBaseline, React, Rollback, Trainer, TrainingSpec, When, Window,
+};
+use crate::manifest::{Converted, ManifestError, Target, convert_list, inside};
+use crate::play::manifest::rules::join_options;
+use crate::play::manifest::{self as play, Limit};
+use crate::program::manifest::{EnvVar, Workspace};
+use crate::resources::http::Resources;
+use crate::training::http;
+
+impl TrainingSpec {
+    /// `resources` are those of all programs, unless the trainer has its own.
+    pub(crate) fn into_http(self, target: Target) -> Converted<http::TrainingSpec> {
+        let Self {
+            seed,
+            seed_bits,
+            settings,
+            generations,
+            order,
+            lag,
+            when,
+            image,
+            workspace: Workspace { working_dir, upload, setup, output },
+            initial,
+            generation: Generation { games, games_per_shard },
+            play,
+            window,
+            train,
+            learning,
+            gate,
+            rating,
+            react,
+            interruption,
+            delete_champion,
+            control,
+        } = self;
+        target.needs_controller("image", image.is_some())?;
+        target.needs_controller("deleteChampion", delete_champion.is_some())?;
+        let (priority, resources) = control.into_http(target)?;
+        let (on_disconnect, grace_seconds) = interruption.into_http();
+        let when = when.filter(|it| *it != When::default()).map(When::into_http);
+        let gate = gate.map(|it| it.into_http(priority, resources));
+        Ok(http::TrainingSpec {
+            seed: seed.unwrap_or(0),
+            seed_bits,
+            settings,
+            // Older agents know the priority only as a field of the gate.
+            priority: gate.is_none().then_some(priority),
+            order: match order {
+                Order::Lockstep => http::TrainingOrder::Lockstep,
+                Order::Free => http::TrainingOrder::Free,
+            },
+            lag,
+            when: when.transpose().map_err(inside("when"))?,
+            generations: generations.unwrap_or_else(http::generations),
+            cwd: working_dir,
+            upload,
+            setup,
+            output,
+            on_disconnect,
+            grace_seconds,
+            initial: initial.into_http(resources).map_err(inside("initial"))?,
+            generation: http::GenerationSize { games, games_per_shard },
+            play: play.into_http(resources).map_err(inside("play"))?,
+            window: window.map(Window::into_http).unwrap_or_default(),
+            train: train.into_http(resources, target).map_err(inside("train"))?,
+            learning: learning.map(Learning::into_http).unwrap_or_default(),
+            gate: gate.transpose().map_err(inside("gate"))?,
+            rating: rating.map(Rating::into_http).transpose()?.unwrap_or_default(),
+            react: react.map(React::into_http).unwrap_or_default(),
+        })
+    }
+}
+
+impl When {
+    fn into_http(self) -> Converted<http::When> {
+        let Self { games_min, hours_min, hours_max } = self;
+        let default = http::When::default();
+        Ok(http::When {
+            games_min: games_min.unwrap_or(default.games_min),
+            hours_min: hours_min.map_or(Ok(default.hours_min), |it| it.decimal("hoursMin"))?,
+            hours_max: hours_max.map_or(Ok(default.hours_max), |it| it.decimal("hoursMax"))?,
+        })
+    }
+}
+
+impl Initial {
+    fn into_http(self, resources: Resources) -> Converted<http::InitialModel> {
+        let Self { command, env, persistent, model, games, positions } = self;
+        if command.is_none() && (!env.is_empty() || persistent.is_some()) {
+            return Err(ManifestError::missing("command"));
+        }
+        let program = command.map(|command| Program {
+            command,
+            env,
+            persistent,
+            parallelism: None,
+            max_attempts: None,
+            task_timeout_seconds: None,
+        });
+        let program = program.map(|it| it.into_http(resources)).transpose()?;
+        Ok(http::InitialModel { program, model, games, positions })
+    }
+}
+
+impl Program {
+    fn into_http(self, resources: Resources) -> Converted<http::Program> {
+        let Self { command, env, persistent, parallelism, max_attempts, task_timeout_seconds } =
+            self;
+        Ok(http::Program {
+            argv: command,
+            env: EnvVar::into_map(env)?,
+            labels: BTreeMap::new(),
+            resources,
+            parallelism,
+            max_attempts: max_attempts.unwrap_or_else(http::attempts),
+            timeout_seconds: task_timeout_seconds.map(u64::from),
+            persistent: persistent.unwrap_or_default(),
+            state: false,
+        })
+    }
+}
+
+impl Trainer {
+    fn into_http(self, shared: Resources, target: Target) -> Converted<http::Program> {
+        let Self { program, state, resources, runner_pool_name } = self;
+        target.needs_controller("runnerPoolName", runner_pool_name.is_some())?;
+        let resources =
+            resources.map_or(Ok(shared), |it| it.into_http().map_err(inside("resources")))?;
+        Ok(http::Program { state: state.unwrap_or_default(), ..program.into_http(resources)? })
+    }
+}
+
+impl Window {
+    fn into_http(self) -> http::Window {
+        let Self { positions_min, positions_max } = self;
+        let default = http::Window::default();
+        http::Window {
+            positions_min: positions_min.unwrap_or(default.positions_min),
+            positions_max: positions_max.unwrap_or(default.positions_max),
+        }
+    }
+}
+
+impl Learning {
+    fn into_http(self) -> http::Learning {
+        let Self { reuse_milli, restart_after } = self;
+        let default = http::Learning::default();
+        http::Learning {
+            reuse_milli: reuse_milli.unwrap_or(default.reuse_milli),
+            restart_after: restart_after.unwrap_or(default.restart_after),
+        }
+    }
+}
+
+impl Gate {
+    fn into_http(self, priority: u8, resources: Resources) -> Converted<http::Gate> {
+        let Self { mode, command, options, ordered_options, limit, play, parallelism, test } = self;
+        let parallelism = parallelism.unwrap_or_else(play::parallelism);
+        Ok(http::Gate {
+            mode: match mode {
+                None | Some(GateMode::Better) => http::GateMode::Better,
+                Some(GateMode::NotWorse) => http::GateMode::NotWorse,
+                Some(GateMode::None) => http::GateMode::None,
+            },
+            env: BTreeMap::new(),
+            labels: BTreeMap::new(),
+            argv: command.unwrap_or_else(http::model_alone),
+            options: join_options(options, ordered_options),
+            limit: limit.into_http()?,
+            play: play.into_http(parallelism, priority).map_err(inside("play"))?,
+            stop: test.into_http().map_err(inside("test"))?,
+            resources,
+        })
+    }
+}
+
+impl Rating {
+    fn into_http(self) -> Converted<http::RatingSpec> {
+        let Self { pairs, back, baselines } = self;
+        let default = http::RatingSpec::default();
+        let baseline = |RatingBaseline { name, command, options, ordered_options, limit }| {
+            let limit = limit.filter(|it| *it != Limit::default()).map(Limit::into_http);
+            let options = join_options(options, ordered_options);
+            Ok(http::RatingBaseline { name, argv: command, options, limit: limit.transpose()? })
+        };
+        Ok(http::RatingSpec {
+            pairs: pairs.unwrap_or(default.pairs),
+            back: back.map_or(default.back, BTreeSet::from_iter),
+            baselines: convert_list("rating.baselines", baselines, baseline)?,
+        })
+    }
+}
+
+impl React {
+    fn into_http(self) -> http::React {
+        let Self { pace, plateau, quality, rollback, audit_ppm } = self;
+        http::React {
+            pace: pace.map(|Pace { generations, elo_slow, elo_fast }| {
+                let default = http::PaceSpec::default();
+                http::PaceSpec {
+                    generations: generations.unwrap_or(default.generations),
+                    elo_slow: elo_slow.unwrap_or(default.elo_slow),
+                    elo_fast: elo_fast.unwrap_or(default.elo_fast),
+                }
+            }),
+            plateau: plateau.map(|Plateau { candidates, elo_max }| {
+                let default = http::PlateauSpec::default();
+                http::PlateauSpec {
+                    candidates: candidates.unwrap_or(default.candidates),
+                    elo_max: elo_max.unwrap_or(default.elo_max),
+                }
+            }),
+            quality: quality.unwrap_or_default(),
+            rollback: rollback.map(|Rollback { elo_drop, per_day_max }| {
+                let default = http::RollbackSpec::default();
+                http::RollbackSpec {
+                    elo_drop: elo_drop.unwrap_or(default.elo_drop),
+                    per_day_max: per_day_max.unwrap_or(default.per_day_max),
+                }
+            }),
+            audit_ppm: audit_ppm.unwrap_or(0),
+        }
+    }
+}
