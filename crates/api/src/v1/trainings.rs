@@ -270,9 +270,7 @@ pub(crate) async fn play_match(
         vec![contestant("model", &own, model)?, contestant("other_model", &other, other_model)?];
     let play = Play { seed: opening::seed_of(&run), ..gate.play.clone() };
     let mut tournament = TournamentSpec { contestants, play, pairs, has_duels: false };
-    RunSpec::Tournament(tournament.clone())
-        .validate()
-        .map_err(|error| Failure::invalid(error.field, error.problem))?;
+    RunSpec::Tournament(tournament.clone()).validate()?;
     // The check refuses this variable, since callers may not set it.
     tournament.play.env.extend(own.spec.settings_variable());
     runs::submit_alone(&requests, run, own.queue.as_str(), RunSpec::Tournament(tournament), "")

@@ -1,6 +1,8 @@
 //! The format that an agent must know to read a command.
 //!
-//! The gate names every variant and field, so a new one does not compile until it has its format here.
+//! The gate names every variant and field of the commands and of the specs that users submit, so a new one does not compile
+//! until it has its format. The items and child runs that the leader derives from a spec rely on that spec's gate. Other
+//! payloads are positional, and change only by a new variant.
 
 use ringrift_spec::format::{
     FORMAT_10, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS,

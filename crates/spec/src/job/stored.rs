@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::format::{FORMAT_10, FORMAT_WITH_TASKS, newest, since};
+use crate::job::blobs::StoredRows;
 use crate::job::parameters::Parameters;
 use crate::program::failure::FailureKind;
 use crate::program::process::OnDisconnect;
@@ -105,7 +106,8 @@ impl Task {
                 OnDisconnect::Continue => FORMAT_10,
             },
             since(FORMAT_WITH_TASKS, !rows.is_empty() || *persistent),
-            since(FORMAT_10, stored.is_some() || grace.is_some()),
+            stored.as_deref().map_or(1, |StoredRows { blobs: _, references: _ }| FORMAT_10),
+            since(FORMAT_10, grace.is_some()),
         ])
     }
 }

@@ -22,31 +22,43 @@ use crate::{gauntlet, limits, play};
 
 /// A spec without its imported games and its pools.
 pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
-    let (shared, priority) = (&spec.play.task, spec.play.priority);
+    let TrainingSpec {
+        seed,
+        order,
+        initial: ref first,
+        ref play,
+        games,
+        games_per_shard,
+        window,
+        ref train,
+        reuse_milli,
+        restart_after,
+        gate: ref test,
+        rating_pairs,
+        ref rating_back,
+        generations,
+        react,
+        settings: _,
+        seed_bits,
+        has_state,
+        scales_shards,
+        ref baselines,
+        imported: _,
+    } = *spec;
+    let (shared, priority) = (&play.task, play.priority);
     let Workspace { cwd, upload, setup, output } = shared.workspace.clone();
-
-    let (order, lag, when) = match spec.order {
-        Order::Lockstep(lag) => {
-            (http::TrainingOrder::Lockstep, Some(lag).filter(|it| *it != 1), None)
-        }
-        Order::Free(trigger) => (
-            http::TrainingOrder::Free,
-            None,
-            Some(when(trigger)).filter(|it| *it != http::When::default()),
-        ),
-    };
-    let baselines =
-        spec.gate.iter().flat_map(|gate| spec.baselines.iter().map(move |it| baseline(it, gate)));
+    let (order, lag, when) = schedule(order);
+    let baselines = test.iter().flat_map(|gate| baselines.iter().map(move |it| baseline(it, gate)));
     http::TrainingSpec {
-        seed: spec.seed,
-        seed_bits: spec.seed_bits,
+        seed,
+        seed_bits,
         settings: settings(spec),
         priority: Some(priority)
-            .filter(|it| spec.gate.is_none() && *it != play::http::Play::default().priority),
+            .filter(|it| test.is_none() && *it != play::http::Play::default().priority),
         order,
         lag,
         when,
-        generations: spec.generations,
+        generations,
         cwd,
         upload: upload.map(String::from),
         setup,
@@ -54,25 +66,22 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         on_disconnect: (shared.on_disconnect == OnDisconnect::Continue)
             .then_some(OnDisconnect::Continue),
         grace_seconds: shared.grace.map(whole_seconds),
-        initial: initial(&spec.initial),
+        initial: initial(first),
         generation: http::GenerationSize {
-            games: spec.games,
-            games_per_shard: (!spec.scales_shards).then_some(spec.games_per_shard),
+            games,
+            games_per_shard: (!scales_shards).then_some(games_per_shard),
         },
-        play: program(&spec.play),
-        window: spec.window,
-        train: http::Program { state: spec.has_state, ..program(&spec.train) },
-        learning: http::Learning {
-            reuse_milli: spec.reuse_milli,
-            restart_after: spec.restart_after,
-        },
-        gate: spec.gate.clone().map(|it| gate(it, &spec.play)),
+        play: program(play),
+        window,
+        train: http::Program { state: has_state, ..program(train) },
+        learning: http::Learning { reuse_milli, restart_after },
+        gate: test.clone().map(|it| gate(it, play)),
         rating: http::RatingSpec {
-            pairs: spec.rating_pairs,
-            back: spec.rating_back.clone(),
+            pairs: rating_pairs,
+            back: rating_back.clone(),
             baselines: baselines.collect(),
         },
-        react: spec.react,
+        react,
     }
 }
 
@@ -88,6 +97,20 @@ pub fn initial(initial: &Initial) -> http::InitialModel {
         Initial::Model(digest) => (None, Some(digest.to_string())),
     };
     http::InitialModel { program, model, games: Vec::new(), positions: None }
+}
+
+/// The order, the lag and the conditions.
+fn schedule(order: Order) -> (http::TrainingOrder, Option<u32>, Option<http::When>) {
+    match order {
+        Order::Lockstep(lag) => {
+            (http::TrainingOrder::Lockstep, Some(lag).filter(|it| *it != 1), None)
+        }
+        Order::Free(trigger) => (
+            http::TrainingOrder::Free,
+            None,
+            Some(when(trigger)).filter(|it| *it != http::When::default()),
+        ),
+    }
 }
 
 const fn whole_seconds(span: Span) -> u64 {
@@ -154,35 +177,52 @@ fn gate(GateSpec { contestant, mut play, stop, mode }: GateSpec, players: &JobSp
 }
 
 fn rules_of_play(play: Play, priority: u8) -> play::http::Play {
-    let Workspace { cwd, upload, setup, output } = play.workspace;
+    let Play {
+        seed: _,
+        openings,
+        plies_max,
+        reply_timeout,
+        time_margin,
+        rules,
+        window,
+        priority: _,
+        demand: _,
+        workspace,
+        unpinned,
+        env,
+        labels,
+        capabilities: _,
+        runner,
+        players,
+        counts_repeats_once: _,
+    } = play;
+    let Workspace { cwd, upload, setup, output } = workspace;
     let mut given = play::http::Play {
         seed: None,
         opening_plies: play::http::Play::default().opening_plies,
         openings: Vec::new(),
         book: None,
         runner: None,
-        unpinned: play.unpinned,
-        plies_max: play.plies_max,
-        reply_timeout_seconds: whole_seconds(play.reply_timeout),
-        time_margin_ms: play.time_margin.0,
-        rules: play.rules.into(),
-        window: play.window,
+        unpinned,
+        plies_max,
+        reply_timeout_seconds: whole_seconds(reply_timeout),
+        time_margin_ms: time_margin.0,
+        rules: rules.into(),
+        window,
         priority,
         cwd,
         upload: upload.map(String::from),
         setup,
         output,
-        env: play.env,
-        labels: play.labels,
-        players: play.players,
+        env,
+        labels,
+        players,
     };
-    match play.openings {
+    match openings {
         Openings::Quiet(plies) => given.opening_plies = plies,
         Openings::Book(positions) => given.openings = positions.to_vec(),
         Openings::Stored(book) => given.book = Some(book.to_string()),
-        Openings::Numbered(openings) => {
-            given.runner = Some(GameRunner { argv: play.runner, openings })
-        }
+        Openings::Numbered(openings) => given.runner = Some(GameRunner { argv: runner, openings }),
     }
     given
 }
