@@ -216,10 +216,17 @@ pub(super) async fn keep(
             leader::keep_data_and_loops(replica, &app.port.data, &app.port.archiver)
         )
     };
+    let duties = async {
+        tokio::select! {
+            _ = others => Ok(()),
+            Err(revoked) = keys => Err(revoked.into()),
+            // The duties end at once, and `persist_gossip` finishes its write.
+            () = stop.cancelled() => std::future::pending().await,
+        }
+    };
     tokio::select! {
         () = persist_gossip(&app.requests, &data_dir, &stop) => Ok(()),
-        _ = others => Ok(()),
-        Err(revoked) = keys => Err(revoked.into()),
+        outcome = duties => outcome,
     }
 }
 

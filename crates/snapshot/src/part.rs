@@ -90,7 +90,7 @@ pub fn open_owned(path: &Path, owner: Option<u32>) -> io::Result<(File, Metadata
 }
 
 pub(crate) fn changed() -> io::Error {
-    io::Error::other("a file changed while the directory was being stored; try again")
+    io::Error::other("a file changed while the directory was being read; try again")
 }
 
 /// A blob of a snapshot.
