@@ -232,12 +232,20 @@ impl Peers {
     /// questions time out, and must still get the heartbeats.
     async fn shared_sender(&self, address: &str) -> Result<Option<SendRequest<Body>>, Lost> {
         let mut state = self.shared.to(address);
-        if matches!(*state.borrow(), ConnectionState::Connecting | ConnectionState::Overdue) {
+        let is_new =
+            matches!(*state.borrow(), ConnectionState::Connecting | ConnectionState::Overdue);
+        if is_new {
             self.admit(address)?;
         }
         match state.wait_for(|it| !matches!(it, ConnectionState::Connecting)).await.as_deref() {
             Ok(ConnectionState::Open(sender)) => Ok(Some(sender.clone())),
-            Ok(ConnectionState::Unsupported) => Ok(None),
+            Ok(ConnectionState::Unsupported) => {
+                // The handshake was the one trial that a half-open circuit admits.
+                if is_new {
+                    self.record(address, false);
+                }
+                Ok(None)
+            }
             Ok(ConnectionState::Failed(cause)) => Err(Lost::Unsent(cause.clone())),
             Ok(ConnectionState::Connecting | ConnectionState::Overdue) | Err(_) => {
                 self.record(address, true);
