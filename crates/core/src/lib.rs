@@ -25,6 +25,8 @@ pub mod command;
 pub mod cow_map;
 pub mod data;
 pub mod event;
+#[doc(hidden)]
+pub mod fixtures;
 pub mod health;
 pub mod machine;
 pub mod mode;

@@ -8,5 +8,3 @@
 mod model;
 #[cfg(test)]
 mod property;
-#[cfg(test)]
-mod requests;

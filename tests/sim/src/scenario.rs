@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use ringrift_core::command::{Batch, Claim, Command, PairResult, Reply, WorkResult};
+use ringrift_core::fixtures;
 use ringrift_core::id::{Position, QueueName, RunId};
 use ringrift_core::machine::Machine;
 use ringrift_core::plan;
@@ -13,8 +14,8 @@ use ringrift_core::queue::item::{
 use ringrift_core::queue::process::OnDisconnect;
 use ringrift_core::queue::resources::{Capacity, Demand};
 use ringrift_core::run::{
-    Contestant, Ending, GameResult, GauntletSpec, JobSpec, Limit, Openings, Play, RunOutcome,
-    RunSpec, Score, Sprt, SprtModel, Stop, Task,
+    Contestant, Ending, GameResult, GauntletSpec, JobSpec, Limit, Play, RunOutcome, RunSpec, Score,
+    Sprt, SprtModel, Stop, Task,
 };
 use ringrift_core::time::{Moment, Span};
 
@@ -217,22 +218,8 @@ fn gauntlet(chance: &mut Chance) -> RunSpec {
         baselines: vec![contestant("first"), contestant("second")],
         play: Play {
             seed: chance.next(),
-            openings: Openings::Quiet(8),
-            plies_max: 200,
-            reply_timeout: Span::seconds(10),
-            time_margin: Span(10),
-            rules: Default::default(),
-            window: [1, 4, 8][chance.below(3)],
             priority: 60,
-            demand: Demand::default(),
-            workspace: Default::default(),
-            unpinned: Vec::new(),
-            env: [].into(),
-            labels: [].into(),
-            capabilities: [].into(),
-            runner: Vec::new(),
-            players: None,
-            counts_repeats_once: false,
+            ..fixtures::play([1, 4, 8][chance.below(3)])
         },
         stop: Stop {
             pairs_min: 2,

@@ -34,102 +34,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Machine;
 use crate::command::{Batch, Claim, Command, FORMAT, PairResult, Refusal, Reply, WorkResult};
 use crate::event::EventKind;
+pub(super) use crate::fixtures::{gauntlet, job, pair_result, task};
 use crate::id::{Position, QueueName, Token, WorkId};
-use crate::queue::item::{Needs, NewItem, Payload, State, Status};
-use crate::queue::resources::{Capacity, Demand, ReportedBy};
-use crate::run::{
-    Contestant, Ending, GameResult, GauntletSpec, JobSpec, Limit, Openings, Play, RunSpec, Score,
-    Sprt, SprtModel, Stop, Task,
-};
+use crate::queue::item::{NewItem, State, Status};
+use crate::queue::resources::{Capacity, ReportedBy};
+use crate::run::RunSpec;
 use crate::time::{Moment, Span};
-
-pub(super) fn task(work_type: &str) -> NewItem {
-    NewItem {
-        key: None,
-        queue: QueueName::default(),
-        work_type: work_type.into(),
-        priority: 50,
-        payload: Payload::Opaque("{}".into()),
-        needs: Needs::default(),
-        attempts_max: 3,
-        attempt_timeout: Span::seconds(60),
-        pending_timeout: None,
-        total_timeout: None,
-        delay: Span(0),
-        group: None,
-        after: Box::default(),
-        notify: false,
-    }
-}
-
-pub(super) fn job() -> RunSpec {
-    RunSpec::Job(JobSpec {
-        task: Task { argv: vec!["true".into()], ..Task::default() },
-        completions: 4,
-        parallelism: 4,
-        attempts_max: 2,
-        attempt_timeout: Span::seconds(60),
-        priority: 50,
-        needs: Needs::default(),
-        failures_max: None,
-        task_deadline: None,
-    })
-}
-
-/// One candidate against two baselines.
-pub(super) fn gauntlet() -> RunSpec {
-    let contestant = |name: &str| Contestant {
-        name: name.into(),
-        argv: vec!["own".into()],
-        options: [].into(),
-        limit: Limit::Nodes(100),
-    };
-    RunSpec::Gauntlet(GauntletSpec {
-        candidate: contestant("candidate"),
-        baselines: vec![contestant("first"), contestant("second")],
-        play: Play {
-            seed: 1,
-            openings: Openings::Quiet(8),
-            plies_max: 200,
-            reply_timeout: Span::seconds(10),
-            time_margin: Span(10),
-            rules: Default::default(),
-            window: 8,
-            priority: 50,
-            demand: Demand::default(),
-            workspace: Default::default(),
-            unpinned: Vec::new(),
-            env: [].into(),
-            labels: [].into(),
-            capabilities: [].into(),
-            runner: Vec::new(),
-            players: None,
-            counts_repeats_once: false,
-        },
-        stop: Stop {
-            pairs_min: 2,
-            pairs_max: 10,
-            sprt: Sprt {
-                model: SprtModel::Normalized,
-                elo0_milli: 0,
-                elo1_milli: 50_000,
-                alpha_ppm: 50_000,
-                beta_ppm: 50_000,
-            },
-            baselines: BTreeMap::new(),
-        },
-    })
-}
-
-pub(super) fn pair_result(scored: bool) -> PairResult {
-    let game = |score, ending| GameResult { score, ending, plies: 60, moves_hash: 7 };
-    let second = if scored {
-        game(Ok(Score::Win), Ending::Checkmate)
-    } else {
-        game(Err("out of memory".into()), Ending::Infrastructure)
-    };
-    PairResult { games: [game(Ok(Score::Draw), Ending::Repetition), second] }
-}
 
 /// A machine, its log position and its clock.
 #[derive(Default)]

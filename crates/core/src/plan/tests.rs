@@ -16,8 +16,8 @@ use crate::limits;
 use crate::queue::item::{Needs, Payload};
 use crate::queue::resources::Demand;
 use crate::run::{
-    Contestant, Decision, DecisionKind, Ending, GauntletSpec, Hypotheses, JobSpec, Limit, Openings,
-    Play, RunOutcome, RunSpec, Score, Sprt, SprtModel, Stop, Task, TournamentSpec, Verdict,
+    Contestant, Decision, DecisionKind, Ending, GauntletSpec, Hypotheses, JobSpec, Limit, Play,
+    RunOutcome, RunSpec, Score, Sprt, SprtModel, Stop, Task, TournamentSpec, Verdict,
 };
 use crate::time::Span;
 
@@ -31,25 +31,7 @@ pub(crate) fn contestant(name: &str) -> Contestant {
 }
 
 pub(crate) fn play(window: u32) -> Play {
-    Play {
-        seed: 1,
-        openings: Openings::Quiet(8),
-        plies_max: 400,
-        reply_timeout: Span::seconds(10),
-        time_margin: Span(10),
-        rules: Default::default(),
-        window,
-        priority: 50,
-        demand: Demand::default(),
-        workspace: Default::default(),
-        unpinned: Vec::new(),
-        env: [].into(),
-        labels: [].into(),
-        capabilities: [].into(),
-        runner: Vec::new(),
-        players: None,
-        counts_repeats_once: false,
-    }
+    Play { plies_max: 400, ..crate::fixtures::play(window) }
 }
 
 pub(crate) fn gauntlet(baselines: usize, window: u32, pairs_min: u32, pairs_max: u32) -> RunSpec {

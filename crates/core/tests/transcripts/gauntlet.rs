@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 
 use ringrift_core::command::{Command, PairResult};
-use ringrift_core::queue::resources::Demand;
+use ringrift_core::fixtures;
 use ringrift_core::run::{
-    Contestant, Ending, GameResult, GauntletSpec, Limit, Openings, Play, RunSpec, Score, Sprt,
-    SprtModel, Stop,
+    Contestant, Ending, GameResult, GauntletSpec, Limit, RunSpec, Score, Sprt, SprtModel, Stop,
 };
-use ringrift_core::time::Span;
 
 use super::words::Words;
 
@@ -18,25 +16,7 @@ pub(crate) fn submission(words: &mut Words<'_>) -> Result<Command, String> {
     let candidate = Contestant { name: "candidate".into(), argv, options, limit };
     let baseline = |name| Contestant { name, ..candidate.clone() };
     let baselines = words.list("baselines")?.into_iter().map(baseline).collect();
-    let play = Play {
-        seed: 1,
-        openings: Openings::Quiet(8),
-        plies_max: 200,
-        reply_timeout: Span::seconds(10),
-        time_margin: Span(10),
-        rules: Default::default(),
-        window: words.get("window")?.unwrap_or(2),
-        priority: 50,
-        demand: Demand::default(),
-        workspace: Default::default(),
-        unpinned: Vec::new(),
-        env: [].into(),
-        labels: [].into(),
-        capabilities: [].into(),
-        runner: Vec::new(),
-        players: None,
-        counts_repeats_once: false,
-    };
+    let play = fixtures::play(words.get("window")?.unwrap_or(2));
     let (model, elo0_milli, elo1_milli) = (SprtModel::Normalized, 0, 200_000);
     let sprt = Sprt { model, elo0_milli, elo1_milli, alpha_ppm: 200_000, beta_ppm: 200_000 };
     let stop = Stop { pairs_min: 1, pairs_max: 10, sprt, baselines: BTreeMap::new() };

@@ -1,13 +1,13 @@
 //! Whether crashes can promote a candidate: simulated pairs, judged as the runner judges games and by
 //! the planner's own rule.
 
+use ringrift_core::fixtures;
 use ringrift_core::id::WorkId;
 use ringrift_core::plan::plan;
 use ringrift_core::queue::item::Payload;
-use ringrift_core::queue::resources::Demand;
 use ringrift_core::run::{
-    Contestant, Ending, GauntletSpec, Ledger, Limit, Openings, Pair, Pairs, PlanState, Play, Run,
-    RunOutcome, RunSpec, Score, ScoredGame, Sprt, SprtModel, Stop, Verdict,
+    Contestant, Ending, GauntletSpec, Ledger, Limit, Pair, Pairs, PlanState, Play, Run, RunOutcome,
+    RunSpec, Score, ScoredGame, Sprt, SprtModel, Stop, Verdict,
 };
 use ringrift_core::time::{Moment, Span};
 
@@ -107,25 +107,7 @@ fn fresh() -> Run {
         spec: RunSpec::Gauntlet(GauntletSpec {
             candidate: contestant("candidate"),
             baselines: vec![contestant("baseline")],
-            play: Play {
-                seed: 1,
-                openings: Openings::Quiet(8),
-                plies_max: 400,
-                reply_timeout: Span::seconds(10),
-                time_margin: Span(10),
-                rules: Default::default(),
-                window: 32,
-                priority: 50,
-                demand: Demand::default(),
-                workspace: Default::default(),
-                unpinned: Vec::new(),
-                env: [].into(),
-                labels: [].into(),
-                capabilities: [].into(),
-                runner: Vec::new(),
-                players: None,
-                counts_repeats_once: false,
-            },
+            play: Play { plies_max: 400, ..fixtures::play(32) },
             stop: Stop {
                 pairs_min: 20,
                 pairs_max: 2_000,

@@ -3,15 +3,15 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
+use ringrift_core::fixtures;
 use ringrift_core::id::WorkId;
 use ringrift_core::plan::plan;
-use ringrift_core::queue::resources::Demand;
 use ringrift_core::run::report::{RunItems, report};
 use ringrift_core::run::{
-    Contestant, Ending, GauntletSpec, Ledger, Limit, Openings, Pair, Pairs, PlanState, Play, Run,
-    RunOutcome, RunSpec, Score, ScoredGame, Sprt, Stop, Verdict,
+    Contestant, Ending, GauntletSpec, Ledger, Limit, Pair, Pairs, PlanState, Play, Run, RunOutcome,
+    RunSpec, Score, ScoredGame, Sprt, Stop, Verdict,
 };
-use ringrift_core::time::{Moment, Span};
+use ringrift_core::time::Moment;
 use ringrift_stats::chance::{Chance, SELF_PLAY, law_at};
 use ringrift_stats::{Pentanomial, Status, Test};
 use serde_json::{Value, json};
@@ -217,25 +217,7 @@ fn gauntlet(sprt: Sprt, [pairs_min, pairs_max]: [u32; 2], pairs: Vec<Pairs>) -> 
     let spec = RunSpec::Gauntlet(GauntletSpec {
         candidate: contestant("candidate".to_owned()),
         baselines: (0..pairs.len()).map(|i| contestant(format!("baseline-{i}"))).collect(),
-        play: Play {
-            seed: 1,
-            openings: Openings::Quiet(8),
-            plies_max: 400,
-            reply_timeout: Span::seconds(10),
-            time_margin: Span(10),
-            rules: Default::default(),
-            window: 32,
-            priority: 50,
-            demand: Demand::default(),
-            workspace: Default::default(),
-            unpinned: Vec::new(),
-            env: [].into(),
-            labels: [].into(),
-            capabilities: [].into(),
-            runner: Vec::new(),
-            players: None,
-            counts_repeats_once: false,
-        },
+        play: Play { plies_max: 400, ..fixtures::play(32) },
         stop: Stop { pairs_min, pairs_max, sprt, baselines: BTreeMap::new() },
     });
     Run {

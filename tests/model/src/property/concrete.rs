@@ -1,6 +1,7 @@
 //! Turns a random operation into a command. Its random choices become names of existing things.
 
 use ringrift_core::command::{Command, FORMAT, WorkResult};
+use ringrift_core::fixtures::{gauntlet, job, pair_result, task};
 use ringrift_core::id::{RunId, SessionId, Token, WorkId};
 use ringrift_core::queue::drain::DrainRequest;
 use ringrift_core::queue::item::{Needs, NewItem, Origin, Payload};
@@ -11,7 +12,6 @@ use ringrift_core::time::Span;
 
 use super::Pairing;
 use super::history::{Brings, OWNERS, Op, lock_name, node_id, queue_name, run_id};
-use crate::requests::{gauntlet, job, pair_result, task};
 
 /// Only a Job can ask for more than room.
 fn needing(spec: RunSpec, needs: Needs) -> RunSpec {

@@ -6,6 +6,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use ringrift_core::command::Claim;
+use ringrift_core::fixtures::task;
 use ringrift_core::machine::{Bounds, Machine};
 use ringrift_core::queue::item::NewItem;
 use ringrift_core::queue::resources::{Capacity, Demand, ReportedBy};
@@ -15,7 +16,6 @@ use ringrift_core::time::Span;
 use super::bug::Bug;
 use super::history::{Brings, Op, claim, drain, node_id, queue, settings};
 use super::{play, play_within, runner};
-use crate::requests::task;
 
 const NODES: usize = 4;
 

@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use ringrift_core::command::Claim;
+use ringrift_core::fixtures::task;
 use ringrift_core::id::{LockName, NodeId, QueueName, RunId, WorkId};
 use ringrift_core::queue::item::{Dependency, Needs, NewItem, Payload, Predecessor};
 use ringrift_core::queue::resources::{Capacity, Demand, Gpu, ReportedBy};
 use ringrift_core::queue::tenant::QueueSettings;
 use ringrift_core::time::Span;
-
-use crate::requests::task;
 
 /// A step of a history, before it is known what the steps before it granted.
 #[derive(Debug, Clone)]

@@ -5,6 +5,7 @@ use std::cell::Cell;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use ringrift_core::command::{Claim, Command};
+use ringrift_core::fixtures::job;
 use ringrift_core::id::QueueName;
 use ringrift_core::machine::Bounds;
 use ringrift_core::queue::process::OnDisconnect;
@@ -14,7 +15,6 @@ use ringrift_core::time::Span;
 use super::crowded::node;
 use super::history::{Brings, Op, claim, node_id, run_id};
 use super::{play_within, runner};
-use crate::requests::job;
 
 const NODES: usize = 2;
 

@@ -1,18 +1,21 @@
-//! Requests that histories vary: an item, two runs, and the result of a pair.
+//! Requests that tests and simulations vary: an item, two runs, and the result of a pair.
 
-use std::collections::BTreeMap;
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::vec;
+use alloc::vec::Vec;
 
-use ringrift_core::command::PairResult;
-use ringrift_core::id::QueueName;
-use ringrift_core::queue::item::{Needs, NewItem, Payload};
-use ringrift_core::queue::resources::Demand;
-use ringrift_core::run::{
+use crate::command::PairResult;
+use crate::id::QueueName;
+use crate::queue::item::{Needs, NewItem, Payload};
+use crate::queue::resources::Demand;
+use crate::run::{
     Contestant, Ending, GameResult, GauntletSpec, JobSpec, Limit, Openings, Play, RunSpec, Score,
     Sprt, SprtModel, Stop, Task,
 };
-use ringrift_core::time::Span;
+use crate::time::Span;
 
-pub(super) fn task(work_type: &str) -> NewItem {
+pub fn task(work_type: &str) -> NewItem {
     NewItem {
         key: None,
         queue: QueueName::default(),
@@ -31,7 +34,7 @@ pub(super) fn task(work_type: &str) -> NewItem {
     }
 }
 
-pub(super) fn job() -> RunSpec {
+pub fn job() -> RunSpec {
     RunSpec::Job(JobSpec {
         task: Task { argv: vec!["true".into()], ..Task::default() },
         completions: 4,
@@ -45,8 +48,30 @@ pub(super) fn job() -> RunSpec {
     })
 }
 
+pub fn play(window: u32) -> Play {
+    Play {
+        seed: 1,
+        openings: Openings::Quiet(8),
+        plies_max: 200,
+        reply_timeout: Span::seconds(10),
+        time_margin: Span(10),
+        rules: Default::default(),
+        window,
+        priority: 50,
+        demand: Demand::default(),
+        workspace: Default::default(),
+        unpinned: Vec::new(),
+        env: [].into(),
+        labels: [].into(),
+        capabilities: [].into(),
+        runner: Vec::new(),
+        players: None,
+        counts_repeats_once: false,
+    }
+}
+
 /// One candidate against two baselines.
-pub(super) fn gauntlet() -> RunSpec {
+pub fn gauntlet() -> RunSpec {
     let contestant = |name: &str| Contestant {
         name: name.into(),
         argv: vec!["own".into()],
@@ -56,25 +81,7 @@ pub(super) fn gauntlet() -> RunSpec {
     RunSpec::Gauntlet(GauntletSpec {
         candidate: contestant("candidate"),
         baselines: vec![contestant("first"), contestant("second")],
-        play: Play {
-            seed: 1,
-            openings: Openings::Quiet(8),
-            plies_max: 200,
-            reply_timeout: Span::seconds(10),
-            time_margin: Span(10),
-            rules: Default::default(),
-            window: 8,
-            priority: 50,
-            demand: Demand::default(),
-            workspace: Default::default(),
-            unpinned: Vec::new(),
-            env: [].into(),
-            labels: [].into(),
-            capabilities: [].into(),
-            runner: Vec::new(),
-            players: None,
-            counts_repeats_once: false,
-        },
+        play: play(8),
         stop: Stop {
             pairs_min: 2,
             pairs_max: 10,
@@ -90,7 +97,7 @@ pub(super) fn gauntlet() -> RunSpec {
     })
 }
 
-pub(super) fn pair_result(scored: bool) -> PairResult {
+pub fn pair_result(scored: bool) -> PairResult {
     let game = |score, ending| GameResult { score, ending, plies: 60, moves_hash: 7 };
     let second = if scored {
         game(Ok(Score::Win), Ending::Checkmate)
