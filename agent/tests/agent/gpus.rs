@@ -16,10 +16,12 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
+use crate::launcher::{AGENT, launch};
+
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn probe() -> Command {
-    let mut probe = Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
+    let mut probe = Command::new(AGENT);
     probe.arg("probe");
     probe
 }
@@ -155,12 +157,11 @@ fn the_driver_of_this_machine_is_asked_without_harm() {
 }
 
 /// An agent whose driver reads the file `cards` in this folder.
-fn agent_with_driver(folder: &Path, flags: &str) -> tokio::process::Command {
+fn agent_with_driver(folder: &Path) -> tokio::process::Command {
     build_driver(folder);
-    let mut agent = tokio::process::Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
-    let always = "--data-dir data --swim-port 0 --raft-port 0 --insecure-no-token --disk-limit 100";
-    agent.args(always.split(' ')).args(flags.split(' '));
-    agent.current_dir(folder).env("LD_LIBRARY_PATH", folder).kill_on_drop(true);
+    let mut agent = tokio::process::Command::new(AGENT);
+    agent.args(["--insecure-no-token", "--disk-limit", "100"]);
+    agent.current_dir(folder).env("LD_LIBRARY_PATH", folder);
     agent
 }
 
@@ -174,10 +175,9 @@ async fn cards_that_break_under_a_running_agent_are_taken_out_down_to_the_last_o
         std::fs::rename(dir.path().join("new"), dir.path().join("cards")).unwrap();
     };
     cards(["ok", "ok"]);
-    let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    let flags = format!("--listen {address} --gpus 2");
-    let _agent = agent_with_driver(dir.path(), &flags).spawn().unwrap();
-    let client = Client::new(&[address.to_string()], None, TIMEOUT).unwrap();
+    let (_agent, address) =
+        launch(agent_with_driver(dir.path()).args(["--gpus", "2"]), &dir.path().join("data")).await;
+    let client = Client::new(&[address], None, TIMEOUT).unwrap();
     let offers = async |ids: &[&str], faults: usize| {
         let is_right = |it: &Capacity| {
             usize::from(it.gpu_devices) == ids.len()
@@ -211,10 +211,9 @@ async fn an_agent_gets_ready_while_its_driver_hangs() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("cards"), "00000000:3B:00.0 GPU-b 143771 hangs NVIDIA H200\n")
         .unwrap();
-    let mut agent = agent_with_driver(dir.path(), "--listen 127.0.0.1:0")
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let (mut agent, _) =
+        launch(agent_with_driver(dir.path()).stderr(Stdio::piped()), &dir.path().join("data"))
+            .await;
     let mut log = BufReader::new(agent.stderr.take().unwrap()).lines();
     let story = async {
         let mut line = String::new();

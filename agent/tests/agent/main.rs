@@ -5,6 +5,7 @@ mod environment;
 mod gossip;
 mod gpus;
 mod http;
+mod launcher;
 mod process;
 mod token;
 mod worker;

@@ -1,46 +1,21 @@
 //! The token of a real agent, as other processes of its user see it.
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
+
+use crate::launcher::{AGENT, launch};
 
 const TOKEN: &str = "a-token-that-nobody-shall-see";
 
-struct Agent(Child);
-
-impl Drop for Agent {
-    fn drop(&mut self) {
-        let _gone = self.0.kill();
-        let _gone = self.0.wait();
-    }
-}
-
-/// Starts an agent and waits until it says where it is. Its process id is the one that was started.
-fn start(data_dir: &std::path::Path, set: impl FnOnce(&mut Command)) -> Agent {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
-    command.args(["--slots", "0", "--listen", "127.0.0.1:0", "--swim-port", "0"]);
-    command.args(["--raft-port", "0", "--data-dir"]).arg(data_dir);
-    set(&mut command);
-    let mut agent = Agent(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
-    let mut greeting = String::new();
-    BufReader::new(agent.0.stdout.take().unwrap()).read_line(&mut greeting).unwrap();
-    assert!(greeting.contains("127.0.0.1"), "{greeting:?}");
-    agent
-}
-
-#[test]
-fn a_token_is_neither_in_the_environment_nor_in_the_arguments() {
-    let by_environment = |command: &mut Command| {
-        command.env("RINGRIFT_CLUSTER_AUTH_TOKEN", TOKEN);
-    };
-    let by_argument = |command: &mut Command| {
-        command.args(["--token", TOKEN]);
-    };
-    for set in [&by_environment as &dyn Fn(&mut Command), &by_argument] {
+#[tokio::test]
+async fn a_token_is_neither_in_the_environment_nor_in_the_arguments() {
+    let [mut by_environment, mut by_argument] = [AGENT; 2].map(tokio::process::Command::new);
+    by_environment.env("RINGRIFT_CLUSTER_AUTH_TOKEN", TOKEN);
+    by_argument.args(["--token", TOKEN]);
+    for mut command in [by_environment, by_argument] {
         let directory = tempfile::tempdir().unwrap();
-        let agent = start(directory.path(), set);
+        let (agent, _) = launch(command.args(["--slots", "0"]), directory.path()).await;
         for file in ["environ", "cmdline"] {
-            let seen = std::fs::read(format!("/proc/{}/{file}", agent.0.id())).unwrap();
+            let seen = std::fs::read(format!("/proc/{}/{file}", agent.id().unwrap())).unwrap();
             let seen = String::from_utf8_lossy(&seen).into_owned();
             assert!(!seen.is_empty() && !seen.contains(TOKEN), "{file}: {seen}");
         }
@@ -51,7 +26,7 @@ fn a_token_is_neither_in_the_environment_nor_in_the_arguments() {
 fn an_agent_whose_port_is_taken_leaves_no_secret_behind() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let home = tempfile::tempdir().unwrap();
-    let ended = Command::new(env!("CARGO_BIN_EXE_ringrift-agent"))
+    let ended = Command::new(AGENT)
         .args(["--slots", "0", "--swim-port", "0", "--raft-port", "0", "--listen"])
         .arg(taken.local_addr().unwrap().to_string())
         .env("HOME", home.path())
@@ -66,7 +41,7 @@ fn an_agent_whose_port_is_taken_leaves_no_secret_behind() {
 
 #[test]
 fn the_check_of_settings_names_their_sources_and_hides_the_token() {
-    let mut agent = std::process::Command::new(env!("CARGO_BIN_EXE_ringrift-agent"));
+    let mut agent = Command::new(AGENT);
     agent
         .args(["--check-config", "--token", "s3cret", "--voters", "5"])
         .env("RINGRIFT_SWIM_PING_INTERVAL", "1")
@@ -96,7 +71,7 @@ fn the_check_of_settings_names_their_sources_and_hides_the_token() {
         assert!(said.contains(&format!(" {value} {name}")), "{name}: {said}");
     }
     assert!(checked.status.success() && !said.contains("s3cret"), "{checked:?}");
-    let mut without_file = std::process::Command::new(agent.get_program());
+    let mut without_file = Command::new(agent.get_program());
     assert!(
         !without_file
             .args(["--check-config", "--token-file", "/no/such"])

@@ -6,10 +6,10 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
 use super::harness::{http, until};
+use crate::launcher::{AGENT, launch};
 
 /// An agent in a process of its own, killed when dropped.
 pub(crate) struct Process {
@@ -19,36 +19,20 @@ pub(crate) struct Process {
 }
 
 pub(crate) async fn spawn(flags: &str, directory: TempDir) -> Process {
-    spawn_by(Command::new(env!("CARGO_BIN_EXE_ringrift-agent")), flags, directory).await
+    spawn_by(Command::new(AGENT), flags, directory).await
 }
 
 /// An agent that may open so many files.
 pub(crate) async fn spawn_with_files(files: u32, flags: &str, directory: TempDir) -> Process {
     let mut limited = Command::new("sh");
     let script = format!("ulimit -n {files}; exec \"$@\"");
-    limited.args(["-c", &script, "sh", env!("CARGO_BIN_EXE_ringrift-agent")]);
+    limited.args(["-c", &script, "sh", AGENT]);
     spawn_by(limited, flags, directory).await
 }
 
 async fn spawn_by(mut command: Command, flags: &str, directory: TempDir) -> Process {
-    let mut child = command
-        .args(["--listen", "127.0.0.1:0", "--swim-port", "0", "--raft-port", "0", "--slots", "0"])
-        .arg("--insecure-no-token")
-        .arg("--data-dir")
-        .arg(directory.path())
-        .args(flags.split_whitespace())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap();
-    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    let greeting = tokio::time::timeout(Duration::from_secs(30), lines.next_line()).await;
-    let greeting = greeting.unwrap().unwrap().expect("an agent says where it is");
-    let address = greeting.split("http://").nth(1).and_then(|rest| rest.split(' ').next());
-    let address = address.unwrap_or_else(|| panic!("no address in {greeting:?}")).to_owned();
-    let stored = directory.path().canonicalize().unwrap().display().to_string();
-    assert!(greeting.ends_with(&format!("stores in {stored}")), "{greeting}");
+    command.args(["--slots", "0", "--insecure-no-token"]).args(flags.split_whitespace());
+    let (child, address) = launch(command.stderr(Stdio::null()), directory.path()).await;
     Process { child, address, directory }
 }
 
