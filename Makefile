@@ -6,15 +6,17 @@
 TARGET = $(or $(CARGO_TARGET_DIR),target)
 RELEASE = $(TARGET)/release
 DEBUG = $(TARGET)/debug
+DEMO = $(TARGET)/demo
 MACHINE = $(shell uname -m)-unknown-linux-gnu
 STATIC = $(TARGET)/$(MACHINE)/release
 CACHE = $(or $(RINGRIFT_CACHE),$(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ringrift)
 SEEDS ?= 200
 # Import groups are unstable in rustfmt.toml; as an argument they work on the stable toolchain.
 FORMAT = cargo fmt --all -- --config group_imports=StdExternalCrate
-# The demos select the same packages, so that they share one build. Incremental state would only cost time.
-DEMO_BUILD = CARGO_INCREMENTAL=0 cargo build --no-default-features -p ringrift-agent -p ringrift-cli -p ringrift-match \
-	-p ringrift-demo -p hexzero --bin ringrift-agent --bin ringrift --bin ringrift-match
+# The demos select the same packages, so that they share one build.
+DEMO_BUILD = cargo build --profile demo --no-default-features --features ringrift-embedded/without-gpu-probe \
+	-p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-demo -p ringrift-embedded -p hexzero \
+	--bin ringrift-agent --bin ringrift --bin ringrift-match
 # The tests on Kubernetes measure the static programs. They need no optimised build of their own.
 LONG_TESTS = RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) tests/scripts/cargo-tool cargo-nextest nextest run -p ringrift-product --no-capture
 
@@ -24,17 +26,17 @@ LONG_TESTS = RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) tests/scripts/cargo-to
 demo: ## three agents learn Hex while two of them are killed; SEED=7, GENERATIONS=40, SIDE=5 for a smaller board
 	@echo "This compiles RingRift, and then three local agents learn Hex while two of them are killed."
 	@echo "On two cores, that takes roughly a quarter of an hour the first time, most of it for the build."
-	$(DEMO_BUILD) --bin demo --bin hexzero $(if $(filter 5,$(SIDE)),--features hexzero/five)
-	@$(DEBUG)/demo
+	@$(DEMO_BUILD) --bin demo --bin hexzero $(if $(filter 5,$(SIDE)),--features hexzero/five)
+	@$(DEMO)/demo
 
 demo-gauntlet: ## three agents and a gauntlet of chess engines; DEMO_ENGINE=own needs no package
 	@[ "$(DEMO_ENGINE)" = own ] || tests/scripts/packages stockfish
-	$(DEMO_BUILD) --bin demo-gauntlet
-	@$(DEBUG)/demo-gauntlet
+	@$(DEMO_BUILD) --bin demo-gauntlet
+	@$(DEMO)/demo-gauntlet
 
 demo-torch: ## AlphaZero with PyTorch and OpenSpiel on three agents, until it beats plain MCTS (needs micromamba)
-	$(DEMO_BUILD)
-	@tests/scripts/programs/run-torch $(DEBUG) tests/scripts/programs/demo_torch.py $(TARGET)/demo-torch.png
+	@$(DEMO_BUILD)
+	@tests/scripts/programs/run-torch $(DEMO) tests/scripts/programs/demo_torch.py $(TARGET)/demo-torch.png
 
 check: ## format, lints and unit tests
 	@tests/scripts/all check

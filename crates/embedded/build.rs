@@ -16,8 +16,10 @@ fn main() -> io::Result<()> {
     }
     let flags: Vec<&str> = STATIC_FLAGS.lines().filter(|line| !line.starts_with('#')).collect();
     build(&workspace, "ringrift-supervisor", &flags)?;
-    // A static program cannot load the library of a driver.
-    build(&workspace, "ringrift-gpu-probe", &[])?;
+    if !cfg!(feature = "without-gpu-probe") {
+        // A static program cannot load the library of a driver.
+        build(&workspace, "ringrift-gpu-probe", &[])?;
+    }
     compile_c(&workspace.join(GPU_TEST), "ringrift-gpu-test")
 }
 

@@ -31,6 +31,9 @@ impl Embedded {
     /// # Errors
     /// As for [`Self::supervisor`].
     pub fn nvml() -> io::Result<Self> {
+        #[cfg(feature = "without-gpu-probe")]
+        return Err(io::Error::other("this build has no GPU probe"));
+        #[cfg(not(feature = "without-gpu-probe"))]
         Self::new("ringrift-nvml", include_bytes!(concat!(env!("OUT_DIR"), "/ringrift-gpu-probe")))
     }
 
