@@ -9,7 +9,7 @@ use ringrift_auth::Authenticator;
 use ringrift_cluster::bully::BullyTimes;
 use ringrift_consensus::{
     Committed, Consensus, ConsensusConfig, ConsensusError, Member, ModeSettings, Part, Timing,
-    VoterPolicy,
+    TransferError, VoterPolicy,
 };
 use ringrift_core::command::{Command, FORMAT, Reply};
 use ringrift_core::id::{NodeId, Position, QueueName, WorkId};
@@ -312,4 +312,17 @@ pub(crate) async fn propose_until_accepted(agents: &[Agent], key: &str) -> (Posi
 
 pub(crate) fn has(agent: &Agent, id: WorkId) -> bool {
     agent.consensus.read(|machine| machine.item(id).is_some())
+}
+
+/// Repeats the transfer, which is refused while a busy disk delays the heir.
+pub(crate) async fn move_leadership(agents: &[Agent], to: &str) {
+    let moved = async {
+        while leader_of(agents).await.name != to {
+            match leader_of(agents).await.consensus.transfer(Some(&to.parse().unwrap())).await {
+                Err(error @ TransferError::NoHeir { .. }) => panic!("{error}"),
+                Ok(_) | Err(_) => tokio::time::sleep(POLL).await,
+            }
+        }
+    };
+    tokio::time::timeout(TIMEOUT, moved).await.expect("not moved in time");
 }

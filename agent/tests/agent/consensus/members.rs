@@ -38,7 +38,7 @@ async fn who_was_removed_is_refused_for_good_and_the_leader_is_not_removed() {
     assert!(refused.to_string().contains("move its data directory away"), "{refused}");
 
     // The next leader knows of it, and so does one that starts again.
-    agents[0].consensus.transfer(Some(&agents[1].node_id())).await.unwrap();
+    move_leadership(&agents, "b").await;
     let leader = leader_of(&agents).await;
     let refused = leader.consensus.add_member(gone.member()).await.unwrap_err();
     assert!(matches!(refused, MembershipError::Retired { .. }), "{refused:?}");

@@ -52,13 +52,7 @@ async fn spoiled(voter: Agent, spoil: impl FnOnce(&Path)) -> Agent {
 /// an entry that it never confirmed is no lost promise.
 async fn have_c_confirm_all(agents: &mut Vec<Agent>) {
     // Followers do not remember the entries of a leader, and a loaded machine may have elected `c`.
-    let moved = async {
-        while leader_of(agents).await.name == "c" {
-            let _may_be_refused = agents[2].consensus.transfer(Some(&agents[0].node_id())).await;
-            tokio::time::sleep(POLL).await;
-        }
-    };
-    tokio::time::timeout(TIMEOUT, moved).await.expect("c still leads");
+    move_leadership(agents, "a").await;
     let Agent { name, directory, consensus } = agents.remove(1);
     let listen = consensus.raft_listen_address();
     consensus.halt().await;
