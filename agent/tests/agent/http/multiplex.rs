@@ -2,10 +2,12 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::join_all;
 use reqwest::Method;
 use ringrift_auth::Authenticator;
+use ringrift_cluster::breaker::Circuit;
 use ringrift_node::net::gossip::Profile;
 use ringrift_node::net::peers::{Lost, Peers};
 use ringrift_system::clock::Clock;
@@ -76,9 +78,14 @@ async fn a_slow_handshake_outlives_its_requests_and_a_broken_connection_is_repla
 }
 
 #[tokio::test]
-async fn an_agent_without_http_2_gets_http_1() {
+async fn an_agent_without_http_2_gets_http_1_even_through_an_open_circuit() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (at, peers) = (listener.local_addr().unwrap(), peers());
+    let authenticator = Authenticator::of(trust(), Clock::start());
+    let peers = Peers::connecting_within(authenticator, Duration::from_secs(60)).unwrap();
+    let at = listener.local_addr().unwrap();
+    while !peers.circuits().get(&at.to_string()).is_some_and(Circuit::is_open) {
+        peers.ask::<()>(&at.to_string(), "/unanswered").await;
+    }
     let acceptor = TlsAcceptor::from(trust().server(Callers::Anybody).unwrap());
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
@@ -91,7 +98,9 @@ async fn an_agent_without_http_2_gets_http_1() {
             }
         }
     });
-    assert_eq!(until("a reply", || async { health(&peers, at).await.ok() }).await, 204);
+    // The circuit then admits one trial, for both the handshake and the request.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(health(&peers, at).await.unwrap(), 204);
 }
 
 #[tokio::test]
