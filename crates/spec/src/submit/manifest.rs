@@ -69,6 +69,9 @@ impl Manifest {
 pub fn run(kind: &str, mut spec: Value) -> Result<(String, RunSpec), ManifestError> {
     // It selects a controller, so any value is ignored.
     take(&mut spec, "clusterName");
+    if !matches!(spec["queueName"], Value::Null | Value::String(_)) {
+        return Err(ManifestError::new("spec.queueName", "must be a name"));
+    }
     let manifest = match kind {
         "Job" => file::read(spec).map(Manifest::Job),
         "Gauntlet" => file::read(spec).map(Manifest::Gauntlet),
@@ -173,6 +176,25 @@ mod tests {
     }
 
     #[test]
+    fn a_file_may_have_parts_of_a_training_in_the_http_form() {
+        let program = json!({ "command": ["x"] });
+        let programs = json!({ "initial": program, "play": program, "train": program });
+        let loose = json!({
+            "generation": { "games": 8, "games_per_shard": 2 }, "window": [], "react": { "pace": { "elo_slow": 3 } },
+            "play": { "command": ["x"], "state": false, "resources": { "gpu": 1 } },
+        });
+        let strict = json!({
+            "generation": { "games": 8, "gamesPerShard": 2 }, "react": { "pace": { "eloSlow": 3 } }, "resources": { "gpu": 1 },
+        });
+        let read = |fields| {
+            let mut spec = with(programs.clone(), fields);
+            Spelling::upgrade("Training", &mut spec);
+            run("Training", spec).unwrap()
+        };
+        assert_eq!(read(&loose), read(&strict));
+    }
+
+    #[test]
     fn a_fault_is_named_in_the_words_of_the_resource() {
         let job = |more: Value| run("Job", job(&more));
         for (spec, expected) in [
@@ -197,7 +219,12 @@ mod tests {
                 json!({ "resources": { "gpu": "-250m" } }),
                 "spec.resources.gpu: is \"-250m\", not a quantity",
             ),
-            (json!({ "queueName": 7 }), "spec.queueName: invalid type"),
+            (json!({ "queueName": 7 }), "spec.queueName: must be a name"),
+            (json!({ "resources": [] }), "spec.resources: must be an object"),
+            (
+                json!({ "template": { "command": ["x"], "mode": "stream" } }),
+                "spec.template.mode: is \"stream\", not Process or Stream",
+            ),
             (json!({ "priority": 256 }), "spec.priority: invalid value"),
             (json!({ "resources": { "gpus": 1 } }), "spec.resources.gpus: unknown field"),
             (json!({ "onDisconnect": "go" }), "spec.onDisconnect: is \"go\", not Stop or Continue"),

@@ -4,7 +4,7 @@
 
 use std::convert::identity;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::take;
 
@@ -58,6 +58,9 @@ const TRAINING: &[Rename] = &[
     ("react.rollback.elo_drop", "react.rollback.eloDrop", identity),
     ("react.rollback.per_day_max", "react.rollback.perDayMax", identity),
 ];
+/// A file may have `[]` for these objects of a Training, as the HTTP form may.
+const EMPTY_LISTS: [&str; 6] =
+    ["/learning", "/react", "/react/pace", "/react/plateau", "/react/rollback", "/window"];
 
 /// A deprecated field that a spec had.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,6 +96,11 @@ pub(super) fn upgrade(kind: &str, spec: &mut Value) -> Vec<DeprecatedField> {
     }
     if kind == "Training" && spec["play"]["state"] == false {
         take(spec, "play.state");
+    }
+    for path in EMPTY_LISTS {
+        if let Some(list) = spec.pointer_mut(path).filter(|it| **it == json!([])) {
+            *list = json!({});
+        }
     }
     for name in ["candidate", "baselines", "contestants"] {
         match spec.get_mut(name) {

@@ -1,15 +1,18 @@
 //! Reads a spec that no API server has checked.
 //!
-//! The schema locates each fault, which serde cannot do in flattened fields. A file may be looser than an object: words may
-//! have any case, fractions, clocks and engine options need no quotes, and `options` may be a list.
+//! The schema locates each fault, which serde cannot do in flattened fields. A file may be looser than an object: most words
+//! may have any case, fractions, clocks and engine options need no quotes, and `options` may be a list.
 
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use crate::manifest::{Converted, ManifestError, convert_list, inside};
+
+/// The fields whose words a file may write in any case.
+const ANY_CASE: [&str; 5] = ["method", "model", "onDisconnect", "order", "variant"];
 
 pub(super) fn schema<T: JsonSchema>() -> Value {
     let settings = SchemaSettings::openapi3().with(|it| it.inline_subschemas = true);
@@ -33,11 +36,6 @@ fn normalise(value: &mut Value, schema: &Value) -> Converted<()> {
         (Some("object"), Value::Object(map)) => map.iter_mut().try_for_each(|(key, value)| {
             normalise(value, &schema["additionalProperties"]).map_err(inside(key))
         }),
-        // Some JSON encoders cannot tell an empty object from an empty list.
-        (Some("object"), value) if *value == json!([]) => {
-            *value = json!({});
-            normalise(value, schema)
-        }
         (Some("object"), _) => Err(refused("must be an object")),
         (Some("array"), Value::Array(items)) => {
             convert_list("", items, |item| normalise(item, &schema["items"])).map(drop)
@@ -72,6 +70,9 @@ fn object(fields: &mut Map<String, Value>, schema: &Value) -> Converted<()> {
         if matches!(name.as_str(), "clock" | "options" | "orderedOptions") {
             quote(value);
         }
+        if ANY_CASE.contains(&name.as_str()) {
+            correct_case(value, &known[name]);
+        }
         normalise(value, &known[name]).map_err(inside(name))?;
     }
     let mut required =
@@ -82,13 +83,21 @@ fn object(fields: &mut Map<String, Value>, schema: &Value) -> Converted<()> {
         .map_or(Ok(()), Err)
 }
 
-fn word(value: &mut Value, words: &[Value]) -> Converted<()> {
-    let words: Vec<&str> = words.iter().filter_map(Value::as_str).collect();
-    let found =
-        words.iter().find(|word| value.as_str().is_some_and(|it| it.eq_ignore_ascii_case(word)));
-    let word = found.ok_or_else(|| refused(format!("is {value}, not {}", words.join(" or "))))?;
-    *value = (*word).into();
-    Ok(())
+fn correct_case(value: &mut Value, schema: &Value) {
+    let mut words = schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let given = value.as_str().unwrap_or_default();
+    if let Some(word) = words.find(|word| word.eq_ignore_ascii_case(given)) {
+        *value = word.into();
+    }
+}
+
+fn word(value: &Value, words: &[Value]) -> Converted<()> {
+    if words.contains(value) {
+        return Ok(());
+    }
+    let mut words: Vec<&str> = words.iter().filter_map(Value::as_str).collect();
+    let last = words.pop().unwrap_or_default();
+    Err(refused(format!("is {value}, not {} or {last}", words.join(", "))))
 }
 
 fn scalar(value: &mut Value, schema: &Value) -> serde_json::Result<()> {

@@ -3,6 +3,8 @@
 //! The agents refuse `spec.job.timeout_seconds`. The resource says `spec.taskTimeoutSeconds`, or
 //! the deprecated `spec.timeoutSeconds`. The names here serve only messages, never a conversion.
 
+use std::sync::LazyLock;
+
 use serde_json::Value;
 
 use super::deprecated::{self, DeprecatedField};
@@ -151,9 +153,14 @@ fn is_field(name: &str) -> bool {
         let mut fields = schema["properties"].as_object().into_iter().flatten();
         fields.any(|(field, inner)| field == name || has(inner, name))
     }
-    has(&schema::<gauntlet::manifest::GauntletSpec>(), name)
-        || has(&schema::<training::manifest::TrainingSpec>(), name)
-        || has(&schema::<optimization::manifest::OptimizationSpec>(), name)
+    static SCHEMAS: LazyLock<[Value; 3]> = LazyLock::new(|| {
+        [
+            schema::<gauntlet::manifest::GauntletSpec>(),
+            schema::<training::manifest::TrainingSpec>(),
+            schema::<optimization::manifest::OptimizationSpec>(),
+        ]
+    });
+    SCHEMAS.iter().any(|schema| has(schema, name))
 }
 
 fn inner_name(name: &str) -> String {
