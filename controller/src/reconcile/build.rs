@@ -55,8 +55,7 @@ pub(super) fn build<K: Kind>(
     let kueue_queue = referenced.kueue_queue.or(label);
     let (mut pool, mut train_pool) = (None, None);
     if let Some(image) = image.filter(|_| object.control().runner_pool_name.is_none()) {
-        let grace_seconds =
-            json!(object.spec())["graceSeconds"].as_i64().and_then(|it| it.try_into().ok());
+        let grace_seconds = object.grace_seconds().and_then(|it| it.try_into().ok());
         let pool_for = |resources, of_pods| {
             let spec = shape(&image, resources, of_pods, kueue_queue.clone(), settings)?;
             Ok::<_, ManifestError>(automatic(

@@ -6,7 +6,7 @@ mod bounds;
 mod fields;
 
 use k8s_openapi::NamespaceResourceScope;
-use kube::core::object::{HasSpec, HasStatus};
+use kube::core::object::HasStatus;
 use ringrift_crds::{Gauntlet, Job, Optimization, Status, Tournament, Training};
 use ringrift_spec::control::Control;
 use ringrift_spec::job::manifest::Placement;
@@ -15,13 +15,12 @@ use ringrift_spec::play::manifest::Contestant;
 use ringrift_spec::program::manifest::EnvVar;
 use ringrift_spec::resources::manifest::Resources;
 use ringrift_wire::manifest::Manifest;
-use serde::Serialize;
 
 use crate::server::Stored;
 
 /// A kind of object that is a run.
 pub(crate) trait Kind:
-    Stored<Scope = NamespaceResourceScope> + HasSpec<Spec: Serialize> + HasStatus<Status = Status>
+    Stored<Scope = NamespaceResourceScope> + HasStatus<Status = Status>
 {
     /// Its name in run ids, logs and metrics.
     const NAME: &'static str;
@@ -53,6 +52,11 @@ pub(crate) trait Kind:
 
     /// Removes the large fields, which only the submission needs.
     fn lighten(&mut self);
+
+    /// The time that its programs get to save their progress.
+    fn grace_seconds(&self) -> Option<u32> {
+        None
+    }
 
     /// Removes the parts that pods carry out, and not agents: variables with a source, and the choice of nodes.
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
@@ -102,6 +106,10 @@ impl Kind for Job {
     fn lighten(&mut self) {
         let template = &mut self.spec.0.template;
         (template.command, template.env, template.each, template.each_blobs) = Default::default();
+    }
+
+    fn grace_seconds(&self) -> Option<u32> {
+        self.spec.0.interruption.grace_seconds
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
@@ -202,6 +210,10 @@ impl Kind for Training {
         for program in [&mut self.spec.0.play, &mut self.spec.0.train.program] {
             (program.command, program.env) = Default::default();
         }
+    }
+
+    fn grace_seconds(&self) -> Option<u32> {
+        self.spec.0.interruption.grace_seconds
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
