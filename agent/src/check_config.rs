@@ -36,7 +36,7 @@ pub fn print(parsed: ParsedArgs) -> Result<(), ConfigError> {
             ));
         }
     }
-    let Config { data_dir, slots, secret, membership: it, modes, .. } =
+    let Config { data_dir, disk_limit, slots, secret, membership: it, modes, .. } =
         Config::from_args(parsed.args)?;
     if let SecretSource::File(path) = secret
         && let Err(error) = File::open(&path)
@@ -45,6 +45,7 @@ pub fn print(parsed: ParsedArgs) -> Result<(), ConfigError> {
         return Err(ConfigError::Setting { setting: "--token-file", problem });
     }
     print(format!("\nslots: {slots}\ndata directory: {}", data_dir.display()));
+    print(format!("disk limit: {disk_limit} %"));
     print(match it.has_swim() {
         true => format!(
             "SWIM: failure timeout {:?}, ping interval {:?}, suspicion timeout {:?}, gossip interval {:?}",

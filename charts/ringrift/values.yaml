@@ -117,7 +117,7 @@ persistence:
   # persistence.type is where a voter stores its log: volumeClaim (one PersistentVolumeClaim each), hostPath
   # (a directory on the node), or emptyDir (lost with the pod; for tests only).
   type: volumeClaim
-  # persistence.size is the size of each claim. Models and games of Trainings may use up to 70 % of it.
+  # persistence.size is the size of each claim. Models and games of Trainings may use 70 % of it, or all but 20 GiB.
   size: 8Gi
   # persistence.storageClassName of a claim; empty for the cluster's default.
   storageClassName: ""

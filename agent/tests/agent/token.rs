@@ -43,7 +43,7 @@ fn an_agent_whose_port_is_taken_leaves_no_secret_behind() {
 fn the_check_of_settings_names_their_sources_and_hides_the_token() {
     let mut agent = Command::new(AGENT);
     agent
-        .args(["--check-config", "--token", "s3cret", "--voters", "5"])
+        .args(["--check-config", "--token", "s3cret", "--voters", "5", "--legacy-api"])
         .env("RINGRIFT_SWIM_PING_INTERVAL", "1")
         .env_remove("RINGRIFT_P2P_DISK_CRITICAL_THRESHOLD");
     let of_the_seeds = [
@@ -62,7 +62,7 @@ fn the_check_of_settings_names_their_sources_and_hides_the_token() {
         "--voters 5 flag",
         "-interval 1 RINGRIFT_SWIM_PING_INTERVAL",
         "8770 default",
-        "--disk-limit 70 default",
+        "disk limit: 70 %",
         "failure timeout 8s",
     ] {
         assert!(said.contains(part), "{part}: {said}");

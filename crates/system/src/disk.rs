@@ -4,6 +4,26 @@ use std::path::Path;
 
 use rustix::fs::statvfs;
 
+/// The limit of the legacy orchestrator in percent, and the default for small disks.
+pub const LEGACY_LIMIT: u8 = 70;
+/// With this much free, a Python environment with CUDA and a few checkpoints still fit.
+const AMPLE_BYTES: u64 = 20 << 30;
+
+/// The percentage of a disk that may be in use, unless the operator names one. The directory need not exist yet.
+#[must_use]
+pub fn default_limit(directory: &Path) -> u8 {
+    let disk = Path::new(".").join(directory).ancestors().find_map(|it| statvfs(it).ok());
+    disk.map_or(LEGACY_LIMIT, |disk| {
+        let blocks = disk.f_blocks.saturating_sub(disk.f_bfree).saturating_add(disk.f_bavail);
+        limit_for(blocks.saturating_mul(disk.f_frsize))
+    })
+}
+
+/// Below 100, which means no limit.
+fn limit_for(bytes: u64) -> u8 {
+    percent(bytes, AMPLE_BYTES, AMPLE_BYTES).clamp(LEGACY_LIMIT, 99)
+}
+
 /// The used part of the disk under a directory in percent, of its space or its files, whatever is more. Zero if it cannot
 /// be measured.
 #[must_use]
@@ -29,6 +49,13 @@ pub fn free(directory: &Path) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_larger_disk_may_be_fuller() {
+        let limits = [0, 8, 64, 100, 500, 100_000].map(|gib: u64| limit_for(gib << 30));
+        assert_eq!(limits, [70, 70, 70, 80, 96, 99]);
+        assert_eq!(default_limit(Path::new("not/yet")), default_limit(Path::new(".")));
+    }
 
     #[test]
     fn the_part_for_the_administrator_does_not_count_as_free() {

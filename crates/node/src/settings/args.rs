@@ -127,10 +127,10 @@ pub struct Args {
     pub resources: ResourceArgs,
 
     /// Percent of the disk under --data-dir that may be in use. Above that, this agent takes no new tasks until there is
-    /// free space again; 100 for no limit
-    #[arg(long, env = "RINGRIFT_P2P_DISK_CRITICAL_THRESHOLD", value_name = "PERCENT", default_value_t = 70,
+    /// free space again; 100 for no limit [default: all but 20 GiB, from 70 to 99; with --legacy-api 70]
+    #[arg(long, env = "RINGRIFT_P2P_DISK_CRITICAL_THRESHOLD", value_name = "PERCENT",
           value_parser = clap::value_parser!(u8).range(1..=100))]
-    pub disk_limit: u8,
+    pub disk_limit: Option<u8>,
 
     /// Rate in MiB/s at which this agent fetches data from others, for all of its tasks together
     /// [default: no limit]

@@ -192,11 +192,9 @@ impl Config {
         )?;
         let client = args.client || args.membership.behind_nat || join_token.is_some();
         check_client(client, &entry, bootstrap)?;
+        let data_dir = data_dir(args.data_dir.or(default))?;
         Ok(Self {
             node_id: args.node_id.map(|text| node_name(&text)).transpose()?,
-            data_dir: args.data_dir.or(default).ok_or_else(|| {
-                setting("--data-dir", "is missing, and neither XDG_STATE_HOME nor HOME is set")
-            })?,
             reset_if_cloned: reset_if_cloned(args.reset_if_cloned, &entry)?,
             listen,
             swim_port: args.swim_port,
@@ -208,17 +206,14 @@ impl Config {
             restarts_within: restarts_within_lease(args.restarts_within)?,
             exit_when_idle: resources::idle_time(args.exit_when_idle.as_deref(), &args.ssh)?,
             given: resources::given(&args.resources)?,
-            disk_limit: args.disk_limit,
+            disk_limit: resources::disk_limit(args.disk_limit, args.legacy_api, &data_dir),
+            data_dir,
             data_rate: args.data_rate,
             store,
             gpu_probe: None,
             gpu_devices: resources::gpu_devices(&args.resources)?,
             ssh: ssh::ssh(&args.ssh)?,
-            task_user: args
-                .task_user
-                .filter(|name| !name.is_empty())
-                .map(other_user)
-                .transpose()?,
+            task_user: args.task_user.filter(|it| !it.is_empty()).map(other_user).transpose()?,
             capabilities: capabilities(args.capability)?,
             labels: labels(&args.label)?,
             match_program: find_match_program(args.match_program, args.search_path.as_deref())?,
@@ -338,6 +333,12 @@ fn checkout(path: PathBuf) -> Result<PathBuf, ConfigError> {
     let found = path.canonicalize().ok().filter(|path| path.join(".git").exists());
     found.ok_or_else(|| {
         setting("--admin-checkout", format!("is {}, which has no .git", path.display()))
+    })
+}
+
+fn data_dir(path: Option<PathBuf>) -> Result<PathBuf, ConfigError> {
+    path.ok_or_else(|| {
+        setting("--data-dir", "is missing, and neither XDG_STATE_HOME nor HOME is set")
     })
 }
 

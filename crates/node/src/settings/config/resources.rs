@@ -1,10 +1,12 @@
 //! The flags for the machine's resources: a number, or `auto`.
 
+use std::path::Path;
 use std::str::FromStr;
 use std::time::{Duration, SystemTime};
 
 use ringrift_core::limits;
 use ringrift_core::time::Moment;
+use ringrift_system::disk;
 use ringrift_worker::gpus::device_name;
 
 use super::{ConfigError, contradiction, setting};
@@ -46,6 +48,12 @@ pub(super) fn given(resources: &ResourceArgs) -> Result<Given, ConfigError> {
         gpu_devices: gpu_devices.transpose()?,
         until: until.as_deref().filter(|text| !text.is_empty()).map(moment).transpose()?,
     })
+}
+
+pub(super) fn disk_limit(given: Option<u8>, is_legacy: bool, data_dir: &Path) -> u8 {
+    given.unwrap_or_else(
+        || if is_legacy { disk::LEGACY_LIMIT } else { disk::default_limit(data_dir) },
+    )
 }
 
 pub(super) fn idle_time(
