@@ -8,6 +8,7 @@
 
 mod batches;
 mod cuda;
+mod evictions;
 mod limits;
 mod persistent;
 

@@ -19,6 +19,7 @@ mod agent;
 mod alarm;
 mod batch;
 mod control_group;
+mod eviction;
 mod identity;
 mod long_line;
 mod meter;
@@ -39,14 +40,16 @@ use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use agent::Agent;
 use alarm::{Alarm, since_boot};
 use batch::Batch;
+use eviction::{Eviction, Verdict};
 use meter::Meter;
 use output::Output;
 use priority::Priority;
-use ringrift_supervisor::{IDLE_MAX, Order, Program, Report, Task, Usage, checkpoint};
+use ringrift_supervisor::{End, IDLE_MAX, Order, Program, Report, Task, Usage, checkpoint};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 use signal_hook::consts::{
@@ -119,6 +122,9 @@ struct Supervisor {
     has_allowed_restart: bool,
     /// Whether no next agent has come, and the program is in its grace.
     is_abandoned: bool,
+    /// Set by SIGTERM.
+    is_signalled: Arc<AtomicBool>,
+    eviction: Eviction,
 }
 
 impl Supervisor {
@@ -131,10 +137,12 @@ impl Supervisor {
         signal_hook::low_level::pipe::register(SIGCHLD, died)?;
         // A service manager that stops the agent may send a signal to every process of the service, and a program may send
         // one to its parent. The supervisor must survive that, because the agent ends it in its own order; only SIGKILL and
-        // SIGSTOP cannot be caught. Nobody reads the flag, and started programs do not inherit the handlers.
-        for signal in [SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGPIPE] {
+        // SIGSTOP cannot be caught. Started programs do not inherit the handlers.
+        for signal in [SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGPIPE] {
             signal_hook::flag::register(signal, Arc::default())?;
         }
+        let is_signalled = Arc::default();
+        signal_hook::flag::register(SIGTERM, Arc::clone(&is_signalled))?;
         rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
         // A sandbox may forbid it.
         let _same_score = watch::die_before_agent();
@@ -155,6 +163,8 @@ impl Supervisor {
             legacy: None,
             has_allowed_restart: false,
             is_abandoned: false,
+            is_signalled,
+            eviction: Eviction::default(),
         })
     }
 
@@ -170,6 +180,7 @@ impl Supervisor {
             while let Some(order) = agent.next_order() {
                 self.obey(order, &mut agent)?;
             }
+            self.observe(&agent);
             if !agent.is_there() {
                 // The next agent gets a new connection, and hears only of the last task.
                 self.batch = None;
@@ -201,6 +212,7 @@ impl Supervisor {
             watched.map(|it| it.watch.pause()),
             is_looking.then_some(LOOK_INTERVAL),
             self.batch.as_ref().map(Batch::time_left),
+            self.eviction.held_until.map(|until| until.saturating_sub(since_boot())),
         ];
         let pause = pauses.into_iter().flatten().min().and_then(|pause| pause.try_into().ok());
         match poll(&mut sources, pause.as_ref()) {
@@ -248,6 +260,7 @@ impl Supervisor {
             }
             Order::AskToEnd | Order::Kill => {
                 self.legacy = None;
+                self.eviction.obey_agent();
                 match &mut self.running {
                     Some(running) if order == Order::Kill => running.tree.kill(),
                     Some(running) => running.tree.terminate(),
@@ -284,6 +297,7 @@ impl Supervisor {
 
     fn begin(&mut self, task: &mut Task) -> io::Result<()> {
         self.legacy = None;
+        self.eviction.begin_task(since_boot());
         self.meter.begin(self.running.is_some());
         self.output.begin(take(&mut task.log), take(&mut task.cut), take(&mut task.hidden));
         self.alarm.set(task.until)
@@ -378,7 +392,43 @@ impl Supervisor {
         if let Some(batch) = self.batch.take_if(|it| has_lost_program || it.time_left().is_zero()) {
             batch.end(running.has_task, agent);
         }
-        let Some(end) = running.end else { return Ok(()) };
+        self.report_end(agent, is_late)
+    }
+
+    fn observe(&mut self, agent: &Agent) {
+        let is_signalled = self.is_signalled.swap(false, Ordering::Relaxed);
+        self.eviction.observe(since_boot(), is_signalled, agent.is_there());
+    }
+
+    /// Returns whether the task's outcome must wait. One that is discarded becomes [`End::Late`], which no agent counts.
+    fn holds_outcome(&mut self, agent: &Agent) -> bool {
+        self.observe(agent);
+        self.eviction.held_until = None;
+        let has_outcome =
+            |it: &&mut Running| it.end.is_some() || it.reply.is_some() || it.tree.is_lingering();
+        let Some(running) = self.running.as_mut().filter(has_outcome) else { return false };
+        self.eviction.is_ordered |= self.alarm.has_rung();
+        let verdict = match running.has_task {
+            true => self.eviction.judge(since_boot(), running.tree.is_terminated()),
+            false => Verdict::Report,
+        };
+        match verdict {
+            Verdict::Discard => {
+                (running.reply, running.end) = (None, running.end.and(Some(End::Late)));
+                running.tree.kill();
+            }
+            Verdict::Report if running.tree.is_lingering() => running.tree.kill(),
+            Verdict::Report | Verdict::Hold => {}
+        }
+        verdict == Verdict::Hold
+    }
+
+    /// Reports the end of the program unless it is held, and goes on with the batch.
+    fn report_end(&mut self, agent: &mut Agent, is_late: bool) -> io::Result<()> {
+        let Some(running) = &mut self.running else { return Ok(()) };
+        let Some(end) = running.end.filter(|_| self.eviction.held_until.is_none()) else {
+            return Ok(());
+        };
         let is_written = self.output.is_written();
         if is_written || is_late {
             let (stdout, stderr) = self.output.take_tails();
@@ -407,7 +457,7 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Reports the reply of a persistent program.
+    /// Judges the task's outcome, and reports it if it is the reply of a persistent program.
     fn pass_on_reply(&mut self, agent: &mut Agent) -> io::Result<()> {
         let Some(running) = &mut self.running else { return Ok(()) };
         if let Some(reply) = running.streams.take_reply() {
@@ -415,7 +465,9 @@ impl Supervisor {
             self.output.finish();
             running.reply = Some(reply);
         }
-        if self.output.is_written()
+        if !self.holds_outcome(agent)
+            && self.output.is_written()
+            && let Some(running) = &mut self.running
             && let Some(line) = running.reply.take()
         {
             let (stdout, stderr) = self.output.take_tails();

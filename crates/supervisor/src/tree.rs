@@ -60,6 +60,18 @@ impl ProcessTree {
         self.is_late
     }
 
+    /// Whether SIGTERM has ended the program, or the command of a shell.
+    pub(crate) fn is_terminated(&self) -> bool {
+        let signal =
+            |it: WaitStatus| it.terminating_signal().or_else(|| it.exit_status()?.checked_sub(128));
+        self.status.and_then(signal) == Some(Signal::TERM.as_raw())
+    }
+
+    /// Whether processes outlive a program that SIGTERM from outside has ended. They may be saving their state.
+    pub(crate) fn is_lingering(&self) -> bool {
+        self.status.is_some() && !self.is_in_grace && !self.is_ending
+    }
+
     /// Whether it dies already.
     pub(crate) fn is_ending(&self) -> bool {
         self.is_ending
@@ -110,11 +122,11 @@ impl ProcessTree {
     pub(crate) fn reap(&mut self) -> io::Result<Option<End>> {
         loop {
             match rustix::process::wait(WaitOptions::NOHANG) {
-                Ok(Some((pid, status))) if pid == self.group && self.is_in_grace => {
-                    self.status = Some(status)
-                }
                 Ok(Some((pid, status))) if pid == self.group => {
                     self.status = Some(status);
+                    if self.is_in_grace || self.is_terminated() {
+                        continue;
+                    }
                     // The remaining processes are not needed any more. The group's number cannot have been
                     // reused in the short time since the wait, so this kills no other process.
                     self.is_ending = true;
@@ -133,7 +145,10 @@ impl ProcessTree {
                     }
                     return Ok(None);
                 }
-                Err(Errno::CHILD) => return Ok(Some(self.end())),
+                Err(Errno::CHILD) => {
+                    self.is_ending = true;
+                    return Ok(Some(self.end()));
+                }
                 Err(error) => return Err(error.into()),
             }
         }
