@@ -8,14 +8,17 @@ use ringrift_system::clock::Clock;
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
 
 use super::harness::{Running, launch, start, until};
 
 /// Forwards connections, as a provider's port mapping does.
 async fn forward(outside: TcpListener, inside: String) {
+    let mut connections = JoinSet::new();
     while let Ok((mut caller, _)) = outside.accept().await {
         let Ok(mut called) = TcpStream::connect(&inside).await else { continue };
-        tokio::spawn(async move { tokio::io::copy_bidirectional(&mut caller, &mut called).await });
+        connections
+            .spawn(async move { tokio::io::copy_bidirectional(&mut caller, &mut called).await });
     }
 }
 
@@ -31,6 +34,31 @@ async fn a_worker_gets_tasks_from_a_leader_with_one_mapped_port() {
     assert_eq!(a.get("/runs/r?wait_seconds=60").await.ok()["phase"], "succeeded");
     b.stop().await;
     a.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_the_voters_cannot_call_hands_over() {
+    let outside = TcpListener::bind("127.0.0.68:0").await.unwrap();
+    let mapped = outside.local_addr().unwrap();
+    let a =
+        start(&format!("--node-id a --slots 0 --listen 127.0.0.68:0 --advertise {mapped}")).await;
+    let mapping = tokio::spawn(forward(outside, a.address.clone()));
+    let b = start(&format!("--node-id b --slots 0 --join {mapped}")).await;
+    let c = start(&format!("--node-id c --slots 0 --join {mapped}")).await;
+    until("a leads three voters", || async {
+        a.post("/cluster/transfer", &json!({ "to": "a" })).await;
+        let status = a.get("/raft/status").await.ok();
+        (status["leader_id"] == "a" && status["voters"].as_array()?.len() == 3).then_some(())
+    })
+    .await;
+    mapping.abort();
+    mapping.await.unwrap_err();
+    until("another voter takes the requests", || async {
+        let leader = b.get("/cluster/members").await.json()["leader_id"].take();
+        (leader == "b" || leader == "c").then_some(())
+    })
+    .await;
+    tokio::join!(a.stop(), b.stop(), c.stop());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -16,6 +16,7 @@ mod missing;
 mod packer;
 mod pairs;
 mod planner;
+mod reachable;
 mod runners;
 mod ticker;
 mod voters;
@@ -24,6 +25,7 @@ use std::sync::Arc;
 
 pub use archiver::Archiver;
 use futures::future::BoxFuture;
+pub use reachable::stay_reachable;
 use ringrift_consensus::Consensus;
 use ringrift_core::command::Command;
 use ringrift_core::event::{Duty, Incident};

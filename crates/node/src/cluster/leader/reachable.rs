@@ -1,0 +1,73 @@
+//! Hands leadership over when the other voters cannot call this agent.
+//!
+//! Raft does not notice that, since the leader opens its connections. So the leader sends each voter a request that comes back
+//! to it, as those of workers do.
+
+use std::time::Duration;
+
+use futures::future::{BoxFuture, join_all};
+use reqwest::Method;
+use ringrift_consensus::Consensus;
+use ringrift_core::id::NodeId;
+use ringrift_wire::problem::{Code, Problem};
+
+use super::leads;
+use crate::net::peers::{Peers, collect_reply};
+
+/// Time between two probes, and the timeout of one. A voter looks for its leader for two seconds.
+const PROBE_PERIOD: Duration = Duration::from_secs(5);
+/// Only the leader replies to it, from memory.
+const PROBE_PATH: &str = "/cluster/store";
+
+/// Returns when consensus has stopped.
+pub fn stay_reachable<'a>(consensus: Option<&'a Consensus>, peers: &'a Peers) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let Some(consensus) = consensus else { return };
+        let mut failed_in = None;
+        while leads(consensus).await {
+            tokio::time::sleep(PROBE_PERIOD).await;
+            let status = consensus.status();
+            let others =
+                status.voters.iter().filter(|it| it.node_id != consensus.this_member().node_id);
+            let probes =
+                others.map(|it| async { (&it.node_id, probe(peers, &it.http_address).await) });
+            let heir = heir(&join_all(Vec::from_iter(probes)).await);
+            // A single failure may be the end of an election or of a partition.
+            let is_repeated =
+                std::mem::replace(&mut failed_in, heir.map(|_| status.term)) == Some(status.term);
+            if let Some(heir) = heir.filter(|_| is_repeated) {
+                tracing::warn!(%heir, "no voter can call this leader; handing over. Check its firewall and --advertise");
+                if let Err(error) = consensus.transfer(Some(heir)).await {
+                    tracing::warn!(%error, "cannot hand over leadership");
+                }
+            }
+        }
+    })
+}
+
+/// Whether a voter reaches the leader; `None` without a reply, which overload causes too.
+async fn probe(peers: &Peers, address: &str) -> Option<bool> {
+    let reply = peers.send(Method::GET, address, PROBE_PATH, |it| it.timeout(PROBE_PERIOD));
+    let body = collect_reply(reply.await.ok()?).await.ok()?;
+    let code = serde_json::from_slice::<Problem>(&body).map(|problem| problem.code);
+    Some(!matches!(code, Ok(Code::LeaderUnknown | Code::LeaderUnreachable)))
+}
+
+/// While any voter reaches the leader, the fault may be that of the others.
+fn heir<'a>(probes: &[(&'a NodeId, Option<bool>)]) -> Option<&'a NodeId> {
+    let find = |reaches| probes.iter().find(|it| it.1 == Some(reaches)).map(|it| it.0);
+    find(false).filter(|_| find(true).is_none())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neither_silence_nor_one_broken_link_moves_leadership() {
+        let [a, b] = &["a", "b"].map(|name| name.parse::<NodeId>().unwrap());
+        assert_eq!(heir(&[(a, None), (b, None)]), None);
+        assert_eq!(heir(&[(a, Some(true)), (b, Some(false))]), None);
+        assert_eq!(heir(&[(a, None), (b, Some(false))]), Some(b));
+    }
+}
