@@ -134,7 +134,7 @@ impl AppState {
                 Some(data) => data.reconnect(ways),
                 None => Data::new(ways, data_dir.data(), config),
             },
-            archiver: Archiver::new(config.store.clone(), requests.clock),
+            archiver: Archiver::new(config.store.clone(), data_dir.path(), requests.clock),
             match_program: config.match_program.clone(),
             streams: Arc::new(Streams::new()),
             places: observe::Places::new(),

@@ -8,6 +8,7 @@ pub mod keys;
 pub mod leader;
 pub mod modes;
 pub mod notify;
+mod origin;
 pub mod restore;
 pub mod ssh;
 pub mod tenure;

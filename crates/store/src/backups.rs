@@ -10,6 +10,7 @@ use ringrift_spec::data::BlobId;
 use ringrift_spec::time::Moment;
 use serde::{Deserialize, Serialize};
 
+use super::lineage::{self, History};
 use super::{Bucket, Content};
 
 const BACKUPS: &str = "backups";
@@ -47,10 +48,13 @@ impl fmt::Display for BackupName {
 }
 
 /// A backup counts once this exists.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     /// The clusters that its cluster was restored from, the latest first.
     pub ancestors: Vec<String>,
+    /// The time of the state that its cluster began with. Agents of format 10 do not write it.
+    #[serde(default)]
+    pub forked: Option<Moment>,
     /// The blobs that stay as long as the backup does.
     pub blobs: BTreeSet<BlobId>,
 }
@@ -110,8 +114,31 @@ impl Bucket {
     async fn manifest(&self, name: &BackupName) -> io::Result<Manifest> {
         let content = self.get(&self.backup_path(name, MANIFEST)).await?;
         serde_json::from_slice(&object_store::collect_bytes(content, None).await?).map_err(
-            |error| io::Error::other(format!("the manifest of {name} is damaged: {error}")),
+            |error| {
+                io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    format!("the manifest of {name} is damaged: {error}"),
+                )
+            },
         )
+    }
+
+    /// `names` are backups of one cluster, the oldest first.
+    async fn history(&self, names: &[BackupName]) -> io::Result<Option<History>> {
+        let Some((oldest, newest)) = names.first().zip(names.last()) else { return Ok(None) };
+        let manifest = self.manifest(newest).await?;
+        let forked = manifest.forked.unwrap_or(oldest.created);
+        Ok(Some(History { name: newest.clone(), manifest, forked }))
+    }
+
+    /// The value of [`Manifest::forked`] that the cluster's backups pass on to the next one.
+    pub async fn forked(&self, cluster: &str) -> io::Result<Option<Moment>> {
+        let names = self.backups(cluster).await?;
+        match self.history(&names).await {
+            // A damaged manifest must not prevent the next backup. The earliest time makes a restore ask.
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(Some(Moment(0))),
+            history => Ok(history?.map(|it| it.forked)),
+        }
     }
 
     /// Deletes all but the newest backups of a cluster, and the remains of interrupted ones.
@@ -139,29 +166,28 @@ impl Bucket {
     /// Finds the newest backup. `wanted` is the name of a backup or the id of a cluster.
     ///
     /// # Errors
-    /// If there is none, if unrelated clusters share the store, or if blobs are missing and the backup was not named.
+    /// If there is none, if the store has several histories, or if blobs are missing and the backup was not named.
     pub async fn choose(&self, wanted: Option<&str>) -> io::Result<Chosen> {
         let refuse = |text: String| Err(io::Error::other(text));
         let is_named = |name: &BackupName| wanted == Some(name.to_string().as_str());
-        let mut newest = self.all_backups().await?;
-        newest.reverse();
-        newest.retain(|name| is_named(name) || wanted.is_none_or(|id| id == name.cluster));
-        let (mut seen, mut candidates) = (BTreeSet::new(), Vec::new());
-        newest.retain(|name| seen.insert(name.cluster.clone()));
-        for name in newest {
-            candidates.push((self.manifest(&name).await?, name));
+        let mut histories = Vec::new();
+        for cluster in self.clusters().await? {
+            let mut names = self.backups(&cluster).await?;
+            names.retain(|name| is_named(name) || wanted.is_none_or(|id| id == cluster));
+            histories.extend(self.history(&names).await?);
         }
-        let replaced = BTreeSet::from_iter(candidates.iter().flat_map(|it| it.0.ancestors.clone()));
-        candidates.retain(|(_, name)| !replaced.contains(&name.cluster));
+        let mut candidates = lineage::tips(histories);
         if candidates.len() > 1 {
-            let describe =
-                |(it, name): &(Manifest, BackupName)| format!("{name} ({} blobs)", it.blobs.len());
+            let describe = |History { name, manifest, .. }: &History| {
+                let origin = manifest.ancestors.first().map(|id| format!(", restored from {id}"));
+                format!("{name} ({} blobs{})", manifest.blobs.len(), origin.unwrap_or_default())
+            };
             let names = Vec::from_iter(candidates.iter().map(describe)).join(", ");
             return refuse(format!(
-                "it has backups of several clusters; choose with --backup: {names}"
+                "it has backups of several clusters, whose histories differ; choose with --backup: {names}"
             ));
         }
-        let Some((manifest, name)) = candidates.pop() else {
+        let Some(History { manifest, name, .. }) = candidates.pop() else {
             return refuse(match wanted {
                 Some(wanted) => format!(
                     "it has no backup {wanted}; `ringrift-agent restore --store URL --list` shows all"
@@ -199,7 +225,11 @@ mod tests {
         let ancestors = line[1..].iter().map(ToString::to_string).collect();
         bucket.put_blob(line[0], (blob, 1), content()).await.unwrap();
         bucket
-            .put_backup(&name, content(), &Manifest { ancestors, blobs: [blob].into() })
+            .put_backup(
+                &name,
+                content(),
+                &Manifest { ancestors, forked: None, blobs: [blob].into() },
+            )
             .await
             .unwrap();
         name
@@ -229,11 +259,11 @@ mod tests {
         let bucket = Bucket::open(directory.path().to_str().unwrap()).unwrap();
         let refusal = async |wanted| bucket.choose(wanted).await.unwrap_err().to_string();
         assert!(refusal(None).await.contains("no complete backup"));
-        write(&bucket, &["old"], 9, A).await;
+        write(&bucket, &["old"], 1, A).await;
         write(&bucket, &["new", "old"], 2, A).await;
         let newest = write(&bucket, &["new", "old"], 3, B).await;
         assert_eq!(bucket.choose(None).await.unwrap().name, newest);
-        write(&bucket, &["stranger"], 10, A).await;
+        write(&bucket, &["old"], 3, A).await;
         assert!(refusal(None).await.contains("several clusters"));
         bucket.delete_blobs("new", &[B]).await.unwrap();
         assert!(refusal(Some("new")).await.contains("were deleted"));

@@ -8,6 +8,7 @@
 
 mod backups;
 mod connect;
+mod lineage;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

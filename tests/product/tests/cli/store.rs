@@ -260,3 +260,26 @@ async fn a_backup_file_has_named_blobs_and_models_and_counts_the_rest() {
     let champion = new.run("training model heap").await;
     new.run(&format!("data get {champion} {file}.champion")).await;
 }
+
+#[tokio::test]
+async fn a_rehearsed_restore_does_not_hide_later_backups() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, store) = (dir.path(), format!("--store={}/bucket", dir.path().display()));
+    let original = StoreNode::start(dir, "original", "", &store).await;
+    original.run("cluster backup --store").await;
+    assert!(restore(&["--node-id", "drill", &store], &dir.join("drill")).await.status.success());
+    original.run("submit --run-id later -- true").await;
+    let later = json(&typed(&original.http, "cluster backup --store --json").await)["name"].take();
+    original.vanish().await;
+    // All backups of the rehearsal are newer than those of the original.
+    let drill = StoreNode::start(dir, "drill", "", &store).await;
+    drill.run("cluster backup --store").await;
+    drill.vanish().await;
+
+    let refused = String::from_utf8(restore(&[&store], &dir.join("new")).await.stderr).unwrap();
+    let later = later.as_str().unwrap();
+    assert!(refused.contains(later) && refused.contains("restored from"), "{refused}");
+    let new =
+        StoreNode::start(dir, "new", "", &format!("{store} --restore --backup {later}")).await;
+    new.run("get later").await;
+}

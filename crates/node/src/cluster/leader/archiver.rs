@@ -3,6 +3,7 @@
 //! One task uploads, backs up and deletes in turn, so it never deletes a blob that a backup in progress needs.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -22,8 +23,8 @@ use ringrift_system::clock::Clock;
 use ringrift_wire::store::{StoreStatus, StoredBackup};
 use tokio::sync::watch;
 
-use crate::cluster::backup;
 use crate::cluster::leader::{clipped, leads, tell_of_duty};
+use crate::cluster::{backup, origin};
 use crate::local::data::{Data, DataError};
 use crate::settings::config::StoreSettings;
 
@@ -47,6 +48,7 @@ type Lengths = BTreeMap<BlobId, u64>;
 pub struct Archiver {
     settings: StoreSettings,
     clock: Clock,
+    origin: Option<(String, Moment)>,
     /// A backup of this time or later was asked for.
     requested_ms: AtomicU64,
     last_backup: watch::Sender<Option<BackupName>>,
@@ -60,9 +62,9 @@ struct Schedule {
 }
 
 impl Archiver {
-    pub fn new(settings: StoreSettings, clock: Clock) -> Self {
+    pub fn new(settings: StoreSettings, data_dir: &Path, clock: Clock) -> Self {
         let (requested_ms, last_backup, problem) = Default::default();
-        Self { settings, clock, requested_ms, last_backup, problem }
+        Self { settings, clock, origin: origin::read(data_dir), requested_ms, last_backup, problem }
     }
 
     /// The state of the store, on the leader.
@@ -183,7 +185,11 @@ impl Archiver {
             // Names keep their order when a clock is behind.
             let created =
                 self.clock.wall().max(requested).max(Moment(last.map_or(0, |at| at.0 + 1)));
-            let (name, stored) = archive.back_up(created).await?;
+            let forked = match &self.origin {
+                Some((cluster, forked)) if *cluster == archive.cluster => *forked,
+                _ => archive.bucket.forked(&archive.cluster).await?.unwrap_or(created),
+            };
+            let (name, stored) = archive.back_up(created, forked).await?;
             self.last_backup.send_replace(Some(name));
             due.backup = now.saturating_add(period);
             archive
@@ -313,7 +319,7 @@ impl Archive<'_> {
     }
 
     /// Also returns the listing of blobs by which it has checked the backup.
-    async fn back_up(&self, created: Moment) -> Result<(BackupName, Lengths)> {
+    async fn back_up(&self, created: Moment, forked: Moment) -> Result<(BackupName, Lengths)> {
         let stored = self.reconcile().await?;
         // A blob stays in the catalog for longer than a snapshot may take, so one of the two looks sees it.
         let mut blobs = self.select(|it, id| !it.lost().contains(id));
@@ -323,8 +329,11 @@ impl Archive<'_> {
             backup::state(ringrift_wire::backup::begin(&head)?, &snapshot)?
         };
         blobs.extend(self.select(|it, id| !it.lost().contains(id)));
-        let manifest =
-            Manifest { ancestors: self.ancestors(), blobs: blobs.keys().copied().collect() };
+        let manifest = Manifest {
+            ancestors: self.ancestors(),
+            forked: Some(forked),
+            blobs: blobs.keys().copied().collect(),
+        };
         blobs.retain(|id, bytes| stored.get(id) != Some(&*bytes));
         self.upload(blobs).await?;
         let name = BackupName { cluster: self.cluster.clone(), created };

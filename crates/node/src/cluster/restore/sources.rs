@@ -18,6 +18,7 @@ use ringrift_wire::status::RaftStatus;
 
 use super::{Begun, BlobCounts, Refused};
 use crate::cluster::join::drawn_cluster_id;
+use crate::cluster::origin;
 use crate::local::data::unpack_blobs;
 use crate::net::peers::Peers;
 use crate::settings::config::Config;
@@ -106,11 +107,8 @@ pub(super) fn from_file(
     };
     let (data_dir, cluster_id) = (directory.path().to_owned(), drawn_cluster_id()?);
     let restored = restore::restore_with(file, &data_dir, &node_id, &cluster_id, now, relocate);
-    Ok(Begun {
-        restored: restored.map_err(Refused::Restore)?,
-        node_id,
-        data_dir,
-        head: Some(head),
-        blobs,
-    })
+    let restored = restored.map_err(Refused::Restore)?;
+    origin::write(&data_dir, &cluster_id, Moment(head.created_ms))
+        .map_err(|source| Refused::Disk { what: "write in", path: data_dir.clone(), source })?;
+    Ok(Begun { restored, node_id, data_dir, head: Some(head), blobs })
 }
