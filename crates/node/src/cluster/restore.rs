@@ -1,5 +1,6 @@
 //! `ringrift-agent restore`: a directory becomes the first voter of a new cluster.
 
+mod search;
 mod sources;
 
 use std::ffi::OsString;

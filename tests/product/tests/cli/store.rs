@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ringrift_harness::agents::{Binaries, SECRET, free_ports, wait_for};
 use ringrift_harness::program::Program;
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use tempfile::TempPath;
 use tokio::process::Command;
@@ -34,7 +35,18 @@ struct StoreNode {
 
 impl StoreNode {
     async fn start(dir: &Path, name: &str, variables: &str, flags: &str) -> Self {
-        let [http, swim, raft] = free_ports().unwrap();
+        let node = Self::launch(dir, name, variables, flags, free_ports().unwrap());
+        node.logs("ready:").await;
+        node
+    }
+
+    fn launch(
+        dir: &Path,
+        name: &str,
+        variables: &str,
+        flags: &str,
+        [http, swim, raft]: [u16; 3],
+    ) -> Self {
         let http = format!("127.0.0.1:{http}");
         let flags = format!(
             "--node-id {name} --data-dir {name} --listen {http} --swim-port {swim} --raft-port {raft} \
@@ -42,11 +54,12 @@ impl StoreNode {
         );
         let program =
             isolated(dir, name, (variables, &Binaries::locate(None).unwrap().agent(), &flags));
-        let node = Self { program, http, disk: dir.join(name) };
-        let ready =
-            || async { node.log().contains("ready:").then_some(Some(())).ok_or(node.log()) };
-        wait_for("the agent is ready", LIMIT, ready).await.unwrap();
-        node
+        Self { program, http, disk: dir.join(name) }
+    }
+
+    async fn logs(&self, part: &str) {
+        let look = || async { self.log().contains(part).then_some(Some(())).ok_or(self.log()) };
+        wait_for(part, LIMIT, look).await.unwrap();
     }
 
     fn log(&self) -> String {
@@ -282,4 +295,41 @@ async fn a_rehearsed_restore_does_not_hide_later_backups() {
     let new =
         StoreNode::start(dir, "new", "", &format!("{store} --restore --backup {later}")).await;
     new.run("get later").await;
+}
+
+#[tokio::test]
+async fn a_silent_cluster_is_not_forked() {
+    let (dir, store) = (tempfile::tempdir().unwrap(), "RINGRIFT_STORE=bucket");
+    let living = StoreNode::start(dir.path(), "living", store, "").await;
+    living.run("cluster backup --store").await;
+    living.program.signal(Signal::STOP).unwrap();
+    let flags = format!("--restore --bootstrap --join {}", living.http);
+    let new = StoreNode::launch(dir.path(), "new", store, &flags, free_ports().unwrap());
+    new.logs("--restore waits").await;
+    living.program.signal(Signal::CONT).unwrap();
+    new.logs("--restore has no effect").await;
+    living.shows("cluster members", "2 of 3 voters").await;
+}
+
+/// The chart gives all voters the same flags. Here `127.1` is the name of the first pod, for the same address.
+#[tokio::test]
+async fn empty_voters_that_ask_each_other_restore_unattended() {
+    let (dir, store) = (tempfile::tempdir().unwrap(), "RINGRIFT_STORE=bucket");
+    let old = StoreNode::start(dir.path(), "old", store, "").await;
+    old.run("submit --run-id kept -- true").await;
+    old.run("cluster backup --store").await;
+    old.vanish().await;
+    let pods = [("a", "127.1"), ("b", "127.0.0.1"), ("c", "127.0.0.1")]
+        .map(|(name, host)| (name, host, free_ports().unwrap()));
+    let join = pods.map(|(_, host, [port, ..])| format!("--join={host}:{port}")).join(" ");
+    let voters = pods.map(|(name, host, ports)| {
+        let flags = format!("--advertise={host} {join} --bootstrap-host=127.1 --restore --backup=");
+        StoreNode::launch(dir.path(), name, store, &flags, ports)
+    });
+    voters[2].shows("cluster members", "3 of 3 voters").await;
+    voters[2].run("get kept").await;
+    assert_eq!(
+        voters.each_ref().map(|it| it.log().contains("the backup was taken")),
+        [true, false, false]
+    );
 }

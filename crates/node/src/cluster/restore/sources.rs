@@ -14,8 +14,8 @@ use ringrift_core::time::Moment;
 use ringrift_store::{Bucket, Chosen};
 use ringrift_system::data_dir::DataDir;
 use ringrift_wire::backup::{BackupError, Reader};
-use ringrift_wire::status::RaftStatus;
 
+use super::search::finds_cluster;
 use super::{Begun, BlobCounts, Refused};
 use crate::cluster::join::drawn_cluster_id;
 use crate::cluster::origin;
@@ -32,15 +32,7 @@ pub fn at_start<'a>(
 ) -> BoxFuture<'a, anyhow::Result<()>> {
     Box::pin(async move {
         let Some(bucket) = &config.store.bucket else { return Ok(()) };
-        let mut has_cluster = restore::copy_in(directory.path()).is_some();
-        for address in config.join_addresses() {
-            has_cluster = has_cluster
-                || peers
-                    .ask::<RaftStatus>(address, "/raft/status")
-                    .await
-                    .is_some_and(|it| it.raft_initialized);
-        }
-        if has_cluster {
+        if restore::copy_in(directory.path()).is_some() || finds_cluster(config, peers).await? {
             tracing::info!(
                 "--restore has no effect, since the data directory has a log or --join leads to a cluster"
             );
