@@ -103,7 +103,7 @@ impl Bucket {
         (id, bytes): (BlobId, u64),
     ) -> io::Result<()> {
         let source = self.blob_path(from, id);
-        self.make_private(to).await?;
+        self.require(to).await?;
         if self.objects.copy(&source, &self.blob_path(to, id)).await.is_ok() {
             return Ok(());
         }
@@ -145,7 +145,7 @@ impl Bucket {
         bytes: u64,
         mut content: Content,
     ) -> io::Result<()> {
-        self.make_private(cluster).await?;
+        self.require(cluster).await?;
         let part =
             usize::try_from(PART_BYTES_MIN.max(bytes / PARTS_MAX)).map_err(io::Error::other)?;
         let mut writer = BufWriter::with_capacity(Arc::clone(&self.objects), path, part)
@@ -174,8 +174,20 @@ impl Bucket {
         Ok(())
     }
 
-    /// Backups contain the environment variables of tasks, which other users must not read.
-    async fn make_private(&self, cluster: &str) -> io::Result<()> {
+    /// Fails if a cluster's directory has vanished. Otherwise an unmounted share would look empty, and the disk below it would
+    /// get the backups.
+    pub async fn require(&self, cluster: &str) -> io::Result<()> {
+        match self.directory.as_ref().map(|directory| directory.join(cluster)) {
+            Some(path) if !tokio::fs::try_exists(&path).await? => Err(io::Error::other(format!(
+                "{} has vanished; mount it again, or create it with mode 700 to fill it anew",
+                path.display()
+            ))),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Creates a cluster's directory. It is private, since backups contain the environment variables of tasks.
+    pub async fn create(&self, cluster: &str) -> io::Result<()> {
         let Some(directory) = &self.directory else { return Ok(()) };
         tokio::fs::DirBuilder::new()
             .recursive(true)

@@ -333,3 +333,17 @@ async fn empty_voters_that_ask_each_other_restore_unattended() {
         [true, false, false]
     );
 }
+
+#[tokio::test]
+async fn a_directory_that_has_vanished_is_a_fault_until_it_returns() {
+    let dir = tempfile::tempdir().unwrap();
+    let [bucket, away] = ["bucket", "away"].map(|name| dir.path().join(name));
+    let node = StoreNode::start(dir.path(), "a", "RINGRIFT_STORE=bucket", "").await;
+    node.run("cluster backup --store").await;
+    fs::rename(&bucket, &away).unwrap();
+    assert!(!typed(&node.http, "cluster backup --store").await.status.success());
+    node.shows("status", "has vanished").await;
+    assert!(!bucket.exists());
+    fs::rename(&away, &bucket).unwrap();
+    node.logs("the store is up to date again").await;
+}

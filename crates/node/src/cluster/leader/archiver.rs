@@ -164,6 +164,7 @@ impl Archiver {
         let Some(archive) = self.archive(consensus, data).await? else { return Ok(()) };
         let (now, period) = (self.clock.monotonic(), self.settings.backup_period);
         if schedule.as_ref().is_none_or(|due| now >= due.probe) {
+            archive.open().await?;
             self.last_backup.send_replace(archive.bucket.backups(&archive.cluster).await?.pop());
             schedule.iter_mut().for_each(|due| due.probe = now + PROBE_PERIOD);
         }
@@ -225,6 +226,9 @@ impl Archiver {
                 format >= FORMAT_10,
                 "the store is used once the upgrade of all voters is complete"
             );
+            if let Some(bucket) = bucket {
+                bucket.create(&cluster).await?;
+            }
             consensus.propose(vec![Command::ChangeData(DataChange::SetStore { location })]).await?;
         }
         Ok(bucket.map(|bucket| Archive { bucket, cluster, consensus, data }))
@@ -248,6 +252,16 @@ impl Archive<'_> {
 
     fn ancestors(&self) -> Vec<String> {
         self.consensus.read(|machine| machine.catalog().store().ancestors.clone())
+    }
+
+    /// A restored cluster creates its directory beside that of an ancestor, which shows that the store is mounted.
+    async fn open(&self) -> Result<()> {
+        for ancestor in self.ancestors() {
+            if self.bucket.require(&ancestor).await.is_ok() {
+                self.bucket.create(&self.cluster).await?;
+            }
+        }
+        Ok(self.bucket.require(&self.cluster).await?)
     }
 
     async fn record(&self, blobs: Vec<BlobId>, is_stored: bool) -> Result<()> {
@@ -278,6 +292,8 @@ impl Archive<'_> {
                 .await?;
             stored.extend(wanted);
         }
+        // The listing of a missing directory is empty.
+        self.bucket.require(&self.cluster).await?;
         for is_stored in [true, false] {
             let mut wrong = self.select(|it, id| it.store().blobs.contains(id) != is_stored);
             wrong.retain(|id, bytes| (stored.get(id) == Some(&*bytes)) == is_stored);
