@@ -255,7 +255,8 @@ pub enum MembershipError {
     /// The newcomer belongs to another cluster.
     #[error(
         "{node_id} belongs to cluster {cluster_id:?}; to join this one, start it with an empty --data-dir (its \
-         queue stays in the old one); to keep the old cluster, start it without --join"
+         queue stays in the old one; after a restore, move `data` with its blobs over); \
+         to keep the old cluster, start it without --join"
     )]
     Foreign {
         /// The newcomer.

@@ -29,7 +29,7 @@ const NOT_OURS: &str = "lost+found";
 
 /// Start a new cluster from a backup in an empty directory, or with --alone from the replica of the
 /// only surviving agent. The new cluster has a different id, so agents of the old one can join only
-/// with empty data directories.
+/// with new data directories.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "ringrift-agent restore")]
 struct RestoreArgs {
@@ -301,8 +301,10 @@ fn report(begun: &Begun, json: bool) {
         );
     } else {
         println!(
-            "start {node_id} again, without --join. Agents of the old cluster can join it with --join and an empty \
-             --data-dir"
+            "start {node_id} again, without --join. Agents of the old cluster can join it with --join and a new \
+             --data-dir\n\
+             first move `data` from each old directory into the new one: it may hold the only copies of checkpoints \
+             and other blobs"
         );
     }
 }
