@@ -141,8 +141,7 @@ async fn run_items(
     gpu_probe: Option<PathBuf>,
     stop: CancellationToken,
 ) -> Result<(), RunError> {
-    let node_id = pool::runner(&args.pool, &args.pod);
-    let node_id = node_id.ok_or_else(|| {
+    let node_id = pool::runner(&args.pool, &args.pod).ok_or_else(|| {
         system("name this runner", &"--pool must be a namespace and a name, such as lab:gpu")
     })?;
     let trust = (!args.authorities.is_empty()).then(|| Trust::of_authorities(&args.authorities));
@@ -170,6 +169,7 @@ async fn run_items(
         spool_dir: args.data_dir.join("spool"),
         // The kubelet watches the disk.
         disk_limit: 100,
+        has_slot_per_gpu: false,
         secrets_dir: args.data_dir.join("secrets"),
         restarts_within: Duration::ZERO,
         end: AgentEnd::default(),

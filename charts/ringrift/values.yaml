@@ -150,7 +150,7 @@ runners:
 agents:
   # agents.enabled installs a DaemonSet of agents. Use it only if you trust everyone who may create a Job.
   enabled: false
-  # agents.slots is how many tasks a node runs at once; null for its number of CPUs.
+  # agents.slots is how many tasks a node runs at once; null for its number of CPUs, or of GPUs if it has more.
   slots: null
   # agents.capabilities are what items of the queue may ask for, the same on all nodes.
   capabilities: []

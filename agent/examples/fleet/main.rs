@@ -110,6 +110,7 @@ impl Fleet {
             labels: Default::default(),
             match_program: "ringrift-match".into(),
             disk_limit: 100,
+            has_slot_per_gpu: false,
             secrets_dir: data_dir.join("secrets"),
             restarts_within: Duration::ZERO,
             end: Default::default(),

@@ -56,6 +56,7 @@ impl Work {
         let worker = WorkerConfig {
             node_id: node_id.clone(),
             slots: config.slots,
+            has_slot_per_gpu: config.has_slot_per_gpu,
             capabilities: config.capabilities.clone(),
             labels: config.labels.clone(),
             match_program: match_program.unwrap_or_else(|| PathBuf::from("ringrift-match")),

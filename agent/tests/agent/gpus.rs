@@ -227,3 +227,30 @@ async fn an_agent_gets_ready_while_its_driver_hangs() {
     };
     tokio::time::timeout(TIMEOUT, story).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_node_with_one_cpu_runs_a_task_on_each_gpu() {
+    let dir = tempfile::tempdir().unwrap();
+    build_driver(dir.path());
+    std::fs::write(dir.path().join("cards"), "0:1 GPU-a 1 ok A\n0:2 GPU-b 1 ok B\n").unwrap();
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let (_, cpus) = status.split_once("Cpus_allowed_list:\t").unwrap();
+    let mut agent = tokio::process::Command::new("taskset");
+    agent.args(["-c", cpus.split(['-', ',', '\n']).next().unwrap(), AGENT]);
+    agent.args(["--insecure-no-token", "--disk-limit", "100"]);
+    agent.current_dir(&dir).env("LD_LIBRARY_PATH", dir.path());
+    let (_agent, address) = launch(&mut agent, &dir.path().join("data")).await;
+    let client = Client::new(&[address], None, TIMEOUT).unwrap();
+    let argv = ["sh", "-c", "touch began-$RINGRIFT_INDEX; exec sleep 600"];
+    let job =
+        json!({ "argv": argv, "cwd": dir.path(), "completions": 2, "resources": { "gpus": 1 } });
+    let run = json!({ "run_id": "r", "spec": { "job": job } });
+    let begun = async {
+        while client.post::<_, Value>("/runs", &run).await.is_err()
+            || !["began-0", "began-1"].iter().all(|name| dir.path().join(name).exists())
+        {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    };
+    assert!(tokio::time::timeout(TIMEOUT, begun).await.is_ok(), "{:?}", client.run("r").await);
+}

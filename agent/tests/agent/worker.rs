@@ -58,6 +58,7 @@ impl Bench {
             match_program: runner(&root),
             spool_dir: root.path().join("spool"),
             disk_limit: 100,
+            has_slot_per_gpu: false,
             secrets_dir: root.path().join("secrets"),
             restarts_within,
             lease,

@@ -23,6 +23,8 @@ pub struct WorkerConfig {
     pub node_id: NodeId,
     /// Number of items that may run at the same time; with 0 the worker claims none.
     pub slots: u32,
+    /// Whether the slots grow to the number of GPUs. Tasks do not wait for the drivers, which may hang.
+    pub has_slot_per_gpu: bool,
     /// Capabilities of this node, which items can require.
     pub capabilities: BTreeSet<String>,
     /// This node's labels.

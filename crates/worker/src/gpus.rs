@@ -100,6 +100,9 @@ pub struct GpuAccess {
     /// Directories with the driver's libraries, in which the loader does not look by itself.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub library_path: Vec<String>,
+    /// The devices that this node offers.
+    #[serde(skip)]
+    pub count: usize,
 }
 
 impl GpuAccess {
@@ -155,7 +158,8 @@ mod tests {
     fn a_program_sees_the_devices_that_it_has_reserved_and_no_others() {
         let seen = |ids: &[&str], is_amd| {
             let numbers = [("GPU-a".to_owned(), 2), ("GPU-c".to_owned(), 5)].into();
-            let access = GpuAccess { is_amd, numbers, library_path: vec!["/driver".to_owned()] };
+            let access =
+                GpuAccess { is_amd, numbers, library_path: vec!["/driver".to_owned()], count: 2 };
             let device = |id: &&str| Device { device: 0, id: Some((*id).to_owned()), part: 1.0 };
             let own = [(NVIDIA_VARIABLE, "0"), ("LD_LIBRARY_PATH", "/own")];
             let mut env = own.map(|(name, value)| (name.to_owned(), value.to_owned())).into();

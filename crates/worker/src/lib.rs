@@ -276,6 +276,7 @@ impl Worker {
                     .idle_since
                     .send_replace(self.held.is_empty().then(|| self.clock.monotonic()));
             }
+            self.add_slots_for_gpus();
             self.claim_if_free();
             self.turn(cancel.cancelled()).await;
         }
@@ -323,6 +324,15 @@ impl Worker {
         let expiring = (!self.held.is_empty()).then_some(self.expires_at);
         let first = [claim, renew, expiring].into_iter().flatten().min();
         first.map_or(SLEEP_MAX, |at| at.saturating_sub(now)).min(SLEEP_MAX)
+    }
+
+    fn add_slots_for_gpus(&mut self) {
+        let gpus = self.config.gpu_access.borrow().as_ref().map_or(0, |access| access.count);
+        while self.config.has_slot_per_gpu && (self.config.slots as usize) < gpus {
+            self.config.slots += 1;
+            self.slots.add_one();
+            self.runners.supervisors.add_slot();
+        }
     }
 
     fn claim_if_free(&mut self) {

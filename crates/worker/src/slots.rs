@@ -109,6 +109,11 @@ impl Slots {
         }
     }
 
+    pub(super) fn add_one(&self) {
+        self.state().slots += 1;
+        self.permits.add_permits(1);
+    }
+
     // No code panics while it holds this lock.
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)

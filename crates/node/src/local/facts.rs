@@ -36,6 +36,7 @@ pub struct SharedFacts {
     peers: Peers,
     gpus: Cards,
     slots: u32,
+    has_slot_per_gpu: bool,
     settings_hash: String,
     data_dir: PathBuf,
     own: watch::Sender<Option<NodeFacts>>,
@@ -52,6 +53,7 @@ impl SharedFacts {
             peers,
             gpus,
             slots,
+            has_slot_per_gpu: config.has_slot_per_gpu,
             settings_hash,
             data_dir,
             own: watch::Sender::new(None),
@@ -148,6 +150,9 @@ impl SharedFacts {
         let clock_skew_seconds = skew::correct(&self.requests, &self.peers).await;
         let role =
             self.requests.consensus.as_ref().map(|it| convert::role(it.leadership().borrow().role));
+        // An agent without slots does not look for GPUs.
+        let gpus = self.gpus.borrow().as_ref().filter(|_| self.slots > 0).map(models);
+        let gpu_count = gpus.iter().flat_map(BTreeMap::values).sum();
         NodeFacts {
             measured_at: convert::unix_seconds(self.requests.clock.wall()),
             age_seconds: 0.0,
@@ -155,9 +160,8 @@ impl SharedFacts {
             settings_hash: self.settings_hash.clone(),
             wish: convert::mode::wish(self.requests.wish),
             role: role.unwrap_or(Role::Client),
-            slots: self.slots,
-            // An agent without slots does not look for GPUs.
-            gpus: self.gpus.borrow().as_ref().filter(|_| self.slots > 0).map(models),
+            slots: if self.has_slot_per_gpu { self.slots.max(gpu_count) } else { self.slots },
+            gpus,
             load,
             memory_percent,
             disk_percent,

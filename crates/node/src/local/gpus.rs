@@ -181,7 +181,8 @@ impl Watcher {
         if let Some(known) = self.found.take().filter(|_| found.has_driver_failed) {
             found = Found { faults: found.faults, ..known };
         }
-        self.access.send_replace(Some(found.access.clone()));
+        self.access
+            .send_replace(Some(GpuAccess { count: found.gpus.len(), ..found.access.clone() }));
         self.found = Some(found);
     }
 

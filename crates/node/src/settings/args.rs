@@ -102,7 +102,7 @@ pub struct Args {
     pub client: bool,
 
     /// Number of tasks that this agent runs at the same time; 0 for none [default: the number of
-    /// CPUs]
+    /// CPUs, or of GPUs if there are more]
     #[arg(long, env = "RINGRIFT_SLOTS", value_name = "N")]
     pub slots: Option<u32>,
 

@@ -44,8 +44,6 @@ pub const REQUESTS_MAX: usize = 2 * WAITS_MAX;
 
 /// Addresses to join: any one is enough, a few are for safety.
 const JOIN_ADDRESSES_MAX: usize = 64;
-/// Tasks at once: above it one machine cannot be meant.
-const SLOTS_MAX: u32 = 4_096;
 /// A voter is not given up while gossip is still making sure that it failed: 5 s, twice.
 const REPLACE_AFTER_SECONDS_MIN: u32 = 10;
 /// Name of the game runner's program.
@@ -116,6 +114,8 @@ pub struct Config {
     pub client: bool,
     /// Tasks at once.
     pub slots: u32,
+    /// Whether the slots grow to the number of GPUs that the drivers find.
+    pub has_slot_per_gpu: bool,
     /// How soon agents are started again; zero if tasks end with their agent.
     pub restarts_within: Duration,
     /// Time without a task after which it leaves for good.
@@ -178,7 +178,7 @@ impl Config {
         let (membership, modes) = (modes::profile(&args)?, modes::settings(&args)?);
         let listen = listen_address(&args.listen, args.raft_port)?;
         let advertise = Advertised::of(&args, listen)?;
-        let join_token = join_token(&args)?;
+        let (join_token, given) = (join_token(&args)?, resources::given(&args.resources)?);
         let (bootstrap, store) = (args.bootstraps(), store::settings(&args)?);
         let entry = entry(args.join, bootstrap, args.upstream)?;
         let joins = matches!(entry, Entry::Join { addresses: _, bootstrap: false });
@@ -202,10 +202,11 @@ impl Config {
             advertise,
             entry,
             client,
-            slots: slot_count(args.slots)?,
+            slots: resources::slots(args.slots, given)?,
+            has_slot_per_gpu: args.slots.is_none() && given.gpu_devices.is_none(),
             restarts_within: restarts_within_lease(args.restarts_within)?,
             exit_when_idle: resources::idle_time(args.exit_when_idle.as_deref(), &args.ssh)?,
-            given: resources::given(&args.resources)?,
+            given,
             disk_limit: resources::disk_limit(args.disk_limit, args.legacy_api, &data_dir),
             data_dir,
             data_rate: args.data_rate,
@@ -496,15 +497,6 @@ pub fn own_address(listen: SocketAddr) -> SocketAddr {
         ip => ip,
     };
     SocketAddr::new(ip, listen.port())
-}
-
-fn slot_count(slots: Option<u32>) -> Result<u32, ConfigError> {
-    let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    let slots = slots.unwrap_or_else(|| u32::try_from(processors).unwrap_or(SLOTS_MAX));
-    if slots > SLOTS_MAX {
-        return Err(setting("--slots", format!("is {slots}, more than {SLOTS_MAX}")));
-    }
-    Ok(slots)
 }
 
 /// Duplicates count once.

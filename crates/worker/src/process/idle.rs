@@ -89,7 +89,7 @@ impl<L> IdleProgram<L> {
 #[derive(Debug)]
 pub(super) struct IdlePrograms<L> {
     programs: Vec<IdleProgram<L>>,
-    slots: usize,
+    pub(super) slots: usize,
 }
 
 impl<L> IdlePrograms<L> {

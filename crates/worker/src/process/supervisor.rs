@@ -61,6 +61,10 @@ impl Supervisors {
         }
     }
 
+    pub(crate) fn add_slot(&self) {
+        self.idle().slots += 1;
+    }
+
     /// Ends the largest program whenever the pod is about to reach this limit.
     pub(crate) fn watch_pod_memory(&mut self, limit_mib: u32, suspect: PathBuf) {
         match PodMemory::start(limit_mib, suspect) {

@@ -161,7 +161,7 @@ fn usable(
     chosen: &[String],
     variable: impl Fn(&str) -> Option<String>,
 ) -> Found {
-    let access = GpuAccess { is_amd, numbers: inventory.numbers(), library_path: Vec::new() };
+    let access = GpuAccess { is_amd, numbers: inventory.numbers(), ..GpuAccess::default() };
     let Inventory { cards, failure, absence: _, driver_version, mut busy_percent } = inventory;
     let mut found =
         Found { access, driver_version, ..failure.map(Found::failed).unwrap_or_default() };

@@ -16,6 +16,8 @@ use crate::settings::args::{ResourceArgs, SshArgs};
 const AUTO: &str = "auto";
 /// Processors of one node: above it one machine cannot be meant.
 const CPUS_MAX: u32 = 65_536;
+/// Tasks at once: above it one machine cannot be meant.
+const SLOTS_MAX: u32 = 4_096;
 
 /// The capacity given by flags. Missing values are measured.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -48,6 +50,16 @@ pub(super) fn given(resources: &ResourceArgs) -> Result<Given, ConfigError> {
         gpu_devices: gpu_devices.transpose()?,
         until: until.as_deref().filter(|text| !text.is_empty()).map(moment).transpose()?,
     })
+}
+
+pub(super) fn slots(slots: Option<u32>, given: Given) -> Result<u32, ConfigError> {
+    let cpus = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+    let cpus = u32::try_from(cpus).unwrap_or(SLOTS_MAX);
+    let slots = slots.unwrap_or_else(|| cpus.max(given.gpu_devices.unwrap_or(0).into()));
+    if slots > SLOTS_MAX {
+        return Err(setting("--slots", format!("is {slots}, more than {SLOTS_MAX}")));
+    }
+    Ok(slots)
 }
 
 pub(super) fn disk_limit(given: Option<u8>, is_legacy: bool, data_dir: &Path) -> u8 {
