@@ -35,11 +35,18 @@ pub(super) fn find(root: &Path) -> Option<Inventory> {
         .collect();
     // Devices with the same hive are linked. Those that are linked to none have 0.
     let hive = |node: &Path| property(&text(&node.join("properties")), "hive_id").unwrap_or(0);
+    let id = |node: &Path| property(&text(&node.join("properties")), "unique_id");
     let card = |(number, node): (usize, &PathBuf)| {
         let own = hive(node);
         let first = nodes.iter().position(|other| own != 0 && hive(other) == own);
         let group = first.map_or(0, |first| u16::try_from(first + 1).unwrap_or(0));
-        gpu(number, node, group).map(PhysicalGpu::whole).unwrap_or_default()
+        // Up to Linux 6.17, all partitions of a card have its id.
+        let is_unique = nodes.iter().filter(|other| id(other) == id(node)).count() == 1;
+        let name = match id(node) {
+            Some(id) if id != 0 && is_unique => format!("GPU-{id:016x}"),
+            Some(_) | None => number.to_string(),
+        };
+        gpu(name, node, group).map(PhysicalGpu::whole).unwrap_or_default()
     };
     let cards: Vec<PhysicalGpu> = nodes.iter().enumerate().map(card).collect();
     if cards.iter().all(|card| card.gpus.is_empty()) {
@@ -55,8 +62,8 @@ pub(super) fn find(root: &Path) -> Option<Inventory> {
     })
 }
 
-/// `None` for integrated graphics. `number` is the place among all GPUs, which names a device without an id.
-fn gpu(number: usize, node: &Path, group: u16) -> Option<Gpu> {
+/// `None` for integrated graphics.
+fn gpu(id: String, node: &Path, group: u16) -> Option<Gpu> {
     let memory: u64 = fs::read_dir(node.join("mem_banks"))
         .into_iter()
         .flatten()
@@ -65,10 +72,6 @@ fn gpu(number: usize, node: &Path, group: u16) -> Option<Gpu> {
         .filter_map(|bank| property(&bank, "size_in_bytes"))
         .sum();
     let (memory_mib, properties) = (mebibytes(memory), text(&node.join("properties")));
-    let id = match property(&properties, "unique_id") {
-        Some(id) if id != 0 => format!("GPU-{id:016x}"),
-        Some(_) | None => number.to_string(),
-    };
     let version = property(&properties, "gfx_target_version").unwrap_or(0);
     // The name of all recent chips is `ip discovery`.
     let model = match version {
@@ -124,5 +127,8 @@ mod tests {
             cards.into_iter().flat_map(|card| card.gpus).collect::<Vec<_>>(),
             [gpu("2", 0), gpu("GPU-0000000000008f6d", 4), gpu("GPU-0000000000008f6e", 4)]
         );
+        node(12, 90_010, 65_520, 0x8f6e, 7);
+        let ids = Vec::from_iter(find(root.path()).unwrap().cards.into_iter().map(|card| card.id));
+        assert_eq!(ids[3..], ["GPU-0000000000008f6d", "4", "5"]);
     }
 }
