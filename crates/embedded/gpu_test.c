@@ -15,7 +15,7 @@ enum { BLOCKS = 1024, THREADS = 256, WORDS = BLOCKS * THREADS, PATTERN = 0x5a3c9
 // words[i] = i * i + 1
 static const char KERNEL[] =
     ".version 6.0\n"
-    ".target sm_50\n"
+    ".target sm_30\n"
     ".address_size 64\n"
     ".visible .entry squares(.param .u64 words) {\n"
     "  .reg .u32 block, threads, thread, index, value;\n"
