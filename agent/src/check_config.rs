@@ -21,6 +21,9 @@ pub fn print(parsed: ParsedArgs) -> Result<(), ConfigError> {
     let print = |line: String| drop(writeln!(io::stdout(), "{line}"));
     parsed.command.get_arguments().filter_map(|setting| line(setting, &parsed)).for_each(print);
     let Args { membership, consensus, ignored_variables, .. } = &parsed.args;
+    if let Some(warning) = parsed.args.resources.warning() {
+        drop(writeln!(io::stderr(), "warning: {warning}"));
+    }
     for variable in ignored_variables {
         print(format!(
             "warning: {variable} has no effect: it is unknown, or another setting overrides it"

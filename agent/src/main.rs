@@ -73,6 +73,9 @@ fn start(args: Args, hidden: io::Result<()>) -> Result<ExitCode, RunError> {
             "environment variables have no effect: they are unknown or overridden; see --check-config"
         );
     }
+    if let Some(warning) = args.resources.warning() {
+        tracing::warn!("{warning}");
+    }
     let (left, is_tethered) = (ExitCode::from(args.leave_exit_code), args.upstream.is_some());
     let mut config = Config::from_args(args)?;
     // Also after another version was installed, this is the one that runs.

@@ -43,7 +43,7 @@ fn an_agent_whose_port_is_taken_leaves_no_secret_behind() {
 fn the_check_of_settings_names_their_sources_and_hides_the_token() {
     let mut agent = Command::new(AGENT);
     agent
-        .args(["--check-config", "--token", "s3cret", "--voters", "5", "--legacy-api"])
+        .args(["--check-config", "--token", "s3cret", "--voters", "5", "--legacy-api", "--until="])
         .env("RINGRIFT_SWIM_PING_INTERVAL", "1")
         .env_remove("RINGRIFT_P2P_DISK_CRITICAL_THRESHOLD");
     let of_the_seeds = [
@@ -71,6 +71,7 @@ fn the_check_of_settings_names_their_sources_and_hides_the_token() {
         assert!(said.contains(&format!(" {value} {name}")), "{name}: {said}");
     }
     assert!(checked.status.success() && !said.contains("s3cret"), "{checked:?}");
+    assert!(String::from_utf8_lossy(&checked.stderr).contains("--until is empty"));
     let mut without_file = Command::new(agent.get_program());
     assert!(
         !without_file

@@ -443,6 +443,15 @@ pub struct ResourceArgs {
     pub until: Option<String>,
 }
 
+impl ResourceArgs {
+    /// An empty `--until` usually comes from a script whose variable is unset.
+    #[must_use]
+    pub fn warning(&self) -> Option<&'static str> {
+        (self.until.as_deref() == Some(""))
+            .then_some("--until is empty, so tasks get no notice before this machine ends")
+    }
+}
+
 /// Machines without an agent.
 #[derive(Debug, Clone, clap::Args)]
 pub struct SshArgs {
