@@ -27,4 +27,5 @@ pub mod idle;
 pub mod membership;
 pub mod notifying;
 pub mod room;
+pub mod safe_copies;
 pub mod voters;

@@ -50,4 +50,13 @@ pub struct TenureReply {
     pub leave: bool,
     /// Whether it holds claims.
     pub has_work: bool,
+    /// Whether it does not count as idle, because the lock `keep.NODE_ID` is held.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub kept: bool,
+}
+
+/// The lock that suspends a node's `--exit-when-idle`. It expires, so the rental ends if its holder is gone.
+#[must_use]
+pub fn keep_lock(node_id: &str) -> String {
+    format!("keep.{node_id}")
 }

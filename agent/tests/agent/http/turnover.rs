@@ -1,5 +1,7 @@
 //! Machines that come and go: votes, learner places and blobs stay with those that remain.
 
+use std::time::Duration;
+
 use reqwest::Method;
 use ringrift_core::time::Span;
 use serde_json::{Value, json};
@@ -109,4 +111,33 @@ async fn a_busy_client_fills_a_learners_place_and_exits_when_it_is_idle() {
     until_part(&home, "rented", None).await;
     c.stop().await;
     home.stop().await;
+}
+
+/// Returns an agent with a blob whose cluster is gone. Its lock kept it until then.
+async fn deserted(has_head_room: bool, flags: &str) -> Running {
+    let limit = if has_head_room { 100 } else { 0 };
+    let head =
+        launch_set("--slots 0", TempDir::new().unwrap(), |config| config.disk_limit = limit).await;
+    head.until_healthy().await;
+    head.post("/raft/lock/keep.rented", &json!({})).await.ok();
+    let flags = format!("--client --slots 0 --exit-when-idle 10s {flags}");
+    let rented = hasty("rented", &flags, Some(&head), TempDir::new().unwrap()).await;
+    rented.until_healthy().await;
+    send(rented.request(Method::POST, "/data?name=model").body("weights")).await.ok();
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    assert_eq!(rented.get("/nodes").await.ok()["drained"], json!([]), "it is kept");
+    head.stop().await;
+    rented
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_cluster_only_the_holder_of_an_only_copy_stays() {
+    let (safe, alone, limited) = tokio::join!(
+        deserted(true, ""),
+        deserted(false, ""),
+        deserted(false, "--leave-timeout 20s")
+    );
+    tokio::join!(safe.left(), limited.left());
+    assert_eq!(alone.get("/metrics").await.status, 200);
+    alone.stop().await;
 }

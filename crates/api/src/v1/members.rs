@@ -176,6 +176,9 @@ pub(crate) async fn tenure(
         drained: leave.is_some(),
         leave: leave == Some(true),
         has_work,
+        kept: wire::keep_lock(node.as_str())
+            .parse()
+            .is_ok_and(|name| replica.read(|it| it.lock(&name).is_some())),
     }))
 }
 

@@ -54,6 +54,14 @@ pub enum RoleChange {
     Leave,
 }
 
+/// The orders in the leader's replies.
+#[derive(Clone, Copy, Default)]
+struct Orders {
+    leave: bool,
+    /// The agent was not idle before this monotonic time.
+    kept_at: Duration,
+}
+
 /// Follows the tenure of this agent in one role.
 pub struct TenureWatch<'a> {
     pub config: &'a Config,
@@ -76,28 +84,32 @@ impl<'a> TenureWatch<'a> {
     /// Returns when the role is to change.
     pub fn run(self) -> BoxFuture<'a, RoleChange> {
         Box::pin(async move {
-            let is_told = watch::Sender::new(false);
+            let orders = watch::Sender::default();
             tokio::select! {
-                () = self.until_invited(&is_told) => RoleChange::Learner,
+                () = self.until_invited(&orders) => RoleChange::Learner,
                 () = self.until_displaced() => RoleChange::Client,
-                () = self.until_free(&is_told) => RoleChange::Leave,
+                () = self.until_overdue(&orders) => RoleChange::Leave,
+                () = self.until_free(&orders) => RoleChange::Leave,
             }
         })
     }
 
-    fn lifetime(&self, is_told: &watch::Sender<bool>) -> Lifetime {
+    fn lifetime(&self, orders: &watch::Sender<Orders>) -> Lifetime {
         let clock = self.requests.clock;
-        let idle_for =
-            self.idle_since.borrow().map(|since| clock.monotonic().saturating_sub(since));
+        let Orders { leave, kept_at } = *orders.borrow();
+        let idle_for = self
+            .idle_since
+            .borrow()
+            .map(|since| clock.monotonic().saturating_sub(since.max(kept_at)));
         Lifetime {
             time_left: self.config.given.until.map(|until| until.since(clock.wall())),
             is_idle: self.config.exit_when_idle.map(|limit| idle_for >= Some(limit)),
-            is_told: *is_told.borrow(),
+            is_told: leave,
         }
     }
 
-    async fn report(&self, is_told: &watch::Sender<bool>) -> Result<TenureReply, String> {
-        let tenure = match self.lifetime(is_told).tenure() {
+    async fn report(&self, orders: &watch::Sender<Orders>) -> Result<TenureReply, String> {
+        let tenure = match self.lifetime(orders).tenure() {
             Tenure::Lasting => wire::Tenure::Lasting,
             Tenure::Temporary => wire::Tenure::Temporary,
             Tenure::Leaving => wire::Tenure::Leaving,
@@ -110,21 +122,26 @@ impl<'a> TenureWatch<'a> {
         };
         let path = format!("/nodes/{}/tenure", self.requests.node_id);
         let reply: TenureReply = in_time(self.client.post(&path, &report)).await?;
-        is_told.send_if_modified(|known| std::mem::replace(known, reply.leave) != reply.leave);
+        orders.send_if_modified(|known| {
+            if reply.kept {
+                known.kept_at = self.requests.clock.monotonic();
+            }
+            std::mem::replace(&mut known.leave, reply.leave) != reply.leave
+        });
         Ok(reply)
     }
 
-    async fn until_invited(&self, is_told: &watch::Sender<bool>) {
+    async fn until_invited(&self, orders: &watch::Sender<Orders>) {
         let Requests { node_id, consensus, .. } = self.requests;
         // Leaders assume that a member lasts, so most members never need to report.
         let mut must_report = consensus.is_none() || self.config.is_temporary();
         loop {
             if let Some(consensus) = consensus {
-                consensus.note_tenure(node_id, self.lifetime(is_told).tenure());
+                consensus.note_tenure(node_id, self.lifetime(orders).tenure());
                 must_report |= consensus
                     .read(|it| it.drain_of(node_id).is_some_and(|drain| drain.request.leave));
             }
-            if must_report && self.report(is_told).await.is_ok_and(|reply| reply.invited) {
+            if must_report && self.report(orders).await.is_ok_and(|reply| reply.invited) {
                 return;
             }
             let of_client = || client_report_interval(self.requests.gossip.count_living());
@@ -158,26 +175,29 @@ impl<'a> TenureWatch<'a> {
         }
     }
 
-    async fn until_free(&self, is_told: &watch::Sender<bool>) {
-        let (clock, mut orders) = (self.requests.clock, is_told.subscribe());
+    async fn until_free(&self, orders: &watch::Sender<Orders>) {
+        let (clock, mut news) = (self.requests.clock, orders.subscribe());
         let (mut handed_over, mut remind_at) = (BTreeSet::new(), None);
         loop {
-            let lifetime = self.lifetime(is_told);
+            let lifetime = self.lifetime(orders);
             if lifetime.tenure() != Tenure::Leaving {
                 (handed_over, remind_at) = (BTreeSet::new(), None);
                 self.data.cancel_handover();
-                let _either = timeout(REPORT_INTERVAL, orders.changed()).await;
+                let _either = timeout(REPORT_INTERVAL, news.changed()).await;
                 continue;
             }
             let remind_at = remind_at.get_or_insert_with(|| {
                 tracing::info!(?lifetime, "preparing to leave the cluster");
                 clock.monotonic() + REMINDER_INTERVAL
             });
-            match self.step(is_told, &mut handed_over).await {
+            match self.step(orders, &mut handed_over).await {
                 Ok(true) => return,
                 Err(reason) if *remind_at <= clock.monotonic() => {
                     *remind_at = clock.monotonic() + REMINDER_INTERVAL;
-                    tracing::warn!(reason, "this agent cannot leave yet");
+                    tracing::warn!(
+                        reason,
+                        "this agent cannot leave yet; --leave-timeout sets a deadline"
+                    );
                 }
                 Ok(false) | Err(_) => {}
             }
@@ -185,20 +205,49 @@ impl<'a> TenureWatch<'a> {
         }
     }
 
+    /// Completes when only the handover has kept this agent for `--leave-timeout`.
+    async fn until_overdue(&self, orders: &watch::Sender<Orders>) {
+        let Some(limit) = self.config.leave_timeout else { return std::future::pending().await };
+        let clock = self.requests.clock;
+        let mut since = clock.monotonic();
+        while clock.monotonic() - since < limit {
+            sleep(LEAVING_INTERVAL).await;
+            let has_work = self.idle_since.borrow().is_none();
+            let without_ties = Ties { is_drained: true, has_work, ..Ties::default() };
+            if self.lifetime(orders).next_step(without_ties) != Departure::Exit {
+                since = clock.monotonic();
+            }
+        }
+        tracing::error!(
+            "--leave-timeout has passed; the data directory may hold a needed vote or the only copies of blobs"
+        );
+    }
+
     /// Takes one step of leaving. Returns whether the agent may exit, or the obstacle.
     async fn step(
         &self,
-        is_told: &watch::Sender<bool>,
+        orders: &watch::Sender<Orders>,
         handed_over: &mut BTreeSet<BlobId>,
     ) -> Result<bool, String> {
-        let ties = self.ties(is_told).await?;
-        let step = self.lifetime(is_told).next_step(ties);
+        let ties = self.ties(orders).await?;
+        let step = self.lifetime(orders).next_step(ties);
         if ties.votes {
             // The last voter keeps the log, so the blobs belong on its disk too.
             handed_over.clear();
             self.data.cancel_handover();
         } else if step != Departure::Stay {
-            self.data.hand_over(handed_over).await.map_err(|error| error.to_string())?;
+            let deserted = async {
+                while !self.is_deserted() {
+                    sleep(LEAVING_INTERVAL).await;
+                }
+            };
+            // Without a leader, each blob would wait for its own timeout.
+            let outcome = tokio::select! {
+                biased;
+                () = deserted => self.data.require_safe_copies(handed_over).await,
+                outcome = self.data.hand_over(handed_over) => outcome,
+            };
+            outcome.map_err(|error| error.to_string())?;
         }
         match step {
             Departure::Stay | Departure::HandOver => Ok(false),
@@ -207,8 +256,8 @@ impl<'a> TenureWatch<'a> {
             }
             Departure::Drain | Departure::Exit => {
                 // The handover may have taken long.
-                let ties = self.ties(is_told).await?;
-                let holds = self.lifetime(is_told).next_step(ties) == step;
+                let ties = self.ties(orders).await?;
+                let holds = self.lifetime(orders).next_step(ties) == step;
                 if holds && step == Departure::Drain {
                     let reason = "its agent is about to exit".to_owned();
                     let drain = Drain { reason, deadline_seconds: None, leave: false };
@@ -229,9 +278,9 @@ impl<'a> TenureWatch<'a> {
             && (is_alone || self.requests.missing_majority().is_some())
     }
 
-    async fn ties(&self, is_told: &watch::Sender<bool>) -> Result<Ties, String> {
+    async fn ties(&self, orders: &watch::Sender<Orders>) -> Result<Ties, String> {
         let Requests { node_id, consensus, .. } = self.requests;
-        let reply = self.report(is_told).await;
+        let reply = self.report(orders).await;
         let voters = consensus.as_ref().map(|it| it.status().voters).unwrap_or_default();
         let is_busy = self.idle_since.borrow().is_none();
         match reply {

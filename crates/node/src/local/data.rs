@@ -7,6 +7,7 @@ mod blocks;
 mod fetch;
 mod handover;
 mod remote;
+mod safe_copies;
 mod store;
 mod trees;
 
@@ -25,6 +26,7 @@ use futures::future::BoxFuture;
 pub use remote::RemoteData;
 use ring::digest::{Context, SHA256};
 use ringrift_client::{Client, ClientError};
+use ringrift_cluster::safe_copies::SafeCopies;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
@@ -132,6 +134,7 @@ struct DataState {
     sync_turns: BlobLocks,
     locks: BlobLocks,
     is_leaving: AtomicBool,
+    safe_copies: Option<Mutex<SafeCopies>>,
 }
 
 /// One task at a time fetches or removes a blob.
@@ -200,6 +203,7 @@ impl Data {
             sync_turns: BlobLocks::default(),
             locks: BlobLocks::default(),
             is_leaving: AtomicBool::new(false),
+            safe_copies: config.is_temporary().then(Mutex::default),
         }))
     }
 
@@ -355,6 +359,7 @@ impl Data {
 
     /// Tells the catalog which of these blobs are here, and which are not.
     async fn report(&self, blobs: Vec<BlobId>) -> Result<(), DataError> {
+        self.safe_copies(|it| it.reset(&blobs));
         let report = self.on_disk(|store| {
             let mut report = DataReport::default();
             for id in blobs {
@@ -438,6 +443,7 @@ impl Data {
         let Ways { requests, own_client, .. } = &*self.ways();
         let now = requests.clock.wall();
         let here = self.on_disk(move |store| Ok(store.sweep(now))).await?;
+        self.safe_copies(|it| it.set_blobs(&here));
         if here.is_empty() && was_empty {
             return Ok(0);
         }

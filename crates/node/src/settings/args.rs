@@ -117,6 +117,11 @@ pub struct Args {
     #[arg(long, env = "RINGRIFT_EXIT_WHEN_IDLE", value_name = "TIME")]
     pub exit_when_idle: Option<String>,
 
+    /// Exit after this time, such as `2h`, if the agent is due to leave but cannot hand over its vote or its blobs.
+    /// They are lost with its disk [default: stay]
+    #[arg(long, env = "RINGRIFT_LEAVE_TIMEOUT", value_name = "TIME")]
+    pub leave_timeout: Option<String>,
+
     /// Exit status after leaving for good (--until, --exit-when-idle, `ringrift drain --leave`), by
     /// which a service manager knows not to restart the agent
     #[arg(long, env = "RINGRIFT_LEAVE_EXIT_CODE", value_name = "N", default_value_t = 0)]

@@ -120,6 +120,8 @@ pub struct Config {
     pub restarts_within: Duration,
     /// Time without a task after which it leaves for good.
     pub exit_when_idle: Option<Duration>,
+    /// Time after which it leaves without a complete handover.
+    pub leave_timeout: Option<Duration>,
     /// The capacity given by flags.
     pub given: Given,
     /// Percent of the disk that may be in use before this agent takes no new tasks.
@@ -206,6 +208,7 @@ impl Config {
             has_slot_per_gpu: args.slots.is_none() && given.gpu_devices.is_none(),
             restarts_within: restarts_within_lease(args.restarts_within)?,
             exit_when_idle: resources::idle_time(args.exit_when_idle.as_deref(), &args.ssh)?,
+            leave_timeout: resources::time("--leave-timeout", args.leave_timeout.as_deref())?,
             given,
             disk_limit: resources::disk_limit(args.disk_limit, args.legacy_api, &data_dir),
             data_dir,

@@ -26,12 +26,18 @@ impl Data {
         self.0.is_leaving.store(false, Ordering::SeqCst);
     }
 
-    /// Hands over the blobs that are not in `done`, and adds them to it. One failure does not hold up the rest.
-    pub(crate) async fn hand_over(&self, done: &mut BTreeSet<BlobId>) -> Result<(), DataError> {
+    pub(super) async fn blobs_to_hand_over(
+        &self,
+        done: &BTreeSet<BlobId>,
+    ) -> Result<BTreeSet<BlobId>, DataError> {
         self.0.is_leaving.store(true, Ordering::SeqCst);
         let now = self.ways().requests.clock.wall();
-        let mut here = self.on_disk(move |store| Ok(store.sweep(now))).await?;
-        here.retain(|id| !done.contains(id));
+        Ok(&self.on_disk(move |store| Ok(store.sweep(now))).await? - done)
+    }
+
+    /// Hands over the blobs that are not in `done`, and adds them to it. One failure does not hold up the rest.
+    pub(crate) async fn hand_over(&self, done: &mut BTreeSet<BlobId>) -> Result<(), DataError> {
+        let here = self.blobs_to_hand_over(done).await?;
         let mut results = futures::stream::iter(here)
             .map(|id| async move { self.hand_over_one(id).await.map(|()| id) })
             .buffer_unordered(HANDOVERS_MAX);

@@ -81,10 +81,18 @@ pub(super) fn idle_time(
             "the tasks of those machines would end with this agent",
         ));
     }
+    time(FLAG, Some(text))
+}
+
+pub(super) fn time(
+    flag: &'static str,
+    text: Option<&str>,
+) -> Result<Option<Duration>, ConfigError> {
+    let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
     match humantime::parse_duration(text) {
         Ok(time) if time.as_secs() > 0 => Ok(Some(time)),
         Ok(_) | Err(_) => {
-            Err(setting(FLAG, format!("is {text:?}; give a time of at least 1s, such as 10m")))
+            Err(setting(flag, format!("is {text:?}; give a time of at least 1s, such as 10m")))
         }
     }
 }
