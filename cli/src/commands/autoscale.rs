@@ -14,8 +14,10 @@ use ringrift_core::id::NodeId;
 use ringrift_core::machine::Wanted;
 use ringrift_core::time::{Moment, Span};
 use ringrift_trust::secret::default_directory;
+use ringrift_wire::lock::{AcquireLock, AcquiredLock};
 use ringrift_wire::status::{PeerState, SwimMembers};
-use ringrift_wire::tenancy::{Drain, Nodes, Queues, Set};
+use ringrift_wire::tenancy::{Capacity, Drain, Nodes, Queues, ReportedBy, Set};
+use ringrift_wire::tenure::keep_lock;
 use ringrift_wire::work::QueueStatus;
 use tokio::time::MissedTickBehavior;
 
@@ -26,6 +28,9 @@ use crate::patience::may_pass;
 
 /// Long enough for free nodes to claim new work, and short beside the start of a machine.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// Time between two renewals of the locks that keep machines, and their life: enough for a restart of the autoscaler.
+const KEEP_INTERVAL: Span = Span::seconds(10);
+const KEEP_SECONDS: f64 = 60.0;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct AutoscaleFlags {
@@ -112,7 +117,7 @@ pub(crate) async fn run(client: &Client, flags: &AutoscaleFlags) -> Result<ExitC
     let in_directory = |error| Failure::failed(format!("{}: {error}", directory.display()));
     let mut machines = Machines::open(&directory).map_err(in_directory)?;
     // A wrong address is an error here. Later it is an outage.
-    observe(client, &flags.queues).await?;
+    observe(client, flags).await?;
     output::note(&format!("Following the demand; command output is in {}", directory.display()));
     for name in machines.names().map_err(in_directory)? {
         output::line(&format!("adopting {name}"));
@@ -126,7 +131,7 @@ pub(crate) async fn run(client: &Client, flags: &AutoscaleFlags) -> Result<ExitC
     while flags.max > 0 || !scaler.is_empty() {
         ticks.tick().await;
         machines.reap(now, &mut scaler).map_err(in_directory)?;
-        let (waiting, presence) = match observe(client, &flags.queues).await {
+        let (waiting, presence) = match observe(client, flags).await {
             Ok(observed) => observed,
             Err(error) if may_pass(&error) => {
                 if std::mem::take(&mut is_reachable) {
@@ -153,6 +158,9 @@ pub(crate) async fn run(client: &Client, flags: &AutoscaleFlags) -> Result<ExitC
                 }
             }
         }
+        if now.0.is_multiple_of(KEEP_INTERVAL.0) {
+            keep(client, Vec::from_iter(scaler.kept())).await;
+        }
         if scaler.paused_until() != paused_until {
             let seconds = scaler.paused_until().since(now).0 / 1_000;
             output::line(&format!(
@@ -166,7 +174,7 @@ pub(crate) async fn run(client: &Client, flags: &AutoscaleFlags) -> Result<ExitC
 /// Reads the runnable work that is not running, and the presence of each node.
 async fn observe(
     client: &Client,
-    only: &[String],
+    AutoscaleFlags { queues: only, gpus, .. }: &AutoscaleFlags,
 ) -> Result<(Wanted, BTreeMap<String, Presence>), ClientError> {
     let QueueStatus { wanted, .. } = client.get("/work/status").await?;
     let Queues { queues } = client.get("/queues").await?;
@@ -187,13 +195,33 @@ async fn observe(
         presence.entry(member.id).or_default().is_alive = member.state != PeerState::Failed;
     }
     for node in nodes {
+        let seen = presence.entry(node.node_id).or_default();
         // An older leader does not count tasks, so its nodes never look idle.
-        presence.entry(node.node_id).or_default().is_busy = node.held != Some(0);
+        seen.is_busy = node.held != Some(0);
+        let Capacity { gpu_devices, gpu_faults, .. } = node.capacity;
+        seen.is_unusable = gpus.is_some() && gpu_devices == 0 && !gpu_faults.is_empty();
     }
     for drain in drained {
-        presence.entry(drain.node_id).or_default().is_leaving = drain.leave;
+        let seen = presence.entry(drain.node_id).or_default();
+        seen.is_leaving = drain.leave;
+        seen.is_unusable |=
+            drain.said_by == ReportedBy::Agent && drain.reason.contains("--disk-limit");
     }
     Ok((waiting, presence))
+}
+
+async fn keep(client: &Client, names: Vec<&str>) {
+    let lock = AcquireLock {
+        owner: Some("autoscale".into()),
+        ttl_seconds: KEEP_SECONDS,
+        wait_seconds: 0.0,
+    };
+    for name in names {
+        let path = format!("/raft/lock/{}", keep_lock(name));
+        if let Err(error) = client.post::<_, AcquiredLock>(&path, &lock).await {
+            output::note(&format!("Cannot keep {name} from exiting when idle: {error}"));
+        }
+    }
 }
 
 async fn drain(client: &Client, name: &str) {

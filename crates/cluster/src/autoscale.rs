@@ -43,6 +43,8 @@ pub struct Presence {
     pub is_busy: bool,
     /// It was told to leave, and has not finished its handover.
     pub is_leaving: bool,
+    /// It can take no task, such as with a full disk.
+    pub is_unusable: bool,
 }
 
 /// A step for the caller to take.
@@ -118,6 +120,14 @@ impl Autoscaler {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.machines.is_empty()
+    }
+
+    /// The machines of the minimum, which must not exit by themselves when they are idle.
+    pub fn kept(&self) -> impl Iterator<Item = &str> {
+        let joined = self.machines.iter().filter(|(_, it)| {
+            matches!(it, Instance::Joined { drained: None, absent_since: None, .. })
+        });
+        joined.zip(0..self.policy.min).map(|((name, _), _)| name.as_str())
     }
 
     /// The end of the latest backoff.
@@ -217,10 +227,11 @@ impl Autoscaler {
                 let has_worked = has_worked || seen.is_busy;
                 let idle_since = if seen.is_busy { now } else { idle_since };
                 let is_idle = now.since(idle_since) > idle_timeout;
+                let is_broken = seen.is_unusable && now.since(idle_since) > RETRY;
                 let drains = drained.is_none()
                     && !seen.is_leaving
-                    && self.staying() > if is_idle { min } else { max };
-                if drains && is_idle && !has_worked && self.demand > 0 {
+                    && (is_broken || self.staying() > if is_idle { min } else { max });
+                if drains && !has_worked && (is_broken || is_idle && self.demand > 0) {
                     self.back_off(now);
                 }
                 // A drain that was lost or cancelled expires.
@@ -266,7 +277,8 @@ mod tests {
         idle_timeout: Span::seconds(50),
         lost_timeout: Span::seconds(20),
     };
-    const ABSENT: Presence = Presence { is_alive: false, is_busy: false, is_leaving: false };
+    const ABSENT: Presence =
+        Presence { is_alive: false, is_busy: false, is_leaving: false, is_unusable: false };
     const IDLE: Presence = Presence { is_alive: true, ..ABSENT };
     const BUSY: Presence = Presence { is_busy: true, ..IDLE };
     const LEAVING: Presence = Presence { is_leaving: true, ..IDLE };
@@ -308,6 +320,15 @@ mod tests {
             [(5, 1, ABSENT), (5, 0, BUSY), (51, 0, IDLE), (200, 0, LEAVING), (1, 0, ABSENT)];
         assert_eq!(history(POLICY, &phases), "2 start, 61 drain, 262 it has left");
         assert_eq!(history(ScalePolicy { min: 1, ..POLICY }, &[(500, 0, IDLE)]), "1 start");
+    }
+
+    #[test]
+    fn an_unusable_machine_is_replaced_although_it_is_the_minimum() {
+        let phases = [(32, 6, Presence { is_unusable: true, ..IDLE }), (40, 6, ABSENT)];
+        assert_eq!(
+            history(ScalePolicy { min: 1, ..POLICY }, &phases),
+            "1 start, 32 drain, 33 it has left, 62 start"
+        );
     }
 
     #[test]

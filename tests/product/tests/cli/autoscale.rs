@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ringrift_harness::agents::{Binaries, SECRET, wait_for};
+use serde_json::Value;
 use tokio::process::{Child, Command};
 
 use super::{one_agent_with, ringrift, text};
@@ -33,7 +34,7 @@ async fn logged(dir: &Path, part: &str, times: usize) -> String {
 #[tokio::test]
 async fn machines_follow_the_work_across_a_restart_of_the_autoscaler() {
     let dir = tempfile::tempdir().unwrap();
-    let (dir, (_cluster, agent)) = (dir.path(), one_agent_with(dir.path(), 0, &[]).await);
+    let (dir, (cluster, agent)) = (dir.path(), one_agent_with(dir.path(), 0, &[]).await);
     let token = text(&ringrift(&agent, &["ca", "invite", "--reusable"]).await);
     let start = format!(
         "timeout 240 \"$AGENT\" --data-dir $RINGRIFT_NODE_ID --listen 127.0.0.1:0 --swim-port 0 --raft-port 0 \
@@ -57,11 +58,18 @@ async fn machines_follow_the_work_across_a_restart_of_the_autoscaler() {
     ];
     assert!(ringrift(&agent, &submit).await.status.success());
 
-    let mut first = autoscale(dir, &agent, &start, "--max 2");
+    let mut first = autoscale(dir, &agent, &start, "--min 1 --max 2");
     let waited = tokio::time::timeout(LIMIT, ringrift(&agent, &["wait", "job"])).await;
     assert!(waited.is_ok_and(|it| it.status.success()), "{}", logged(dir, "", 0).await);
     assert_eq!(autoscale(dir, &agent, &start, "--max 2").wait().await.unwrap().code(), Some(1));
     logged(dir, "another autoscaler", 1).await;
+    let names = logged(dir, "starting", 2).await;
+    let kept = names.lines().filter_map(|line| line.strip_prefix("starting ")).min().unwrap();
+    let is_kept = || async {
+        let lock = cluster.client().unwrap().get::<Value>(&format!("/raft/lock/keep.{kept}")).await;
+        Ok(lock.ok().filter(|lock| lock["held"] == true))
+    };
+    wait_for("the minimum is kept", LIMIT, is_kept).await.unwrap();
     first.kill().await.unwrap();
 
     let _second = autoscale(dir, &agent, &start, "--max 2 --idle-timeout 1s");
