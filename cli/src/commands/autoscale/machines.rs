@@ -1,7 +1,8 @@
 //! Runs the start and stop commands, and records the machines on disk.
 //!
 //! A machine has a file in `running` from before its start command until its stop command succeeds, so a crash
-//! loses no rented machine. The file holds the output of both commands.
+//! loses no rented machine. The file holds the output of both commands. A start command outlives its autoscaler, so
+//! `running/.NAME` identifies its process for the next one.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
@@ -54,8 +55,22 @@ impl Machines {
 
     pub(super) fn start(&mut self, name: &str, command: &str) -> io::Result<()> {
         output::line(&format!("starting {name}"));
-        self.starts.insert(name.into(), self.spawn(name, command)?);
+        let start = self.spawn(name, command)?;
+        let identity = start.id().and_then(identity).unwrap_or_default();
+        fs::write(self.start_file(name), identity).inspect_err(|_| kill(start.id()))?;
+        self.starts.insert(name.into(), start);
         Ok(())
+    }
+
+    fn start_file(&self, name: &str) -> PathBuf {
+        self.running.join(format!(".{name}"))
+    }
+
+    /// The start command of an earlier autoscaler, if it still runs.
+    fn earlier_start(&self, name: &str) -> Option<u32> {
+        let recorded = fs::read_to_string(self.start_file(name)).ok()?;
+        let pid = recorded.split(' ').next()?.parse().ok()?;
+        (identity(pid)? == recorded).then_some(pid)
     }
 
     pub(super) fn stop(
@@ -66,9 +81,9 @@ impl Machines {
         reason: &str,
     ) -> io::Result<()> {
         // A start command that went on could create the machine after its stop.
-        if let Some(start) = self.starts.remove(name) {
-            kill(&start);
-        }
+        let start = self.starts.remove(name);
+        kill(start.as_ref().map_or_else(|| self.earlier_start(name), Child::id));
+        let _removed_before = fs::remove_file(self.start_file(name));
         if !self.stops.contains_key(name) {
             output::line(&format!("stopping {name}: {reason}"));
             self.stops.insert(name.into(), (self.spawn(name, command)?, now.after(STOP_TIMEOUT)));
@@ -93,7 +108,7 @@ impl Machines {
         }
         for (name, (mut child, deadline)) in std::mem::take(&mut self.stops) {
             match child.try_wait()? {
-                None if now >= deadline => kill(&child),
+                None if now >= deadline => kill(child.id()),
                 None => drop(self.stops.insert(name, (child, deadline))),
                 Some(status) if status.success() => {
                     fs::rename(self.running.join(&name), self.stopped.join(&name))?;
@@ -125,8 +140,17 @@ impl Machines {
     }
 }
 
-fn kill(child: &Child) {
-    if let Some(group) = child.id().and_then(|id| Pid::from_raw(id.cast_signed())) {
+/// A pid with its start time and the boot, since pids are reused.
+fn identity(pid: u32) -> Option<String> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    // Field 22. The name in field 2 may have blanks.
+    let started = stat.rsplit_once(") ")?.1.split(' ').nth(19)?;
+    let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+    Some(format!("{pid} {started} {boot}"))
+}
+
+fn kill(leader: Option<u32>) {
+    if let Some(group) = leader.and_then(|id| Pid::from_raw(id.cast_signed())) {
         let _gone = kill_process_group(group, Signal::KILL);
     }
 }

@@ -91,3 +91,17 @@ async fn a_failed_start_is_shown_and_cleaned_up() {
     let log = logged(dir, "stopped auto-", 1).await;
     assert!(log.contains("quota exceeded") && log.contains("backing off for 30 s"), "{log}");
 }
+
+#[tokio::test]
+async fn the_start_command_of_an_earlier_autoscaler_ends_with_its_machine() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, (_cluster, agent)) = (dir.path(), one_agent_with(dir.path(), 0, &[]).await);
+    let start = "until [ -s state/running/.$RINGRIFT_NODE_ID ]; do sleep 0.1; done
+        flock renting sh -c 'echo renting >>log; sleep 240'";
+    let mut first = autoscale(dir, &agent, start, "--min 1 --max 1");
+    logged(dir, "renting", 1).await;
+    first.kill().await.unwrap();
+    assert!(autoscale(dir, &agent, start, "--max 0").wait().await.unwrap().success());
+    let has_ended = || async { Ok(File::open(dir.join("renting")).unwrap().try_lock().ok()) };
+    wait_for("the start command has ended", LIMIT, has_ended).await.unwrap();
+}
