@@ -66,7 +66,7 @@ site: ## the documents as a site, in target/site
 	@packaging/site $(TARGET)/site
 
 ##@ Longer checks
-.PHONY: verify test-full sim chaos spot soak gossip systemd browser receivers installs empty-root
+.PHONY: verify test-full sim chaos spot soak gossip slurm systemd browser receivers installs empty-root
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
 	@tests/scripts/all verify
@@ -95,6 +95,10 @@ soak: wheel ## a Training for an hour, and whether memory or disk grow; MINUTES=
 gossip: wheel ## thirty agents in network namespaces under faults, beside Serf
 	@tests/scripts/packages python3 util-linux mount iproute2 nftables serf
 	@tests/scripts/network/run thirty.py $(STATIC)
+
+slurm: debug ## the manual's recipe for the autoscaler on Debian's Slurm, with scancel
+	@tests/scripts/packages python3 util-linux mount iproute2 slurmctld slurmd slurm-client munge
+	@tests/scripts/network/run slurm.py $(DEBUG)
 
 systemd: wheel ## the agent under a real systemd with cgroup v2, in an emulated machine: limits of tasks, restarts of the agent
 	@tests/scripts/packages qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs util-linux binutils
