@@ -46,7 +46,8 @@ impl SafeCopies {
 
     /// The blobs to ask the leader about.
     pub fn due(&self, now: Duration) -> impl Iterator<Item = BlobId> {
-        let due = self.blobs.iter().filter(move |(id, it)| it.ask_at <= now && !self.is_safe(id));
+        let due =
+            self.blobs.iter().filter(move |(_, it)| it.ask_at <= now && !self.outlive_node(it));
         due.map(|(id, _)| *id)
     }
 
@@ -60,9 +61,11 @@ impl SafeCopies {
     /// Whether the blob is known to outlive this node.
     #[must_use]
     pub fn is_safe(&self, id: &BlobId) -> bool {
-        let is_safe =
-            |it: &Copies| it.is_stored || it.holders.iter().any(|node| self.voters.contains(node));
-        self.blobs.get(id).is_some_and(is_safe)
+        self.blobs.get(id).is_some_and(|it| self.outlive_node(it))
+    }
+
+    fn outlive_node(&self, copies: &Copies) -> bool {
+        copies.is_stored || copies.holders.iter().any(|node| self.voters.contains(node))
     }
 }
 

@@ -33,19 +33,20 @@ pub(super) fn find(root: &Path) -> Option<Inventory> {
         .map(|number| topology.join(number.to_string()))
         .filter(|node| text(&node.join("gpu_id")).parse::<u64>().is_ok_and(|id| id != 0))
         .collect();
+    let read = |name| {
+        Vec::from_iter(
+            nodes.iter().map(|node| property(&text(&node.join("properties")), name).unwrap_or(0)),
+        )
+    };
     // Devices with the same hive are linked. Those that are linked to none have 0.
-    let hive = |node: &Path| property(&text(&node.join("properties")), "hive_id").unwrap_or(0);
-    let id = |node: &Path| property(&text(&node.join("properties")), "unique_id");
+    let (hives, ids) = (read("hive_id"), read("unique_id"));
     let card = |(number, node): (usize, &PathBuf)| {
-        let own = hive(node);
-        let first = nodes.iter().position(|other| own != 0 && hive(other) == own);
+        let (hive, id) = (hives[number], ids[number]);
+        let first = hives.iter().position(|other| hive != 0 && *other == hive);
         let group = first.map_or(0, |first| u16::try_from(first + 1).unwrap_or(0));
         // Up to Linux 6.17, all partitions of a card have its id.
-        let is_unique = nodes.iter().filter(|other| id(other) == id(node)).count() == 1;
-        let name = match id(node) {
-            Some(id) if id != 0 && is_unique => format!("GPU-{id:016x}"),
-            Some(_) | None => number.to_string(),
-        };
+        let is_unique = id != 0 && ids.iter().filter(|other| **other == id).count() == 1;
+        let name = if is_unique { format!("GPU-{id:016x}") } else { number.to_string() };
         gpu(name, node, group).map(PhysicalGpu::whole).unwrap_or_default()
     };
     let cards: Vec<PhysicalGpu> = nodes.iter().enumerate().map(card).collect();
