@@ -72,6 +72,12 @@ fn the_check_of_settings_names_their_sources_and_hides_the_token() {
     }
     assert!(checked.status.success() && !said.contains("s3cret"), "{checked:?}");
     assert!(String::from_utf8_lossy(&checked.stderr).contains("--until is empty"));
+    let mut plain = Command::new(AGENT);
+    plain
+        .args(["--check-config", "--data-dir=not-yet"])
+        .env_remove("RINGRIFT_P2P_DISK_CRITICAL_THRESHOLD");
+    let limit = format!("disk limit: {} %", ringrift_system::disk::default_limit(".".as_ref()));
+    assert!(String::from_utf8_lossy(&plain.output().unwrap().stdout).contains(&limit));
     let mut without_file = Command::new(agent.get_program());
     assert!(
         !without_file

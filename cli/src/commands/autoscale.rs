@@ -31,6 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Time between two renewals of the locks that keep machines, and their life: enough for a restart of the autoscaler.
 const KEEP_INTERVAL: Span = Span::seconds(10);
 const KEEP_SECONDS: f64 = 60.0;
+const _: () = assert!((KEEP_INTERVAL.0 as u128).is_multiple_of(POLL_INTERVAL.as_millis()));
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct AutoscaleFlags {

@@ -264,8 +264,16 @@ mod tests {
         write(&bucket, &["new", "old"], 2, A).await;
         let newest = write(&bucket, &["new", "old"], 3, B).await;
         assert_eq!(bucket.choose(None).await.unwrap().name, newest);
-        write(&bucket, &["old"], 3, A).await;
+        write(&bucket, &["stranger"], 1, A).await;
+        assert!(refusal(None).await.contains("stranger"));
+        bucket.expire("stranger", 0).await.unwrap();
+        // Without the time of its fork, a slow clock looks like a rehearsal.
+        write(&bucket, &["old"], 9, A).await;
         assert!(refusal(None).await.contains("several clusters"));
+        let manifest =
+            Manifest { forked: Some(Moment(9)), ..bucket.manifest(&newest).await.unwrap() };
+        bucket.put_backup(&newest, content(), &manifest).await.unwrap();
+        assert_eq!(bucket.choose(None).await.unwrap().name, newest);
         bucket.delete_blobs("new", &[B]).await.unwrap();
         assert!(refusal(Some("new")).await.contains("were deleted"));
         let chosen = bucket.choose(Some("new/1970-01-01T00-00-00.003Z")).await.unwrap();

@@ -58,11 +58,14 @@ async fn machines_follow_the_work_across_a_restart_of_the_autoscaler() {
     ];
     assert!(ringrift(&agent, &submit).await.status.success());
 
-    let mut first = autoscale(dir, &agent, &start, "--min 1 --max 2");
+    let mut first = autoscale(dir, &agent, &start, "--max 2");
     let waited = tokio::time::timeout(LIMIT, ringrift(&agent, &["wait", "job"])).await;
     assert!(waited.is_ok_and(|it| it.status.success()), "{}", logged(dir, "", 0).await);
     assert_eq!(autoscale(dir, &agent, &start, "--max 2").wait().await.unwrap().code(), Some(1));
     logged(dir, "another autoscaler", 1).await;
+    first.kill().await.unwrap();
+
+    let mut second = autoscale(dir, &agent, &start, "--min 1 --max 2");
     let names = logged(dir, "starting", 2).await;
     let kept = names.lines().filter_map(|line| line.strip_prefix("starting ")).min().unwrap();
     let is_kept = || async {
@@ -70,12 +73,12 @@ async fn machines_follow_the_work_across_a_restart_of_the_autoscaler() {
         Ok(lock.ok().filter(|lock| lock["held"] == true))
     };
     wait_for("the minimum is kept", LIMIT, is_kept).await.unwrap();
-    first.kill().await.unwrap();
+    second.kill().await.unwrap();
 
-    let _second = autoscale(dir, &agent, &start, "--max 2 --idle-timeout 1s");
+    let _third = autoscale(dir, &agent, &start, "--max 2 --idle-timeout 1s");
     let log = logged(dir, "stopped auto-", 2).await;
-    for part in ["starting", "adopting", "it has left"] {
-        assert_eq!(log.matches(part).count(), 2, "{log}");
+    for (part, count) in [("starting", 2), ("adopting", 4), ("it has left", 2)] {
+        assert_eq!(log.matches(part).count(), count, "{log}");
     }
     assert_eq!(fs::read_to_string(dir.join("stops")).unwrap().lines().count(), 2);
 }
