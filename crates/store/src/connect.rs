@@ -6,20 +6,20 @@ use std::time::Duration;
 
 use object_store::aws::AmazonS3Builder;
 use object_store::azure::MicrosoftAzureBuilder;
-use object_store::client::{HttpClient, HttpConnector, ReqwestConnector};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{Certificate, ClientOptions, ObjectStore, ObjectStoreScheme, RetryConfig};
+use object_store::{ObjectStore, ObjectStoreScheme, RetryConfig};
 use reqwest::Url;
+use tokio::sync::Semaphore;
 
-use super::Bucket;
+use super::transport::Connector;
+use super::{Bucket, IN_TRANSIT_MIB_MAX};
 
-/// The library retries only briefly, since callers report a failure and then try again.
+/// The library retries only a few times, since callers report a failure and then try again.
 const RETRIES_MAX: usize = 3;
-const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
-/// The time to upload one part over a slow link, and the longest silence in a download.
-const READ_TIMEOUT: Duration = Duration::from_secs(180);
+/// It counts from the start of a request, so it must allow for a slow part. A signature of S3 is valid this long.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 const FORMS: &str = "give s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or a directory; \
                      AWS_ENDPOINT_URL names another S3 server";
@@ -67,6 +67,7 @@ impl Bucket {
             objects,
             prefix,
             directory: None,
+            uplink: Arc::new(Semaphore::new(IN_TRANSIT_MIB_MAX)),
         })
     }
 
@@ -83,22 +84,8 @@ impl Bucket {
             objects: Arc::new(LocalFileSystem::new().with_fsync(true)),
             prefix: Path::from_absolute_path(&directory)?,
             directory: Some(directory),
+            uplink: Arc::new(Semaphore::new(IN_TRANSIT_MIB_MAX)),
         })
-    }
-}
-
-/// Adds Mozilla's roots, since the image has none, and lets a transfer last while it makes progress.
-#[derive(Debug)]
-struct Connector;
-
-impl HttpConnector for Connector {
-    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        let _installed_before = rustls::crypto::ring::default_provider().install_default();
-        let mut options = options.clone().with_timeout_disabled().with_read_timeout(READ_TIMEOUT);
-        for root in webpki_root_certs::TLS_SERVER_ROOT_CERTS {
-            options = options.with_root_certificate(Certificate::from_der(root)?);
-        }
-        ReqwestConnector::default().connect(&options)
     }
 }
 

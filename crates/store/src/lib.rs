@@ -8,7 +8,8 @@
 
 mod backups;
 mod connect;
-mod lineage;
+pub mod lineage;
+mod transport;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -25,12 +26,15 @@ use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};
 use ringrift_spec::data::BlobId;
 use tokio::io::AsyncWriteExt as _;
+use tokio::sync::Semaphore;
 
 /// Larger objects are uploaded in parts. S3 needs at least 5 MiB, and allows 10,000 parts.
 const PART_BYTES_MIN: u64 = 8 << 20;
 const PARTS_MAX: u64 = 9_000;
 /// Parts of one object that are in memory and in transit.
 const PARTS_AT_ONCE_MAX: usize = 2;
+/// Mebibytes of all uploads that are in transit, in parts of the smallest size. On a slow link, more would only finish later.
+const IN_TRANSIT_MIB_MAX: usize = 40;
 /// The time for one page of a listing, so that a store that hangs is reported.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -47,6 +51,8 @@ pub struct Bucket {
     prefix: Path,
     /// Set for a store in the file system.
     directory: Option<PathBuf>,
+    /// A permit for each mebibyte in transit.
+    uplink: Arc<Semaphore>,
 }
 
 impl fmt::Debug for Bucket {
@@ -72,6 +78,11 @@ impl Bucket {
     pub async fn blobs(&self, cluster: &str) -> io::Result<BTreeMap<BlobId, u64>> {
         let all = self.list(cluster, BLOBS).await?.into_iter();
         Ok(all.filter_map(|(name, bytes)| Some((BlobId::of_digits(&name)?, bytes))).collect())
+    }
+
+    /// Whether a cluster has a blob of this length; false also if the store does not reply.
+    pub async fn has_blob(&self, cluster: &str, (id, bytes): (BlobId, u64)) -> bool {
+        page(self.objects.head(&self.blob_path(cluster, id))).await.is_ok_and(|it| it.size == bytes)
     }
 
     /// Reads a blob from the first of these clusters that has it. The caller checks its digest.
@@ -146,6 +157,9 @@ impl Bucket {
         mut content: Content,
     ) -> io::Result<()> {
         self.require(cluster).await?;
+        let in_transit = bytes.min(PART_BYTES_MIN * PARTS_AT_ONCE_MAX as u64) >> 20;
+        let _share =
+            self.uplink.acquire_many(in_transit.try_into().map_err(io::Error::other)?).await;
         let part =
             usize::try_from(PART_BYTES_MIN.max(bytes / PARTS_MAX)).map_err(io::Error::other)?;
         let mut writer = BufWriter::with_capacity(Arc::clone(&self.objects), path, part)

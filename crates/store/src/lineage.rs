@@ -5,15 +5,19 @@ use ringrift_spec::time::Moment;
 use super::{BackupName, Manifest};
 
 /// The newest backup of a cluster.
-pub(super) struct History {
-    pub(super) name: BackupName,
-    pub(super) manifest: Manifest,
+#[derive(Debug, Clone)]
+pub struct History {
+    /// Its name.
+    pub name: BackupName,
+    /// Its manifest.
+    pub manifest: Manifest,
     /// It has the changes of its ancestors up to this time.
-    pub(super) forked: Moment,
+    pub forked: Moment,
 }
 
 /// Removes the clusters that another one continues. One that has a backup from after the fork stays.
-pub(super) fn tips(mut histories: Vec<History>) -> Vec<History> {
+#[must_use]
+pub fn tips(mut histories: Vec<History>) -> Vec<History> {
     let continued = |child: &History| {
         // Operators may delete the directory of any ancestor.
         let mut ancestors = child.manifest.ancestors.iter();
