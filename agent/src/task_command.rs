@@ -39,7 +39,7 @@ pub fn main() -> ExitCode {
         let _closed =
             writeln!(std::io::stdout(), "{}", ringrift_wire::exact::ExactJson::of(&outcome));
     }
-    if outcome != CheckpointOutcome::Stored {
+    if !matches!(outcome, CheckpointOutcome::Stored { warning: None, .. }) {
         let _closed = writeln!(std::io::stderr(), "ringrift: {outcome}");
     }
     u8::from(matches!(outcome, CheckpointOutcome::Failed { .. })).into()

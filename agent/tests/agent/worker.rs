@@ -163,6 +163,8 @@ fn item(work_id: &str, work_type: &str, config: Value, timeout_seconds: f64) -> 
         embedded_data: false,
         starts: None,
         checkpoint: None,
+        checkpoints: Vec::new(),
+        fallback: None,
         row: None,
         array_id: None,
         array_index: None,

@@ -37,6 +37,20 @@ groups:
         annotations:
           summary: "The leader refuses new work, because disks are nearly full."
           runbook_url: https://github.com/ringrift/ringrift/blob/main/docs/operations/monitoring.md#ringriftrefuseswork
+      - alert: RingRiftDataAtRisk
+        expr: max by (namespace) (ringrift_blobs_at_risk{namespace="ringrift"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Checkpoints, models or outputs are lost or lack copies."
+          runbook_url: https://github.com/ringrift/ringrift/blob/main/docs/operations/monitoring.md#ringriftdataatrisk
+      - alert: RingRiftBackupOverdue
+        expr: max by (namespace) (ringrift_backup_overdue{namespace="ringrift"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The object store has no recent backup."
+          runbook_url: https://github.com/ringrift/ringrift/blob/main/docs/operations/monitoring.md#ringriftbackupoverdue
       - alert: RingRiftNoController
         expr: sum by (namespace) (ringrift_controller_leader{namespace="ringrift"}) == 0 or absent(ringrift_controller_leader{namespace="ringrift"})
         for: 5m

@@ -13,10 +13,10 @@ pub(crate) fn run(json: bool) -> Result<ExitCode, Failure> {
         output::json_line(&outcome)?;
     }
     match outcome {
-        CheckpointOutcome::Stored => {}
-        CheckpointOutcome::Deferred | CheckpointOutcome::Skipped => {
-            output::note(&outcome.to_string())
-        }
+        CheckpointOutcome::Stored { warning: None, .. } => {}
+        CheckpointOutcome::Stored { .. }
+        | CheckpointOutcome::Deferred
+        | CheckpointOutcome::Skipped => output::note(&outcome.to_string()),
         CheckpointOutcome::Failed { .. } => return Err(Failure::failed(outcome.to_string())),
     }
     Ok(ExitCode::SUCCESS)

@@ -89,7 +89,10 @@ async fn of_cluster(
 ) -> Result<Vec<Finding>, Failure> {
     let is_wanted = |node: &String| flags.node.as_ref().is_none_or(|only| only == node);
     let mut findings = cluster::of_status(status);
-    findings.extend(super::status::store(client, status).await.as_ref().map(cluster::of_store));
+    if let Some(store) = super::status::store(client, status).await {
+        findings.extend(store.location.is_some().then(|| cluster::of_store(&store)));
+        findings.extend(store.at_risk.map(|it| cluster::of_blobs(it, status)));
+    }
     let (nodes, members) = tokio::join!(client.get::<Nodes>("/nodes"), client.members());
     findings.extend(members.iter().flat_map(cluster::of_members));
     match nodes {

@@ -1,11 +1,12 @@
 //! `ringrift get`.
 
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use indicatif::HumanBytes;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
+use ringrift_wire::artifact::{CheckpointFallback, CheckpointStatus};
 use ringrift_wire::exact::ExactJson;
 use ringrift_wire::run::{FailureStatus, RunStatus};
 use ringrift_wire::task::{ResultPage, Task, TaskPage, TaskStatus};
@@ -65,6 +66,10 @@ struct WithResult<'a> {
     starts: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     checkpoint: Option<BlobId>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    checkpoints: Vec<CheckpointStatus>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fallback: Option<Box<CheckpointFallback>>,
 }
 
 async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<ExitCode, Failure> {
@@ -88,9 +93,18 @@ async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<Exi
     let usage = usage.ok().and_then(Result::ok);
     // The task may have no item yet, or a forgotten one.
     let item = client.get::<WorkItem>(&format!("/work/{}", in_path(&task.task))).await;
-    let (starts, checkpoint) = item.map(|it| (it.starts, it.checkpoint)).unwrap_or_default();
+    let (starts, checkpoint, checkpoints, fallback) =
+        item.map(|it| (it.starts, it.checkpoint, it.checkpoints, it.fallback)).unwrap_or_default();
     if json {
-        output::json(&WithResult { task, result, usage, starts, checkpoint })?;
+        output::json(&WithResult {
+            task,
+            result,
+            usage,
+            starts,
+            checkpoint,
+            checkpoints,
+            fallback,
+        })?;
         return Ok(ExitCode::SUCCESS);
     }
     let lines = [
@@ -100,6 +114,8 @@ async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<Exi
         ("attempts", Some(task.attempts.to_string())),
         ("starts", starts.map(|starts| starts.to_string())),
         ("checkpoint", checkpoint.map(String::from)),
+        ("history", history(&checkpoints)),
+        ("fallback", fallback.map(|it| it.to_string())),
         ("took", task.seconds.map(output::took)),
         ("used", usage.map(used)),
         ("work item", task.work_id.clone()),
@@ -112,6 +128,19 @@ async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<Exi
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// A line for each checkpoint, indented for the column of values.
+fn history(checkpoints: &[CheckpointStatus]) -> Option<String> {
+    let line = |CheckpointStatus { digest, stored_at, lost }: &CheckpointStatus| {
+        let at = UNIX_EPOCH + Duration::try_from_secs_f64(*stored_at).unwrap_or_default();
+        format!(
+            "{digest}  {}{}",
+            humantime::format_rfc3339_seconds(at),
+            if *lost { "  lost" } else { "" }
+        )
+    };
+    checkpoints.iter().map(line).reduce(|lines, next| format!("{lines}\n{:<10} {next}", ""))
 }
 
 fn used(AttemptUsage { cpu_seconds, peak_memory_bytes, output_bytes }: AttemptUsage) -> String {
@@ -133,6 +162,8 @@ fn show_item(item: &WorkItem) {
     let optional = [
         ("starts", item.starts.map(|starts| starts.to_string())),
         ("checkpoint", item.checkpoint.map(String::from)),
+        ("history", history(&item.checkpoints)),
+        ("fallback", item.fallback.as_ref().map(ToString::to_string)),
         ("queue", Some(item.queue.clone()).filter(|queue| !queue.is_empty())),
         ("array", item.array_id.clone()),
         ("index", item.array_index.map(|index| index.to_string())),

@@ -21,6 +21,13 @@ pub(crate) struct Retry {
     /// Wait until the run ends. The exit status is 0 on success, and 4 otherwise.
     #[arg(long, requires = "id")]
     pub(crate) wait: bool,
+    /// Also run the done tasks again whose outputs are lost.
+    #[arg(long, requires = "id")]
+    pub(crate) lost: bool,
+    /// Start one task from this checkpoint of `ringrift get RUN/INDEX`, or with `none` from an empty directory.
+    /// If the task was cancelled with its run, the whole run is retried.
+    #[arg(long, value_name = "DIGEST", requires = "id", conflicts_with = "lost")]
+    pub(crate) checkpoint: Option<String>,
     /// Retry all failed items of this queue that belong to no run, at most a thousand at once.
     #[arg(long, conflicts_with = "id")]
     pub(crate) queue: Option<String>,
@@ -30,15 +37,31 @@ pub(crate) struct Retry {
 }
 
 pub(crate) async fn run(client: &Client, args: Retry, json: bool) -> Result<ExitCode, Failure> {
-    let Retry { id, wait, queue, work_type } = args;
+    let Retry { id, wait, lost, checkpoint, queue, work_type } = args;
+    if checkpoint.is_some() && id.as_ref().is_none_or(|id| !id.contains('/')) {
+        return Err(Failure::usage("--checkpoint needs one task, such as train/0".to_owned()));
+    }
+    if lost && id.as_deref().is_none_or(is_work_id) {
+        return Err(Failure::usage(
+            "--lost needs a run or a task, such as sweep1 or sweep1/0".to_owned(),
+        ));
+    }
     match id {
         Some(id) if is_work_id(&id) => item(client, id, json).await,
-        Some(id) => tasks(client, &id, wait, json).await,
+        Some(id) => {
+            tasks(client, &id, RetryTasks { index: None, lost, checkpoint }, wait, json).await
+        }
         None => all(client, queue, work_type, json).await,
     }
 }
 
-async fn tasks(client: &Client, id: &str, wait: bool, json: bool) -> Result<ExitCode, Failure> {
+async fn tasks(
+    client: &Client,
+    id: &str,
+    retry: RetryTasks,
+    wait: bool,
+    json: bool,
+) -> Result<ExitCode, Failure> {
     let (run, index) = match id.split_once('/') {
         None => (id, None),
         Some((run, index)) => {
@@ -48,7 +71,8 @@ async fn tasks(client: &Client, id: &str, wait: bool, json: bool) -> Result<Exit
             (run, Some(index))
         }
     };
-    let retried = once_stopped(client, run, &RetryTasks { index }).await?;
+    let retry = RetryTasks { index, ..retry };
+    let retried = once_stopped(client, run, &retry).await?;
     if wait {
         return wait::run(client, run, json).await;
     }
@@ -57,6 +81,9 @@ async fn tasks(client: &Client, id: &str, wait: bool, json: bool) -> Result<Exit
         return Ok(ExitCode::SUCCESS);
     }
     output::line(&match retried.tasks {
+        0 if retry.lost => format!(
+            "{id} has no failed task or lost output; an absent node is given up within two minutes"
+        ),
         0 => format!("{run} has no failed task"),
         1 => format!("1 task of {run} runs again. Watch: ringrift wait {run}"),
         count => format!("{count} tasks of {run} run again. Watch: ringrift wait {run}"),

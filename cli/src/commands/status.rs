@@ -7,7 +7,7 @@ use ringrift_client::{Client, ClientError};
 use ringrift_wire::status::{
     Health, NodeFacts, Peer, PeerLink, PeerState, RaftStats, Status, WorkStats,
 };
-use ringrift_wire::store::StoreStatus;
+use ringrift_wire::store::{BlobsAtRisk, StoreStatus};
 use serde::Serialize;
 
 use crate::output::{self, Failure};
@@ -24,16 +24,23 @@ struct Report {
     work: WorkStats,
     #[serde(skip_serializing_if = "Option::is_none")]
     store: Option<StoreStatus>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    at_risk: Option<BlobsAtRisk>,
 }
 
 /// Only the leader knows the store, and the status must appear without one too.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// `None` if the cluster has no store, or cannot tell.
+/// `None` if the cluster cannot tell.
 pub(super) async fn store(client: &Client, status: &Status) -> Option<StoreStatus> {
     status.leader_id.as_ref().filter(|_| status.voter_quorum_ok)?;
-    let reply = tokio::time::timeout(STORE_TIMEOUT, client.get::<StoreStatus>("/cluster/store"));
-    reply.await.ok()?.ok().filter(|store| store.location.is_some())
+    let ask = |path| tokio::time::timeout(STORE_TIMEOUT, client.get::<StoreStatus>(path));
+    // The search for blobs at risk may take too long among millions of results.
+    let (whole, brief) = tokio::join!(ask("/cluster/store"), ask("/cluster/store?brief=true"));
+    if whole.is_err() && brief.is_ok() {
+        output::note("the leader is too busy to count the blobs at risk; see `ringrift events`");
+    }
+    whole.or(brief).ok()?.ok()
 }
 
 pub(super) fn store_in_words(store: &StoreStatus) -> String {
@@ -41,8 +48,9 @@ pub(super) fn store_in_words(store: &StoreStatus) -> String {
         let age = Duration::from_millis(store.now_ms.saturating_sub(it.created_ms));
         format!("last backup {} ago", output::age(age.as_secs_f64()))
     });
+    let overdue = if store.backup_overdue { ", so the next is overdue" } else { "" };
     format!(
-        "{}, {} to upload; {backup}",
+        "{}, {} to upload; {backup}{overdue}",
         output::amount(store.stored as u64, "blob"),
         store.pending
     )
@@ -81,8 +89,10 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
     let work = patiently("a voter", client.get::<RaftStats<WorkStats>>("/raft/work"));
     let (work, store) = tokio::join!(work, store(client, &status));
     let work = work.map(|work| work.stats);
+    let at_risk = store.as_ref().and_then(|store| store.at_risk.clone());
+    let store = store.filter(|store| store.location.is_some());
     if json {
-        output::json(&Report { status, work: work?, store })?;
+        output::json(&Report { status, work: work?, store, at_risk })?;
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(reason) = &status.joining {
@@ -107,6 +117,7 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
     }
     work.iter().for_each(|stats| print_work(stats, &status));
     store.iter().for_each(print_store);
+    at_risk.iter().for_each(|it| output::line(&format!("data at risk: {}", it.message)));
     print_agents(&status);
     status.warnings.iter().for_each(|warning| output::line(warning));
     tell_of_other_settings(&status);

@@ -194,6 +194,7 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(uploads::check, uploads::charge)))
         .routes(t.local(routes!(data::content)))
         .routes(t.local(routes!(data::sync)))
+        .routes(t.local(routes!(data::store)))
         .routes(t.local(routes!(data::blocks)))
         .routes(t.local(routes!(data::block)))
         .routes(t.leader(routes!(data::report)))

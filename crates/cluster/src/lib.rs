@@ -3,6 +3,7 @@
 //! - [`membership`]: which nodes are in the cluster, and which of them have failed.
 //! - [`voters`]: which members of the replicated log vote.
 //! - [`autoscale`]: when machines are started and stopped.
+//! - [`blobs`]: where blobs are copied and uploaded, and when they are at risk.
 //! - [`bully`]: which voter stands first in an election by priority.
 //! - [`breaker`]: which agents are not worth a call now.
 //! - [`clocks`]: whether an agent's wall clock is wrong.
@@ -17,6 +18,7 @@
 extern crate alloc;
 
 pub mod autoscale;
+pub mod blobs;
 pub mod breaker;
 pub mod bully;
 pub mod clocks;

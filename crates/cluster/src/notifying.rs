@@ -116,6 +116,7 @@ fn is_wanted(event: &Event, least: Severity) -> bool {
         | EventKind::ModelPromoted
         | EventKind::OptimizationEnded
         | EventKind::ClusterHealthy => true,
+        EventKind::DataSafe => EventKind::DataAtRisk.facts().severity >= least,
         EventKind::NodeBack => EventKind::NodeGone.facts().severity >= least,
         EventKind::TermBegan
         | EventKind::LeaderElected

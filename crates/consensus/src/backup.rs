@@ -1,21 +1,19 @@
-//! A consistent copy of everything, from any agent that follows the log: its newest snapshot, written
+//! A consistent copy of everything, from any agent that follows the log: a snapshot that is written
 //! for the occasion.
 
 use std::fs::File;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use ringrift_core::id::Position;
+use ringrift_core::machine::Frozen;
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::machine::position_of;
 use crate::machine::snapshot::SNAPSHOT_BYTES_MAX;
-use crate::{Consensus, Role, SnapshotError};
+use crate::machine::{Replica, position_of};
+use crate::{Consensus, Role, SnapshotError, runtime};
 
-/// Timeout for a snapshot. Writing one takes seconds, but longer if the disk is busy.
-const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Committed entries that an agent may not have applied yet: what a busy one has on its way.
 const LAG_ENTRIES_MAX: u64 = 1_000;
 
@@ -42,7 +40,7 @@ pub enum BackupError {
     },
 }
 
-/// An open snapshot. It stays readable after a newer one has replaced it.
+/// A snapshot in an open file without a name.
 #[derive(Debug)]
 pub struct Backup {
     /// The cluster.
@@ -58,34 +56,33 @@ pub struct Backup {
 }
 
 impl Consensus {
-    /// Takes a backup that includes at least everything that this agent has applied at the time of the
-    /// call.
+    /// Takes a backup of everything that this agent has applied. It also returns exactly those facts, which tell the
+    /// blobs that the backup needs.
     ///
     /// # Errors
     /// [`BackupError`] describes the problem, and whether another agent may succeed.
-    pub fn backup(&self) -> BoxFuture<'_, Result<Backup, BackupError>> {
+    pub fn backup(&self) -> BoxFuture<'_, Result<(Backup, Frozen), BackupError>> {
         Box::pin(async move {
             let turn = Arc::clone(&self.inner.backup_turn).try_acquire_owned();
             let turn = turn.map_err(|_busy| BackupError::Busy)?;
             self.must_be_in_step()?;
             let failed =
                 |cause: &dyn std::fmt::Display| BackupError::Failed { cause: cause.to_string() };
-            self.write_snapshot(SNAPSHOT_TIMEOUT).await?;
-            let snapshots = self.inner.snapshots.clone();
-            let opened = tokio::task::spawn_blocking(move || {
-                let current = snapshots.current()?.ok_or(std::io::ErrorKind::NotFound)?;
-                let bytes = current.snapshot.file.metadata()?.len();
-                let mut file = current.snapshot.file.try_clone()?;
-                std::io::Seek::rewind(&mut file)?;
-                Ok::<_, std::io::Error>((current.meta, file, bytes))
-            });
-            let opened = opened.await.map_err(|error| failed(&error))?;
-            let (meta, file, bytes) = opened.map_err(|error| failed(&error))?;
+            let (snapshots, frozen) =
+                (self.inner.snapshots.clone(), self.inner.shared.read(Replica::freeze));
+            let position = frozen.applied.map(position_of).unwrap_or_default();
+            let write = move || {
+                let (draft, bytes) = snapshots.write_draft(&frozen, snapshots.room())?;
+                Ok((draft.file.try_clone()?, bytes, frozen.machine))
+            };
+            let written = runtime::after_others("backup", write).await.flatten();
+            let (mut file, bytes, facts) =
+                written.map_err(|error| SnapshotError::Unwritten { cause: error.to_string() })?;
+            std::io::Seek::rewind(&mut file).map_err(|error| failed(&error))?;
             debug_assert!(bytes <= SNAPSHOT_BYTES_MAX);
-            let position = meta.last_log_id.map(position_of).unwrap_or_default();
             let cluster_id = self.read(|machine| machine.cluster_id().to_owned());
             tracing::info!(index = position.index, bytes, "backup taken");
-            Ok(Backup { cluster_id, position, file, bytes, _turn: turn })
+            Ok((Backup { cluster_id, position, file, bytes, _turn: turn }, facts))
         })
     }
 

@@ -47,9 +47,9 @@ pub(super) struct Frozen {
     /// It stands in the head of the file.
     #[serde(skip)]
     format: u16,
-    applied: Option<LogId>,
+    pub(super) applied: Option<LogId>,
     membership: Membership,
-    machine: machine::Frozen,
+    pub(super) machine: machine::Frozen,
 }
 
 impl Frozen {

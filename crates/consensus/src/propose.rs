@@ -332,6 +332,8 @@ fn items_of(command: &Command) -> usize {
         | Command::CancelTask { .. }
         | Command::RecordIncident { .. }
         | Command::RetryRun { .. }
+        | Command::RetryLost { .. }
+        | Command::RetryFrom { .. }
         | Command::ForgetRun { .. }
         | Command::InitCluster { .. }
         | Command::ChangeMembers { .. }

@@ -10,9 +10,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 pub use ringrift_spec::format::{
-    FORMAT, FORMAT_10, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS,
-    FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING,
-    FORMAT_WITH_TRAINING_FIXES,
+    FORMAT, FORMAT_10, FORMAT_11, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES,
+    FORMAT_WITH_NOTIFICATIONS, FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS,
+    FORMAT_WITH_TRAINING, FORMAT_WITH_TRAINING_FIXES,
 };
 use serde::{Deserialize, Serialize};
 
@@ -455,6 +455,22 @@ pub enum Command {
         /// The program that must learn how it ends.
         owner: Option<Owner>,
     },
+    /// As [`Self::RetryRun`], and also runs the done tasks again whose outputs are lost.
+    RetryLost {
+        /// The Job.
+        run: RunId,
+        /// One task, or all.
+        index: Option<u32>,
+    },
+    /// Chooses the checkpoint of a task that does not run, and retries the task unless it waits. Returns [`Reply::RunRetried`].
+    RetryFrom {
+        /// The Job.
+        run: RunId,
+        /// The task.
+        index: u32,
+        /// One of its checkpoints, or `None` for an empty directory.
+        checkpoint: Option<BlobId>,
+    },
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -525,6 +541,8 @@ impl Command {
             | Self::ClaimItem { .. }
             | Self::Redrive { .. }
             | Self::RetryRun { .. }
+            | Self::RetryLost { .. }
+            | Self::RetryFrom { .. }
             | Self::ExtendRun { .. }
             | Self::SetQueue { .. }
             | Self::RemoveQueue { .. }

@@ -4,6 +4,7 @@
 //! from gpu-1 and gpu-2, and puts its path in the place of the argument. The bytes of a blob never pass through the log.
 
 mod retention;
+mod safety;
 mod stored;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,8 @@ use serde::{Deserialize, Serialize};
 
 use self::retention::Retention;
 pub use self::retention::UploadUsage;
+use self::safety::Safety;
+pub use self::safety::{Alarm, Risk};
 pub use self::stored::StoreRecord;
 use crate::id::{NodeId, QueueName};
 use crate::limits;
@@ -45,7 +48,7 @@ pub enum DataChange {
         /// The blobs with their lengths.
         blobs: Vec<(BlobId, u64)>,
     },
-    /// A node has lost blobs, or is gone.
+    /// A node has lost blobs. Below format 11 it also stands for [`Self::GiveUp`].
     Lose {
         /// The node.
         node: NodeId,
@@ -113,6 +116,27 @@ pub enum DataChange {
         /// Whether it has them.
         is_stored: bool,
     },
+    /// As [`Self::Lose`], for an absent node that may return with the blobs.
+    GiveUp {
+        /// The node.
+        node: NodeId,
+        /// The blobs.
+        blobs: Vec<BlobId>,
+    },
+    /// Names the nodes on which a copy is safe.
+    SetLasting {
+        /// All of them.
+        nodes: BTreeSet<NodeId>,
+    },
+    /// Keeps blobs that are on their way to the object store. A pinned checkpoint also stays in its task's history.
+    Pin {
+        /// The blobs.
+        blobs: Vec<BlobId>,
+    },
+    /// Releases all pinned blobs.
+    Unpin,
+    /// Records the leader's findings about data at risk.
+    SetAlarm(Alarm),
 }
 
 /// All blobs of the cluster.
@@ -126,6 +150,8 @@ pub struct Catalog {
     /// When the cluster reached format 10. Earlier work keeps [`Placement::Whole`].
     #[serde(skip)]
     pub(crate) embeds_since: Moment,
+    #[serde(skip)]
+    pub(crate) safety: Safety,
 }
 
 /// The differences between the disk of a node and the catalog.
@@ -189,11 +215,16 @@ impl Catalog {
         let count = match change {
             DataChange::Hold { blobs, node: _ } => blobs.len(),
             DataChange::Lose { blobs, .. }
+            | DataChange::GiveUp { blobs, .. }
+            | DataChange::Pin { blobs }
             | DataChange::Retain { parts: blobs, .. }
             | DataChange::Renew { blobs }
             | DataChange::SetStored { blobs, .. }
             | DataChange::Forget { blobs, .. } => blobs.len(),
+            DataChange::SetLasting { nodes } => nodes.len(),
             DataChange::Name { .. }
+            | DataChange::Unpin
+            | DataChange::SetAlarm(_)
             | DataChange::Charge { .. }
             | DataChange::SetStore { .. }
             | DataChange::NameInQueue { .. }
@@ -204,17 +235,14 @@ impl Catalog {
         }
         match change {
             DataChange::Hold { node, blobs } => return self.hold(node, blobs, now),
-            DataChange::Lose { node, blobs } => {
-                for id in blobs {
-                    let is_last =
-                        |blob: &mut Blob| blob.holders.remove(node) && blob.holders.is_empty();
-                    if self.blobs.get_mut(id).is_some_and(is_last)
-                        && !self.store().blobs.contains(id)
-                    {
-                        self.lost.insert(*id);
-                    }
-                }
+            DataChange::Lose { node, blobs } => self.lose(node, blobs),
+            DataChange::GiveUp { node, blobs } => self.give_up(node, blobs),
+            DataChange::SetLasting { nodes } => self.safety.lasting.clone_from(nodes),
+            DataChange::Pin { blobs } => {
+                self.safety.pinned.extend(blobs.iter().filter(|id| self.blobs.contains_key(id)))
             }
+            DataChange::Unpin => self.safety.pinned.clear(),
+            DataChange::SetAlarm(alarm) => self.safety.alarm = *alarm,
             DataChange::Name { blob, name } => self.rename(blob, None, name.as_ref())?,
             DataChange::Forget { blobs, unused_since } => self.forget(blobs, *unused_since),
             DataChange::Retain { blob, parts } => self.retain(*blob, parts)?,
@@ -232,6 +260,15 @@ impl Catalog {
             DataChange::SetStored { blobs, is_stored } => self.set_stored(blobs, *is_stored),
         }
         Ok(())
+    }
+
+    fn lose(&mut self, node: &NodeId, blobs: &[BlobId]) {
+        for id in blobs {
+            let is_last = |blob: &mut Blob| blob.holders.remove(node) && blob.holders.is_empty();
+            if self.blobs.get_mut(id).is_some_and(is_last) && !self.store().blobs.contains(id) {
+                self.lost.insert(*id);
+            }
+        }
     }
 
     fn hold(&mut self, node: &NodeId, blobs: &[(BlobId, u64)], now: Moment) -> Result<(), String> {

@@ -16,10 +16,11 @@ use serde::{Deserialize, Serialize};
 pub use table::{EventKind, FieldType, KindFacts, Severity};
 
 use crate::access::AccessChange;
-use crate::data::BlobId;
+use crate::data::{Alarm, BlobId};
 use crate::health::Absence;
 use crate::id::{NodeId, QueueName, ReceiverName, RunId, WorkId};
 use crate::mode::{ModeChange, ModeState};
+use crate::queue::checkpoints::Fallback;
 use crate::queue::item::{Cause, Status};
 use crate::queue::tenant::QueueSettings;
 use crate::run::change::RunChange;
@@ -240,6 +241,15 @@ pub enum Event {
         #[serde(with = "crate::by_name")]
         settings: QueueSettings,
     },
+    /// An item starts without its newest checkpoint.
+    CheckpointLost {
+        /// The item.
+        work_id: WorkId,
+        /// That checkpoint, and its substitute.
+        fallback: Fallback,
+    },
+    /// Data is at a new risk, or safe again.
+    DataAlarm(Alarm),
 }
 
 /// A change on one node, outside of the replicated state.
@@ -393,6 +403,9 @@ impl Event {
             Self::PairDiffers { .. } => EventKind::PairDiffers,
             Self::RatingsChanged { .. } => EventKind::RatingsChanged,
             Self::RatingsFull { .. } => EventKind::RatingsFull,
+            Self::CheckpointLost { .. } => EventKind::CheckpointLost,
+            Self::DataAlarm(alarm) if alarm.is_clear() => EventKind::DataSafe,
+            Self::DataAlarm(_) => EventKind::DataAtRisk,
             Self::Note(_) => EventKind::Note,
             Self::ReceiverFailed { .. } => EventKind::ReceiverFailed,
             Self::OfTraining { news, training: _, generation: _ } => match news {
@@ -434,6 +447,7 @@ impl Event {
     pub const fn severity(&self) -> Severity {
         match self {
             Self::RunEnded { outcome: RunOutcome::Failed { .. }, .. }
+            | Self::DataAlarm(Alarm { lost: 1.., .. })
             | Self::OnNode { incident: Incident::Duty { error: Some(_), .. }, .. } => {
                 Severity::Error
             }

@@ -14,6 +14,7 @@ mod data;
 mod door;
 mod events;
 mod items;
+mod needed;
 mod notify;
 mod optimizations;
 mod owners;
@@ -173,9 +174,7 @@ impl Machine {
             C::Redrive { work_id } => self.redrive(*work_id),
             C::SetQueue { queue, settings } => self.set_queue(queue, *settings),
             C::RemoveQueue { queue } => self.remove_queue(queue),
-            C::SetCapacity { node, capacity, by } => {
-                self.set_capacity(node, capacity.as_ref(), *by)
-            }
+            C::SetCapacity { node, capacity: it, by } => self.set_capacity(node, it.as_ref(), *by),
             C::DrainNode { node, drain, by } => self.drain_node(node, drain.as_ref(), *by),
             C::ExpireNode { node } => Ok(Reply::Ticked { expired: self.expire_node(node) }),
             C::RecordIncident { node, incident } => Ok(self.record_incident(node, incident)),
@@ -205,7 +204,9 @@ impl Machine {
             C::PackGames { run, blob, games } => self.pack_games(run, *blob, *games),
             C::PackResults { run, blob, tasks } => self.pack_results(run, *blob, tasks),
             C::CancelTask { run, index } => self.cancel_task(run, *index),
-            C::RetryRun { run, index } => self.retry_run(run, *index),
+            C::RetryRun { run, index } => self.retry_run(run, *index, &[]),
+            C::RetryLost { run, index } => self.retry_lost(run, *index),
+            C::RetryFrom { run, index, checkpoint } => self.retry_from(run, *index, *checkpoint),
             C::ForgetRun { run } => self.forget_run(run),
             C::Tick => Ok(Reply::Ticked { expired }),
             C::InitCluster { cluster_id } => self.name_cluster(cluster_id),

@@ -12,6 +12,7 @@
 //! ```
 
 pub mod artifact;
+pub mod checkpoints;
 pub mod drain;
 pub mod item;
 pub mod lock;

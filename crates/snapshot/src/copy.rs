@@ -7,10 +7,10 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, symlink};
 use std::path::Path;
 
-use crate::at;
 use crate::manifest::{Entry, Kind};
 use crate::part::{Files, changed};
 use crate::select::{Selection, check_owner};
+use crate::{at, times};
 
 /// Creates `into` as a private copy of the selected entries. With an `owner`, all entries must belong to that user id.
 ///
@@ -34,6 +34,7 @@ pub fn copy(
     for entry in &files.entries {
         copy_entry(&files, entry, &into.join(entry.path())).map_err(at(entry.path()))?;
     }
+    times::restore(into, &files.entries, &times::read(&files.root, &files.entries, selection)?)?;
     let is_same =
         selection.entries(&files.root, owner)? == files.entries && versions(&files) == before;
     if is_same { Ok(()) } else { Err(changed()) }

@@ -1,10 +1,11 @@
 //! Directories as blobs.
 //!
 //! A *tree* is a blob with a manifest: the sorted entries of a directory, and the *parts* whose bytes, joined, are the contents of
-//! its files. A small directory has its contents behind the manifest instead. Times and owners are left out, so equal content has
-//! an equal digest. All calls but [`Snapshot::send`] block.
+//! its files. A small directory has its contents behind the manifest instead. Owners are left out, and so are times except in
+//! checkpoints, so equal content has an equal digest. All calls but [`Snapshot::send`] block.
 
 mod copy;
+mod link;
 mod manifest;
 mod part;
 mod select;
@@ -12,6 +13,7 @@ mod send;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod times;
 mod unpack;
 
 use std::io;

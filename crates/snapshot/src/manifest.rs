@@ -1,4 +1,6 @@
 //! The layout of a tree: [`MAGIC`], the manifest's length in 8 bytes, and the manifest in postcard.
+//!
+//! The manifest of a checkpoint ends with the times of its entries, which readers of format 10 skip.
 
 use std::ffi::OsStr;
 use std::io::{self, Read};
@@ -14,11 +16,16 @@ pub(crate) const TREE_ENTRIES_MAX: usize = 200_000;
 /// Enough for that many paths of 120 bytes.
 const MANIFEST_BYTES_MAX: u64 = 24 << 20;
 
+/// Seconds and nanoseconds since 1970.
+pub(crate) type Modified = (i64, i64);
+
 #[derive(Debug)]
 pub(crate) struct Manifest {
     /// Sorted by path components, so a directory comes directly before its contents.
     pub(crate) entries: Vec<Entry>,
     pub(crate) parts: Vec<[u8; 32]>,
+    /// One for each entry, or none.
+    pub(crate) times: Vec<Modified>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,8 +56,15 @@ impl Entry {
 }
 
 /// The beginning of a tree.
-pub(crate) fn write(entries: &[Entry], parts: &[[u8; 32]]) -> io::Result<Vec<u8>> {
-    let body = postcard::to_allocvec(&(entries, parts)).map_err(io::Error::other)?;
+pub(crate) fn write(
+    entries: &[Entry],
+    parts: &[[u8; 32]],
+    times: &[Modified],
+) -> io::Result<Vec<u8>> {
+    let mut body = postcard::to_allocvec(&(entries, parts)).map_err(io::Error::other)?;
+    for time in times {
+        body = postcard::to_extend(time, body).map_err(io::Error::other)?;
+    }
     let length = body.len() as u64;
     if length > MANIFEST_BYTES_MAX {
         return Err(io::Error::other(format!(
@@ -76,8 +90,13 @@ impl Manifest {
         if postcard::from_bytes::<usize>(&body).map_err(malformed)? > TREE_ENTRIES_MAX {
             return Err(malformed("it has too many entries"));
         }
-        let (entries, parts) = postcard::from_bytes(&body).map_err(malformed)?;
-        let manifest = Self { entries, parts };
+        let ((entries, parts), mut rest) = postcard::take_from_bytes(&body).map_err(malformed)?;
+        let mut manifest = Self { entries, parts, times: Vec::new() };
+        while !rest.is_empty() && manifest.times.len() < manifest.entries.len() {
+            let time;
+            (time, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+            manifest.times.push(time);
+        }
         manifest.check()?;
         Ok(Some(manifest))
     }

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use globset::{GlobBuilder, GlobSet, GlobSetBuilder};
 use ignore::{DirEntry, Walk, WalkBuilder};
 
-use crate::at;
 use crate::manifest::{Entry, Kind, TREE_ENTRIES_MAX};
+use crate::{at, link};
 
 /// The entries to take. Sockets, pipes and devices are always left out, and links are never followed.
 #[derive(Debug, Clone)]
@@ -20,6 +20,11 @@ pub enum Selection {
     Project,
     /// All of them.
     All,
+    /// All of them, with their modification times.
+    Checkpoint {
+        /// The paths under which its task has seen the directory, if it was moved since.
+        former: Vec<PathBuf>,
+    },
     /// The matches, with all contents of matching directories, and the targets of their links below the root.
     Matching(Patterns),
 }
@@ -104,6 +109,12 @@ impl Selection {
     }
 
     fn list(&self, root: &Path, owner: Option<u32>) -> io::Result<Vec<Entry>> {
+        let roots = match self {
+            // The target of a link may be left out, and exist on the nodes.
+            Self::Project => Vec::new(),
+            Self::All | Self::Matching(_) => vec![root.to_owned()],
+            Self::Checkpoint { former } => [former, &[root.to_owned()][..]].concat(),
+        };
         // Directories that do not match wait here until something in them does.
         let (mut entries, mut parents) = (Vec::new(), Vec::<Entry>::new());
         for found in self.walk(root) {
@@ -124,7 +135,9 @@ impl Selection {
             if matches!(self, Self::Matching(patterns) if !patterns.select(relative)) {
                 parents
                     .extend(is_directory(&found).then_some(Entry { path, kind: Kind::Directory }));
-            } else if let Some(kind) = kind(found.path(), owner).map_err(at(relative))? {
+            } else if let Some(kind) =
+                kind(found.path(), relative, &roots, owner).map_err(at(relative))?
+            {
                 entries.append(&mut parents);
                 entries.push(Entry { path, kind });
             }
@@ -142,7 +155,7 @@ impl Selection {
         let mut walk = WalkBuilder::new(root);
         walk.standard_filters(false).sort_by_file_name(|one, other| one.cmp(other));
         match self {
-            Self::All => {}
+            Self::All | Self::Checkpoint { .. } => {}
             Self::Project => {
                 // Rules above the directory count only within its repository.
                 let is_in_git = root.ancestors().any(|it| it.join(".git").exists());
@@ -203,11 +216,17 @@ fn is_local(entry: &DirEntry) -> bool {
             && ["pyvenv.cfg", "conda-meta"].iter().any(|it| entry.path().join(it).exists()))
 }
 
-fn kind(path: &Path, owner: Option<u32>) -> io::Result<Option<Kind>> {
+fn kind(
+    path: &Path,
+    relative: &Path,
+    roots: &[PathBuf],
+    owner: Option<u32>,
+) -> io::Result<Option<Kind>> {
     let metadata = fs::symlink_metadata(path)?;
     check_owner(&metadata, owner)?;
     Ok(if metadata.is_symlink() {
-        Some(Kind::Link { target: fs::read_link(path)?.into_os_string().into_vec() })
+        let target = link::portable(relative, fs::read_link(path)?, roots);
+        Some(Kind::Link { target: target.into_os_string().into_vec() })
     } else if metadata.is_file() {
         Some(Kind::File { bytes: metadata.len(), is_executable: metadata.mode() & 0o100 != 0 })
     } else {

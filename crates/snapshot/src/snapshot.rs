@@ -10,6 +10,7 @@ use ringrift_spec::data::BlobId;
 use crate::manifest::{self, Entry, total_bytes};
 use crate::part::{Files, Part, changed};
 use crate::select::{Selection, check_owner};
+use crate::times;
 
 /// Bytes of an uploaded project. A larger one usually has data or checkpoints by mistake, and each node would get a copy.
 const PROJECT_BYTES_MAX: u64 = 1024 * 1024 * 1024;
@@ -55,6 +56,7 @@ impl Snapshot {
         let entries = selection.entries(&root, owner)?;
         check_size(&entries, selection)?;
         let bytes = total_bytes(&entries);
+        let times = times::read(&root, &entries, selection)?;
         let files = Arc::new(Files { root, owner, entries });
         let (mut parts, mut inline) = (Vec::new(), Vec::new());
         for slices in files.cut() {
@@ -67,8 +69,11 @@ impl Snapshot {
         if inline.len() as u64 + parts.iter().map(|part| part.bytes).sum::<u64>() != bytes {
             return Err(changed());
         }
-        let mut tree =
-            manifest::write(&files.entries, &Vec::from_iter(parts.iter().map(|part| part.id.0)))?;
+        let mut tree = manifest::write(
+            &files.entries,
+            &Vec::from_iter(parts.iter().map(|part| part.id.0)),
+            &times,
+        )?;
         tree.append(&mut inline);
         let root = Part::of_bytes(tree);
         parts.sort_by_key(|part| part.id);
@@ -99,7 +104,9 @@ fn check_size(entries: &[Entry], selection: &Selection) -> io::Result<()> {
             PROJECT_BYTES_MAX,
             "List files in .ringriftignore, and store data with `ringrift data put`",
         ),
-        Selection::All | Selection::Matching(_) => (TREE_BYTES_MAX, "Split it"),
+        Selection::All | Selection::Checkpoint { .. } | Selection::Matching(_) => {
+            (TREE_BYTES_MAX, "Split it")
+        }
     };
     let (bytes, mib) = (total_bytes(entries), |bytes: u64| bytes.div_ceil(1 << 20));
     if bytes <= most {

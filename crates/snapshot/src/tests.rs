@@ -150,10 +150,30 @@ fn a_manifest_cannot_lead_out_of_its_directory() {
     let after_link = |path: &str| {
         let link = Entry { path: "a".into(), kind: Kind::Link { target: "..".into() } };
         let entries = [link, Entry { path: path.into(), kind: Kind::Directory }];
-        open(&manifest::write(&entries, &[]).unwrap()[..])
+        open(&manifest::write(&entries, &[], &[]).unwrap()[..])
     };
     assert!(after_link("b").unwrap().is_some() && open(&b"plain"[..]).unwrap().is_none());
     for path in ["a", "a/x", "a/", "..", "../x", "/x", "", "b/c", "b/.", "b\0"] {
         assert_eq!(after_link(path).unwrap_err().kind(), io::ErrorKind::InvalidData, "{path}");
+    }
+}
+
+#[test]
+fn an_absolute_link_into_the_directory_becomes_relative() {
+    let (root, outside) = (directory(&[("a/9.pt", "x"), ("b/c/d", "")]), directory(&[]));
+    symlink(root.path(), outside.path().join("alias")).unwrap();
+    let links = [
+        ("best", root.path().join("a/9.pt"), "a/9.pt"),
+        ("a/last", outside.path().join("alias/a/9.pt"), "9.pt"),
+        ("b/c/far", root.path().join("a"), "../../a"),
+        ("top", root.path().to_owned(), "."),
+        ("foreign", "/usr/bin".into(), "/usr/bin"),
+    ];
+    for (link, target, _) in &links {
+        symlink(target, root.path().join(link)).unwrap();
+    }
+    let copy = unpacked(&take(&root));
+    for (link, _, expected) in links {
+        assert_eq!(copy.path().join(link).read_link().unwrap(), Path::new(expected));
     }
 }

@@ -9,9 +9,9 @@ use std::path::Path;
 
 use ringrift_spec::data::BlobId;
 
-use crate::at;
 use crate::manifest::{Kind, Manifest, malformed, total_bytes};
 use crate::part::Joined;
+use crate::{at, times};
 
 /// Contents pass through a buffer of this size.
 const BUFFER_BYTES: usize = 256 << 10;
@@ -86,6 +86,7 @@ impl StoredSnapshot {
             create(&root.join(entry.path()), &entry.kind, access, &mut contents)
                 .map_err(at(entry.path()))?;
         }
+        times::restore(&root, &self.manifest.entries, &self.manifest.times)?;
         fs::rename(root, &into)
     }
 }

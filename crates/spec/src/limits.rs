@@ -248,6 +248,10 @@ pub const BLOBS_MAX: usize = 100_000;
 pub const CLUSTER_ANCESTORS_MAX: usize = 1_000;
 /// Tasks with a checkpoint. A task gives its place up when it succeeds or its run is forgotten.
 pub const CHECKPOINTS_MAX: usize = 20_000;
+/// The newest checkpoints that a task keeps. Each takes room on two nodes.
+pub const CHECKPOINTS_KEPT: usize = 3;
+/// A task waits this long for the absent holders of its checkpoint: enough for a reboot, or a short network outage.
+pub const CHECKPOINT_WAIT: Span = Span::seconds(600);
 /// Stored logs of failed and evicted attempts; the oldest go first. Each takes one or two blobs.
 pub const LOG_COPIES_MAX: usize = 2_000;
 /// Bytes of those logs. They all lie on a voter, whose disk may be small.

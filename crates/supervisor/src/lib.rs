@@ -155,6 +155,8 @@ pub struct Task {
     pub log: PathBuf,
     /// Stands in the log behind the number of bytes that are left out there.
     pub cut: String,
+    /// The agent's lines at the top of the log; usually none.
+    pub notice: String,
     /// Secrets. The log has stars in their place.
     pub hidden: Vec<String>,
     /// The way to the next agent, in case this one dies; `None` to kill the program then.

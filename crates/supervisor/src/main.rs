@@ -300,6 +300,7 @@ impl Supervisor {
         self.eviction.begin_task(since_boot());
         self.meter.begin(self.running.is_some());
         self.output.begin(take(&mut task.log), take(&mut task.cut), take(&mut task.hidden));
+        self.output.add_notice(&task.notice);
         self.alarm.set(task.until)
     }
 

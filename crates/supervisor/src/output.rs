@@ -135,6 +135,11 @@ impl Output {
         self.keep(Pipe::Stderr, bytes);
     }
 
+    /// It goes only to the log, so it is no part of a result or an error.
+    pub(crate) fn add_notice(&mut self, notice: &str) {
+        self.keep(Pipe::Stderr, notice.as_bytes());
+    }
+
     fn keep(&mut self, pipe: Pipe, bytes: &[u8]) {
         if bytes.is_empty() {
             return;

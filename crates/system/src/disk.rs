@@ -19,6 +19,12 @@ pub fn default_limit(directory: &Path) -> u8 {
     })
 }
 
+/// The limit for optional data: five points less at 70 %, and one on the largest disks.
+#[must_use]
+pub const fn limit_with_headroom(limit: u8) -> u8 {
+    limit.saturating_sub(100_u8.saturating_sub(limit).div_ceil(6))
+}
+
 /// Below 100, which means no limit.
 fn limit_for(bytes: u64) -> u8 {
     percent(bytes, AMPLE_BYTES, AMPLE_BYTES).clamp(LEGACY_LIMIT, 99)

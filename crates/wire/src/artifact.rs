@@ -15,7 +15,14 @@ pub const CHECKPOINT_SOCKET: &str = "agent.sock";
 #[serde(tag = "status", rename_all = "snake_case")]
 pub enum CheckpointOutcome {
     /// The next attempt will get it.
-    Stored,
+    Stored {
+        /// Its copies on nodes and in the object store; absent if the leader did not tell.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        copies: Option<usize>,
+        /// Why it may not outlive this node.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        warning: Option<String>,
+    },
     /// The agent has a copy, and stores it when it reaches a leader.
     Deferred,
     /// The agent did not reply.
@@ -30,7 +37,8 @@ pub enum CheckpointOutcome {
 impl fmt::Display for CheckpointOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stored => f.write_str("the checkpoint is stored"),
+            Self::Stored { warning: None, .. } => f.write_str("the checkpoint is stored"),
+            Self::Stored { warning: Some(warning), .. } => write!(f, "warning: {warning}"),
             Self::Deferred => {
                 f.write_str("the checkpoint waits on this node until it reaches a leader")
             }
@@ -38,6 +46,39 @@ impl fmt::Display for CheckpointOutcome {
                 f.write_str("the checkpoint was skipped, since this node's agent does not reply")
             }
             Self::Failed { error } => write!(f, "cannot store the checkpoint: {error}"),
+        }
+    }
+}
+
+/// A checkpoint that a task keeps.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct CheckpointStatus {
+    /// Its digest.
+    #[schema(value_type = String)]
+    pub digest: BlobId,
+    /// Unix time at which it was stored.
+    pub stored_at: f64,
+    /// Whether a part of it is neither on a node nor in the object store.
+    pub lost: bool,
+}
+
+/// A start of a task without its newest checkpoint.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CheckpointFallback {
+    /// That checkpoint.
+    #[schema(value_type = String)]
+    pub lost: BlobId,
+    /// The one that it got instead; null for an empty directory.
+    #[schema(value_type = Option<String>)]
+    pub checkpoint: Option<BlobId>,
+}
+
+impl fmt::Display for CheckpointFallback {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "lost its checkpoint {}, and ", self.lost)?;
+        match self.checkpoint {
+            Some(older) => write!(f, "fell back to {older}"),
+            None => f.write_str("started with an empty directory"),
         }
     }
 }

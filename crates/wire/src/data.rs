@@ -23,6 +23,12 @@ pub struct BlobStatus {
     /// The blobs that it retains, such as the contents of a directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parts: Option<BlobParts>,
+    /// The fewest copies that it or a part has on living nodes and in the store. Absent in lists, like the next.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<usize>,
+    /// Whether it and all its parts are on a lasting node or in the store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub safe: Option<bool>,
 }
 
 /// The blobs that a blob retains, at any depth.
@@ -132,9 +138,12 @@ pub struct SyncQuery {
     /// The node that is to get a copy; by default the agent that is asked.
     #[serde(default)]
     pub node_id: Option<String>,
+    /// The node refuses if it is close to its disk limit.
+    #[serde(default)]
+    pub spare: bool,
 }
 
-/// Reply of `POST /data/{digest}/sync`.
+/// Reply of `POST /data/{digest}/sync` and `POST /data/{digest}/store`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Synced {
     /// False if the copy is still on its way after ten seconds. Ask again then.

@@ -25,6 +25,8 @@ pub enum Topic {
     Disk,
     /// The object store and its backups.
     Store,
+    /// The copies of blobs.
+    Data,
     /// Whether the kernel enforces the limits of tasks.
     Cgroups,
     /// The driver and its cards.

@@ -64,6 +64,9 @@ pub struct Status {
     /// other agents.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refuses_new_work: Option<String>,
+    /// The leader's alarm about blobs and backups, in words. Absent if all is well, and on clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_at_risk: Option<String>,
     /// Problems between agents with their remedies, such as a second cluster with the same secret.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,

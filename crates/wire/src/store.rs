@@ -1,7 +1,7 @@
 //! The cluster's object store.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 /// Reply of `GET /cluster/store`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -14,7 +14,7 @@ pub struct StoreStatus {
     pub ancestors: Vec<String>,
     /// Blobs that are in the store.
     pub stored: usize,
-    /// Blobs that only nodes have.
+    /// Blobs that wait for their upload. Replaced checkpoints and blobs that nothing needs are skipped.
     pub pending: usize,
     /// The newest complete backup that the leader has seen.
     pub last_backup: Option<StoredBackup>,
@@ -22,6 +22,37 @@ pub struct StoreStatus {
     pub problem: Option<String>,
     /// The leader's clock, in milliseconds since 1970.
     pub now_ms: u64,
+    /// Whether the newest backup is older than twice `--backup-every` plus 30 s.
+    #[serde(default)]
+    pub backup_overdue: bool,
+    /// The nodes on which a copy is safe: the voters without a known end.
+    #[serde(default)]
+    pub lasting: Vec<String>,
+    /// Absent if no needed blob is at risk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_risk: Option<BlobsAtRisk>,
+}
+
+/// The needed blobs that are not in the store and lack copies.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct BlobsAtRisk {
+    /// No living node has them.
+    pub lost: u32,
+    /// One has them.
+    pub one_copy: u32,
+    /// Several have them, but no lasting one.
+    pub exposed: u32,
+    /// The same in words.
+    pub message: String,
+}
+
+/// Query of `GET /cluster/store`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct StoreQuery {
+    /// Spares the leader the search for needed blobs: `at_risk` is absent, and `pending` counts skipped blobs too.
+    #[serde(default)]
+    pub brief: bool,
 }
 
 /// A backup in the store.

@@ -176,12 +176,18 @@ pub struct TaskResult {
 }
 
 /// Body of `POST /runs/{run_id}/retry`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RetryTasks {
     /// The index of the task; absent for all that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub index: Option<u32>,
+    /// Whether done tasks whose outputs are lost run again too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lost: bool,
+    /// With `index`: the digest of the checkpoint to start from, or `none` for an empty directory. The task may also be waiting.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checkpoint: Option<String>,
 }
 
 /// Reply of `POST /runs/{run_id}/retry`.

@@ -21,6 +21,7 @@ pub use self::status::{
     Backpressure, History, HistoryQuery, NodeWork, PopulatorStatus, QueueStatus, Wanted,
 };
 pub use self::why::{Pending, PendingReason, Why};
+use crate::artifact::{CheckpointFallback, CheckpointStatus};
 use crate::exact::ExactJson;
 use crate::problem::Problem;
 use crate::rows::RowAddress;
@@ -195,6 +196,12 @@ pub struct WorkItem {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub checkpoint: Option<BlobId>,
+    /// The checkpoints that it keeps, the newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checkpoints: Vec<CheckpointStatus>,
+    /// Its last start without its newest checkpoint.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fallback: Option<Box<CheckpointFallback>>,
     /// Number of attempts after which the item fails permanently.
     pub max_attempts: u32,
     /// Seconds that one attempt may take.

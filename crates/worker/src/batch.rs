@@ -157,6 +157,7 @@ async fn run(
         let like = ready.last().filter(|(_, known, _)| known.is(&program));
         let item = if like.is_some() { item } else { program.put_into(item) };
         let must_wait = item.checkpoint.is_some()
+            || item.fallback.is_some()
             || data::is_used_alone(&item)
             || !runners.workspaces.is_ready(&item);
         if held.holding.cause().is_some() || is_late() || must_wait {

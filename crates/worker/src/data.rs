@@ -19,6 +19,7 @@ use ringrift_spec::data::{BlobId, DataWord};
 use ringrift_spec::program::work_type::PROCESS;
 use ringrift_spec::program::workspace::OUTPUTS_FIELD;
 use ringrift_supervisor::TaskUser;
+use ringrift_wire::data::BlobStatus;
 use ringrift_wire::exact::{ExactJson, Fields};
 use ringrift_wire::task::columns;
 use ringrift_wire::work::WorkItem;
@@ -50,13 +51,17 @@ pub trait TaskData: Debug + Send + Sync {
         into: PathBuf,
         owner: Option<(u32, u32)>,
     ) -> BoxFuture<'_, Result<(), InputError>>;
-    /// Stores the selected entries of a directory on two nodes. With an `owner`, they must belong to that user id.
+    /// Stores the selected entries of a directory on two nodes. With an `owner`, they must belong to that user id. If it
+    /// `is_urgent`, it waits only briefly for a safe copy.
     fn store_directory(
         &self,
         directory: PathBuf,
         selection: Selection,
         owner: Option<u32>,
+        is_urgent: bool,
     ) -> BoxFuture<'_, Result<Summary, String>>;
+    /// The leader's record of a blob; `None` if it does not reply.
+    fn status(&self, blob: BlobId) -> BoxFuture<'_, Option<BlobStatus>>;
     /// Tries to keep blobs that no result names yet for another [`ringrift_spec::limits::BLOB_GRACE`].
     fn renew(&self, blobs: Vec<BlobId>) -> BoxFuture<'_, ()>;
     /// Stores files here and on another node, and returns their digests in order.
@@ -300,7 +305,8 @@ impl Outputs {
             .await
             .map_err(|error| format!("cannot store the outputs: {error}"))?;
         for (name, owner) in directories {
-            let storing = data.store_directory(self.folder.join(name), Selection::All, Some(owner));
+            let storing =
+                data.store_directory(self.folder.join(name), Selection::All, Some(owner), false);
             let stored = renewing(data, &blobs, storing).await;
             blobs.push(
                 stored.map_err(|error| format!("cannot store the output {name}: {error}"))?.id,
@@ -319,6 +325,7 @@ impl Outputs {
                 directory.clone(),
                 Selection::Matching(Patterns::new(patterns)?),
                 *owner,
+                false,
             );
             let stored = renewing(data, &blobs, storing)
                 .await

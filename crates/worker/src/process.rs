@@ -193,6 +193,7 @@ impl Attempt {
             until: deadline.min(self.over_at()),
             log: self.log.clone(),
             cut: CUT.to_owned(),
+            notice: self.checkpoint.notice.clone(),
             hidden: self.hidden.clone(),
             successor: self.supervisors.successor(&self.note, self.interruption),
         }

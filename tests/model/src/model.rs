@@ -284,6 +284,8 @@ impl Model {
             }
             // No history has incidents, callers, declines, extensions, data, Trainings, Optimizations, runs that wait for others, or Jobs that the machine steps itself.
             C::SubmitRunAfter { .. }
+            | C::RetryLost { .. }
+            | C::RetryFrom { .. }
             | C::StepJob { .. }
             | C::RecordIncident { .. }
             | C::ChangeAccess(_)

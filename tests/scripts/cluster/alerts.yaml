@@ -8,6 +8,8 @@ tests:
       - { series: 'ringrift_is_leader{namespace="ringrift", pod="ringrift-voter-1"}', values: 0x20 stale }
       - { series: 'ringrift_raft_position{namespace="ringrift", of="term"}', values: 3x20 4+1x40 }
       - { series: 'ringrift_low_disks{namespace="ringrift"}', values: 0x20 1x40 }
+      - { series: 'ringrift_blobs_at_risk{namespace="ringrift", risk="lost"}', values: 0x20 3x40 }
+      - { series: 'ringrift_backup_overdue{namespace="ringrift"}', values: 0x20 1x40 }
       - { series: 'ringrift_refuses_new_work{namespace="ringrift"}', values: 0x20 1x40 }
       - { series: 'ringrift_controller_leader{namespace="ringrift", pod="first"}', values: 1x60 }
       - { series: 'ringrift_controller_leader{namespace="ringrift", pod="second"}', values: 0x60 }
@@ -26,6 +28,8 @@ tests:
           - { labels: '{alertname="RingRiftElections"}', value: 1 }
           - { labels: '{alertname="RingRiftVoterAway"}', value: 1 }
           - { labels: '{alertname="RingRiftDiskLow"}', value: 1 }
+          - { labels: '{alertname="RingRiftDataAtRisk"}', value: 1 }
+          - { labels: '{alertname="RingRiftBackupOverdue"}', value: 1 }
           - { labels: '{alertname="RingRiftRefusesWork"}', value: 1 }
           - { labels: '{alertname="RingRiftAgentsUnreachable"}', value: 1 }
           - { labels: '{alertname="RingRiftReconcileErrors"}', value: 1 }

@@ -71,7 +71,7 @@ async fn a_cluster_begins_from_a_backup_with_greater_tokens_and_without_strays()
     let last = *ids.last().unwrap();
     eventually("c has all", || has(&agents[2], last)).await;
     eventually("c has the claim", || *agents[2].consensus.applied().borrow() >= upto.index).await;
-    let taken = agents[2].consensus.backup().await.unwrap();
+    let (taken, _) = agents[2].consensus.backup().await.unwrap();
     assert!(taken.position >= upto, "{:?}", taken.position);
     let position = taken.position;
     write(taken, &file, "c");
@@ -162,7 +162,7 @@ async fn a_damaged_backup_leaves_nothing() {
     assert!(has(&agents[0], id));
     let place = tempfile::tempdir().unwrap();
     let file = place.path().join("backup");
-    let taken = agents[0].consensus.backup().await.unwrap();
+    let (taken, _) = agents[0].consensus.backup().await.unwrap();
     let busy = agents[0].consensus.backup().await;
     assert!(busy.is_err(), "one at a time");
     write(taken, &file, "a");

@@ -91,7 +91,8 @@ async fn each_role_is_refused_all_changes_but_its_own() {
             let is_refused = with(&token, &a, &line, Value::Null).await.status == 403;
             let is_own = own.iter().any(|own| path.starts_with(own))
                 && !path.ends_with("identities/{node_id}")
-                && path != "/notify/quiet";
+                && path != "/notify/quiet"
+                && path != "/data/{digest}/store";
             assert_eq!(is_refused, !is_own, "{role}: {line}");
         }
         for path in

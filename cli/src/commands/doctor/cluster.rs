@@ -2,7 +2,7 @@
 
 use ringrift_wire::doctor::{Finding, Topic};
 use ringrift_wire::status::{ClusterMembers, Peer, PeerLink, PeerState, Status};
-use ringrift_wire::store::StoreStatus;
+use ringrift_wire::store::{BlobsAtRisk, StoreStatus};
 use ringrift_wire::tenancy::{DrainedNode, NodeCapacity, Nodes, ReportedBy};
 
 use crate::commands::status::store_in_words;
@@ -30,10 +30,26 @@ pub(super) fn of_store(store: &StoreStatus) -> Finding {
             format!("the leader cannot update it: {message}"),
             "`ringrift status` shows the error; check --store and its credentials on all voters",
         ),
+        (None, _) if store.backup_overdue => Topic::Store.warning(
+            message,
+            "the store hangs or its link is too slow; give workers --store, or raise --backup-every",
+        ),
         (None, None) => {
             Topic::Store.warning(message, "`ringrift cluster backup --store` waits for one")
         }
         (None, Some(_)) => Topic::Store.ok(message),
+    }
+}
+
+pub(super) fn of_blobs(BlobsAtRisk { lost, message, .. }: BlobsAtRisk, status: &Status) -> Finding {
+    if lost > 0 {
+        let remedy =
+            "start the nodes that had them; `ringrift retry RUN --lost` computes outputs again";
+        Topic::Data.warning(message, remedy)
+    } else if status.alive_peers > 1 {
+        Topic::Data.warning(message, "make room on a voter without a known end, or use --store")
+    } else {
+        Topic::Data.ok(format!("{message}, since this is the only node"))
     }
 }
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 import os
 import socket
 
@@ -33,4 +34,6 @@ def checkpoint() -> bool:
         os.close(parent)
     if reply["status"] == "failed":
         raise OSError(f"cannot store the checkpoint: {reply['error']}")
+    if "warning" in reply:
+        logging.getLogger("ringrift").warning("ringrift: %s", reply["warning"])
     return bool(reply["status"] == "stored")

@@ -187,9 +187,17 @@ class Run:
             yield page
             offset = page.get("next_offset")
 
-    def retry(self, index: Optional[int] = None) -> int:
-        """Runs all failed tasks again, or the one with this index. Returns their number."""
+    def retry(self, index: Optional[int] = None, *, lost: bool = False, checkpoint: Optional[str] = None) -> int:
+        """Runs all failed tasks again, or the one with this index. Returns their number.
+
+        `lost` adds the done tasks whose outputs are lost. `checkpoint` starts one task from the checkpoint with this
+        digest, or with `"none"` from an empty directory.
+        """
         body: RetryTasks = {} if index is None else {"index": index}
+        if lost:
+            body["lost"] = True
+        if checkpoint is not None:
+            body["checkpoint"] = checkpoint
         retried: Retried = self._agents.post_once(f"{self._path}/retry", body)
         return retried["tasks"]
 

@@ -72,7 +72,9 @@ class Retried(TypedDict):
 
 
 class RetryTasks(TypedDict, total=False):
+    checkpoint: Optional[str]
     index: Optional[int]
+    lost: bool
 
 
 class _FileDigest(TypedDict):
@@ -397,6 +399,7 @@ class _Status(TypedDict):
 
 
 class Status(_Status, total=False):
+    data_at_risk: Optional[str]
     http: HttpSection
     joining: Optional[str]
     leader_id: Optional[str]

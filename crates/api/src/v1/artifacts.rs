@@ -44,7 +44,7 @@ pub(crate) async fn log(
     let copy = LogCopy { attempt, log, switches };
     let kept = keep(&app.requests, work_id, Artifact::Log(copy)).await?;
     for blob in copy.blobs() {
-        if let Err(error) = app.port.data.sync(blob, &app.requests.node_id).await {
+        if let Err(error) = app.port.data.sync(blob, &app.requests.node_id, false).await {
             tracing::warn!(%blob, %error, "cannot copy the log of an attempt to the leader");
         }
     }

@@ -5,13 +5,17 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse as _, Response};
+use ringrift_cluster::blobs::archiving::Round;
+use ringrift_cluster::blobs::risk;
 use ringrift_consensus::BackupError;
+use ringrift_core::data::Alarm;
 use ringrift_node::cluster::backup;
+use ringrift_node::cluster::leader::lasting_nodes;
 use ringrift_node::requests::failure::Failure;
 use ringrift_wire::POSITION_HEADER;
 use ringrift_wire::backup::{BackupQuery, BlobChoice};
 use ringrift_wire::problem::{Code, Problem};
-use ringrift_wire::store::{BackupRequest, StoreStatus};
+use ringrift_wire::store::{BackupRequest, BlobsAtRisk, StoreQuery, StoreStatus};
 
 use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
@@ -47,13 +51,33 @@ pub(crate) async fn take(
     Ok(response)
 }
 
-/// The object store, its newest backup, and any problem with it.
+/// The object store, its newest backup, any problem with it, and the blobs at risk.
 #[utoipa::path(
     get, path = "/cluster/store", operation_id = "cluster_store", tag = "cluster",
+    params(StoreQuery),
     responses((status = 200, body = StoreStatus), (status = "default", body = Problem))
 )]
-pub(crate) async fn store(State(app): State<AppState>) -> Answer<StoreStatus> {
-    Ok(Json(app.requests.view(|machine| app.port.archiver.status(machine)).await?))
+pub(crate) async fn store(
+    State(AppState { requests, port }): State<AppState>,
+    UrlQuery(StoreQuery { brief }): UrlQuery<StoreQuery>,
+) -> Answer<StoreStatus> {
+    let (mut status, facts) =
+        requests.view(|it| (port.archiver.status(it), (!brief).then(|| it.freeze()))).await?;
+    let lasting = lasting_nodes(requests.replica()?);
+    status.lasting = lasting.iter().map(ToString::to_string).collect();
+    let Some(facts) = facts else { return Ok(Json(status)) };
+    let alive = port.data.alive();
+    let search = move || {
+        if status.pending > 0 && status.location.is_some() {
+            status.pending = Round::of(&facts).uploads.len();
+        }
+        let alarm @ Alarm { lost, one_copy, exposed, .. } =
+            risk::survey(&facts, &alive, &lasting).into_values().collect();
+        status.at_risk =
+            alarm.in_words().map(|message| BlobsAtRisk { lost, one_copy, exposed, message });
+        Json(status)
+    };
+    requests.compute(search).await
 }
 
 /// Asks for a backup to the object store. It is complete when `last_backup` has reached the requested time.
@@ -66,7 +90,7 @@ pub(crate) async fn request(
     State(app): State<AppState>,
     JsonBody(BackupRequest { since_ms }): JsonBody<BackupRequest>,
 ) -> Answer<StoreStatus> {
-    let status = store(State(app.clone())).await?;
+    let status = store(State(app.clone()), UrlQuery(StoreQuery::default())).await?;
     if status.location.is_none() {
         return Err(Failure::conflict("the cluster has no store; start its agents with --store"));
     }

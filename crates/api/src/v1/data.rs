@@ -254,7 +254,7 @@ pub(crate) async fn name(
     visible(&app, blob, own_queue()).await
 }
 
-/// The bytes of a blob. This agent fetches it first if it has no copy. The stream breaks off at a damaged block.
+/// The bytes of a blob. This agent keeps a copy if it has room. The stream breaks off at a damaged block.
 #[utoipa::path(
     get, path = "/data/{digest}/content", operation_id = "data_content", tag = "data",
     params(("digest" = String, Path, description = "The blob.")),
@@ -284,12 +284,22 @@ pub(crate) async fn content(
 pub(crate) async fn sync(
     State(app): State<AppState>,
     Path(text): Path<String>,
-    UrlQuery(SyncQuery { node_id }): UrlQuery<SyncQuery>,
+    UrlQuery(SyncQuery { node_id, spare }): UrlQuery<SyncQuery>,
 ) -> Answer<Synced> {
     let node = node_id
         .map_or_else(|| Ok(app.requests.node_id.clone()), |node| convert::id("node_id", &node))?;
-    let done = app.port.data.sync(digest(&text)?, &node).await?;
+    let done = app.port.data.sync(digest(&text)?, &node, spare).await?;
     Ok(Json(Synced { done, leaving: node == app.requests.node_id && app.port.data.is_leaving() }))
+}
+
+/// For agents: lets this one upload a blob to the object store. The leader also records it as stored.
+#[utoipa::path(
+    post, path = "/data/{digest}/store", operation_id = "data_store", tag = "data",
+    params(("digest" = String, Path, description = "The blob.")),
+    responses((status = 200, body = Synced), (status = "default", body = Problem))
+)]
+pub(crate) async fn store(State(app): State<AppState>, Path(text): Path<String>) -> Answer<Synced> {
+    Ok(Json(Synced { done: app.port.data.upload(digest(&text)?).await?, leaving: false }))
 }
 
 /// For agents: the length of a blob on this one, and the hashes of its blocks.

@@ -6,7 +6,6 @@ use axum::response::{IntoResponse as _, Response};
 use ringrift_consensus::{Consensus, Role, standstill};
 use ringrift_core::machine::{Machine, Wanted};
 use ringrift_core::queue::waits::Waits;
-use ringrift_node::requests::Requests;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::metrics::{Figures, ReplicaFigures};
 use ringrift_telemetry::metrics::{CONTENT_TYPE, Histogram};
@@ -37,14 +36,14 @@ pub(crate) async fn metrics(State(app): State<AppState>) -> Result<Response, Fai
             ("suspected", summary.suspected),
             ("failed", summary.failed),
         ],
-        replica: requests.consensus.as_ref().map(|consensus| of_replica(requests, consensus)),
+        replica: requests.consensus.as_ref().map(|consensus| of_replica(&app, consensus)),
     };
     let text = requests.metrics.scrape(figures);
     let text = text.map_err(|error| Failure::internal(error.to_string()))?;
     Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response())
 }
 
-fn of_replica(requests: &Requests, consensus: &Consensus) -> ReplicaFigures {
+fn of_replica(AppState { requests, port }: &AppState, consensus: &Consensus) -> ReplicaFigures {
     let (ahead, back) = consensus.take_clock_jumps();
     let status = consensus.status();
     let is_leader = consensus.leadership().borrow().is_leader;
@@ -61,6 +60,8 @@ fn of_replica(requests: &Requests, consensus: &Consensus) -> ReplicaFigures {
         standstill: standstill(),
         is_leader,
         low_disks,
+        alarm: machine.catalog().alarm(),
+        backup_age: port.archiver.backup_age(machine.catalog()),
         refuses_new_work,
         positions: [
             ("term", status.term),

@@ -95,12 +95,17 @@ pub(crate) async fn status(State(app): State<AppState>) -> Json<Status> {
         problem: app.requests.problem(),
         low_disks: app.requests.consensus.as_ref().map(low_disks).unwrap_or_default(),
         refuses_new_work: app.requests.consensus.as_ref().and_then(refuses_new_work),
+        data_at_risk: app.requests.consensus.as_ref().and_then(data_at_risk),
     })
 }
 
 fn low_disks(consensus: &Consensus) -> Vec<LowDisk> {
     let seen = consensus.low_disks().into_iter();
     seen.map(|it| LowDisk { node_id: it.node_id.to_string(), free_bytes: it.free_bytes }).collect()
+}
+
+fn data_at_risk(consensus: &Consensus) -> Option<String> {
+    consensus.read(|machine| machine.catalog().alarm()).in_words()
 }
 
 fn refuses_new_work(consensus: &Consensus) -> Option<String> {

@@ -192,10 +192,22 @@ pub(crate) async fn retry(
     State(requests): State<Arc<Requests>>,
     Path(run_id): Path<String>,
     session: SessionSlot,
-    JsonBody(RetryTasks { index }): JsonBody<RetryTasks>,
+    JsonBody(RetryTasks { index, lost, checkpoint }): JsonBody<RetryTasks>,
 ) -> Answer<Retried> {
     let run = convert::id("run_id", &run_id)?;
-    match requests.commit_in(session, Command::RetryRun { run, index }).await? {
+    let command = match (checkpoint, index, lost) {
+        (None, _, false) => Command::RetryRun { run, index },
+        (None, _, true) => Command::RetryLost { run, index },
+        (Some(text), Some(index), false) => {
+            let wrong = |_| Failure::invalid("checkpoint", "must be a whole digest, or `none`");
+            let checkpoint = (text != "none").then(|| text.parse()).transpose().map_err(wrong)?;
+            Command::RetryFrom { run, index, checkpoint }
+        }
+        (Some(_), ..) => {
+            return Err(Failure::invalid("checkpoint", "needs `index`, and excludes `lost`"));
+        }
+    };
+    match requests.commit_in(session, command).await? {
         Reply::RunRetried { tasks } => Ok(Json(Retried { run_id, tasks })),
         other => Err(Failure::unexpected(&other)),
     }

@@ -12,6 +12,7 @@ use ringrift_core::data::{BlobId, DataChange, UploadUsage};
 use ringrift_core::id::QueueName;
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
+use ringrift_node::cluster::leader::lasting_nodes;
 use ringrift_node::local::data::DataError;
 use ringrift_node::requests::convert::data::blob_status;
 use ringrift_node::requests::failure::Failure;
@@ -38,7 +39,11 @@ pub(super) async fn visible(
     queue: Option<QueueName>,
 ) -> Answer<BlobStatus> {
     let catalog = app.requests.view(|machine| Arc::clone(machine.catalog())).await?;
-    let status = blob_status(&catalog, id, queue.as_ref()).ok_or(DataError::Unknown(id))?;
+    let mut status = blob_status(&catalog, id, queue.as_ref()).ok_or(DataError::Unknown(id))?;
+    let (all, alive) = (catalog.with_parts([id]), app.port.data.alive());
+    let lasting = &lasting_nodes(app.requests.replica()?) & &alive;
+    status.copies = all.iter().map(|id| catalog.copies(id, &alive)).min();
+    status.safe = Some(all.iter().all(|id| catalog.is_safe(id, &lasting)));
     let Some(queue) = queue.filter(|queue| !catalog.is_upload_of(queue, &id)) else {
         return Ok(Json(status));
     };

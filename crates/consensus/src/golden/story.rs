@@ -365,7 +365,9 @@ impl Story {
             let error = "exit 7".to_owned();
             self.act(Command::Fail { work_id, token, error, retry: false });
         }
-        self.act(Command::RetryRun { run, index: Some(1) });
+        self.act(Command::RetryRun { run: run.clone(), index: Some(1) });
+        self.act(Command::RetryFrom { run: run.clone(), index: 1, checkpoint: None });
+        self.act(Command::RetryLost { run, index: Some(0) });
 
         let run: RunId = "broken".parse().unwrap();
         self.act(Command::SubmitRun { run: run.clone(), queue: queue(), spec: job() });

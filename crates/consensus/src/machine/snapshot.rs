@@ -180,8 +180,18 @@ impl SnapshotDirectory {
     /// # Errors
     /// [`io::ErrorKind::StorageFull`] when it does not fit; the snapshot before it stays.
     pub(crate) fn write(&self, frozen: &Frozen, room: u64) -> io::Result<(Snapshot, u64)> {
-        let meta = frozen.meta();
-        let meta_part = postcard::to_stdvec(&meta).map_err(io::Error::other)?;
+        let (meta, (draft, bytes)) = (frozen.meta(), self.write_draft(frozen, room)?);
+        let snapshot = self.publish(draft, meta.last_log_id)?;
+        Ok((Snapshot { meta, snapshot }, bytes))
+    }
+
+    /// As [`Self::write`], but the snapshot does not become current.
+    pub(crate) fn write_draft(
+        &self,
+        frozen: &Frozen,
+        room: u64,
+    ) -> io::Result<(SnapshotFile, u64)> {
+        let meta_part = postcard::to_stdvec(&frozen.meta()).map_err(io::Error::other)?;
         let mut draft = self.draft()?;
         draft.file.seek(SeekFrom::Start(HEAD_BYTES as u64))?;
         let buffered = BufWriter::with_capacity(BUFFER_BYTES, Paced::new(&draft.file));
@@ -198,8 +208,7 @@ impl SnapshotDirectory {
         };
         draft.file.seek(SeekFrom::Start(0))?;
         draft.file.write_all(&head.encode())?;
-        let snapshot = self.publish(draft, meta.last_log_id)?;
-        Ok((Snapshot { meta, snapshot }, bytes.saturating_add(HEAD_BYTES as u64)))
+        Ok((draft, bytes.saturating_add(HEAD_BYTES as u64)))
     }
 
     /// Reads a received snapshot, so that a damaged one is refused before anybody relies on it.

@@ -5,7 +5,7 @@
 //! payloads are positional, and change only by a new variant.
 
 use ringrift_spec::format::{
-    FORMAT_10, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS,
+    FORMAT_10, FORMAT_11, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS,
     FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING, newest,
     since,
 };
@@ -63,6 +63,8 @@ impl Command {
             Self::ChangeRatings { pool: _, change } => of_ratings(change),
             Self::Notify(change) => of_notification(change),
             Self::Keep { work_id: _, artifact } => of_artifact(artifact),
+            Self::RetryLost { run: _, index: _ }
+            | Self::RetryFrom { run: _, index: _, checkpoint: _ } => FORMAT_11,
             Self::Decline { work_id: _, token: _, error: _ }
             | Self::FailDeclinedRun(_)
             | Self::PackGames { run: _, blob: _, games: _ }
@@ -283,6 +285,11 @@ fn of_data(change: &DataChange) -> u16 {
         | DataChange::SetQuota { queue: _, bytes: _ }
         | DataChange::SetStore { location: _ }
         | DataChange::SetStored { blobs: _, is_stored: _ } => FORMAT_10,
+        DataChange::GiveUp { node: _, blobs: _ }
+        | DataChange::SetLasting { nodes: _ }
+        | DataChange::Pin { blobs: _ }
+        | DataChange::Unpin
+        | DataChange::SetAlarm(_) => FORMAT_11,
     }
 }
 

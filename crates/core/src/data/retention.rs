@@ -85,9 +85,11 @@ impl Catalog {
         }
     }
 
-    /// Whether a blob has no name, and was last used before this time.
+    /// Whether a blob has no name or pin, and was last used before this time.
     pub(crate) fn is_spare(&self, id: &BlobId, unused_since: Moment) -> bool {
-        self.blobs.get(id).is_some_and(|it| it.used < unused_since) && self.name(id, None).is_none()
+        self.blobs.get(id).is_some_and(|it| it.used < unused_since)
+            && self.name(id, None).is_none()
+            && !self.pinned().contains(id)
     }
 
     pub(super) fn retain(&mut self, blob: BlobId, parts: &[BlobId]) -> Result<(), String> {
@@ -168,7 +170,7 @@ impl Catalog {
     }
 
     /// A part never goes before a blob that retains it, since that blob may have found a use after the leader looked.
-    pub(super) fn forget(&mut self, blobs: &[BlobId], unused_since: Moment) {
+    pub(crate) fn forget(&mut self, blobs: &[BlobId], unused_since: Moment) {
         let spare: BTreeSet<BlobId> =
             blobs.iter().copied().filter(|id| self.is_spare(id, unused_since)).collect();
         let kept =
@@ -176,6 +178,7 @@ impl Catalog {
         for id in spare.difference(&kept) {
             self.blobs.remove(id);
             self.lost.remove(id);
+            self.safety.may_return.remove(id);
             self.retention.store.blobs.remove(id);
             self.retention.parts.remove(id);
             self.retention

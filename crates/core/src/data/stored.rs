@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BlobId, Catalog};
+use super::{BlobId, Catalog, Safety};
 use crate::id::NodeId;
 use crate::limits;
 
@@ -37,6 +37,7 @@ impl Catalog {
     pub(super) fn set_store(&mut self, location: Option<&String>) {
         self.retention.store.location = location.cloned();
         if location.is_none() {
+            self.safety.pinned.clear();
             self.set_stored(&Vec::from_iter(self.store().blobs.iter().copied()), false);
         }
     }
@@ -61,6 +62,7 @@ impl Catalog {
         on_disk: &BTreeSet<BlobId>,
         stored: &BTreeSet<BlobId>,
     ) {
+        self.safety = Safety::default();
         for (id, blob) in &mut self.blobs {
             blob.holders = BTreeSet::from_iter(on_disk.contains(id).then(|| node.clone()));
         }

@@ -207,6 +207,15 @@ kinds! {
     DataSyncCompleted = "data_sync_completed", Info, ["DATA_SYNC_COMPLETED"], "they have their copies again",
         "{blobs} blobs have their copies again",
         { node_id: Text, blobs: Number }
+    DataAtRisk = "data_at_risk", Warning, [], "needed blobs lack copies, or the backup is overdue; lost blobs are an error",
+        "data is at risk: {message}",
+        { message: Text, lost: Number, one_copy: Number, exposed: Number, backup_overdue: Flag }
+    DataSafe = "data_safe", Info, [], "no data is at risk any more",
+        "no data is at risk any more",
+        {}
+    CheckpointLost = "checkpoint_lost", Warning, [], "a task starts from an older checkpoint, or from none",
+        "{message}",
+        { work_id: Text, task: MaybeText, lost: Text, checkpoint: MaybeText, message: Text }
     TrainingChanged = "training_changed", Info, [], "a Training was started, updated, paused or resumed, or it is complete",
         "{training_id} is {phase}",
         { training_id: Text, generation: Number, phase: Text }

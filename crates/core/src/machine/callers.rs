@@ -235,6 +235,8 @@ impl Machine {
             | Command::ChangeRun { run, .. }
             | Command::ExtendRun { run, owner: None, .. }
             | Command::RetryRun { run, .. }
+            | Command::RetryLost { run, .. }
+            | Command::RetryFrom { run, .. }
             | Command::ForgetRun { run } => has_run(run),
             Command::Cancel { work_id } | Command::Redrive { work_id } => {
                 self.has_item_in(own, *work_id)

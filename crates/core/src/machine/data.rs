@@ -1,4 +1,4 @@
-//! The catalog of blobs, and the search for those that nothing needs any more.
+//! The catalog of blobs, and the runs that use them.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -7,10 +7,11 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::callers::is_kept_for;
-use super::{Frozen, Machine, invalid};
+use super::{Machine, invalid};
 use crate::command::{FORMAT_10, FORMAT_WITH_REACTIONS, FORMAT_WITH_TRAINING, Refusal, Reply};
 use crate::data::{BlobId, Catalog, DataChange, DataWord, Placement};
-use crate::id::{NodeId, QueueName, RunId};
+use crate::event::Event;
+use crate::id::{NodeId, RunId};
 use crate::queue::item::Item;
 use crate::run::RunSpec;
 use crate::run::games::PackedGames;
@@ -40,6 +41,15 @@ impl Machine {
         stored: &BTreeSet<BlobId>,
     ) {
         Arc::make_mut(&mut self.facts.catalog).relocate(node, on_disk, stored);
+        // Backups leave out replaced checkpoints and unneeded blobs, which is no loss.
+        for history in Arc::make_mut(&mut self.facts.history.kept).values_mut() {
+            history.drop_unavailable(&self.facts.catalog);
+        }
+        let (catalog, retained) = (&self.facts.catalog, self.freeze().retained_blobs());
+        let mut unneeded = Vec::from_iter(catalog.blobs().keys().copied());
+        unneeded.retain(|id| !retained.contains(id) && !catalog.is_available(*id));
+        Arc::make_mut(&mut self.facts.catalog).forget(&unneeded, Moment::NEVER);
+        self.end_waits_for_holders();
     }
 
     /// Where the references of an item may stand.
@@ -96,8 +106,16 @@ impl Machine {
     }
 
     pub(super) fn change_data(&mut self, change: &DataChange) -> Result<Reply, Refusal> {
-        let applied = Arc::make_mut(&mut self.facts.catalog).apply(change, self.facts.now);
-        applied.map(|()| Reply::Done).map_err(|problem| invalid("data", problem))
+        let catalog = Arc::make_mut(&mut self.facts.catalog);
+        let (lost, alarm) = (catalog.lost().len(), catalog.alarm());
+        catalog.apply(change, self.facts.now).map_err(|problem| invalid("data", problem))?;
+        if catalog.lost().len() < lost {
+            self.end_waits_for_holders();
+        }
+        if self.facts.catalog.alarm().is_news_after(alarm) {
+            self.record(Event::DataAlarm(self.facts.catalog.alarm()));
+        }
+        Ok(Reply::Done)
     }
 
     pub(super) fn pack_results(
@@ -166,73 +184,5 @@ impl Machine {
             Arc::make_mut(&mut self.facts.catalog).touch(blob, self.facts.now);
         }
         Ok(())
-    }
-}
-
-impl Frozen {
-    /// The blobs of a backup file, with their parts: named ones, models, checkpoints, the games of pairs, and those that
-    /// unfinished work needs. The self-play games of Trainings are large and can be played again.
-    #[must_use]
-    pub fn essential_blobs(&self) -> BTreeSet<BlobId> {
-        let catalog = &self.facts.catalog;
-        let named = catalog.blobs().keys().copied().filter(|id| catalog.name(id, None).is_some());
-        let unfinished = self.facts.runs.values().filter(|run| run.outcome.is_none());
-        let of_trainings = self.facts.trainings.values().flat_map(|it| it.blobs_without_games());
-        let words = self.facts.optimizations.values().flat_map(|it| it.spec.data_words()).flatten();
-        let needed = unfinished.flat_map(|run| run.blobs()).chain(words.filter_map(|it| it.blob()));
-        let needed = needed.chain(self.facts.runs.values().flat_map(|it| it.ledger.games.blobs()));
-        let checkpoints = self.facts.history.checkpoints.values().map(|(_, it)| it.tree);
-        let mut all =
-            catalog.with_parts(named.chain(of_trainings).chain(needed).chain(checkpoints));
-        all.retain(|id| catalog.blobs().contains_key(id));
-        all
-    }
-
-    /// The blobs that the runs of a queue have written and those of its Trainings, with their parts.
-    /// It reads the results of all its Jobs with outputs.
-    #[must_use]
-    pub fn outputs_of(&self, queue: &QueueName) -> BTreeSet<BlobId> {
-        let runs = self.facts.runs.values().filter(|run| run.queue == *queue);
-        let of_runs = runs.clone().flat_map(|run| {
-            // A blob that is both read and written comes twice, and the second one stays.
-            let mut inputs = run.spec.data_words().unwrap_or_default();
-            run.blobs().filter(move |id| {
-                !inputs.remove(&DataWord::Input(*id)) && !inputs.remove(&DataWord::List(*id))
-            })
-        });
-        let trainings = self.facts.trainings.values().filter(|it| it.queue == *queue);
-        let searches = self.facts.optimizations.values().filter(|it| it.queue == *queue);
-        let ids = runs
-            .map(|it| &it.id)
-            .chain(trainings.clone().map(|it| &it.id))
-            .chain(searches.map(|it| &it.id));
-        let of_runs = of_runs.chain(ids.flat_map(|id| self.facts.output_blobs(id)));
-        self.facts.catalog.with_parts(of_runs.chain(trainings.flat_map(|it| it.blobs())))
-    }
-
-    /// The changes that forget all blobs which no run, Training, Optimization or name needs. It reads the results of all Jobs with outputs.
-    #[must_use]
-    pub fn clean_up(&self, now: Moment) -> Vec<DataChange> {
-        let unused_since = Moment(now.0.saturating_sub(limits::BLOB_GRACE.0));
-        let catalog = &self.facts.catalog;
-        let (mut spare, in_use): (Vec<BlobId>, Vec<BlobId>) =
-            catalog.blobs().keys().partition(|id| catalog.is_spare(id, unused_since));
-        if spare.is_empty() {
-            return Vec::new();
-        }
-        let of_runs = self.facts.runs.values().flat_map(|run| run.blobs());
-        let of_trainings = self.facts.trainings.values().flat_map(|training| training.blobs());
-        let words = self.facts.optimizations.values().flat_map(|it| it.spec.data_words()).flatten();
-        let needed = of_runs.chain(of_trainings).chain(words.filter_map(|word| word.blob()));
-        let needed =
-            needed.chain(self.facts.outputs.keys().flat_map(|id| self.facts.output_blobs(id)));
-        let needed = catalog.with_parts(needed.chain(self.facts.history.blobs()).chain(in_use));
-        spare.retain(|id| !needed.contains(id));
-        // A part can only go with or after the blobs that retain it.
-        spare.sort_by_key(|id| catalog.parts(id).next().is_none());
-        spare
-            .chunks(limits::BATCH_ITEMS_MAX)
-            .map(|blobs| DataChange::Forget { blobs: blobs.to_vec(), unused_since })
-            .collect()
     }
 }

@@ -3,6 +3,7 @@
 pub(super) mod admission;
 pub(super) mod arrays;
 pub(super) mod artifacts;
+mod checkpoints;
 pub(super) mod claims;
 pub(super) mod dependencies;
 pub(super) mod elapse;

@@ -7,6 +7,7 @@ mod declines;
 mod order;
 mod outputs;
 mod pins;
+mod retry;
 pub(super) mod tasks;
 
 use alloc::format;

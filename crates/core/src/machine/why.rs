@@ -112,6 +112,9 @@ impl Explainer<'_> {
                 let run = item.origin().map(|origin| origin.run.clone());
                 run.map(|run| Reason::Suspended { run }).into_iter().collect()
             }
+            State::Delayed { until } if self.machine.waits_for_holders(&item) => {
+                vec![Reason::AbsentHolders(until.since(self.machine.facts.now))]
+            }
             State::Delayed { until } => vec![Reason::Delayed {
                 until: *until,
                 left: until.since(self.machine.facts.now),

@@ -22,6 +22,9 @@ use crate::queue::resources::ReportedBy;
 use crate::time::{Moment, Span};
 
 const NO_WORKERS: &str = "no node that runs tasks is alive; start an agent with --slots above 0";
+const ABSENT_HOLDERS: &str =
+    "the nodes that hold its checkpoint are absent, and it waits for them for another";
+const CHOOSE_CHECKPOINT: &str = "`ringrift retry RUN/INDEX --checkpoint DIGEST|none` ends the wait";
 
 /// A reason for which an item waits.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +33,8 @@ pub enum Reason {
     Unhealthy(Absence),
     /// It avoids some node for this further time.
     Avoids(Span),
+    /// The nodes that hold its checkpoint are absent, and it waits for them for this further time.
+    AbsentHolders(Span),
     /// Its queue lowers its priority to this cap.
     Capped(QueueName, u8),
     /// It cannot be claimed before a certain time.
@@ -251,7 +256,7 @@ impl Reason {
     pub const fn as_str(&self) -> &'static str {
         match self {
             Self::Unhealthy(_) => "cluster_unhealthy",
-            Self::Avoids(_) => "delayed",
+            Self::Avoids(_) | Self::AbsentHolders(_) => "delayed",
             Self::Delayed { .. } => "delayed",
             Self::Suspended { .. } => "suspended",
             Self::AfterRun { .. } => "after_run",
@@ -286,6 +291,7 @@ impl Reason {
             | Self::Runners { .. }
             | Self::Unhealthy(_)
             | Self::Avoids(_) => Vec::new(),
+            Self::AbsentHolders(left) => vec![("left_ms", left.0)],
             Self::Capped(_, cap) => vec![("max_priority", u64::from(*cap))],
             Self::AfterRun { run: _, others } => vec![("others", count(others))],
             Self::Dependencies { open, first: _ } => vec![("open", count(open))],
@@ -383,6 +389,7 @@ impl Reason {
             | Self::TooHeavy { .. }
             | Self::Unhealthy(_)
             | Self::Avoids(_)
+            | Self::AbsentHolders(_)
             | Self::NoClaimer { .. } => None,
         }
     }
@@ -402,6 +409,7 @@ impl fmt::Display for Reason {
             }
             Self::Capped(queue, cap) => write!(f, "queue {queue} caps its priority at {cap}"),
             Self::Unhealthy(absence) => unhealthy(f, *absence),
+            Self::AbsentHolders(left) => write!(f, "{ABSENT_HOLDERS} {left}; {CHOOSE_CHECKPOINT}"),
             Self::Avoids(left) => write!(f, "it checks a node, so it needs another one for {left}"),
             Self::AfterRun { run, others } => after_run(f, run, *others),
             Self::Dependencies { open, first } => {

@@ -8,16 +8,19 @@ impl Run {
     /// The blobs that it reads, and those that its tasks have written.
     pub fn blobs(&self) -> impl Iterator<Item = BlobId> {
         let words = self.spec.data_words().unwrap_or_default();
+        let inputs = words.into_iter().filter_map(|word| word.blob());
+        inputs.chain(self.ledger.games.blobs()).chain(self.written().map(|(_, blob)| blob))
+    }
+
+    /// The outputs and stored results of its done tasks, each with the index of its task.
+    pub(crate) fn written(&self) -> impl Iterator<Item = (u32, BlobId)> {
+        let words = self.spec.data_words().unwrap_or_default();
         let writes = words.iter().any(|word| word.blob().is_none())
             || !self.spec.program().workspace.output.is_empty();
-        let results = writes.then_some(&self.ledger.tasks.done).into_iter().flatten();
-        let stored =
-            self.ledger.tasks.done.values().filter_map(|end| StoredResult::in_record(&end.text));
-        words
-            .into_iter()
-            .filter_map(|word| word.blob())
-            .chain(stored.map(|result| result.blob))
-            .chain(self.ledger.games.blobs())
-            .chain(results.flat_map(|(_, end)| BlobId::all_in(&end.text)))
+        self.ledger.tasks.done.iter().flat_map(move |(index, end)| {
+            let stored = StoredResult::in_record(&end.text).map(|result| result.blob);
+            let outputs = BlobId::all_in(if writes { &end.text } else { "" });
+            stored.into_iter().chain(outputs).map(move |blob| (index, blob))
+        })
     }
 }

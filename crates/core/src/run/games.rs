@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::cow_map::CowMap;
-use crate::data::BlobId;
+use crate::data::{BlobId, Catalog};
 use crate::id::WorkId;
 use crate::limits;
 use crate::run::packing::PACK_BYTES;
@@ -46,6 +46,15 @@ impl KeptReport {
             .and_then(|result| StoredResult::parse(&result.address))
             .filter(|stored| (1..=limits::PAIR_REPORT_BYTES_MAX).contains(&stored.bytes));
         stored.map_or_else(|| Self::Text(result.into()), Self::Stored)
+    }
+
+    /// The blob that begins with this report, if no node has it now. Its holder may return, so it serves as a pack of its own.
+    #[must_use]
+    pub fn lost_blob(&self, catalog: &Catalog) -> Option<BlobId> {
+        match self {
+            Self::Stored(StoredResult { blob, at: 0, .. }) => catalog.lost().get(blob).copied(),
+            Self::Stored(_) | Self::Text(_) => None,
+        }
     }
 
     /// The length of the text.
@@ -135,14 +144,18 @@ impl Games {
         Some(KeptReport::Stored(StoredResult { blob: *blob, at: at - start, bytes: bytes.into() }))
     }
 
-    /// The oldest unpacked reports, as many as fit into a blob.
+    /// The oldest unpacked reports, as many as fit into a blob. One with a [lost blob](KeptReport::lost_blob) comes alone.
     #[must_use]
-    pub fn next_pack(&self) -> Option<(PackedGames, Vec<KeptReport>)> {
+    pub fn next_pack(&self, catalog: &Catalog) -> Option<(PackedGames, Vec<KeptReport>)> {
         let first = self.unpacked.values().next()?.0;
         let (mut reports, mut bytes) = (Vec::new(), 0);
         for (_, report) in self.unpacked.values() {
             bytes += report.bytes();
-            if bytes > PACK_BYTES as u64 && !reports.is_empty() {
+            let is_lost = |it: &KeptReport| it.lost_blob(catalog).is_some();
+            if reports
+                .first()
+                .is_some_and(|first| bytes > PACK_BYTES as u64 || is_lost(first) || is_lost(report))
+            {
                 break;
             }
             reports.push(report.clone());
@@ -173,6 +186,29 @@ impl Games {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::data::DataChange;
+    use crate::time::Moment;
+
+    #[test]
+    fn a_report_whose_holder_is_absent_keeps_its_blob() {
+        let (mut games, mut catalog) = (Games::default(), Catalog::default());
+        let (node, blob) = (|| "a".parse().unwrap(), BlobId([1; 32]));
+        catalog
+            .apply(&DataChange::Hold { node: node(), blobs: vec![(blob, 9)] }, Moment(1))
+            .unwrap();
+        catalog.apply(&DataChange::GiveUp { node: node(), blobs: vec![blob] }, Moment(1)).unwrap();
+        let address = StoredResult { blob, at: 0, bytes: 9 };
+        for (index, result) in
+            (0..).zip(["{}", &format!(r#"{{"ringrift-result":"{address}"}}"#), "{}"])
+        {
+            games.add(0, index, WorkId(index.into()), result);
+        }
+        while let Some((packed, reports)) = games.next_pack(&catalog) {
+            assert_eq!(packed.count, 1);
+            games.pack(reports[0].lost_blob(&catalog).unwrap_or(BlobId([2; 32])), packed);
+        }
+        assert_eq!(games.report(0, 1), Some(KeptReport::Stored(address)));
+    }
 
     #[test]
     fn a_report_is_found_before_and_after_it_is_packed() {
@@ -187,7 +223,7 @@ mod tests {
         };
         (1..2_500).rev().for_each(|it| games.add(1, it, WorkId(it.into()), &text(it)));
         for blob in [1, 2, 3].map(|byte| BlobId([byte; 32])) {
-            let (packed, reports) = games.next_pack().unwrap();
+            let (packed, reports) = games.next_pack(&Catalog::default()).unwrap();
             let content = reports.into_iter().map(|report| read(&blobs, report)).collect();
             blobs.insert(blob, content);
             games.pack(blob, packed);

@@ -79,6 +79,8 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         | Event::TermBegan { .. }
         | Event::ModeChanged { .. }
         | Event::HealthChanged(_)
+        | Event::CheckpointLost { .. }
+        | Event::DataAlarm(_)
         | Event::PairDiffers { .. }
         | Event::RatingsChanged { .. }
         | Event::RatingsFull { .. }

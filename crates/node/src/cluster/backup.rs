@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::Arc;
 
 use axum::body::Bytes;
 use futures::future::BoxFuture;
@@ -11,7 +10,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_consensus::{Backup, BackupError, Consensus, aside};
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
-use ringrift_core::machine::Machine;
+use ringrift_core::machine::Frozen;
 use ringrift_core::time::Moment;
 use ringrift_store::Content;
 use ringrift_wire::backup::{self, BLOCK_BYTES_MAX, BlobChoice, Head, Omissions, Section};
@@ -28,11 +27,10 @@ pub fn take<'a>(
 ) -> BoxFuture<'a, Result<(Head, Content), BackupError>> {
     Box::pin(async move {
         let failed = |error: io::Error| BackupError::Failed { cause: error.to_string() };
-        // The snapshot lies between these two looks at the state.
-        let mut blobs = chosen(consensus, choice).await.map_err(failed)?;
-        let snapshot = consensus.backup().await?;
-        blobs.extend(chosen(consensus, choice).await.map_err(failed)?);
-        let all = consensus.read(|machine| machine.catalog().blobs().len());
+        let (snapshot, facts) = consensus.backup().await?;
+        let all = facts.catalog().blobs().len();
+        let blobs =
+            aside(move || chosen(&facts, choice)).await.map_err(|error| failed(error.into()))?;
         let head = head(&snapshot, data.node_id(), now);
         let content = if choice == BlobChoice::None || all == 0 {
             state(backup::begin(&head).map_err(failed)?, &snapshot).map_err(failed)?
@@ -48,17 +46,12 @@ pub fn take<'a>(
     })
 }
 
-async fn chosen(consensus: &Consensus, choice: BlobChoice) -> io::Result<BTreeSet<BlobId>> {
-    Ok(match choice {
+fn chosen(facts: &Frozen, choice: BlobChoice) -> BTreeSet<BlobId> {
+    match choice {
         BlobChoice::None => BTreeSet::new(),
-        BlobChoice::Essential => {
-            let frozen = consensus.read(Machine::freeze);
-            aside(move || frozen.essential_blobs()).await?
-        }
-        BlobChoice::All => {
-            consensus.read(|it| Arc::clone(it.catalog())).blobs().keys().copied().collect()
-        }
-    })
+        BlobChoice::Essential => facts.essential_blobs(),
+        BlobChoice::All => facts.catalog().blobs().keys().copied().collect(),
+    }
 }
 
 pub(super) fn head(snapshot: &Backup, node: &NodeId, created: Moment) -> Head {
@@ -104,7 +97,7 @@ fn sections(data: Data, blobs: BTreeSet<BlobId>, omissions: Omissions) -> Conten
         while let Some(id) = blobs.pop_first() {
             let content = match data.pass_through(id).await {
                 Ok(content) => Ok(content),
-                Err(_only_in_store) => data.cached(id).await,
+                Err(_only_in_store) => data.content(id).await,
             };
             match content {
                 Ok(content) => {

@@ -5,6 +5,7 @@
 //! twice without harm: a tick only lets time pass, and a planner's step is valid for one version of
 //! its run only.
 
+mod alarm;
 mod archiver;
 mod arrivals;
 mod blobs;
@@ -24,10 +25,12 @@ mod voters;
 use std::sync::Arc;
 
 pub use archiver::Archiver;
+pub use blobs::lasting_nodes;
 use futures::future::BoxFuture;
 pub use reachable::stay_reachable;
-use ringrift_consensus::Consensus;
+use ringrift_consensus::{Consensus, ProposeError};
 use ringrift_core::command::Command;
+use ringrift_core::data::DataChange;
 use ringrift_core::event::{Duty, Incident};
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
@@ -80,6 +83,7 @@ pub fn keep_data_and_loops<'a>(
         if let Some(consensus) = consensus {
             tokio::join!(
                 archiver.run(consensus, data),
+                alarm::watch(consensus, data, archiver),
                 blobs::copy(consensus, data),
                 blobs::forget(consensus, data),
                 packer::run(consensus, data),
@@ -87,6 +91,16 @@ pub fn keep_data_and_loops<'a>(
             );
         }
     })
+}
+
+/// Commits changes of the catalog one by one. It leaves out those that the cluster's format does not have yet.
+async fn change_data(consensus: &Consensus, changes: Vec<DataChange>) -> Result<(), ProposeError> {
+    for command in changes.into_iter().map(Command::ChangeData) {
+        if command.format() <= consensus.read(Machine::format) {
+            consensus.propose(vec![command]).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Records an event about the leader, if all members can read it.

@@ -1,15 +1,17 @@
 //! Data by digest on this node: it stores new blobs, fetches others, and tells the catalog what it has.
 //!
-//! A blob is on the disk before the catalog names this node, and a second node has it before its task is reported as done.
+//! A blob is on the disk before the catalog names this node, and it has its other copies before its task is reported as done.
 
 mod archive;
 mod blocks;
 mod fetch;
 mod handover;
+mod place;
 mod remote;
 mod safe_copies;
 mod store;
 mod trees;
+mod upload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
@@ -21,8 +23,8 @@ use std::{fmt, io};
 
 pub(crate) use archive::unpack_blobs;
 use blocks::{BLOB_BYTES_MAX, BLOCK_BYTES, Blocks, NewBlocks};
-use futures::Stream;
 use futures::future::BoxFuture;
+use place::Placing;
 pub use remote::RemoteData;
 use ring::digest::{Context, SHA256};
 use ringrift_client::{Client, ClientError};
@@ -37,6 +39,7 @@ use store::{Partial, Store};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::sync::{OwnedMutexGuard, Semaphore, watch};
 use trees::Trees;
+use upload::StoreUploads;
 
 use crate::net::gossip::State;
 use crate::net::peers::Peers;
@@ -57,8 +60,12 @@ const REPORTS_MAX: usize = 16;
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(300);
 /// Time between two reports of a blob that is still being copied: well within [`limits::BLOB_GRACE`].
 const REMINDER_PERIOD: Duration = Duration::from_secs(60);
-/// Requests for one copy, each of which waits for ten seconds: a day.
+/// Requests for one copy, each of which waits for [`SYNC_WAIT`]: a day.
 const SYNC_ROUNDS_MAX: u32 = 8_640;
+/// A request for a copy gets a reply after this time, and the copy goes on.
+const SYNC_WAIT: Duration = Duration::from_secs(10);
+/// Work waits for a safe copy as long as that takes at 2 Mbit/s. On a slower link, it goes on without.
+const BYTES_PER_SECOND_MIN: u64 = 250_000;
 /// Time between two comparisons of the disk with the catalog, and the pause after one that failed.
 const COMPARE_PERIOD: Duration = Duration::from_secs(120);
 const COMPARE_RETRY_PAUSE: Duration = Duration::from_secs(2);
@@ -135,6 +142,8 @@ struct DataState {
     locks: BlobLocks,
     is_leaving: AtomicBool,
     safe_copies: Option<Mutex<SafeCopies>>,
+    placing: Placing,
+    uploads: StoreUploads,
 }
 
 /// One task at a time fetches or removes a blob.
@@ -169,6 +178,8 @@ pub enum Source<'a> {
     Tenant { expected: Option<&'a str>, room: u64 },
     /// A task. Its work is done, so it may use the disk beyond the limit.
     Task,
+    /// The same for the last checkpoint of an evicted task.
+    Eviction,
     /// The planner of Trainings. It waits only briefly for the second copy, since it can write the same again.
     Manifest,
 }
@@ -204,6 +215,8 @@ impl Data {
             locks: BlobLocks::default(),
             is_leaving: AtomicBool::new(false),
             safe_copies: config.is_temporary().then(Mutex::default),
+            placing: Placing::new(config),
+            uploads: StoreUploads::new(),
         }))
     }
 
@@ -238,7 +251,7 @@ impl Data {
         tokio::task::spawn_blocking(move || work(&store)).await?
     }
 
-    /// Stores a new blob here, and on one more node if there is one.
+    /// Stores a new blob here, on one more node, and where it is safe, as far as the cluster allows.
     pub async fn store(
         &self,
         content: impl AsyncRead + Unpin,
@@ -265,10 +278,7 @@ impl Data {
                 let id = written?;
                 stored.send_modify(|all| all.push(id));
                 insist(|| self.report(vec![id])).await?;
-                let rounds = if matches!(source, Source::Manifest) { 1 } else { SYNC_ROUNDS_MAX };
-                if let Err(error) =
-                    self.spread(id, &[self.ways().requests.node_id.clone()].into(), rounds).await
-                {
+                if let Err(error) = self.place_new(id, source).await {
                     tracing::warn!(%id, %error, "only this node has a new blob; the leader will try another copy");
                 }
             }
@@ -309,7 +319,7 @@ impl Data {
             Source::Upload(expected) | Source::Tenant { expected, room: _ } => {
                 (expected, self.0.disk_limit)
             }
-            Source::Task | Source::Manifest => (None, 100),
+            Source::Task | Source::Eviction | Source::Manifest => (None, 100),
         };
         let mut hashes = (
             NewBlocks::default(),
@@ -411,29 +421,24 @@ impl Data {
         .await
     }
 
-    /// The checked blocks of any blob of the cluster.
-    pub async fn content(
-        &self,
-        id: BlobId,
-    ) -> Result<impl Stream<Item = Result<Vec<u8>, DataError>> + use<>, DataError> {
-        self.fetch(id).await?;
-        Ok(futures::stream::try_unfold((self.clone(), 0), move |(data, number)| async move {
-            Ok(data.block(id, number).await?.map(|block| (block, (data, number + 1))))
-        }))
-    }
-
     /// Removes the blobs that the cluster has forgotten, and corrects the catalog, such as after this node was away. Never returns.
     pub fn keep_disk_and_catalog_equal(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let mut was_empty = false;
             loop {
+                // It grows when this node returns from an absence, and tasks may be waiting for its blobs.
+                let mut generation = self.ways().requests.gossip.generation();
+                generation.mark_unchanged();
                 let compared = self.compare(was_empty).await.inspect_err(
                     |error| tracing::debug!(%error, "cannot compare the blobs with the catalog"),
                 );
                 was_empty = matches!(compared, Ok(0));
                 let may_pass = matches!(compared, Err(DataError::Unavailable(_)));
-                tokio::time::sleep(if may_pass { COMPARE_RETRY_PAUSE } else { COMPARE_PERIOD })
-                    .await;
+                let pause = if may_pass { COMPARE_RETRY_PAUSE } else { COMPARE_PERIOD };
+                tokio::select! {
+                    () = tokio::time::sleep(pause) => {}
+                    Ok(()) = generation.changed() => tokio::time::sleep(COMPARE_RETRY_PAUSE).await,
+                }
             }
         })
     }
@@ -461,6 +466,10 @@ impl Data {
         }
         Ok(here.len())
     }
+}
+
+fn patience_for(bytes: u64) -> Duration {
+    SYNC_WAIT + Duration::from_secs(bytes / BYTES_PER_SECOND_MIN)
 }
 
 /// Repeats a call while the cluster or a holder is unavailable.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use prometheus::{Gauge, GaugeVec, IntCounterVec, IntGauge, IntGaugeVec, Opts};
 use ringrift_consensus::{Committed, ProposeError};
 use ringrift_core::command::Refusal;
+use ringrift_core::data::Alarm;
 use ringrift_core::machine::Wanted;
 use ringrift_telemetry::metrics::{Histogram, Histograms, Metrics as Registry, MetricsError};
 
@@ -24,6 +25,7 @@ pub struct Metrics {
     raft: GaugeVec,
     is_leader: IntGauge,
     disks: Disks,
+    data: DataGauges,
     waiting_claims: IntGauge,
     waits: Histograms,
     streams: IntGauge,
@@ -81,6 +83,7 @@ impl Metrics {
             })?,
             is_leader: gauge("ringrift_is_leader", "1 if this agent is the leader.")?,
             disks: Disks::new(&registry)?,
+            data: DataGauges::new(&registry)?,
             waiting_claims: gauge("ringrift_waiting_claims", "Claims that wait for work here.")?,
             waits: registry.register("ringrift_work_wait_seconds", |name| {
                 let help = "Time that claimable items waited for their first claim.";
@@ -152,6 +155,8 @@ impl Metrics {
             standstill,
             is_leader,
             low_disks,
+            alarm,
+            backup_age,
             refuses_new_work,
             positions,
             items,
@@ -174,6 +179,7 @@ impl Metrics {
         for (status, count) in items {
             self.items.with_label_values(&[status.as_str()]).set(as_gauge(count));
         }
+        self.data.set(alarm, backup_age);
         self.waits.set(waits);
         self.runs_active.set(as_gauge(runs_active as u64));
         self.local_jobs.set(as_gauge(local_jobs));
@@ -199,6 +205,9 @@ pub struct ReplicaFigures {
     pub standstill: Duration,
     pub is_leader: bool,
     pub low_disks: usize,
+    pub alarm: Alarm,
+    /// Only a leader with a store has it.
+    pub backup_age: Option<Duration>,
     pub refuses_new_work: bool,
     pub positions: [(&'static str, u64); 3],
     /// Work items by the word for their status.
@@ -233,6 +242,45 @@ impl Disks {
                 "1 while this agent is the leader and refuses new work because disks are nearly full.",
             )?,
         })
+    }
+}
+
+#[derive(Debug, Clone)]
+struct DataGauges {
+    at_risk: IntGaugeVec,
+    backup_overdue: IntGauge,
+    backup_age: IntGauge,
+}
+
+impl DataGauges {
+    fn new(registry: &Registry) -> Result<Self, MetricsError> {
+        let gauge =
+            |name: &str, help: &str| registry.register(name, |name| IntGauge::new(name, help));
+        Ok(Self {
+            at_risk: gauges(
+                registry,
+                "ringrift_blobs_at_risk",
+                "Needed blobs that are lost, have one copy, or are exposed: on no lasting node and in no store.",
+                "risk",
+            )?,
+            backup_overdue: gauge(
+                "ringrift_backup_overdue",
+                "1 if the store has missed a backup.",
+            )?,
+            backup_age: gauge(
+                "ringrift_backup_age_seconds",
+                "On a leader with a store: the age of the newest backup. Otherwise 0.",
+            )?,
+        })
+    }
+
+    fn set(&self, alarm: Alarm, backup_age: Option<Duration>) {
+        let Alarm { lost, one_copy, exposed, is_backup_overdue } = alarm;
+        for (risk, count) in [("lost", lost), ("one_copy", one_copy), ("exposed", exposed)] {
+            self.at_risk.with_label_values(&[risk]).set(count.into());
+        }
+        self.backup_overdue.set(is_backup_overdue.into());
+        self.backup_age.set(as_gauge(backup_age.unwrap_or_default().as_secs()));
     }
 }
 

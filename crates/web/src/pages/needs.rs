@@ -109,6 +109,9 @@ fn of_cluster(status: &Status, made: Made) -> Vec<Need> {
     needs.extend(status.warnings.iter().map(|warning| {
         about_nodes(Mark::warn("problem"), &status.node_id, format!("warns: {warning}"))
     }));
+    if let Some(risk) = &status.data_at_risk {
+        needs.push(about_nodes(Mark::bad("at risk"), "Data", format!("is at risk: {risk}")));
+    }
     if let Some(reason) = &status.refuses_new_work {
         needs.push(about_nodes(Mark::warn("full"), "New work", format!("is refused: {reason}")));
     }

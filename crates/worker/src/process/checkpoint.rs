@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use ringrift_snapshot::Selection;
 use ringrift_supervisor::checkpoint::{is_unused, mark_unused};
 use ringrift_wire::artifact::{CHECKPOINT_SOCKET, CheckpointOutcome};
 use rustix::process::Signal;
@@ -54,6 +55,8 @@ pub(crate) struct Staged {
 pub struct CheckpointLink {
     /// The checkpoint that it starts with.
     pub(crate) restored: Option<Arc<Staged>>,
+    /// A line for its log, if a newer checkpoint is lost.
+    pub(crate) notice: String,
     /// Needs room for two: one of a call, and one of the task's end.
     pub(crate) uploads: Option<mpsc::Sender<NewCheckpoint>>,
 }
@@ -62,6 +65,7 @@ pub struct CheckpointLink {
 #[derive(Debug)]
 pub(crate) struct NewCheckpoint {
     pub(crate) files: Staged,
+    pub(crate) selection: Selection,
     /// The user id that the files must belong to.
     pub(crate) owner: Option<u32>,
     pub(crate) is_whole: bool,
@@ -150,8 +154,20 @@ impl CheckpointDir {
             && fs::read_dir(&files.path).is_ok_and(|mut entries| entries.next().is_some())
         {
             let owner = self.root.owner.map(|(uid, _gid)| uid);
-            let _closed = uploads.try_send(NewCheckpoint { files, owner, is_whole, caller: None });
+            let _closed = uploads.try_send(NewCheckpoint {
+                files,
+                selection: self.selection(),
+                owner,
+                is_whole,
+                caller: None,
+            });
         }
+    }
+
+    /// A link of the task may name the directory by its given or its real path.
+    fn selection(&self) -> Selection {
+        let real = || Some(self.path.parent()?.canonicalize().ok()?.join(self.path.file_name()?));
+        Selection::Checkpoint { former: real().into_iter().chain([self.path.clone()]).collect() }
     }
 
     /// Moves the directory away, unless the task has left it unused.

@@ -9,7 +9,6 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringrift_snapshot::Selection;
 use ringrift_spec::data::BlobId;
 use ringrift_spec::id::WorkId;
 use ringrift_wire::artifact::{CheckpointOutcome, KeepCheckpoint};
@@ -58,10 +57,12 @@ pub(super) async fn restore(
     holding: &Holding,
     context: TaskContext<'_>,
 ) -> Result<CheckpointLink, ItemEnd> {
+    let fallback = item.fallback.as_ref().filter(|it| it.checkpoint == item.checkpoint);
+    let notice = fallback.map(|it| format!("ringrift: this task {it}\n")).unwrap_or_default();
     let (Some(tree), Some(data), Some(root)) =
         (item.checkpoint, &context.runners.data, &context.runners.supervisors.checkpoints)
     else {
-        return Ok(CheckpointLink::default());
+        return Ok(CheckpointLink { notice, ..CheckpointLink::default() });
     };
     // The unpacking cannot be interrupted, and its directory must be removed after it.
     let (files, data, owner) = (root.stage(), Arc::clone(data), root.owner);
@@ -77,7 +78,7 @@ pub(super) async fn restore(
         }
     };
     match unpacked {
-        Ok(files) => Ok(CheckpointLink { restored: Some(Arc::new(files)), uploads: None }),
+        Ok(files) => Ok(CheckpointLink { restored: Some(Arc::new(files)), notice, uploads: None }),
         Err(InputError::Wrong(cause)) => {
             context
                 .reporter
@@ -85,7 +86,7 @@ pub(super) async fn restore(
                 .await;
             Err(ItemEnd::Settled)
         }
-        // If its holders stay away, the leader offers the task without it.
+        // If its holders stay away, the leader holds the task back, and at last chooses an older checkpoint.
         Err(InputError::Unavailable(cause) | InputError::NoRoom(cause)) => {
             tracing::warn!(%work_id, cause, "cannot restore a checkpoint; giving the item back");
             context.reporter.release(work_id, holding.token(), holding.until()).await;
@@ -144,9 +145,9 @@ impl Uploader {
         while let Some(mut checkpoint) = next {
             // These futures are large, and most tasks never get here.
             let outcome =
-                Box::pin(self.store(&checkpoint)).await.err().unwrap_or(CheckpointOutcome::Stored);
+                Box::pin(self.store(&checkpoint)).await.unwrap_or_else(|not_stored| not_stored);
             tell(&mut checkpoint, outcome.clone());
-            if outcome != CheckpointOutcome::Stored && !self.is_over() {
+            if !matches!(outcome, CheckpointOutcome::Stored { .. }) && !self.is_over() {
                 tracing::warn!(%work_id, %outcome, "a checkpoint was not stored");
             }
             next = if outcome == CheckpointOutcome::Deferred {
@@ -187,9 +188,14 @@ impl Uploader {
         }
     }
 
-    async fn store(&self, checkpoint: &NewCheckpoint) -> Result<(), CheckpointOutcome> {
+    async fn store(
+        &self,
+        checkpoint: &NewCheckpoint,
+    ) -> Result<CheckpointOutcome, CheckpointOutcome> {
         self.commit(None, true).await?;
-        let NewCheckpoint { files, owner, is_whole, caller: _ } = checkpoint;
+        let NewCheckpoint { files, selection, owner, is_whole, caller } = checkpoint;
+        // The machine of an evicted task may have only seconds left.
+        let is_urgent = caller.is_none();
         // The upload itself would wait for a leader for minutes.
         let interrupted = async {
             loop {
@@ -199,12 +205,20 @@ impl Uploader {
             }
         };
         let stored = tokio::select! {
-            stored = self.data.store_directory(files.path.clone(), Selection::All, *owner) => stored,
+            stored = self.data.store_directory(files.path.clone(), selection.clone(), *owner, is_urgent) => stored,
             outcome = interrupted => return Err(outcome),
         };
         // After an error this tells whether an outage was the cause.
         self.commit(stored.as_ref().ok().map(|it| it.id), *is_whole).await?;
-        stored.map(drop).map_err(|error| CheckpointOutcome::Failed { error })
+        let tree = stored.map_err(|error| CheckpointOutcome::Failed { error })?.id;
+        let status = timeout(LEADER_WAIT_MAX, self.data.status(tree)).await.ok().flatten();
+        let (copies, safe) = status.map(|it| (it.copies, it.safe)).unwrap_or_default();
+        let warning = match (copies, safe) {
+            (Some(..=1), _) => Some("the checkpoint has only one copy"),
+            (_, Some(false)) => Some("the checkpoint is neither on a lasting node nor in a store"),
+            _ => None,
+        };
+        Ok(CheckpointOutcome::Stored { copies, warning: warning.map(str::to_owned) })
     }
 
     async fn check_after_pause(&self) -> Result<(), CheckpointOutcome> {

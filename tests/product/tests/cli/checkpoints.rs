@@ -167,3 +167,23 @@ async fn short_tasks_never_see_the_files_of_others() {
     fleet.submit("--count 200 --wait", script).await;
     fleet.cluster.stop().await;
 }
+
+#[tokio::test]
+async fn times_and_links_survive_a_call_and_an_eviction() {
+    let mut fleet = Fleet::start(1, &[]).await;
+    let script = r#"
+        here=$PWD; cd "$RINGRIFT_CHECKPOINT"
+        case $RINGRIFT_ATTEMPT in
+        1) mkdir old; echo 9 >old/net; ln -s "$PWD/old/net" best; touch -d @1000.5 old/net old; store; exit 1 ;;
+        2) trap 'ln -s "$PWD/old" last; exit 75' TERM; touch "$here/begun"; await never ;;
+        3) stat -c %.1Y old old/net; readlink best last ;;
+        esac"#;
+    fleet.submit("--attempts 2", script).await;
+    fleet.file("begun").await;
+    fleet.holder("running").await;
+    fleet.cluster.agents[0].stop().await;
+    fleet.cluster.restart(0).unwrap();
+    fleet.holder("completed").await;
+    assert_eq!(fleet.until("logs long", "").await, "1000.5\n1000.5\nold/net\nold\n");
+    fleet.cluster.stop().await;
+}

@@ -1,5 +1,7 @@
 //! Clusters that lose every disk, and come back from an object store or a backup file.
 
+mod safety;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -48,9 +50,13 @@ impl StoreNode {
         [http, swim, raft]: [u16; 3],
     ) -> Self {
         let http = format!("127.0.0.1:{http}");
+        let default = |flag, value| {
+            if flags.contains(flag) { String::new() } else { format!("{flag} {value} ") }
+        };
+        let defaults = default("--disk-limit", 100) + &default("--slots", 2);
         let flags = format!(
             "--node-id {name} --data-dir {name} --listen {http} --swim-port {swim} --raft-port {raft} \
-             --token {SECRET} --disk-limit 100 --slots 2 {flags}"
+             --token {SECRET} {defaults} {flags}"
         );
         let program =
             isolated(dir, name, (variables, &Binaries::locate(None).unwrap().agent(), &flags));

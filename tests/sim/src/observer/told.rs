@@ -71,6 +71,8 @@ impl Told {
             | Event::OfTraining { .. }
             | Event::NodeCame { .. }
             | Event::HealthChanged(_)
+            | Event::CheckpointLost { .. }
+            | Event::DataAlarm(_)
             | Event::PairDiffers { .. }
             | Event::RatingsChanged { .. }
             | Event::RatingsFull { .. }

@@ -176,7 +176,7 @@ async fn a_checkpoint_and_a_log_outlive_a_pod_that_has_only_the_agent() {
         until ringrift checkpoint --json | grep stored; do sleep 0.2; done; exit 1"#;
     submit(&pod.agent, "long", "lab:gpu", script).await;
     for (phase, output) in
-        [("failed", "{\"status\":\"stored\"}\n"), ("succeeded", "output]\nsaved\n")]
+        [("failed", r#"{"status":"stored","copies":1,"#), ("succeeded", "output]\nsaved\n")]
     {
         let mut runner = pod.start();
         until_run(&pod.agent, "long", |run| run["phase"] == phase).await;

@@ -1,11 +1,11 @@
-//! An evicted attempt that leaves a checkpoint and a log.
+//! An evicted attempt that leaves checkpoints and a log, and their loss.
 
 use ringrift_core::command::Command;
-use ringrift_core::data::{BlobId, DataChange};
+use ringrift_core::data::{Alarm, BlobId, DataChange};
 use ringrift_core::queue::artifact::{Artifact, Checkpoint, LogCopy};
 use ringrift_core::time::Span;
 
-use super::{Story, item, name};
+use super::{Story, claimer, item, name};
 
 impl Story {
     pub(super) fn artifacts(&mut self) {
@@ -22,6 +22,28 @@ impl Story {
         for artifact in [Artifact::Checkpoint { token, checkpoint }, Artifact::Log(log)] {
             self.act(Command::Keep { work_id, artifact });
         }
+        let (node, tree) = (|| name("node-a"), BlobId([0xc8; 32]));
+        self.act(Command::ChangeData(DataChange::Hold { node: node(), blobs: vec![(tree, 9)] }));
+        let checkpoint = Some(Checkpoint { tree, sequence: 8, is_whole: true });
+        self.act(Command::Keep { work_id, artifact: Artifact::Checkpoint { token, checkpoint } });
         self.act(Command::Release { work_id, token, delay: Span(0) });
+        self.act(Command::ChangeData(DataChange::Lose { node: node(), blobs: vec![tree] }));
+        let (work_id, token) = self.claim("evicted");
+        self.act(Command::Release { work_id, token, delay: Span(0) });
+        for change in [
+            DataChange::SetLasting { nodes: [node()].into() },
+            DataChange::Unpin,
+            DataChange::Pin { blobs: vec![blob] },
+            DataChange::GiveUp { node: node(), blobs: vec![blob] },
+            DataChange::SetAlarm(Alarm {
+                lost: 1,
+                one_copy: 2,
+                exposed: 3,
+                is_backup_overdue: true,
+            }),
+        ] {
+            self.act(Command::ChangeData(change));
+        }
+        self.act(Command::Claim(claimer("evicted")));
     }
 }

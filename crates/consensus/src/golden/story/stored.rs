@@ -15,7 +15,7 @@ impl Story {
         let known = self.machine.shared_run(&run).unwrap();
         let (node, blob) = ("node-a".parse().unwrap(), BlobId([178; 32]));
         self.act(Command::ChangeData(DataChange::Hold { node, blobs: vec![(blob, 2)] }));
-        let (games, _) = known.ledger.games.next_pack().unwrap();
+        let (games, _) = known.ledger.games.next_pack(self.machine.catalog()).unwrap();
         self.act(Command::PackGames { run: run.clone(), blob, games });
         let pairs_max = known.spec.pairs_max() + 1;
         self.act(Command::ExtendRun { run, pairs_max, owner: Some(owner) });

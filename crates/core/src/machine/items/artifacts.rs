@@ -1,16 +1,15 @@
-//! Numbers the starts of an item, and keeps its checkpoint and the logs of its unsuccessful attempts.
+//! Numbers the starts of an item, and keeps the logs of its unsuccessful attempts.
 
 use alloc::format;
 use alloc::sync::Arc;
 
 use crate::command::{FORMAT_10, Refusal, Reply};
 use crate::data::BlobId;
-use crate::id::{Token, WorkId};
+use crate::id::WorkId;
 use crate::limits;
-use crate::machine::state::history::{KeptLog, TaskKey};
+use crate::machine::state::history::KeptLog;
 use crate::machine::{Machine, invalid};
-use crate::queue::artifact::{Artifact, Checkpoint, LogCopy};
-use crate::queue::item::Item;
+use crate::queue::artifact::{Artifact, LogCopy};
 
 /// Oldest counts of starts among which one of an ended item is sought to make room.
 const COUNTS_SCANNED_MAX: usize = 1_000;
@@ -20,17 +19,6 @@ impl Machine {
     #[must_use]
     pub fn starts(&self, id: WorkId) -> Option<u32> {
         self.facts.history.starts.get(&id).copied()
-    }
-
-    /// The checkpoint that the next attempt gets. If a part of it is lost, the task starts afresh.
-    #[must_use]
-    pub fn checkpoint_of(&self, item: &Item) -> Option<BlobId> {
-        let (checkpoints, catalog) = (&self.facts.history.checkpoints, &self.facts.catalog);
-        if checkpoints.is_empty() {
-            return None;
-        }
-        let tree = checkpoints.get(&TaskKey::of(item))?.1.tree;
-        catalog.parts(&tree).chain([tree]).all(|id| !catalog.lost().contains(&id)).then_some(tree)
     }
 
     /// The stored log of an attempt.
@@ -58,15 +46,6 @@ impl Machine {
         self.alter(id, |item| item.attempts = item.attempts.saturating_sub(1));
     }
 
-    /// Releases the checkpoint of a task that has succeeded.
-    pub(in crate::machine) fn drop_checkpoint(&mut self, id: WorkId) {
-        if !self.facts.history.checkpoints.is_empty()
-            && let Some(key) = self.item(id).map(TaskKey::of)
-        {
-            self.facts.history.drop_checkpoint(&key);
-        }
-    }
-
     pub(in crate::machine) fn keep_artifact(
         &mut self,
         id: WorkId,
@@ -79,33 +58,6 @@ impl Machine {
             }
             Artifact::Log(copy) => self.keep_log(id, copy),
         }
-    }
-
-    fn keep_checkpoint(
-        &mut self,
-        id: WorkId,
-        token: Token,
-        new: Checkpoint,
-    ) -> Result<Reply, Refusal> {
-        self.length_of("digest", new.tree)?;
-        let item = self.item(id).ok_or(Refusal::UnknownWork(id))?;
-        let (key, is_available) = (TaskKey::of(item), self.checkpoint_of(item).is_some());
-        let checkpoints = &mut self.facts.history.checkpoints;
-        match checkpoints.get(&key) {
-            Some((by, old)) if *by == token && old.sequence > new.sequence => {}
-            Some((_, old)) if is_available && old.is_whole && !new.is_whole => {}
-            None if checkpoints.len() >= limits::CHECKPOINTS_MAX => {
-                let most = limits::CHECKPOINTS_MAX;
-                let problem = format!(
-                    "has no room: the cluster keeps {most}. Forget failed or cancelled runs"
-                );
-                return Err(invalid("checkpoint", problem));
-            }
-            Some(_) | None => {
-                Arc::make_mut(checkpoints).insert(key, (token, new));
-            }
-        }
-        Ok(Reply::Done)
     }
 
     fn keep_log(&mut self, work_id: WorkId, copy: LogCopy) -> Result<Reply, Refusal> {
@@ -135,7 +87,7 @@ impl Machine {
     }
 
     /// Checks that a blob is stored, and returns its length.
-    fn length_of(&self, field: &str, id: BlobId) -> Result<u64, Refusal> {
+    pub(super) fn length_of(&self, field: &str, id: BlobId) -> Result<u64, Refusal> {
         let blob = self.facts.catalog.blobs().get(&id);
         blob.map(|it| it.bytes)
             .ok_or_else(|| invalid(field, format!("{id} is not known; store it first")))

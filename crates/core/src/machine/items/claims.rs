@@ -66,15 +66,15 @@ impl Machine {
         Reply::Claimed(claimed)
     }
 
-    /// A chosen item is granted, unless its own deadline has passed or another item of its group was
-    /// granted just before.
+    /// A chosen item is granted, unless its own deadline has passed, another item of its group was
+    /// granted just before, or it must wait for its checkpoint.
     fn may_be_granted(&mut self, id: WorkId) -> bool {
         if !self.facts.items.contains_key(&id) && !self.materialize(id) {
             return false;
         }
         self.settle(id);
         let stands = |item: &Item| matches!(item.state, State::Ready { .. });
-        self.item(id).is_some_and(stands)
+        self.item(id).is_some_and(stands) && self.resume_checkpoint(id)
     }
 
     fn grant(&mut self, id: WorkId, node: &NodeId, lease: Span, share: Share, token: Token) {

@@ -18,7 +18,6 @@ use crate::machine::items::admission::Source;
 use crate::machine::runs::tasks::{CANCELLED, begun};
 use crate::machine::state::digest;
 use crate::machine::state::facts::ForgottenKey;
-use crate::machine::state::history::TaskKey;
 use crate::machine::{Machine, clip, invalid};
 use crate::queue::item::{Cause, Completion, NewItem, State};
 use crate::time::Moment;
@@ -227,7 +226,7 @@ impl Machine {
             return;
         };
         self.index.remove(&item);
-        self.facts.history.drop_checkpoint(&TaskKey::Item(id));
+        self.facts.history.drop_item(id);
         if let Some(element) = item.element() {
             self.leave_array(element.array, 1);
         }

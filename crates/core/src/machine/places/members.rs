@@ -139,6 +139,7 @@ impl Machine {
     pub(in crate::machine) fn raise_format(&mut self, format: u16) -> Reply {
         self.note_placement(format);
         self.facts.format = self.facts.format.max(format);
+        self.migrate_checkpoints();
         Reply::Done
     }
 

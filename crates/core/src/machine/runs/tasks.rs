@@ -1,4 +1,4 @@
-//! The tasks of Jobs: how each ended, which run again, and how callers see them.
+//! The tasks of Jobs: how each ended, and how callers see them.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -6,14 +6,12 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use crate::command::{Command, FORMAT_10, FORMAT_WITH_TASKS, Refusal, Reply};
-use crate::event::Event;
 use crate::id::{NodeId, RunId, WorkId};
 use crate::limits;
-use crate::machine::runs::order::DEPENDENCY_FAILED;
 use crate::machine::{Machine, invalid};
 use crate::queue::item::{Item, Origin};
 use crate::run::tasks::{TaskEnd, has_own_result};
-use crate::run::{JobSpec, Ledger, Run, RunOutcome, RunSpec};
+use crate::run::{Run, RunOutcome, RunSpec};
 use crate::time::{Moment, Span};
 
 /// The error of a part of a run that somebody cancelled.
@@ -221,85 +219,7 @@ impl Machine {
         Ok(Reply::Done)
     }
 
-    /// Lets failed tasks of a Job run again: one, or all. A Job that has ended goes on, also with the tasks
-    /// that were cancelled with it.
-    pub(in crate::machine) fn retry_run(
-        &mut self,
-        id: &RunId,
-        index: Option<u32>,
-    ) -> Result<Reply, Refusal> {
-        let run = self.run(id).ok_or_else(|| Refusal::UnknownRun(id.clone()))?;
-        let RunSpec::Job(spec) = &run.spec else {
-            let problem = "must be a Job; submit a gauntlet or tournament again under another id";
-            return Err(invalid("run_id", problem));
-        };
-        if let Some(index) = index
-            && !run.ledger.tasks.failed.contains_key(&index)
-        {
-            return Err(invalid("index", format!("must be that of a failed task, not {index}")));
-        }
-        self.check_retry(run, spec, index)?;
-        let unfinished = match run.outcome {
-            None | Some(RunOutcome::Succeeded) => 0,
-            Some(_) => spec.completions.saturating_sub(run.ledger.tasks_ended()),
-        };
-        if unfinished == 0 && run.ledger.tasks.failed.is_empty() {
-            return Ok(Reply::RunRetried { tasks: 0 });
-        }
-        let queue = run.queue.clone();
-        self.check_room(&queue, 0)?;
-        let owned = self.facts.owners.contains_key(id);
-        let Some(run) = self.facts.run_mut(id) else {
-            return Err(Refusal::UnknownRun(id.clone()));
-        };
-        self.index.remove_run(run);
-        let before = run.ledger.tasks.bytes;
-        let retried = run.ledger.tasks.retry(index, run.plan.next_task());
-        self.index.results.resize(run, before, run.ledger.tasks.bytes);
-        reopen(run, retried);
-        self.index.insert_run(run, owned);
-        let tasks = retried.saturating_add(unfinished);
-        self.record(Event::RunRetried { run: id.clone(), tasks });
-        Ok(Reply::RunRetried { tasks })
-    }
-
-    /// Refuses a retry that would end at once, run a task twice at the same time, or surprise an owner.
-    fn check_retry(&self, run: &Run, spec: &JobSpec, index: Option<u32>) -> Result<(), Refusal> {
-        let Ledger { tasks_failed, tasks, .. } = &run.ledger;
-        let others = tasks_failed.saturating_sub(1);
-        if index.is_some() && spec.failures_max.is_some_and(|most| others > most) {
-            let problem = format!(
-                "must be absent: {others} other tasks have failed, which would end the run again; retry all of them"
-            );
-            return Err(invalid("index", problem));
-        }
-        if run.ended.is_none() {
-            return Ok(());
-        }
-        self.check_not_awaited(&run.id)?;
-        let has_failed = |id: &RunId| self.run(id).is_none_or(|run| run.ended.is_some());
-        let awaited = self.facts.awaited_runs.get(&run.id);
-        if matches!(&run.outcome, Some(RunOutcome::Failed { reason, .. }) if reason == DEPENDENCY_FAILED)
-            || awaited.is_some_and(|runs| runs.iter().any(has_failed))
-        {
-            let problem = "did not begin, since a run that it waited for failed; submit it again with --again";
-            return Err(invalid("run_id", problem));
-        }
-        let added = run.plan.next_task();
-        let is_kept = u64::from(*tasks_failed) == tasks.failed.len() as u64;
-        if added != run.ledger.tasks_settled(added) || !is_kept {
-            let problem = "ended when the cluster did not keep single tasks yet; submit it again under another id";
-            return Err(invalid("run_id", problem));
-        }
-        // There are few: each goes when its holder has heard, or when its lease ends.
-        let of_run = |id: &WorkId| self.item(*id)?.origin().map(|origin| origin.run == run.id);
-        if self.facts.stops.keys().any(|id| of_run(&id) == Some(true)) {
-            return Err(Refusal::RunStopping(run.id.clone()));
-        }
-        Ok(())
-    }
-
-    fn check_not_awaited(&self, id: &RunId) -> Result<(), Refusal> {
+    pub(super) fn check_not_awaited(&self, id: &RunId) -> Result<(), Refusal> {
         let Some(owner) = self.facts.owners.get(id) else { return Ok(()) };
         let problem = format!("is kept for {owner}, which has yet to learn how it ended");
         Err(invalid("run_id", problem))
@@ -413,16 +333,4 @@ impl Machine {
 /// The start of the attempt that runs; `None` if none does.
 pub(in crate::machine) fn begun(item: &Item) -> Option<Moment> {
     item.state.lease()?.started
-}
-
-/// Makes a Job active again, `retried` of whose failed tasks run once more.
-fn reopen(run: &mut Run, retried: u32) {
-    run.ledger.tasks_failed = run.ledger.tasks_failed.saturating_sub(retried);
-    run.failures_count = run.ledger.tasks_failed.into();
-    let Run { failures, ledger, .. } = run;
-    failures.retain(|fallen| ledger.tasks.failed.contains_key(&fallen.origin.index));
-    run.fallen.clear();
-    run.version += 1;
-    run.ended = None;
-    run.outcome = None;
 }

@@ -6,9 +6,10 @@ use alloc::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::cow_map::CowMap;
-use crate::data::BlobId;
+use crate::data::{BlobId, Catalog};
 use crate::id::{RunId, Token, WorkId};
 use crate::queue::artifact::{Checkpoint, LogCopy};
+use crate::queue::checkpoints::{Checkpoints, Fallback};
 use crate::queue::item::Item;
 use crate::queue::work_type::PAIR;
 
@@ -16,10 +17,16 @@ use crate::queue::work_type::PAIR;
 pub(in crate::machine) struct History {
     /// The starts of items with an interrupted attempt, which [`Item::attempts`] leaves out.
     pub(in crate::machine) starts: CowMap<WorkId, u32>,
-    /// The latest checkpoint of each task, with the claim that stored it.
+    /// Below format 11: the latest checkpoint of each task, with the claim that stored it.
     pub(in crate::machine) checkpoints: Arc<BTreeMap<TaskKey, (Token, Checkpoint)>>,
     /// The oldest is first.
     pub(in crate::machine) logs: Arc<VecDeque<KeptLog>>,
+    /// From format 11 on, the checkpoints of each task. Written apart, like the next.
+    #[serde(skip)]
+    pub(in crate::machine) kept: Arc<BTreeMap<TaskKey, Checkpoints>>,
+    /// The last fallback of each task. It outlasts the task's success.
+    #[serde(skip)]
+    pub(in crate::machine) fallbacks: Arc<BTreeMap<TaskKey, Fallback>>,
 }
 
 /// The owner of a checkpoint. A task of a Job keeps its key when a retry gives it a new item.
@@ -47,10 +54,13 @@ impl TaskKey {
 }
 
 impl History {
-    /// The blobs that it retains, without their parts.
-    pub(in crate::machine) fn blobs(&self) -> impl Iterator<Item = BlobId> {
-        let checkpoints = self.checkpoints.values().map(|(_, it)| it.tree);
-        checkpoints.chain(self.logs.iter().flat_map(|it| it.copy.blobs()))
+    /// The checkpoints that next attempts may get.
+    pub(in crate::machine) fn live_checkpoints(
+        &self,
+        catalog: &Catalog,
+    ) -> impl Iterator<Item = BlobId> {
+        let single = self.checkpoints.values().map(|(_, it)| it.tree);
+        single.chain(self.kept.values().flat_map(|it| it.live(catalog)))
     }
 
     pub(in crate::machine) fn count_start(&mut self, id: WorkId) {
@@ -66,16 +76,30 @@ impl History {
     }
 
     pub(in crate::machine) fn drop_checkpoint(&mut self, key: &TaskKey) {
-        if self.checkpoints.contains_key(key) {
-            Arc::make_mut(&mut self.checkpoints).remove(key);
-        }
+        remove(&mut self.checkpoints, key, key);
+        remove(&mut self.kept, key, key);
+    }
+
+    pub(in crate::machine) fn drop_item(&mut self, id: WorkId) {
+        self.drop_tasks(&TaskKey::Item(id), &TaskKey::Item(id));
+    }
+
+    fn drop_tasks(&mut self, first: &TaskKey, last: &TaskKey) {
+        remove(&mut self.checkpoints, first, last);
+        remove(&mut self.kept, first, last);
+        remove(&mut self.fallbacks, first, last);
     }
 
     pub(in crate::machine) fn drop_run(&mut self, run: &RunId) {
         let [first, last] = [0, u32::MAX].map(|index| TaskKey::OfJob(run.clone(), index));
-        while let Some((key, _)) = self.checkpoints.range(&first..=&last).next() {
-            self.drop_checkpoint(&key.clone());
-        }
+        self.drop_tasks(&first, &last);
         Arc::make_mut(&mut self.logs).retain(|it| it.run.as_ref() != Some(run));
+    }
+}
+
+/// It copies a shared map only if there is an entry to remove.
+fn remove<T: Clone>(map: &mut Arc<BTreeMap<TaskKey, T>>, first: &TaskKey, last: &TaskKey) {
+    while let Some(key) = map.range(first..=last).next().map(|(key, _)| key.clone()) {
+        Arc::make_mut(map).remove(&key);
     }
 }

@@ -8,6 +8,7 @@
 //! pairs that were played twice. Format 8 adds the progress of notifications, and format 9 adds no part.
 //! Format 10 adds the reservations of nodes, lapsed claims, the parts and uploads of the catalog, the tasks that were cancelled
 //! on a node, declined runs, pinned files, the history of attempts, the outputs and games of pairs, and extended runs.
+//! Format 11 adds the histories of checkpoints, and the safety of blobs.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -19,7 +20,7 @@ use serde::ser::SerializeTuple as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::command::{
-    FORMAT, FORMAT_10, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS, FORMAT_WITH_POOLS,
+    FORMAT, FORMAT_10, FORMAT_11, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS, FORMAT_WITH_POOLS,
     FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING,
 };
 use crate::cow_map::CowMap;
@@ -32,8 +33,8 @@ use crate::run::tasks::{TaskEnd, Tasks};
 use crate::training::Training;
 
 /// Parts of a snapshot in each format, from format 1.
-const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, 10, 11, 12, 12, PARTS_MAX];
-const PARTS_MAX: usize = 15;
+const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, 10, 11, 12, 12, 15, PARTS_MAX];
+const PARTS_MAX: usize = 16;
 
 /// A record that is written by the names of its fields, so that it can get more.
 #[derive(Serialize, Deserialize)]
@@ -97,6 +98,13 @@ pub(in crate::machine) fn write<S: Serializer>(
         let runs = facts.runs.iter().map(|(id, run)| (id, &run.ledger.games));
         let games: BTreeMap<_, _> = runs.filter(|(_, games)| !games.is_empty()).collect();
         parts.serialize_element(&(games, &facts.extended_runs))?;
+    }
+    if facts.format >= FORMAT_11 {
+        parts.serialize_element(&(
+            &facts.history.kept,
+            &facts.history.fallbacks,
+            &facts.catalog.safety,
+        ))?;
     }
     parts.end()
 }
@@ -172,6 +180,11 @@ impl<'de> Visitor<'de> for Parts {
             let games: BTreeMap<RunId, Games>;
             (games, facts.extended_runs) = parts.next_element()?.ok_or_else(|| missing(14))?;
             attach(&mut facts, games, |ledger| &mut ledger.games);
+        }
+        if facts.format >= FORMAT_11 {
+            let catalog = Arc::make_mut(&mut facts.catalog);
+            (facts.history.kept, facts.history.fallbacks, catalog.safety) =
+                parts.next_element()?.ok_or_else(|| missing(15))?;
         }
         Ok(facts)
     }

@@ -44,11 +44,10 @@ fn a_whole_checkpoint_is_replaced_by_no_late_doubtful_or_fenced_one() {
     evict(&mut bench, first);
     let second = bench.claim("b", 1)[0];
     assert!(fenced(&bench.apply(checkpoint(first, 2, true))));
-    assert_eq!(unneeded(&bench), [BLOBS[0], BLOBS[2]]);
+    assert_eq!(unneeded(&bench), [BLOBS[2]]);
 
     let lose = DataChange::Lose { node: "a".parse().unwrap(), blobs: vec![BLOBS[1]] };
     bench.apply(Command::ChangeData(lose)).unwrap();
-    assert_eq!(kept(&bench), None);
     bench.apply(checkpoint(second, 0, false)).unwrap();
     assert_eq!(kept(&bench), Some(BLOBS[0]));
     bench.complete(second).unwrap();

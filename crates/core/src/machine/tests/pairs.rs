@@ -241,7 +241,7 @@ fn a_run_gets_no_pairs_while_its_games_cannot_be_stored() {
     let report = "x".repeat(crate::limits::RESULT_BYTES_MAX);
     (0..1_024).for_each(|index| run.ledger.games.add(0, index, WorkId(index.into()), &report));
     assert_eq!(crate::plan::plan(&run, 8), None);
-    let (packed, _) = run.ledger.games.next_pack().unwrap();
+    let (packed, _) = run.ledger.games.next_pack(&Default::default()).unwrap();
     run.ledger.games.pack(crate::data::BlobId([1; 32]), packed);
     assert_eq!(crate::plan::plan(&run, 8).unwrap().enqueue.len(), 8);
 }

@@ -1,6 +1,7 @@
 //! Tasks of Jobs: how they ended, retries, and results, with the real planner.
 
 mod declines;
+mod lost;
 mod placeholders;
 mod room;
 mod stored;
@@ -38,8 +39,7 @@ fn with_job_of(completions: u32, parallelism: u32, failures_max: Option<u32>) ->
     let mut bench = Bench::default();
     bench.apply(Command::RaiseFormat { format: FORMAT }).expect("raised");
     let spec = RunSpec::Job(spec);
-    let submit = Command::SubmitRun { run: id(), queue: QueueName::default(), spec };
-    bench.apply(submit).expect("submitted");
+    bench.apply(Command::SubmitRun { run: id(), queue: QueueName::default(), spec }).unwrap();
     bench
 }
 

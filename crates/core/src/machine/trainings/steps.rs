@@ -30,7 +30,7 @@ impl Machine {
                 self.submit_stage(id, (number, *stage), spec, *lesson)?
             }
             TrainingStep::Retry(stage) => {
-                drop(stage.run(id, number).map(|run| self.retry_run(&run, None)).transpose()?)
+                drop(stage.run(id, number).map(|run| self.retry_run(&run, None, &[])).transpose()?)
             }
             TrainingStep::Close(played) => self.close_generation(id, number, played)?,
             TrainingStep::Checked { played, same, other, findings } => {

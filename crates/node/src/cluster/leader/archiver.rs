@@ -1,31 +1,31 @@
-//! Keeps every blob and recent backups in the object store.
+//! Keeps the live blobs and recent backups in the object store.
 //!
 //! One task uploads, backs up and deletes in turn, so it never deletes a blob that a backup in progress needs.
 
-use std::collections::BTreeMap;
+mod archive;
+
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::BoxFuture;
-use futures::{StreamExt as _, TryStreamExt as _};
+use ringrift_cluster::blobs::risk;
 use ringrift_consensus::Consensus;
 use ringrift_core::command::{Command, FORMAT_10};
-use ringrift_core::data::{BlobId, Catalog, DataChange};
+use ringrift_core::data::{Catalog, DataChange};
 use ringrift_core::event::Duty;
-use ringrift_core::limits;
 use ringrift_core::machine::Machine;
 use ringrift_core::time::Moment;
-use ringrift_store::{BackupName, Bucket, Manifest};
+use ringrift_store::BackupName;
 use ringrift_system::clock::Clock;
 use ringrift_wire::store::{StoreStatus, StoredBackup};
 use tokio::sync::watch;
 
+use self::archive::Archive;
 use crate::cluster::leader::{clipped, leads, tell_of_duty};
-use crate::cluster::{backup, origin};
-use crate::local::data::{Data, DataError};
+use crate::cluster::origin;
+use crate::local::data::Data;
 use crate::settings::config::StoreSettings;
 
 /// Time between two searches for new blobs. It doubles after each failure, up to the maximum.
@@ -35,13 +35,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(15);
 const PROBE_PERIOD: Duration = Duration::from_secs(30);
 /// Longest wait for the backup before an exit, so that a broken store does not keep a rented machine.
 const LAST_BACKUP_TIMEOUT: Duration = Duration::from_secs(60);
-/// Blobs in transit at once. A large one takes about 30 MiB of memory.
-const UPLOADS_MAX: usize = 8;
-/// Uploads that one log entry records.
-const UPLOADS_PER_ENTRY: usize = 64;
-
-/// Blobs with their lengths.
-type Lengths = BTreeMap<BlobId, u64>;
+/// The search for live blobs reads all results, so it may take only a tenth of the time.
+const SEARCH_PAUSE_FACTOR: u32 = 9;
 
 /// The leader's duty for the object store.
 #[derive(Debug)]
@@ -53,21 +48,31 @@ pub struct Archiver {
     requested_ms: AtomicU64,
     last_backup: watch::Sender<Option<BackupName>>,
     problem: watch::Sender<Option<String>>,
+    leading_since: watch::Sender<Option<Moment>>,
 }
 
 /// Monotonic times at which work is due. A new leader has none, and reads the store first.
 struct Schedule {
     backup: Duration,
     probe: Duration,
+    search: Duration,
 }
 
 impl Archiver {
     pub fn new(settings: StoreSettings, data_dir: &Path, clock: Clock) -> Self {
-        let (requested_ms, last_backup, problem) = Default::default();
-        Self { settings, clock, origin: origin::read(data_dir), requested_ms, last_backup, problem }
+        let (requested_ms, last_backup, problem, leading_since) = Default::default();
+        Self {
+            settings,
+            clock,
+            origin: origin::read(data_dir),
+            requested_ms,
+            last_backup,
+            problem,
+            leading_since,
+        }
     }
 
-    /// The state of the store, on the leader.
+    /// The state of the store, on the leader. It says nothing about nodes, and counts skipped blobs as pending.
     pub fn status(&self, machine: &Machine) -> StoreStatus {
         let record = machine.catalog().store();
         let own = self.settings.bucket.as_ref().map(|it| it.location().to_owned());
@@ -82,7 +87,26 @@ impl Archiver {
                 .map(|it| StoredBackup { name: it.to_string(), created_ms: it.created.0 }),
             problem: self.problem.borrow().clone(),
             now_ms: self.clock.wall().0,
+            backup_overdue: self.is_overdue(machine.catalog()),
+            lasting: Vec::new(),
+            at_risk: None,
         }
+    }
+
+    /// The age of the newest backup, or the time for which this leader has seen none; `None` unless it leads and has a store.
+    pub fn backup_age(&self, catalog: &Catalog) -> Option<Duration> {
+        let has_store = self.settings.bucket.is_some() || catalog.store().location.is_some();
+        let since = self.leading_since.borrow().filter(|_| has_store)?;
+        let created = self.last_backup.borrow().as_ref().map_or(since, |it| it.created);
+        Some(Duration::from_millis(self.clock.wall().since(created).0))
+    }
+
+    pub(super) fn is_overdue(&self, catalog: &Catalog) -> bool {
+        // A new leader that cannot read the store must not end the alarm.
+        let was_overdue = catalog.alarm().is_backup_overdue && self.last_backup.borrow().is_none();
+        self.backup_age(catalog).is_some_and(|age| {
+            was_overdue || risk::is_backup_overdue(age, self.settings.backup_period)
+        })
     }
 
     /// Asks for a backup, unless there is one of this time or later.
@@ -120,6 +144,7 @@ impl Archiver {
     /// Works while this agent leads. Returns when consensus has stopped.
     pub(super) async fn run(&self, consensus: &Consensus, data: &Data) {
         while leads(consensus).await {
+            self.leading_since.send_replace(Some(self.clock.wall()));
             let deposed =
                 async { consensus.leadership().wait_for(|it| !it.is_leader).await.is_ok() };
             tokio::select! {
@@ -127,6 +152,8 @@ impl Archiver {
                 is_running = deposed => if !is_running { return },
             }
             self.problem.send_replace(None);
+            self.leading_since.send_replace(None);
+            self.last_backup.send_replace(None);
         }
     }
 
@@ -178,9 +205,9 @@ impl Archiver {
             Schedule {
                 backup: now.saturating_add(period.saturating_sub(age)),
                 probe: now + PROBE_PERIOD,
+                search: now,
             }
         });
-        archive.upload_new().await?;
         let requested = Moment(self.requested_ms.load(Ordering::Relaxed));
         if now >= due.backup || last.is_none_or(|at| at < requested) {
             // Names keep their order when a clock is behind.
@@ -188,6 +215,7 @@ impl Archiver {
                 self.clock.wall().max(requested).max(Moment(last.map_or(0, |at| at.0 + 1)));
             let forked = match &self.origin {
                 Some((cluster, forked)) if *cluster == archive.cluster => *forked,
+                _ if archive.ancestors().is_empty() => Moment(0),
                 _ => archive.bucket.forked(&archive.cluster).await?.unwrap_or(created),
             };
             let (name, stored) = archive.back_up(created, forked).await?;
@@ -197,6 +225,11 @@ impl Archiver {
                 .clean_up(stored, self.settings.backups_kept)
                 .await
                 .context("cannot delete expired objects")?;
+        } else if now >= due.search {
+            let (begun, round) = (self.clock.monotonic(), archive.next_round().await?);
+            due.search =
+                self.clock.monotonic() + (self.clock.monotonic() - begun) * SEARCH_PAUSE_FACTOR;
+            archive.upload(&round).await?;
         }
         Ok(())
     }
@@ -232,141 +265,5 @@ impl Archiver {
             consensus.propose(vec![Command::ChangeData(DataChange::SetStore { location })]).await?;
         }
         Ok(bucket.map(|bucket| Archive { bucket, cluster, consensus, data }))
-    }
-}
-
-/// This cluster's directory in the store.
-struct Archive<'a> {
-    bucket: &'a Bucket,
-    cluster: String,
-    consensus: &'a Consensus,
-    data: &'a Data,
-}
-
-impl Archive<'_> {
-    fn select(&self, is_wanted: impl Fn(&Catalog, &BlobId) -> bool) -> Lengths {
-        let catalog = self.consensus.read(|machine| Arc::clone(machine.catalog()));
-        let wanted = catalog.blobs().iter().filter(|(id, _)| is_wanted(&catalog, id));
-        wanted.map(|(id, blob)| (*id, blob.bytes)).collect()
-    }
-
-    fn ancestors(&self) -> Vec<String> {
-        self.consensus.read(|machine| machine.catalog().store().ancestors.clone())
-    }
-
-    /// A restored cluster creates its directory beside that of an ancestor, which shows that the store is mounted.
-    async fn open(&self) -> Result<()> {
-        for ancestor in self.ancestors() {
-            if self.bucket.require(&ancestor).await.is_ok() {
-                self.bucket.create(&self.cluster).await?;
-            }
-        }
-        Ok(self.bucket.require(&self.cluster).await?)
-    }
-
-    async fn record(&self, blobs: Vec<BlobId>, is_stored: bool) -> Result<()> {
-        for blobs in blobs.chunks(limits::BATCH_ITEMS_MAX) {
-            let change = DataChange::SetStored { blobs: blobs.to_vec(), is_stored };
-            self.consensus.propose(vec![Command::ChangeData(change)]).await?;
-        }
-        Ok(())
-    }
-
-    /// Copies the blobs that only ancestors have, and corrects the catalog by a listing, which it returns.
-    async fn reconcile(&self) -> Result<Lengths> {
-        let mut stored = self.bucket.blobs(&self.cluster).await?;
-        for ancestor in self.ancestors() {
-            let mut wanted = self.select(|it, id| {
-                !stored.contains_key(id)
-                    && (it.store().blobs.contains(id) || it.lost().contains(id))
-            });
-            if wanted.is_empty() {
-                break;
-            }
-            let theirs = self.bucket.blobs(&ancestor).await?;
-            wanted.retain(|id, bytes| theirs.get(id) == Some(&*bytes));
-            let copy = |blob| self.bucket.copy_blob(&ancestor, &self.cluster, blob);
-            futures::stream::iter(wanted.clone())
-                .map(Ok)
-                .try_for_each_concurrent(UPLOADS_MAX, copy)
-                .await?;
-            stored.extend(wanted);
-        }
-        // The listing of a missing directory is empty.
-        self.bucket.require(&self.cluster).await?;
-        for is_stored in [true, false] {
-            let mut wrong = self.select(|it, id| it.store().blobs.contains(id) != is_stored);
-            wrong.retain(|id, bytes| (stored.get(id) == Some(&*bytes)) == is_stored);
-            self.record(wrong.into_keys().collect(), is_stored).await?;
-        }
-        Ok(stored)
-    }
-
-    async fn upload_new(&self) -> Result<()> {
-        if self.consensus.read(|machine| machine.catalog().unstored()) == 0 {
-            return Ok(());
-        }
-        self.upload(self.select(|it, id| !it.store().blobs.contains(id) && !it.lost().contains(id)))
-            .await
-    }
-
-    /// A blob whose holders are away does not hold up the others.
-    async fn upload(&self, blobs: Lengths) -> Result<()> {
-        let one = |(id, bytes): (BlobId, u64)| async move {
-            let content = self.data.pass_through(id).await?;
-            self.bucket.put_blob(&self.cluster, (id, bytes), content).await?;
-            anyhow::Ok(id)
-        };
-        let uploads = futures::stream::iter(blobs).map(one).buffer_unordered(UPLOADS_MAX);
-        let (mut batches, mut outcome) = (uploads.ready_chunks(UPLOADS_PER_ENTRY), Ok(()));
-        while let Some(results) = batches.next().await {
-            let done = Vec::from_iter(results.iter().flatten().copied());
-            self.record(done, true).await?;
-            for result in results {
-                let Err(error) = result else { continue };
-                if !error.is::<DataError>() {
-                    // The rest is pointless if the store itself is away.
-                    self.bucket.backups(&self.cluster).await?;
-                }
-                outcome = Err(error.context("cannot upload a blob"));
-            }
-        }
-        outcome
-    }
-
-    /// Also returns the listing of blobs by which it has checked the backup.
-    async fn back_up(&self, created: Moment, forked: Moment) -> Result<(BackupName, Lengths)> {
-        let stored = self.reconcile().await?;
-        // A blob stays in the catalog for longer than a snapshot may take, so one of the two looks sees it.
-        let mut blobs = self.select(|it, id| !it.lost().contains(id));
-        let state = {
-            let snapshot = self.consensus.backup().await?;
-            let head = backup::head(&snapshot, self.data.node_id(), created);
-            backup::state(ringrift_wire::backup::begin(&head)?, &snapshot)?
-        };
-        blobs.extend(self.select(|it, id| !it.lost().contains(id)));
-        let manifest = Manifest {
-            ancestors: self.ancestors(),
-            forked: Some(forked),
-            blobs: blobs.keys().copied().collect(),
-        };
-        blobs.retain(|id, bytes| stored.get(id) != Some(&*bytes));
-        self.upload(blobs).await?;
-        let name = BackupName { cluster: self.cluster.clone(), created };
-        self.bucket.put_backup(&name, state, &manifest).await.context("cannot write a backup")?;
-        Ok((name, stored))
-    }
-
-    async fn clean_up(&self, stored: Lengths, backups_kept: usize) -> Result<()> {
-        self.bucket.expire(&self.cluster, backups_kept).await?;
-        let known = self.select(|_, _| true);
-        let forgotten = stored.into_keys().filter(|id| !known.contains_key(id)).collect();
-        let unneeded = self.bucket.unneeded(&self.cluster, forgotten).await?;
-        for blobs in unneeded.chunks(limits::BATCH_ITEMS_MAX) {
-            // A deposed leader cannot commit this, and so does not delete by its outdated catalog.
-            self.record(blobs.to_vec(), false).await?;
-            self.bucket.delete_blobs(&self.cluster, blobs).await?;
-        }
-        Ok(())
     }
 }

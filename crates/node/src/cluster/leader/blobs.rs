@@ -1,103 +1,113 @@
-//! Keeps two copies of each blob, and forgets holders that are gone and blobs that nothing needs.
+//! Restores the missing copies of blobs, and forgets holders that are gone and blobs that nothing needs.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use ringrift_cluster::blobs::absence;
+use ringrift_cluster::blobs::placement::{self, Shortfall, Sites, StoreUse};
 use ringrift_cluster::copying::Copying;
+use ringrift_cluster::voters::Tenure;
 use ringrift_consensus::{Consensus, aside};
-use ringrift_core::command::Command;
-use ringrift_core::data::{BlobId, Catalog, DataChange};
+use ringrift_core::data::DataChange;
 use ringrift_core::event::Duty;
 use ringrift_core::id::NodeId;
-use ringrift_core::limits;
-use ringrift_core::machine::Machine;
+use ringrift_core::machine::{Frozen, Machine};
 
-use crate::cluster::leader::{leads, tell, tell_of_duty};
+use crate::cluster::leader::{change_data, leads, tell, tell_of_duty};
 use crate::local::data::Data;
 
 /// Time between two searches for blobs with too few copies.
 const COPY_PERIOD: Duration = Duration::from_secs(5);
 /// Copies that are on their way at once.
 const COPIES_AT_ONCE_MAX: usize = 8;
-/// Time between two clean-ups. A holder that is away at two of them in a row is given up; it reports its blobs when it returns.
-const FORGET_PERIOD: Duration = Duration::from_secs(60);
+/// A pass ends after so many blobs in a row without a new copy: a full lasting node refuses thousands.
+const FAILURES_MAX: usize = 64;
 
-/// Has blobs copied whose holders have gone. Returns when consensus has stopped.
+/// The voters without a known end. Only the leader knows them.
+#[must_use]
+pub fn lasting_nodes(consensus: &Consensus) -> BTreeSet<NodeId> {
+    let voters = consensus.status().voters.into_iter().map(|voter| voter.node_id);
+    voters.filter(|node| consensus.tenure(node) == Tenure::Lasting).collect()
+}
+
+/// `None` in a cluster without blobs.
+fn facts_with_blobs(machine: &Machine) -> Option<Frozen> {
+    (!machine.catalog().blobs().is_empty()).then(|| machine.freeze())
+}
+
+/// Has blobs copied that lack a second or a safe copy. Returns when consensus has stopped.
 pub(super) async fn copy(consensus: &Consensus, data: &Data) {
-    let (mut copying, mut is_failing) = (Copying::default(), false);
-    loop {
-        if !consensus.leadership().borrow().is_leader {
-            (copying, is_failing) = Default::default();
-        }
-        let (catalog, now) = match leads(consensus).await {
-            true => {
-                (consensus.read(|machine| Arc::clone(machine.catalog())), consensus.next_moment())
-            }
-            false => return,
-        };
-        let (alive, mut moved) = (data.alive(), std::mem::take(&mut copying));
-        let look = aside(move || {
-            let endangered =
-                catalog.endangered(&alive).map(|(id, blob)| (*id, blob.holders.clone()));
-            (Vec::from_iter(endangered), moved.note(&catalog, &alive, now), moved)
-        });
-        let (endangered, incident);
-        (endangered, incident, copying) = look.await.unwrap_or_default();
-        if let Some(incident) = incident {
-            tell(consensus, data.node_id(), incident).await;
-        }
-        let one = |(id, holders): (BlobId, BTreeSet<NodeId>)| async move {
-            let is_leader = consensus.leadership().borrow().is_leader;
-            if is_leader {
-                data.spread(id, &holders, 1).await.err().map(|error| format!("{id}: {error}"))
-            } else {
-                None
-            }
-        };
-        let errors =
-            futures::stream::iter(endangered).map(one).buffer_unordered(COPIES_AT_ONCE_MAX);
-        let error = errors.fold(None, async |first, error| first.or(error)).await;
-        tell_of_duty(consensus, data.node_id(), (Duty::Copier, &mut is_failing), error.as_ref())
+    while leads(consensus).await {
+        let (mut copying, mut is_failing) = (Copying::default(), false);
+        while consensus.leadership().borrow().is_leader {
+            let error = copy_once(consensus, data, &mut copying).await;
+            tell_of_duty(
+                consensus,
+                data.node_id(),
+                (Duty::Copier, &mut is_failing),
+                error.as_ref(),
+            )
             .await;
-        tokio::time::sleep(COPY_PERIOD).await;
+            tokio::time::sleep(COPY_PERIOD).await;
+        }
     }
+}
+
+/// Returns the first error.
+async fn copy_once(consensus: &Consensus, data: &Data, copying: &mut Copying) -> Option<String> {
+    let (facts, lasting) = (consensus.read(facts_with_blobs)?, &lasting_nodes(consensus));
+    if facts.catalog().lasting() != lasting {
+        let _next_pass =
+            change_data(consensus, vec![DataChange::SetLasting { nodes: lasting.clone() }]).await;
+    }
+    let (alive, safe, now, mut moved) =
+        (data.alive(), lasting.clone(), consensus.next_moment(), std::mem::take(copying));
+    let look = aside(move || {
+        let mut short = placement::shortfalls(&facts, &alive, &safe);
+        // Chance keeps the same failures from ending each pass.
+        short.sort_by_cached_key(|it| (it.holders.len(), getrandom::u32().ok()));
+        (short, moved.note(facts.catalog(), &alive, now), moved)
+    });
+    let (short, incident);
+    (short, incident, *copying) = look.await.ok()?;
+    if let Some(incident) = incident {
+        tell(consensus, data.node_id(), incident).await;
+    }
+    let one = |blob: Shortfall| async move {
+        let nodes = data.nodes_that_reach(&blob.holders);
+        let sites = Sites { nodes, lasting: lasting.clone(), store: StoreUse::Never };
+        data.place(&blob, sites, 1, Duration::MAX)
+            .await
+            .map_err(|error| format!("{}: {error}", blob.id))
+    };
+    let mut outcomes = futures::stream::iter(short).map(one).buffer_unordered(COPIES_AT_ONCE_MAX);
+    let (mut first_error, mut failures) = (None, 0);
+    while let Some(outcome) = outcomes.next().await {
+        failures = if outcome == Ok(true) { 0 } else { failures + 1 };
+        first_error = first_error.or(outcome.err());
+        if failures >= FAILURES_MAX || !consensus.leadership().borrow().is_leader {
+            break;
+        }
+    }
+    first_error
 }
 
 /// Cleans the catalog up. Returns when consensus has stopped.
 pub(super) async fn forget(consensus: &Consensus, data: &Data) {
-    let mut was_alive = data.alive();
     while leads(consensus).await {
-        tokio::time::sleep(FORGET_PERIOD).await;
-        let (alive, catalog) =
-            (data.alive(), consensus.read(|machine| Arc::clone(machine.catalog())));
-        let seen = &std::mem::replace(&mut was_alive, alive.clone()) | &alive;
+        let was_alive = data.alive();
+        tokio::time::sleep(absence::LOOK_PERIOD).await;
+        let seen = &was_alive | &data.alive();
         // Another agent may lead by now, and it has its own view of the nodes.
-        if catalog.blobs().is_empty() || !consensus.leadership().borrow().is_leader {
-            continue;
-        }
-        let (facts, now) = (consensus.read(Machine::freeze), consensus.next_moment());
-        let changes =
-            aside(move || [of_absent_holders(&catalog, &seen), facts.clean_up(now)].concat());
-        for change in changes.await.unwrap_or_default() {
-            if let Err(error) = consensus.propose(vec![Command::ChangeData(change)]).await {
-                tracing::debug!(%error, "cannot clean the catalog up");
-                break;
-            }
+        let is_leader = consensus.leadership().borrow().is_leader;
+        let Some(facts) = consensus.read(facts_with_blobs).filter(|_| is_leader) else { continue };
+        let (format, now) = (consensus.read(Machine::format), consensus.next_moment());
+        let changes = aside(move || {
+            [absence::give_up(facts.catalog(), &seen, format), facts.clean_up(now)].concat()
+        });
+        if let Err(error) = change_data(consensus, changes.await.unwrap_or_default()).await {
+            tracing::debug!(%error, "cannot clean the catalog up");
         }
     }
-}
-
-fn of_absent_holders(catalog: &Catalog, seen: &BTreeSet<NodeId>) -> Vec<DataChange> {
-    let mut absent = BTreeMap::<_, Vec<_>>::new();
-    for (id, blob) in catalog.blobs() {
-        blob.holders.difference(seen).for_each(|node| absent.entry(node).or_default().push(*id));
-    }
-    let batches = absent.iter().flat_map(|(node, blobs)| {
-        blobs.chunks(limits::BATCH_ITEMS_MAX).map(move |blobs| (*node, blobs))
-    });
-    batches
-        .map(|(node, blobs)| DataChange::Lose { node: node.clone(), blobs: blobs.to_vec() })
-        .collect()
 }

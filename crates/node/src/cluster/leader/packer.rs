@@ -7,15 +7,16 @@ use std::time::Duration;
 
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::command::{Command, FORMAT_10, Refusal};
-use ringrift_core::data::BlobId;
+use ringrift_core::data::{BlobId, Catalog};
 use ringrift_core::id::RunId;
 use ringrift_core::limits::{COPIES_MIN, RESULTS_PACKED_FROM_BYTES};
 use ringrift_core::machine::Machine;
 use ringrift_core::run::games::KeptReport;
+use ringrift_core::run::stored::StoredResult;
 use ringrift_core::run::tasks::Tasks;
 
 use crate::cluster::leader::leads;
-use crate::local::data::{Data, Source};
+use crate::local::data::{Data, DataError, Source};
 use crate::local::games;
 
 /// Time between two looks. The log cannot fill the room for results that fast.
@@ -81,21 +82,43 @@ async fn pack(consensus: &Consensus, data: &Data, run: &RunId) -> Result<(), Pac
 }
 
 async fn pack_games(consensus: &Consensus, data: &Data, run: &RunId) -> Result<(), PackError> {
-    let next = consensus.read(|it| it.shared_run(run)).and_then(|it| it.ledger.games.next_pack());
-    let Some((packed, reports)) = next else { return Ok(()) };
-    let lengths = Vec::from_iter(reports.iter().map(KeptReport::bytes));
-    let mut content = Vec::new();
-    for (text, bytes) in games::read(data, reports).await?.into_iter().zip(lengths) {
-        // A lost report keeps its range, so that it does not hold up those after it.
-        let bytes = usize::try_from(bytes)?;
-        content.extend(text.unwrap_or_else(|| vec![b' '; bytes]));
-    }
-    let blob = store(consensus, data, &content).await?;
+    let (known, catalog) = consensus.read(|it| (it.shared_run(run), Arc::clone(it.catalog())));
+    let Some((packed, reports)) = known.and_then(|it| it.ledger.games.next_pack(&catalog)) else {
+        return Ok(());
+    };
+    let blob = match reports.first().and_then(|report| report.lost_blob(&catalog)) {
+        Some(own) => own,
+        None => store(consensus, data, &join(data, &catalog, reports).await?).await?,
+    };
     let command = Command::PackGames { run: run.clone(), blob, games: packed };
     match consensus.propose(vec![command]).await?.replies.pop() {
         Some(Ok(_) | Err(Refusal::UnknownRun(_))) | None => Ok(()),
         Some(Err(refusal)) => Err(refusal.to_string().into()),
     }
+}
+
+async fn join(
+    data: &Data,
+    catalog: &Catalog,
+    reports: Vec<KeptReport>,
+) -> Result<Vec<u8>, PackError> {
+    let mut content = Vec::new();
+    for (text, report) in games::read(data, reports.clone()).await?.into_iter().zip(reports) {
+        match (text, &report) {
+            (Some(text), _) => content.extend(text),
+            (None, KeptReport::Stored(StoredResult { blob, at: 0, bytes }))
+                if catalog.blobs().get(blob).is_some_and(|it| it.bytes >= *bytes) =>
+            {
+                return Err(DataError::Lost(*blob).into());
+            }
+            // It keeps its range, so that it does not hold up those after it.
+            (None, _) => {
+                tracing::warn!(?report, "a pair has reported a wrong address for its games");
+                content.extend(vec![b' '; usize::try_from(report.bytes())?]);
+            }
+        }
+    }
+    Ok(content)
 }
 
 /// The content leaves the replicated state afterwards, so one copy is not enough.

@@ -1,4 +1,4 @@
-//! Moves blobs between nodes and the places that outlive them: the object store and backup files.
+//! Reads whole blobs as streams: from their holders, the object store and backup files.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read};
@@ -6,24 +6,26 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use axum::body::Bytes;
-use futures::{StreamExt as _, TryStreamExt as _};
+use axum::http::Method;
+use futures::future::BoxFuture;
+use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _};
 use ringrift_core::data::BlobId;
 use ringrift_store::{Bucket, Content};
 use ringrift_wire::backup::{BackupError, Reader};
-use ringrift_wire::data::BlobStatus;
 use ringrift_wire::status::RaftStatus;
 use ringrift_wire::store::StoreStatus;
 use tokio_util::io::StreamReader;
 
 use super::blocks::{BLOCK_BYTES, Blocks, NewBlocks};
 use super::store::Store;
-use super::{Data, DataError, SYNC_ROUNDS_MAX, Source};
+use super::{Data, DataError, Source};
+use crate::net::gossip::Member;
 
 impl Data {
     /// The checked bytes of a blob, from this node or its holders. It takes no room on this disk.
     pub(crate) async fn pass_through(&self, id: BlobId) -> Result<Content, DataError> {
         if self.0.store.bytes(id).is_some() {
-            return self.cached(id).await;
+            return Ok(self.read_here(id));
         }
         let (holders, _has_room) = self.holders(id).await?;
         let path = format!("/data/{id}/blocks");
@@ -42,9 +44,43 @@ impl Data {
         Ok(numbers.then(one).map_err(io::Error::other).boxed())
     }
 
-    /// The checked bytes of a blob from any source, by way of this disk.
-    pub(crate) async fn cached(&self, id: BlobId) -> Result<Content, DataError> {
-        Ok(self.content(id).await?.map_ok(Bytes::from).map_err(io::Error::other).boxed())
+    fn read_here(&self, id: BlobId) -> Content {
+        let blocks =
+            futures::stream::try_unfold((self.clone(), 0), move |(data, number)| async move {
+                let block = data.block(id, number).await.map_err(io::Error::other)?;
+                Ok(block.map(|block| (Bytes::from(block), (data, number + 1))))
+            });
+        blocks.boxed()
+    }
+
+    /// The checked bytes of any blob of the cluster. This node keeps a copy if it has room.
+    pub fn content(&self, id: BlobId) -> BoxFuture<'_, Result<Content, DataError>> {
+        Box::pin(async move {
+            match self.fetch(id).await {
+                Ok(_path) => Ok(self.read_here(id)),
+                Err(DataError::Disk(error)) if error.kind() == io::ErrorKind::StorageFull => {
+                    match (self.pass_through(id).await, &self.0.bucket) {
+                        (Ok(content), _) => Ok(content),
+                        (Err(_), Some(bucket)) => {
+                            Ok(checked(id, self.open_stored(bucket, id).await?))
+                        }
+                        (Err(_), None) => Err(error.into()),
+                    }
+                }
+                Err(error) => Err(error),
+            }
+        })
+    }
+
+    /// The leader, or the only agent that a machine of `--ssh` reaches; `None` if this agent leads.
+    pub(super) async fn other_leader(&self) -> Result<Option<Member>, DataError> {
+        let ways = self.ways();
+        let RaftStatus { leader_id, .. } = ways.own_client.get("/raft/status").await?;
+        let leader =
+            self.upstream().or_else(|| ways.requests.gossip.member(&leader_id?.parse().ok()?));
+        let leader =
+            leader.ok_or_else(|| DataError::Unavailable("no leader is known".to_owned()))?;
+        Ok(Some(leader).filter(|it| it.node_id != *self.node_id()))
     }
 
     /// Fetches a blob that no holder has delivered, or returns `cause` if it is not stored. The caller has its lock.
@@ -53,43 +89,44 @@ impl Data {
         id: BlobId,
         cause: DataError,
     ) -> Result<(), DataError> {
-        let ways = self.ways();
-        let status = ways.own_client.get::<BlobStatus>(&format!("/data/{id}")).await;
-        if !status.is_ok_and(|blob| blob.stored) {
-            return Err(cause);
-        }
+        let bytes = self.record_of(id).await.ok().filter(|blob| blob.stored).ok_or(cause)?.bytes;
+        let percent = self.0.disk_limit;
+        self.on_disk(move |store| store.check_room(bytes, percent)).await?;
         let cause = match &self.0.bucket {
-            Some(bucket) => match self.download(bucket, id).await {
-                Err(error @ DataError::Unavailable(_)) => error,
-                outcome => return outcome,
-            },
+            Some(bucket) => {
+                match self.open_stored(bucket, id).and_then(|it| self.download(it, id)).await {
+                    Err(error @ DataError::Unavailable(_)) => error,
+                    outcome => return outcome,
+                }
+            }
             None => DataError::Unavailable(format!(
                 "{id} is only in the store, and {} has no --store",
                 self.node_id()
             )),
         };
-        // The leader has credentials, so workers need none.
-        let RaftStatus { leader_id, .. } = ways.own_client.get("/raft/status").await?;
-        let leader = ways.requests.gossip.members().into_iter().find(|it| {
-            Some(it.node_id.as_str()) == leader_id.as_deref() && it.node_id != *self.node_id()
-        });
-        let leader = self.upstream().or(leader).ok_or(cause)?;
-        for _ in 0..SYNC_ROUNDS_MAX {
-            if self.ask_to_sync(id, &leader).await?.done {
-                break;
+        // The leader has credentials, so workers need none. A copy on its disk makes the transfer resumable.
+        let leader = self.other_leader().await?.ok_or(cause)?;
+        match self.ask_until_done(&leader, id, "sync").await {
+            Ok(()) => self.copy_from(id, vec![leader]).await,
+            Err(maybe_full) => {
+                self.download(self.stream_from(&leader, id).await.ok_or(maybe_full)?, id).await
             }
         }
-        self.copy_from(id, vec![leader]).await
     }
 
-    async fn download(&self, bucket: &Bucket, id: BlobId) -> Result<(), DataError> {
-        let unavailable = |error: io::Error| {
-            DataError::Unavailable(format!("cannot fetch {id} from the store: {error}"))
-        };
-        let StoreStatus { cluster_id, ancestors, .. } =
-            self.ways().own_client.get("/cluster/store").await?;
-        let clusters = [vec![cluster_id], ancestors].concat();
-        let content = bucket.blob(&clusters, id).await.map_err(unavailable)?;
+    async fn stream_from(&self, member: &Member, id: BlobId) -> Option<Content> {
+        let (status, content) =
+            self.call(member, Method::GET, &format!("/data/{id}/content")).await.ok()?;
+        status.is_success().then_some(content)
+    }
+
+    async fn open_stored(&self, bucket: &Bucket, id: BlobId) -> Result<Content, DataError> {
+        let StoreStatus { cluster_id, ancestors, .. } = &*self.store_status().await?;
+        let clusters = [std::slice::from_ref(cluster_id), ancestors].concat();
+        bucket.blob(&clusters, id).await.map_err(|error| unavailable(id, &error))
+    }
+
+    async fn download(&self, content: Content, id: BlobId) -> Result<(), DataError> {
         let paced = content.and_then(|piece| async move {
             self.pace(piece.len() as u64).await;
             Ok(piece)
@@ -100,18 +137,44 @@ impl Data {
             Ok(blocks) if blocks.id() == id => {
                 return Ok(self.on_disk(move |store| store.keep(&partial, &blocks)).await?);
             }
-            Ok(_) => DataError::Refused(format!(
-                "{id} is damaged in {}; delete that object, and store the blob again",
-                bucket.location()
-            )),
+            Ok(_) => damaged(id),
             Err(DataError::Disk(error)) if error.kind() != io::ErrorKind::StorageFull => {
-                unavailable(error)
+                unavailable(id, &error)
             }
             Err(error) => error,
         };
         partial.discard();
         Err(error)
     }
+}
+
+fn unavailable(id: BlobId, error: &io::Error) -> DataError {
+    DataError::Unavailable(format!("cannot fetch {id} from the store: {error}"))
+}
+
+fn damaged(id: BlobId) -> DataError {
+    DataError::Refused(format!(
+        "{id} is damaged in the store; delete that object, and store the blob again"
+    ))
+}
+
+/// The stream breaks at its end if it has another digest.
+fn checked(id: BlobId, content: Content) -> Content {
+    let pieces = futures::stream::try_unfold(
+        (content, blake3::Hasher::new()),
+        move |(mut content, mut hasher)| async move {
+            let Some(piece) = content.try_next().await? else {
+                return if hasher.finalize() == id.0 {
+                    Ok(None)
+                } else {
+                    Err(io::Error::other(damaged(id)))
+                };
+            };
+            hasher.update(&piece);
+            Ok(Some((piece, (content, hasher))))
+        },
+    );
+    pieces.boxed()
 }
 
 /// Writes the blobs of a backup into the data directory of an agent that is not running. It blocks.

@@ -3,14 +3,13 @@
 //! Example: a model has 30 blocks and three holders. Four blocks are on their way at once, each from the next holder. A block that
 //! does not come, or is wrong, is asked of the others.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
-use axum::http::{Method, Request};
+use axum::http::{Method, Request, StatusCode};
 use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_client::chunks;
@@ -18,49 +17,68 @@ use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
 use ringrift_snapshot::{Part, Selection, Summary};
+use ringrift_store::Content;
+use ringrift_system::disk;
 use ringrift_wire::data::{BlobStatus, Synced};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_worker::{Input, InputError, TaskData};
+use tokio::time::timeout;
 use tokio_util::io::StreamReader;
 
 use super::blocks::Blocks;
 use super::store::Store;
-use super::{AT_ONCE_MAX, Data, DataError, SYNC_ROUNDS_MAX, Source, Ways, insist, trees};
+use super::{
+    AT_ONCE_MAX, Data, DataError, SYNC_ROUNDS_MAX, SYNC_WAIT, Source, Ways, insist, trees,
+};
 use crate::net::gossip::{Link, Member, State};
-use crate::net::peers::{CALL_TIMEOUT, REPLY_BYTES_MAX, collect_reply};
+use crate::net::peers::{CALL_TIMEOUT, REPLY_BYTES_MAX};
 
-/// Nodes that are asked for a further copy, one after the other.
-const CANDIDATES_MAX: usize = 4;
-/// A request for a copy gets a reply after this time, and the copy goes on.
-const SYNC_WAIT: Duration = Duration::from_secs(10);
+type CallError = Box<dyn std::error::Error + Send + Sync>;
 
 impl Data {
-    /// Sends a request without a body to another node, and returns the body of its success.
-    pub(super) async fn ask(
+    /// Sends a request without a body to another node. The body of the reply has no timeout yet.
+    pub(super) async fn call(
         &self,
         member: &Member,
         method: Method,
         path: &str,
-    ) -> Result<Bytes, String> {
+    ) -> Result<(StatusCode, Content), CallError> {
         let Ways { peers, relay, .. } = &*self.ways();
         let exchange = async {
             if member.link == Link::Relay {
                 let request = Request::builder().method(method).uri(path).body(Body::empty())?;
                 let (head, body) = relay.send(&member.node_id, request).await?.into_parts();
-                return Ok((head.status, axum::body::to_bytes(body, REPLY_BYTES_MAX).await?));
+                return Ok((
+                    head.status,
+                    body.into_data_stream().map_err(io::Error::other).boxed(),
+                ));
             }
-            let reply = peers.any_node().send(method, &member.http_address, path, |it| it).await?;
-            Ok::<_, Box<dyn std::error::Error + Send + Sync>>((
-                reply.status(),
-                collect_reply(reply).await?.into(),
-            ))
+            let (peers, longest) = (peers.any_node(), SYNC_WAIT * SYNC_ROUNDS_MAX);
+            let reply =
+                peers.send(method, &member.http_address, path, |it| it.timeout(longest)).await?;
+            Ok((reply.status(), reply.bytes_stream().map_err(io::Error::other).boxed()))
         };
-        let problem = match tokio::time::timeout(CALL_TIMEOUT, exchange).await {
-            Ok(Ok((status, body))) if status.is_success() => return Ok(body),
-            Ok(Ok((status, body))) => serde_json::from_slice::<Problem>(&body)
+        timeout(CALL_TIMEOUT, exchange).await?
+    }
+
+    /// The body of a successful call. It may take any time while bytes arrive, since many blocks may share a slow link.
+    async fn ask(&self, member: &Member, method: Method, path: &str) -> Result<Bytes, String> {
+        let exchange = async {
+            let ((status, mut pieces), mut body) =
+                (self.call(member, method, path).await?, Vec::new());
+            while let Some(piece) = timeout(CALL_TIMEOUT, pieces.try_next()).await?? {
+                body.extend_from_slice(&piece);
+                if body.len() > REPLY_BYTES_MAX {
+                    return Err(CallError::from("the reply is too long"));
+                }
+            }
+            Ok((status, body))
+        };
+        let problem = match exchange.await {
+            Ok((status, body)) if status.is_success() => return Ok(body.into()),
+            Ok((status, body)) => serde_json::from_slice::<Problem>(&body)
                 .map_or_else(|_| status.to_string(), |it| it.error),
-            Ok(Err(error)) => error.to_string(),
-            Err(late) => late.to_string(),
+            Err(error) => error.to_string(),
         };
         Err(format!("{}: {problem}", member.node_id))
     }
@@ -86,7 +104,7 @@ impl Data {
 
     /// The other holders that are alive, in an order of chance, and whether the record has room for one more.
     pub(super) async fn holders(&self, id: BlobId) -> Result<(Vec<Member>, bool), DataError> {
-        let Ways { requests, own_client, .. } = &*self.ways();
+        let requests = &self.ways().requests;
         // A replica spares the leader a request. If its copy is out of date, the fetch fails, and a later try has a newer copy.
         let own = requests.replica().ok().and_then(|replica| {
             replica.read(|machine| Some(machine.catalog().blobs().get(&id)?.holders.clone()))
@@ -96,17 +114,24 @@ impl Data {
         if !holders.is_empty() {
             return Ok((holders, has_room));
         }
-        let names = match own_client.get::<BlobStatus>(&format!("/data/{id}")).await {
-            Err(error) if error.problem().is_some_and(|it| it.code == Code::NotFound) => {
-                return Err(DataError::Unknown(id));
-            }
-            Ok(status) if status.holders.is_empty() => return Err(DataError::Lost(id)),
-            status => status?.holders,
-        };
+        let names = self.record_of(id).await?.holders;
+        if names.is_empty() {
+            return Err(DataError::Lost(id));
+        }
         if names == [requests.node_id.as_str()] {
             return self.report(vec![id]).await.and(Err(DataError::Lost(id)));
         }
         Ok(self.holders_among(&names))
+    }
+
+    /// The leader's record of a blob.
+    pub(super) async fn record_of(&self, id: BlobId) -> Result<BlobStatus, DataError> {
+        match self.ways().own_client.get(&format!("/data/{id}")).await {
+            Err(error) if error.problem().is_some_and(|it| it.code == Code::NotFound) => {
+                Err(DataError::Unknown(id))
+            }
+            status => Ok(status?),
+        }
     }
 
     /// The agent that has started this one over SSH. No other is in reach, and gossip does not know its name.
@@ -124,26 +149,41 @@ impl Data {
     async fn sources(&self, id: BlobId) -> Result<(Vec<Member>, bool), DataError> {
         let (holders, has_room) = self.holders(id).await?;
         let Some(upstream) = self.upstream() else { return Ok((holders, has_room)) };
-        for _ in 0..SYNC_ROUNDS_MAX {
-            if self.ask_to_sync(id, &upstream).await?.done {
-                break;
-            }
-        }
+        self.ask_until_done(&upstream, id, "sync").await?;
         Ok((vec![upstream], has_room))
     }
 
-    pub(super) async fn ask_to_sync(
+    /// `action` is `sync` or `store`.
+    pub(super) async fn ask_to(
         &self,
-        id: BlobId,
         member: &Member,
+        id: BlobId,
+        action: &str,
     ) -> Result<Synced, DataError> {
-        let reply = self.ask(member, Method::POST, &format!("/data/{id}/sync")).await;
+        let reply = self.ask(member, Method::POST, &format!("/data/{id}/{action}")).await;
         Ok(serde_json::from_slice(&reply.map_err(DataError::Unavailable)?)
             .map_err(io::Error::other)?)
     }
 
+    pub(super) async fn ask_until_done(
+        &self,
+        member: &Member,
+        id: BlobId,
+        action: &str,
+    ) -> Result<(), DataError> {
+        for _ in 0..SYNC_ROUNDS_MAX {
+            if self.ask_to(member, id, action).await?.done {
+                return Ok(());
+            }
+        }
+        Err(DataError::Unavailable(format!(
+            "{} did not {action} {id} within a day",
+            member.node_id
+        )))
+    }
+
     /// The result of [`Self::holders`] for a record with these names.
-    fn holders_among(&self, names: &[String]) -> (Vec<Member>, bool) {
+    pub(super) fn holders_among(&self, names: &[String]) -> (Vec<Member>, bool) {
         let requests = &self.ways().requests;
         let mut holders = requests.gossip.members();
         holders.retain(|it| {
@@ -258,6 +298,7 @@ impl Data {
         &'a self,
         id: BlobId,
         node: &'a NodeId,
+        needs_spare_room: bool,
     ) -> BoxFuture<'a, Result<bool, DataError>> {
         Box::pin(async move {
             let requests = &self.ways().requests;
@@ -265,9 +306,14 @@ impl Data {
                 let member = requests.gossip.member(node);
                 let member =
                     member.ok_or_else(|| DataError::Refused(format!("there is no node {node}")))?;
-                return Ok(self.ask_to_sync(id, &member).await?.done);
+                let action = if needs_spare_room { "sync?spare=true" } else { "sync" };
+                return Ok(self.ask_to(&member, id, action).await?.done);
             }
-            tokio::time::timeout(SYNC_WAIT, self.copy_here(id))
+            if needs_spare_room && self.0.store.bytes(id).is_none() {
+                let percent = disk::limit_with_headroom(self.0.disk_limit);
+                self.on_disk(move |store| store.check_room(0, percent)).await?;
+            }
+            timeout(SYNC_WAIT, self.copy_here(id))
                 .await
                 .map_or(Ok(false), |copied| copied.map(|()| true))
         })
@@ -291,48 +337,6 @@ impl Data {
             if should_report { data.report(vec![id]).await } else { Ok(()) }
         });
         copy.await.map_err(io::Error::other)?
-    }
-
-    /// Copies a blob to one node that lacks it, if there is one. After `rounds` times [`SYNC_WAIT`], the copy goes on by itself.
-    pub(crate) async fn spread(
-        &self,
-        id: BlobId,
-        holders: &BTreeSet<NodeId>,
-        rounds: u32,
-    ) -> Result<(), DataError> {
-        let mut members = self.ways().requests.gossip.members();
-        // Only replicas have a way to a node behind NAT.
-        let is_hidden = members
-            .iter()
-            .filter(|it| holders.contains(&it.node_id) && it.state != State::Failed)
-            .all(|it| it.link == Link::Relay);
-        members.retain(|it| {
-            it.state == State::Alive
-                && it.link != Link::Relay
-                && (!is_hidden || it.raft_address.is_some())
-        });
-        let mut candidates: Vec<NodeId> = members
-            .into_iter()
-            .map(|it| it.node_id)
-            .filter(|node| !holders.contains(node))
-            .collect();
-        id.rank(&mut candidates);
-        let copy = |node: NodeId| async move {
-            for _ in 0..rounds {
-                if self.sync(id, &node).await? {
-                    break;
-                }
-            }
-            Ok(())
-        };
-        let mut outcome = Ok(());
-        for node in candidates.into_iter().take(CANDIDATES_MAX) {
-            outcome = copy(node).await;
-            if outcome.is_ok() {
-                break;
-            }
-        }
-        outcome
     }
 }
 
@@ -378,14 +382,20 @@ impl TaskData for Data {
         directory: PathBuf,
         selection: Selection,
         owner: Option<u32>,
+        is_urgent: bool,
     ) -> BoxFuture<'_, Result<Summary, String>> {
+        let source = if is_urgent { Source::Eviction } else { Source::Task };
         let store = move |part: Part| {
-            self.store(StreamReader::new(Box::pin(chunks(part.reader()))), Source::Task)
+            self.store(StreamReader::new(Box::pin(chunks(part.reader()))), source)
         };
         Box::pin(async move {
             trees::store_directory(&self.ways().own_client, (directory, selection, owner), store)
                 .await
         })
+    }
+
+    fn status(&self, blob: BlobId) -> BoxFuture<'_, Option<BlobStatus>> {
+        Box::pin(async move { self.record_of(blob).await.ok() })
     }
 
     fn renew(&self, blobs: Vec<BlobId>) -> BoxFuture<'_, ()> {

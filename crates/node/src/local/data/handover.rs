@@ -1,4 +1,4 @@
-//! Hands the blobs of a leaving node to nodes that stay.
+//! Hands the blobs of a leaving node to nodes that stay, or else to the object store.
 //!
 //! Two holders that leave together must not rely on each other. So a node marks itself as leaving before it
 //! lists its disk, and a copy counts only if its node was unmarked after storing it.
@@ -10,7 +10,7 @@ use futures::StreamExt as _;
 use ringrift_core::data::BlobId;
 use ringrift_wire::data::Synced;
 
-use super::{Data, DataError, SYNC_ROUNDS_MAX};
+use super::{Data, DataError, SYNC_ROUNDS_MAX, patience_for};
 use crate::net::gossip::{Member, State};
 
 /// Blobs in transit at once. Most are on another node already and need only its confirmation.
@@ -52,6 +52,9 @@ impl Data {
     }
 
     async fn hand_over_one(&self, id: BlobId) -> Result<(), DataError> {
+        if self.record_of(id).await.is_ok_and(|blob| blob.stored) {
+            return Ok(());
+        }
         let holders = match self.holders(id).await {
             Ok((holders, _has_room)) => holders,
             Err(DataError::Unknown(_)) => return Ok(()),
@@ -75,12 +78,15 @@ impl Data {
                 Err(error) => problem = error.to_string(),
             }
         }
-        Err(DataError::Unavailable(format!("cannot hand over {id}: {problem}")))
+        let patience = patience_for(self.0.store.bytes(id).unwrap_or(0));
+        let stored =
+            tokio::time::timeout(patience, self.bring_to_store(id)).await.ok().and_then(Result::ok);
+        stored.ok_or_else(|| DataError::Unavailable(format!("cannot hand over {id}: {problem}")))
     }
 
     async fn is_kept_by(&self, id: BlobId, other: &Member) -> Result<bool, DataError> {
         for _ in 0..SYNC_ROUNDS_MAX {
-            let Synced { done, leaving } = self.ask_to_sync(id, other).await?;
+            let Synced { done, leaving } = self.ask_to(other, id, "sync").await?;
             if done || leaving {
                 return Ok(!leaving);
             }

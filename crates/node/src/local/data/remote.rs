@@ -13,7 +13,7 @@ use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 use ringrift_snapshot::{Part, Selection, Summary};
 use ringrift_system::clock::Clock;
-use ringrift_wire::data::{Compared, OnDisk, Stored};
+use ringrift_wire::data::{BlobStatus, Compared, OnDisk, Stored};
 use ringrift_worker::{Input, InputError, TaskData};
 
 use super::blocks::{BLOCK_BYTES, NewBlocks};
@@ -135,6 +135,7 @@ impl TaskData for RemoteData {
         directory: PathBuf,
         selection: Selection,
         owner: Option<u32>,
+        _is_urgent: bool,
     ) -> BoxFuture<'_, Result<Summary, String>> {
         let store = move |part: Part| async move {
             let route = format!("/nodes/{}/outputs", self.node);
@@ -142,6 +143,10 @@ impl TaskData for RemoteData {
             stored.digest.parse::<BlobId>().map_err(DataError::Refused)
         };
         Box::pin(trees::store_directory(&self.client, (directory, selection, owner), store))
+    }
+
+    fn status(&self, blob: BlobId) -> BoxFuture<'_, Option<BlobStatus>> {
+        Box::pin(async move { self.client.get(&format!("/data/{blob}")).await.ok() })
     }
 
     fn renew(&self, blobs: Vec<BlobId>) -> BoxFuture<'_, ()> {

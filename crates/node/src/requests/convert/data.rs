@@ -1,8 +1,14 @@
-//! Blobs, as callers see them.
+//! Blobs and checkpoints, as callers see them.
 
 use ringrift_core::data::{Blob, BlobId, Catalog};
 use ringrift_core::id::QueueName;
+use ringrift_core::machine::Machine;
+use ringrift_core::queue::checkpoints::Fallback;
+use ringrift_core::queue::item::Item;
+use ringrift_wire::artifact::{CheckpointFallback, CheckpointStatus};
 use ringrift_wire::data::{BlobParts, BlobStatus};
+
+use super::unix_seconds;
 
 /// The record of a known blob, with the name that it has for the tokens of `queue`.
 #[must_use]
@@ -16,10 +22,25 @@ pub fn blob_status(catalog: &Catalog, id: BlobId, queue: Option<&QueueName>) -> 
         holders: holders.iter().map(ToString::to_string).collect(),
         stored: catalog.store().blobs.contains(&id),
         name: catalog.name(&id, queue).cloned(),
+        copies: None,
+        safe: None,
         parts: (!parts.is_empty()).then(|| BlobParts {
             count: parts.len(),
             bytes: lengths.fold(0, u64::saturating_add),
             lost: parts.intersection(catalog.lost()).count(),
         }),
     })
+}
+
+pub(super) fn checkpoints(machine: &Machine, item: &Item) -> Vec<CheckpointStatus> {
+    let all = machine.checkpoints_of(item).iter().map(|it| CheckpointStatus {
+        digest: it.tree,
+        stored_at: unix_seconds(it.at),
+        lost: !machine.catalog().is_available(it.tree),
+    });
+    all.collect()
+}
+
+pub(super) const fn fallback(Fallback { lost, to }: Fallback) -> CheckpointFallback {
+    CheckpointFallback { lost, checkpoint: to }
 }

@@ -7,6 +7,7 @@ use std::cell::OnceCell;
 use std::time::{Duration, UNIX_EPOCH};
 
 use ringrift_core::command::FORMAT_10;
+use ringrift_core::data::Alarm;
 use ringrift_core::event::{
     Duty, Event, EventKind, FieldType, Incident, KindFacts, Note, Recorded, Severity,
 };
@@ -14,6 +15,7 @@ use ringrift_core::health::Absence;
 use ringrift_core::id::WorkId;
 use ringrift_core::machine::{EventPage, Machine};
 use ringrift_core::mode::{ModeChange, ModeState};
+use ringrift_core::queue::checkpoints::Fallback;
 use ringrift_core::queue::item::{Cause, Origin};
 use ringrift_core::queue::tenant::QueueSettings;
 use ringrift_core::run::change::RunChange;
@@ -264,11 +266,24 @@ fn data(machine: &Machine, event: &Event) -> Value {
             json!({ "pool": pool, "run_id": run, "games": games })
         }
         Event::RatingsFull { run, problem } => json!({ "run_id": run, "message": problem }),
+        Event::CheckpointLost { work_id, fallback } => fell_back(machine, *work_id, *fallback),
+        Event::DataAlarm(alarm) => of_alarm(*alarm),
         Event::Note(note) => of_note(note),
         Event::ReceiverFailed { receiver, events: [first, last], error } => {
             json!({ "receiver": receiver, "first": first, "last": last, "error": error })
         }
     }
+}
+
+fn fell_back(machine: &Machine, id: WorkId, fallback: Fallback) -> Value {
+    let (task, id) = (task(machine, id), id.to_string());
+    let message = format!("{} {}", task.as_ref().unwrap_or(&id), super::data::fallback(fallback));
+    json!({ "work_id": id, "task": task, "lost": fallback.lost, "checkpoint": fallback.to, "message": message })
+}
+
+fn of_alarm(alarm @ Alarm { lost, one_copy, exposed, is_backup_overdue }: Alarm) -> Value {
+    let Some(message) = alarm.in_words() else { return json!({}) };
+    json!({ "message": message, "lost": lost, "one_copy": one_copy, "exposed": exposed, "backup_overdue": is_backup_overdue })
 }
 
 fn run_changed(run: &str, RunChange { suspended, parallelism, priority }: &RunChange) -> Value {

@@ -64,17 +64,18 @@ impl CheckpointDir {
         let uploads =
             link.uploads.as_ref().ok_or_else(|| io::Error::other("only tasks have checkpoints"))?;
         keep_waiting(caller).await?;
-        let (source, files) = (self.path.clone(), self.root.stage());
+        let (source, selection, files) = (self.path.clone(), self.selection(), self.root.stage());
         let owner = self.root.owner.map(|(uid, _gid)| uid);
         let copy = move || {
-            ringrift_snapshot::copy(&source, &ringrift_snapshot::Selection::All, &files.path, owner)
-                .map(|()| files)
+            ringrift_snapshot::copy(&source, &selection, &files.path, owner)
+                .map(|()| (files, selection))
         };
-        let files = tokio::task::spawn_blocking(copy).await??;
+        let (files, selection) = tokio::task::spawn_blocking(copy).await??;
         // A task that no longer waits may have begun its next checkpoint before the copy.
         keep_waiting(caller).await?;
         let (reply, outcome) = oneshot::channel();
-        let new = NewCheckpoint { files, owner: None, is_whole: true, caller: Some(reply) };
+        let new =
+            NewCheckpoint { files, selection, owner: None, is_whole: true, caller: Some(reply) };
         uploads.send(new).await.map_err(io::Error::other)?;
         outcome.await.map_err(io::Error::other)
     }

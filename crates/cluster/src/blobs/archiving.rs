@@ -1,0 +1,102 @@
+//! Decides which blobs go to the object store, in which order, and which are deleted there.
+//!
+//! The leader uploads in rounds. A round has the live blobs of one moment, so it ends however fast tasks store checkpoints,
+//! and the next round skips those that were replaced meanwhile. A backup is a round followed by the state of that moment.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+use ringrift_core::data::{BlobId, Catalog, DataChange};
+use ringrift_core::id::NodeId;
+use ringrift_core::machine::Frozen;
+
+use super::batches;
+
+/// The blobs that the store really has, with their lengths.
+pub type Listing = BTreeMap<BlobId, u64>;
+
+/// The uploads that make one moment restorable.
+#[derive(Debug, Clone, Default)]
+pub struct Round {
+    /// The live blobs that are not lost, and the older checkpoints that are in the store already.
+    pub needed: BTreeSet<BlobId>,
+    /// Those that the store lacks, with their lengths: one checkpoint after the other, then models and inputs, then the rest.
+    pub uploads: Vec<(BlobId, u64)>,
+}
+
+impl Round {
+    /// The round for these facts.
+    #[must_use]
+    pub fn of(facts: &Frozen) -> Self {
+        let catalog = facts.catalog();
+        let mut needed = &facts.live_blobs() - catalog.lost();
+        needed.extend(facts.kept_checkpoints().intersection(&catalog.store().blobs));
+        let mut open = &needed - &catalog.store().blobs;
+        if open.is_empty() {
+            return Self { needed, uploads: Vec::new() };
+        }
+        let checkpoints =
+            facts.live_checkpoints().flat_map(|tree| catalog.parts(&tree).chain([tree]));
+        let ordered = checkpoints.chain(facts.essential_blobs()).chain(open.clone());
+        let with_length = |id| Some((id, catalog.blobs().get(&id)?.bytes));
+        Self {
+            needed,
+            uploads: ordered.filter(|id| open.remove(id)).filter_map(with_length).collect(),
+        }
+    }
+
+    /// The changes that keep its uploads from being collected, and release those of the last round.
+    #[must_use]
+    pub fn pins(&self, catalog: &Catalog) -> Vec<DataChange> {
+        let blobs = Vec::from_iter(self.uploads.iter().map(|(id, _)| *id));
+        if BTreeSet::from_iter(blobs.iter().copied()) == *catalog.pinned() {
+            return Vec::new();
+        }
+        [DataChange::Unpin]
+            .into_iter()
+            .chain(batches(&blobs).map(|blobs| DataChange::Pin { blobs }))
+            .collect()
+    }
+
+    /// Whether living nodes have all its uploads. Otherwise no backup should rest on it: once the absent holders are given up,
+    /// older checkpoints become live.
+    #[must_use]
+    pub fn is_in_reach(&self, catalog: &Catalog, alive: &BTreeSet<NodeId>) -> bool {
+        self.uploads.iter().all(|(id, _)| catalog.copies(id, alive) > 0)
+    }
+
+    /// Leaves the uploads that are still open, and gives up the blobs that were lost meanwhile. Starting over would not bring
+    /// them back, and on a slow link might never end.
+    pub fn narrow(&mut self, catalog: &Catalog) {
+        self.needed.retain(|id| !catalog.lost().contains(id));
+        self.uploads
+            .retain(|(id, _)| self.needed.contains(id) && !catalog.store().blobs.contains(id));
+    }
+
+    /// Whether its backup may be finished. The store may have been emptied during the uploads.
+    #[must_use]
+    pub fn is_complete(&self, listing: &Listing) -> bool {
+        self.needed.iter().all(|id| listing.contains_key(id))
+    }
+}
+
+/// Corrects the record of stored blobs. `catalog` must be from before the listing, since nodes upload meanwhile.
+#[must_use]
+pub fn corrections(catalog: &Catalog, listing: &Listing) -> Vec<DataChange> {
+    let mut changes = Vec::new();
+    for is_stored in [true, false] {
+        let wrong = catalog.blobs().iter().filter(|(id, blob)| {
+            catalog.store().blobs.contains(id) != is_stored
+                && (listing.get(id) == Some(&blob.bytes)) == is_stored
+        });
+        let wrong = Vec::from_iter(wrong.map(|(id, _)| *id));
+        changes.extend(batches(&wrong).map(|blobs| DataChange::SetStored { blobs, is_stored }));
+    }
+    changes
+}
+
+/// Those of the stored blobs that may be deleted, unless a backup needs them.
+#[must_use]
+pub fn forgotten(catalog: &Catalog, stored: impl IntoIterator<Item = BlobId>) -> Vec<BlobId> {
+    stored.into_iter().filter(|id| !catalog.blobs().contains_key(id)).collect()
+}

@@ -1,0 +1,108 @@
+//! Finds the blobs that the cluster needs. It reads the results of all Jobs with outputs, so it works on a copy of the facts.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use super::Frozen;
+use crate::data::{BlobId, Catalog, DataChange, DataWord};
+use crate::id::QueueName;
+use crate::limits;
+use crate::time::Moment;
+
+impl Frozen {
+    /// The catalog.
+    #[must_use]
+    pub fn catalog(&self) -> &Catalog {
+        &self.facts.catalog
+    }
+
+    /// The checkpoints that next attempts may get, without their parts.
+    pub fn live_checkpoints(&self) -> impl Iterator<Item = BlobId> {
+        self.facts.history.live_checkpoints(self.catalog())
+    }
+
+    /// The blobs that a run, Training, Optimization, log or name needs, with their parts. Replaced checkpoints are not live.
+    #[must_use]
+    pub fn live_blobs(&self) -> BTreeSet<BlobId> {
+        let facts = &self.facts;
+        let of_runs = facts.runs.values().flat_map(|run| run.blobs());
+        let of_trainings = facts.trainings.values().flat_map(|training| training.blobs());
+        let outputs = facts.outputs.keys().flat_map(|id| facts.output_blobs(id));
+        let logs = facts.history.logs.iter().flat_map(|it| it.copy.blobs());
+        self.completed(of_runs.chain(of_trainings).chain(outputs).chain(logs))
+    }
+
+    /// Adds the named blobs, those of Optimizations, the live checkpoints and all parts.
+    fn completed(&self, blobs: impl Iterator<Item = BlobId>) -> BTreeSet<BlobId> {
+        let catalog = self.catalog();
+        let named = catalog.blobs().keys().copied().filter(|id| catalog.name(id, None).is_some());
+        let words = self.facts.optimizations.values().flat_map(|it| it.spec.data_words()).flatten();
+        let blobs = blobs.chain(named).chain(words.filter_map(|it| it.blob()));
+        let mut all = catalog.with_parts(blobs.chain(self.live_checkpoints()));
+        all.retain(|id| catalog.blobs().contains_key(id));
+        all
+    }
+
+    /// The live blobs, and all checkpoints that tasks keep.
+    pub(super) fn retained_blobs(&self) -> BTreeSet<BlobId> {
+        &self.live_blobs() | &self.kept_checkpoints()
+    }
+
+    /// The checkpoints in the histories of all tasks, with their parts.
+    #[must_use]
+    pub fn kept_checkpoints(&self) -> BTreeSet<BlobId> {
+        self.catalog()
+            .with_parts(self.facts.history.kept.values().flat_map(|it| it.kept()).map(|it| it.tree))
+    }
+
+    /// The blobs of a backup file, with their parts: named ones, models, checkpoints, the games of pairs, and those that
+    /// unfinished work needs. The self-play games of Trainings are large and can be played again.
+    #[must_use]
+    pub fn essential_blobs(&self) -> BTreeSet<BlobId> {
+        let unfinished = self.facts.runs.values().filter(|run| run.outcome.is_none());
+        let of_trainings = self.facts.trainings.values().flat_map(|it| it.blobs_without_games());
+        let games = self.facts.runs.values().flat_map(|it| it.ledger.games.blobs());
+        self.completed(unfinished.flat_map(|run| run.blobs()).chain(of_trainings).chain(games))
+    }
+
+    /// The blobs that the runs of a queue have written and those of its Trainings, with their parts.
+    #[must_use]
+    pub fn outputs_of(&self, queue: &QueueName) -> BTreeSet<BlobId> {
+        let runs = self.facts.runs.values().filter(|run| run.queue == *queue);
+        let of_runs = runs.clone().flat_map(|run| {
+            // A blob that is both read and written comes twice, and the second one stays.
+            let mut inputs = run.spec.data_words().unwrap_or_default();
+            run.blobs().filter(move |id| {
+                !inputs.remove(&DataWord::Input(*id)) && !inputs.remove(&DataWord::List(*id))
+            })
+        });
+        let trainings = self.facts.trainings.values().filter(|it| it.queue == *queue);
+        let searches = self.facts.optimizations.values().filter(|it| it.queue == *queue);
+        let ids = runs
+            .map(|it| &it.id)
+            .chain(trainings.clone().map(|it| &it.id))
+            .chain(searches.map(|it| &it.id));
+        let of_runs = of_runs.chain(ids.flat_map(|id| self.facts.output_blobs(id)));
+        self.facts.catalog.with_parts(of_runs.chain(trainings.flat_map(|it| it.blobs())))
+    }
+
+    /// The changes that forget all blobs which nothing retains.
+    #[must_use]
+    pub fn clean_up(&self, now: Moment) -> Vec<DataChange> {
+        let unused_since = Moment(now.0.saturating_sub(limits::BLOB_GRACE.0));
+        let catalog = &self.facts.catalog;
+        let (mut spare, in_use): (Vec<BlobId>, Vec<BlobId>) =
+            catalog.blobs().keys().partition(|id| catalog.is_spare(id, unused_since));
+        if spare.is_empty() {
+            return Vec::new();
+        }
+        let (retained, in_use) = (self.retained_blobs(), catalog.with_parts(in_use));
+        spare.retain(|id| !retained.contains(id) && !in_use.contains(id));
+        // A part can only go with or after the blobs that retain it.
+        spare.sort_by_key(|id| catalog.parts(id).next().is_none());
+        spare
+            .chunks(limits::BATCH_ITEMS_MAX)
+            .map(|blobs| DataChange::Forget { blobs: blobs.to_vec(), unused_since })
+            .collect()
+    }
+}

@@ -1,0 +1,33 @@
+//! Records blobs at risk and overdue backups in the log, from which events, metrics and the web UI have them.
+
+use ringrift_cluster::blobs::risk::{self, RiskWatch};
+use ringrift_consensus::{Consensus, aside};
+use ringrift_core::data::{Alarm, DataChange};
+use ringrift_core::machine::Machine;
+
+use super::archiver::Archiver;
+use super::blobs::lasting_nodes;
+use crate::cluster::leader::{change_data, leads};
+use crate::local::data::Data;
+
+/// Returns when consensus has stopped.
+pub(super) async fn watch(consensus: &Consensus, data: &Data, archiver: &Archiver) {
+    while leads(consensus).await {
+        let mut watch = RiskWatch::default();
+        while consensus.leadership().borrow().is_leader {
+            let (facts, alive, lasting) =
+                (consensus.read(Machine::freeze), data.alive(), lasting_nodes(consensus));
+            let (recorded, is_alone) = (facts.catalog().alarm(), alive.len() <= 1);
+            let is_backup_overdue = archiver.is_overdue(facts.catalog());
+            let risks = aside(move || risk::survey(&facts, &alive, &lasting)).await.ok();
+            let found = risks
+                .and_then(|it| watch.look(it, is_alone))
+                .map(|it| Alarm { is_backup_overdue, ..it });
+            let change = found.filter(|it| *it != recorded).map(DataChange::SetAlarm);
+            if let Err(error) = change_data(consensus, Vec::from_iter(change)).await {
+                tracing::debug!(%error, "cannot record the data at risk");
+            }
+            tokio::time::sleep(risk::LOOK_PERIOD).await;
+        }
+    }
+}

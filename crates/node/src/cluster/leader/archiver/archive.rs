@@ -1,0 +1,178 @@
+//! Carries out the [rounds](ringrift_cluster::blobs::archiving) of uploads, and the backups and deletions.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use futures::{StreamExt as _, TryStreamExt as _};
+use ringrift_cluster::blobs::archiving::{self, Listing, Round};
+use ringrift_consensus::{Consensus, aside};
+use ringrift_core::data::{BlobId, Catalog, DataChange};
+use ringrift_core::limits;
+use ringrift_core::time::Moment;
+use ringrift_store::{BackupName, Bucket, Manifest};
+
+use crate::cluster::backup;
+use crate::cluster::leader::change_data;
+use crate::local::data::{Data, DataError};
+
+/// Blobs in transit at once. A large one takes about 30 MiB of memory.
+const UPLOADS_MAX: usize = 8;
+/// Uploads that one log entry records.
+const UPLOADS_PER_ENTRY: usize = 64;
+/// Together they outlast the two minutes after which an absent holder is given up.
+const TRIES_MAX: u32 = 75;
+const TRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// This cluster's directory in the store.
+pub(super) struct Archive<'a> {
+    pub(super) bucket: &'a Bucket,
+    pub(super) cluster: String,
+    pub(super) consensus: &'a Consensus,
+    pub(super) data: &'a Data,
+}
+
+impl Archive<'_> {
+    fn catalog(&self) -> Arc<Catalog> {
+        self.consensus.read(|machine| Arc::clone(machine.catalog()))
+    }
+
+    pub(super) fn ancestors(&self) -> Vec<String> {
+        self.consensus.read(|machine| machine.catalog().store().ancestors.clone())
+    }
+
+    /// A restored cluster creates its directory beside that of an ancestor, which shows that the store is mounted.
+    pub(super) async fn open(&self) -> Result<()> {
+        for ancestor in self.ancestors() {
+            if self.bucket.require(&ancestor).await.is_ok() {
+                self.bucket.create(&self.cluster).await?;
+            }
+        }
+        Ok(self.bucket.require(&self.cluster).await?)
+    }
+
+    async fn record(&self, blobs: Vec<BlobId>, is_stored: bool) -> Result<()> {
+        let change = (!blobs.is_empty()).then_some(DataChange::SetStored { blobs, is_stored });
+        Ok(change_data(self.consensus, Vec::from_iter(change)).await?)
+    }
+
+    /// Copies the blobs that only ancestors have, and corrects the catalog by a listing.
+    pub(super) async fn reconcile(&self) -> Result<()> {
+        let (catalog, mut stored) = (self.catalog(), self.bucket.blobs(&self.cluster).await?);
+        for ancestor in self.ancestors() {
+            let absent =
+                catalog.store().blobs.union(catalog.lost()).filter(|id| !stored.contains_key(id));
+            let mut wanted: Listing =
+                absent.filter_map(|id| Some((*id, catalog.blobs().get(id)?.bytes))).collect();
+            if wanted.is_empty() {
+                break;
+            }
+            let theirs = self.bucket.blobs(&ancestor).await?;
+            wanted.retain(|id, bytes| theirs.get(id) == Some(&*bytes));
+            let copy = |blob| self.bucket.copy_blob(&ancestor, &self.cluster, blob);
+            futures::stream::iter(wanted.clone())
+                .map(Ok)
+                .try_for_each_concurrent(UPLOADS_MAX, copy)
+                .await?;
+            stored.extend(wanted);
+        }
+        // The listing of a missing directory is empty.
+        self.bucket.require(&self.cluster).await?;
+        Ok(change_data(self.consensus, archiving::corrections(&catalog, &stored)).await?)
+    }
+
+    pub(super) async fn next_round(&self) -> Result<Round> {
+        match self.consensus.read(|it| (it.catalog().unstored() > 0).then(|| it.freeze())) {
+            Some(facts) => Ok(aside(move || Round::of(&facts)).await?),
+            None => Ok(Round::default()),
+        }
+    }
+
+    /// A blob whose holders are away does not hold up the others.
+    pub(super) async fn upload(&self, round: &Round) -> Result<()> {
+        let pins = round.pins(&self.catalog());
+        change_data(self.consensus, pins).await?;
+        let one = |blob @ (id, _): (BlobId, u64)| async move {
+            let is_stored = || self.consensus.read(|it| it.catalog().store().blobs.contains(&id));
+            let is_delegated =
+                !is_stored() && self.data.delegate_upload(blob, self.consensus).await;
+            let _alone = self.data.lock_upload(id).await;
+            if !(is_stored() || is_delegated && self.bucket.has_blob(&self.cluster, blob).await) {
+                self.bucket
+                    .put_blob(&self.cluster, blob, self.data.pass_through(id).await?)
+                    .await?;
+            }
+            anyhow::Ok(id)
+        };
+        let uploads =
+            futures::stream::iter(round.uploads.clone()).map(one).buffer_unordered(UPLOADS_MAX);
+        let (mut batches, mut outcome) = (uploads.ready_chunks(UPLOADS_PER_ENTRY), Ok(()));
+        while let Some(results) = batches.next().await {
+            let done = Vec::from_iter(results.iter().flatten().copied());
+            self.record(done, true).await?;
+            for result in results {
+                let Err(error) = result else { continue };
+                if !error.is::<DataError>() {
+                    // The rest is pointless if the store itself is away.
+                    self.bucket.backups(&self.cluster).await?;
+                }
+                outcome = Err(error.context("cannot upload a blob"));
+            }
+        }
+        outcome
+    }
+
+    /// Repeats the failed uploads of a round, until their holders are back or given up.
+    async fn complete(&self, mut round: Round) -> Result<Round> {
+        if !round.is_in_reach(&self.catalog(), &self.data.alive()) {
+            return self.upload(&round).await.map(|()| round);
+        }
+        let mut tries = 1;
+        while let Err(error) = self.upload(&round).await {
+            // A transfer that breaks off looks like a fault of the store, so any error gets a second try.
+            if tries >= if error.is::<DataError>() { TRIES_MAX } else { 2 } {
+                return Err(error);
+            }
+            tries += 1;
+            tokio::time::sleep(TRY_PAUSE).await;
+            round.narrow(&self.catalog());
+        }
+        Ok(round)
+    }
+
+    /// Also returns the listing of blobs by which it has checked the backup.
+    pub(super) async fn back_up(
+        &self,
+        created: Moment,
+        forked: Moment,
+    ) -> Result<(BackupName, Listing)> {
+        self.reconcile().await?;
+        let (state, facts) = {
+            let (snapshot, facts) = self.consensus.backup().await?;
+            let head = backup::head(&snapshot, self.data.node_id(), created);
+            (backup::state(ringrift_wire::backup::begin(&head)?, &snapshot)?, facts)
+        };
+        let round = self.complete(aside(move || Round::of(&facts)).await?).await?;
+        let stored = self.bucket.blobs(&self.cluster).await?;
+        ensure!(round.is_complete(&stored), "blobs have vanished from the store during a backup");
+        let manifest =
+            Manifest { ancestors: self.ancestors(), forked: Some(forked), blobs: round.needed };
+        let name = BackupName { cluster: self.cluster.clone(), created };
+        self.bucket.put_backup(&name, state, &manifest).await.context("cannot write a backup")?;
+        Ok((name, stored))
+    }
+
+    pub(super) async fn clean_up(&self, stored: Listing, backups_kept: usize) -> Result<()> {
+        self.bucket.expire(&self.cluster, backups_kept).await?;
+        let forgotten = archiving::forgotten(&self.catalog(), stored.into_keys());
+        let unneeded = self.bucket.unneeded(&self.cluster, forgotten).await?;
+        for blobs in unneeded.chunks(limits::BATCH_ITEMS_MAX) {
+            let _alone = self.data.lock_deletion().await;
+            let blobs = archiving::forgotten(&self.catalog(), blobs.iter().copied());
+            // A deposed leader cannot commit this, and so does not delete by its outdated catalog.
+            self.record(blobs.clone(), false).await?;
+            self.bucket.delete_blobs(&self.cluster, &blobs).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,168 @@
+//! Uploads single blobs to the object store. Any agent with `--store` can, but a blob counts as stored only once the leader
+//! has seen it there: another agent's credentials may lead to another place.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use ringrift_consensus::Consensus;
+use ringrift_core::command::Command;
+use ringrift_core::data::{BlobId, DataChange};
+use ringrift_core::id::NodeId;
+use ringrift_core::limits;
+use ringrift_store::Bucket;
+use tokio::sync::{Mutex, MutexGuard, OwnedMutexGuard, Semaphore, watch};
+use tokio::time::timeout;
+
+use super::{BlobLocks, Data, DataError, SYNC_WAIT, patience_for};
+
+/// Uploads that go on after their callers have left.
+const UPLOADS_MAX: u8 = 8;
+/// After a failed upload, an agent leaves its blobs to the leader for this time.
+const FAILURE_PAUSE: Duration = Duration::from_secs(300);
+
+pub(super) struct StoreUploads {
+    turns: BlobLocks,
+    places: Arc<Semaphore>,
+    paused_until: watch::Sender<Duration>,
+    deletion: Mutex<()>,
+}
+
+impl StoreUploads {
+    pub(super) fn new() -> Self {
+        let (turns, paused_until, deletion) = Default::default();
+        Self { turns, places: Arc::new(Semaphore::new(UPLOADS_MAX.into())), paused_until, deletion }
+    }
+}
+
+impl Data {
+    /// The leader holds this from its last look at the catalog until it has deleted forgotten blobs from the store.
+    pub(crate) async fn lock_deletion(&self) -> MutexGuard<'_, ()> {
+        self.0.uploads.deletion.lock().await
+    }
+
+    /// Waits for another upload of the same blob by this agent.
+    pub(crate) async fn lock_upload(&self, id: BlobId) -> OwnedMutexGuard<()> {
+        self.0.uploads.turns.take(id).await
+    }
+
+    /// Puts a blob into this agent's store. Returns whether it is there within some seconds; the upload goes on.
+    pub fn upload(&self, id: BlobId) -> BoxFuture<'_, Result<bool, DataError>> {
+        Box::pin(async move {
+            timeout(SYNC_WAIT, self.upload_in_turn(id))
+                .await
+                .map_or(Ok(false), |done| done.map(|()| true))
+        })
+    }
+
+    async fn upload_in_turn(&self, id: BlobId) -> Result<(), DataError> {
+        let refused = |cause| DataError::Refused(format!("{} {cause}", self.node_id()));
+        let bucket = self.0.bucket.clone().ok_or_else(|| refused("has no --store"))?;
+        let status = self.store_status().await?;
+        if status.location.as_deref() != Some(bucket.location()) {
+            return Err(refused("has another --store than the leader"));
+        }
+        let (uploads, data) = (&self.0.uploads, self.clone());
+        let held = (self.lock_upload(id).await, Arc::clone(&uploads.places).acquire_owned().await);
+        let leader =
+            self.ways().requests.consensus.clone().filter(|it| it.leadership().borrow().is_leader);
+        if leader.is_none() && self.now() < *uploads.paused_until.borrow() {
+            return Err(refused("has just failed to reach the store"));
+        }
+        let upload = tokio::spawn(async move {
+            let _held = held;
+            match leader {
+                Some(consensus) => {
+                    data.put_and_record(&consensus, (&bucket, &status.cluster_id), id).await
+                }
+                None => data.put_own((&bucket, &status.cluster_id), id).await,
+            }
+        });
+        upload.await.map_err(io::Error::other)?
+    }
+
+    async fn put_own(&self, store: (&Bucket, &str), id: BlobId) -> Result<(), DataError> {
+        let bytes = self.0.store.bytes(id).ok_or(DataError::Unknown(id))?;
+        self.put_if_absent(store, (id, bytes)).await.inspect_err(|error| {
+            tracing::warn!(%id, %error, "cannot upload to the store; leaving that to the leader");
+            self.0.uploads.paused_until.send_replace(self.now() + FAILURE_PAUSE);
+        })
+    }
+
+    async fn put_and_record(
+        &self,
+        consensus: &Consensus,
+        store: (&Bucket, &str),
+        id: BlobId,
+    ) -> Result<(), DataError> {
+        let bytes = consensus.read(|machine| {
+            let catalog = machine.catalog();
+            // The format allows a record of stored blobs once it has that of the store.
+            let early =
+                || DataError::Unavailable("the leader has not opened the store yet".to_owned());
+            catalog.store().location.as_ref().ok_or_else(early)?;
+            catalog.blobs().get(&id).map(|it| it.bytes).ok_or(DataError::Unknown(id))
+        })?;
+        // The same content may have been forgotten a moment ago. Any later deletion finds it in the catalog.
+        drop(self.lock_deletion().await);
+        self.put_if_absent(store, (id, bytes)).await?;
+        let change = DataChange::SetStored { blobs: vec![id], is_stored: true };
+        let recorded = consensus.propose(vec![Command::ChangeData(change)]).await;
+        recorded.map(drop).map_err(|error| DataError::Unavailable(error.to_string()))
+    }
+
+    async fn put_if_absent(
+        &self,
+        (bucket, cluster): (&Bucket, &str),
+        blob: (BlobId, u64),
+    ) -> Result<(), DataError> {
+        if bucket.has_blob(cluster, blob).await {
+            return Ok(());
+        }
+        let written = bucket.put_blob(cluster, blob, self.pass_through(blob.0).await?).await;
+        written
+            .map_err(|error| DataError::Unavailable(format!("cannot upload {}: {error}", blob.0)))
+    }
+
+    /// Gets a blob of this node into the store and its record: by an upload from here if possible, or else through the leader.
+    pub(super) fn bring_to_store(&self, id: BlobId) -> BoxFuture<'_, Result<(), DataError>> {
+        Box::pin(async move {
+            let own = self.upload_in_turn(id).await;
+            match self.other_leader().await? {
+                Some(leader) => self.ask_until_done(&leader, id, "store").await,
+                None => own,
+            }
+        })
+    }
+
+    /// Lets another holder upload a blob, which spares the leader's link. Returns whether one says that it has.
+    pub(crate) async fn delegate_upload(
+        &self,
+        (id, bytes): (BlobId, u64),
+        consensus: &Consensus,
+    ) -> bool {
+        let is_here = self.0.store.bytes(id).is_some();
+        let names = consensus.read(|machine| {
+            let catalog = machine.catalog();
+            let holders = catalog.blobs().get(&id).into_iter().flat_map(|it| &it.holders);
+            // Voters tend to share a link.
+            Vec::from_iter(
+                holders
+                    .filter(|it| !is_here || !catalog.lasting().contains(it))
+                    .map(NodeId::to_string),
+            )
+        });
+        let (holders, _has_room) = self.holders_among(&names);
+        for holder in holders.iter().take(limits::COPIES_MIN) {
+            let asked = timeout(
+                patience_for(bytes) * UPLOADS_MAX.into(),
+                self.ask_until_done(holder, id, "store"),
+            );
+            if let Ok(Ok(())) = asked.await {
+                return true;
+            }
+        }
+        false
+    }
+}

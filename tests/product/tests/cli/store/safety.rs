@@ -1,0 +1,125 @@
+//! Where checkpoints and outputs go, and what happens when they are lost.
+
+use super::*;
+
+/// Stores three more steps, and fails.
+const STEPS: &str = r#"
+step=$(cat "$RINGRIFT_CHECKPOINT/step" 2>/dev/null || echo 0)
+echo "from $step"
+for more in 1 2 3; do
+    echo $((step + more)) >"$RINGRIFT_CHECKPOINT/step"
+    until ringrift checkpoint --json | grep stored; do sleep 0.2; done
+done
+exit 1"#;
+
+impl StoreNode {
+    async fn worker(&self, name: &str, flags: &str) -> Self {
+        let flags = format!("--client --join {} {flags}", self.http);
+        Self::start(self.disk.parent().unwrap(), name, "", &flags).await
+    }
+
+    async fn submit_steps(&self) -> String {
+        let dir = self.disk.parent().unwrap();
+        fs::write(dir.join("steps.sh"), STEPS).unwrap();
+        self.log_after(&format!(
+            "submit --wait --run-id train --cwd {} -- sh steps.sh",
+            dir.display()
+        ))
+        .await
+    }
+
+    async fn log_after(&self, command: &str) -> String {
+        let ended = tokio::time::timeout(LIMIT, typed(&self.http, command)).await.unwrap();
+        assert_eq!(ended.status.code(), Some(4), "{ended:?}");
+        self.run("logs train/0").await
+    }
+
+    async fn checkpoints(&self) -> Vec<String> {
+        let task = json(&typed(&self.http, "get train/0 --json").await);
+        let all = task["checkpoints"].as_array().unwrap().iter();
+        all.map(|it| it["digest"].as_str().unwrap().to_owned()).collect()
+    }
+
+    fn blob(&self, digest: &str) -> PathBuf {
+        self.disk.join("data/blobs").join(digest.trim_start_matches("blake3:"))
+    }
+
+    /// The download lets the node notice the loss.
+    async fn lose(&self, digest: &str) {
+        fs::remove_file(self.blob(digest)).unwrap();
+        let download = format!("data get {digest} {}.lost", self.disk.display());
+        assert!(!typed(&self.http, &download).await.status.success());
+    }
+}
+
+#[tokio::test]
+async fn a_fallback_is_shown_everywhere_and_a_retry_can_choose() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = StoreNode::start(dir.path(), "only", "", "").await;
+    let log = node.submit_steps().await;
+    assert!(
+        log.contains(r#""copies":1"#) && log.contains("warning: the checkpoint has only one copy"),
+        "{log}"
+    );
+    let first = node.checkpoints().await;
+    node.lose(&first[0]).await;
+    let (log, said) =
+        (node.log_after("retry train --wait").await, format!("fell back to {}", first[1]));
+    assert!(log.contains(&format!("{said}\nfrom 2\n")), "{log}");
+    node.shows("get train/0", &said).await;
+    node.shows("events", &said).await;
+
+    for (choice, start) in [(&*node.checkpoints().await[1], "from 4\n"), ("none", "from 0\n")] {
+        let log = node.log_after(&format!("retry train/0 --wait --checkpoint {choice}")).await;
+        assert!(log.starts_with(start), "{log}");
+    }
+    for digest in node.checkpoints().await {
+        node.lose(&digest).await;
+    }
+    assert!(node.log_after("retry train --wait").await.contains("an empty directory\nfrom 0\n"));
+}
+
+#[tokio::test]
+async fn a_lost_output_raises_the_alarm_and_is_computed_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = StoreNode::start(dir.path(), "only", "", "").await;
+    node.run("submit --wait --run-id job --count 3 -- cp /proc/sys/kernel/random/uuid ringrift-output:net").await;
+    let output =
+        async || json(&typed(&node.http, "get job/1 --json").await)["result"]["net"].take();
+    node.lose(output().await.as_str().unwrap()).await;
+    for command in ["status", "doctor --no-tasks", "events"] {
+        node.shows(command, "1 blob lost").await;
+    }
+    assert!(node.run("retry job --lost").await.starts_with("1 task"));
+    node.run("wait job").await;
+    assert!(
+        node.blob(output().await.as_str().unwrap()).exists()
+            && !node.run("status").await.contains("lost")
+    );
+}
+
+#[tokio::test]
+async fn checkpoints_of_workers_are_on_the_lasting_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let head = StoreNode::start(dir.path(), "head", "", "--slots 0").await;
+    let _workers =
+        [head.worker("a", "").await, head.worker("b", "").await, head.worker("c", "").await];
+    head.shows("status", "4 agents alive").await;
+    assert!(!head.submit_steps().await.contains("warning"));
+    assert_eq!(head.checkpoints().await.iter().filter(|it| head.blob(it).exists()).count(), 3);
+}
+
+#[tokio::test]
+async fn a_full_leader_streams_to_and_from_the_store_and_holds_up_no_departure() {
+    // The build alone takes more than a percent of this disk.
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let head =
+        StoreNode::start(dir.path(), "head", "", "--slots 0 --disk-limit 1 --store bucket").await;
+    head.run("cluster backup --store").await;
+    let _first = head.worker("first", "").await;
+    assert_eq!(head.submit_steps().await.matches(r#"{"status":"stored","copies":2}"#).count(), 3);
+    head.run("drain first --leave --wait").await;
+    let _second = head.worker("second", "").await;
+    assert!(head.log_after("retry train --wait").await.starts_with("from 3\n"));
+    assert!(!head.disk.join("data/blobs").exists());
+}
