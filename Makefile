@@ -74,8 +74,9 @@ verify: ## format, lints, rules, generated files, licences, documentation; write
 test-full: ## test, then the slow ones: Kubernetes, network namespaces, the browser, receivers, installs; needs root and hours
 	@tests/scripts/all full $(STAGES)
 
-sim: ## the core, and consensus under it, in seeded worlds; SEEDS=200
+sim: ## the core, consensus under it, and blobs with their backups, in seeded worlds; SEEDS=200
 	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)
+	cargo run --release -p ringrift-sim -- data --seeds 0..$(SEEDS)
 
 chaos: ## real agents under faults and load, ten minutes each with three and five, then switches of the modes and losses of voters; CHAOS="--minutes 1 --agents 3 --seed 7"
 	@tests/scripts/packages util-linux mount e2fsprogs iproute2 nftables

@@ -3,10 +3,11 @@
 //!
 //! There are two worlds. One has the real core over a small model of an ordered log: it is quick, and
 //! meets every order of events. The other has the real core over the real consensus. `queue` plays
-//! both, `raft` the second alone. `swim` simulates membership instead.
+//! both, `raft` the second alone. `swim` simulates membership instead, and `data` blobs and backups.
 
 mod chance;
 mod client;
+mod data;
 mod fault;
 mod message;
 mod observer;
@@ -24,9 +25,10 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use clap::{Parser, Subcommand};
+use clap::{Parser, Subcommand, ValueEnum as _};
 use serde::Serialize;
 
+use crate::data::{Flaw, Fleet};
 use crate::fault::Mutation;
 use crate::raft::Bug;
 use crate::world::World;
@@ -77,6 +79,18 @@ enum Worlds {
         #[arg(long, default_value_t = 0)]
         again: u64,
     },
+    /// Checkpoints, outputs and backups, with lost, absent and full nodes and a slow, absent or emptied store.
+    Data {
+        /// First and last seed, as A..B (B is not played), or one seed.
+        #[arg(long, default_value = "0..200", value_parser = parse_seeds)]
+        seeds: Seeds,
+        /// Print one line of JSON instead of sentences.
+        #[arg(long)]
+        json: bool,
+        /// Plant a fault that the checks must catch.
+        #[arg(long, value_enum)]
+        mutation: Option<Flaw>,
+    },
     /// Membership: how soon all members know of killed ones, and whether they blame living ones.
     Swim(swim::SwimArgs),
 }
@@ -87,6 +101,7 @@ enum Game {
     /// The model for each seed, consensus for some.
     Queue,
     Model(Option<Mutation>),
+    Data(Option<Flaw>),
     Raft {
         bug: Option<Bug>,
         again: u64,
@@ -111,6 +126,17 @@ impl Game {
                 }
             }
             Self::Model(mutation) => play(seed, mutation),
+            Self::Data(flaw) => {
+                let mut fleet = Fleet::new(seed, flaw);
+                let failure = fleet.play().err();
+                Played {
+                    seed,
+                    operations: fleet.operations,
+                    verdict: false,
+                    consensus: false,
+                    failure,
+                }
+            }
             Self::Raft { bug, again } => {
                 let (mut played, trace) = play_raft(seed, bug);
                 if again > 0 && seed.is_multiple_of(again) {
@@ -136,6 +162,11 @@ impl Game {
             Self::Model(mutation) => {
                 let with = mutation.map_or_else(String::new, |mutation| planted(mutation.name()));
                 format!("queue --seeds {seed}{with}")
+            }
+            Self::Data(flaw) => {
+                let with =
+                    flaw.and_then(|it| it.to_possible_value()).map(|it| planted(it.get_name()));
+                format!("data --seeds {seed}{}", with.unwrap_or_default())
             }
             Self::Raft { bug, again: _ } => {
                 let with = bug.map_or_else(String::new, |bug| planted(bug.name()));
@@ -191,6 +222,7 @@ fn main() -> ExitCode {
         Worlds::Swim(args) => return print(swim::report(args)),
         Worlds::Queue { seeds, json, mutation: None } => (seeds, json, Game::Queue),
         Worlds::Queue { seeds, json, mutation } => (seeds, json, Game::Model(mutation)),
+        Worlds::Data { seeds, json, mutation } => (seeds, json, Game::Data(mutation)),
         Worlds::Raft { seeds, json, mutation: bug, again } => {
             (seeds, json, Game::Raft { bug, again })
         }
@@ -231,6 +263,9 @@ fn report(summary: &Summary, verdicts: usize, failed: &[&Played], json: bool, ga
     } else {
         let Summary { seeds, consensus, failed, operations } = summary;
         let held = seeds.saturating_sub(failed.len() as u64);
+        if let Game::Data(_) = game {
+            return println!("{held} of {seeds} seeds hold: {operations} operations");
+        }
         println!(
             "{held} of {seeds} seeds hold, {consensus} played over consensus: \
              {operations} operations, {verdicts} verdicts"

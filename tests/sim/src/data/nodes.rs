@@ -1,0 +1,193 @@
+//! The nodes: they run tasks, and store and fetch blobs as agents do.
+
+use std::collections::BTreeSet;
+
+use ringrift_cluster::blobs::placement::{Placer, Shortfall, Sites, StoreUse, Target};
+use ringrift_core::command::{Claim, Command, Reply, WorkResult};
+use ringrift_core::data::{BlobId, DataChange, Differences};
+use ringrift_core::id::{NodeId, Token, WorkId};
+use ringrift_core::queue::artifact::{Artifact, Checkpoint};
+use ringrift_core::time::{Moment, Span};
+
+use super::store::Link;
+use super::{Checked, Flaw, Fleet, WORK_END};
+
+const LEASE: Span = Span::seconds(30);
+const COMPARE_PERIOD: Span = Span::seconds(120);
+/// The chances in each tick. Three tasks store three times as much as a slow store takes.
+const CHECKPOINT_PER_MILLE: u64 = 500;
+const END_PER_MILLE: u64 = 4;
+
+#[derive(Debug, Default)]
+pub(super) struct Host {
+    /// Lasting nodes run no tasks.
+    pub(super) is_lasting: bool,
+    pub(super) is_full: bool,
+    pub(super) absent_until: Option<Moment>,
+    pub(super) disk: BTreeSet<BlobId>,
+    /// With the index of its task.
+    pub(super) attempt: Option<(WorkId, Token, u32)>,
+    store_use: StoreUse,
+}
+
+impl Host {
+    pub(super) const fn is_present(&self) -> bool {
+        self.absent_until.is_none()
+    }
+}
+
+impl Fleet {
+    fn host(&mut self, name: &NodeId) -> &mut Host {
+        self.hosts.entry(name.clone()).or_default()
+    }
+
+    pub(super) fn add_host(&mut self, is_lasting: bool) -> Checked {
+        let name =
+            format!("n{:x}", self.chance.next()).parse::<NodeId>().map_err(|it| it.to_string())?;
+        let store_use = [StoreUse::First, StoreUse::Last][self.chance.below(2)];
+        self.hosts.insert(name, Host { is_lasting, store_use, ..Host::default() });
+        Ok(())
+    }
+
+    pub(super) fn cut_off(&mut self, name: &NodeId, until: Moment) -> Checked {
+        let host = self.host(name);
+        (host.absent_until, host.attempt) = (Some(until), None);
+        self.apply(Command::ExpireNode { node: name.clone() }).map(drop)
+    }
+
+    pub(super) fn replace_host(&mut self, name: &NodeId) -> Checked {
+        self.cut_off(name, Moment::NEVER)?;
+        self.hosts.remove(name).map_or(Ok(()), |gone| self.add_host(gone.is_lasting))
+    }
+
+    /// It restarts with an empty disk.
+    pub(super) fn wipe(&mut self, name: &NodeId) -> Checked {
+        self.host(name).disk.clear();
+        self.cut_off(name, self.now)
+    }
+
+    pub(super) fn step_host(&mut self, name: &NodeId) -> Checked {
+        let Host { is_lasting, is_full, absent_until, attempt, .. } = *self.host(name);
+        if absent_until.is_some_and(|until| until > self.now) {
+            return Ok(());
+        }
+        // A node that returns may claim before it has reported its blobs.
+        match attempt {
+            Some(attempt) => self.work(name, attempt)?,
+            None if is_lasting || is_full => {}
+            None => self.claim(name)?,
+        }
+        if self.host(name).absent_until.take().is_some()
+            || self.now.0.is_multiple_of(COMPARE_PERIOD.0)
+        {
+            let Differences { unknown, unlisted, missing } =
+                self.machine.catalog().compare(name, &self.hosts[name].disk);
+            self.host(name).disk.retain(|id| unknown.binary_search(id).is_err());
+            unlisted.into_iter().try_for_each(|id| self.hold(name, id))?;
+            self.change([DataChange::Lose { node: name.clone(), blobs: missing }])?;
+        }
+        Ok(())
+    }
+
+    fn claim(&mut self, name: &NodeId) -> Checked {
+        let (capabilities, labels, work_types) = Default::default();
+        let claim =
+            Claim { node: name.clone(), capabilities, labels, work_types, limit: 1, lease: LEASE };
+        let Reply::Claimed(items) = self.apply(Command::Claim(claim))? else { return Ok(()) };
+        let Some(item) = items.first() else { return Ok(()) };
+        let (lease, origin) =
+            item.state.lease().zip(item.origin()).ok_or("a claim without a task")?;
+        let (work_id, token, tree) = (item.id, lease.token, self.machine.checkpoint_of(item));
+        for id in self.check_start(origin.index, tree)? {
+            let can_fetch =
+                self.has_holder(id) || self.store.link != Link::Absent && self.store.has(id);
+            if !can_fetch {
+                return self.apply(Command::Release { work_id, token, delay: LEASE }).map(drop);
+            }
+            self.hold(name, id)?;
+        }
+        self.host(name).attempt = Some((work_id, token, origin.index));
+        self.apply(Command::Start { work_id, token }).map(drop)
+    }
+
+    fn work(&mut self, name: &NodeId, (work_id, token, index): (WorkId, Token, u32)) -> Checked {
+        self.apply(Command::Heartbeat {
+            node: name.clone(),
+            claims: vec![(work_id, token)],
+            lease: LEASE,
+        })?;
+        self.promises.note_work(index, self.now);
+        if self.now >= WORK_END {
+            return Ok(());
+        }
+        let [tree, part] = [(); 2].map(|()| digest(self.chance.next()));
+        if self.chance.per_mille(END_PER_MILLE) {
+            self.store_new(name, tree)?;
+            let result = WorkResult { text: format!(r#"{{"model":"{tree}"}}"#), pair: None };
+            self.apply(Command::Complete { work_id, token, result, then: Vec::new() })?;
+            self.promises.note_output(index, tree);
+            self.host(name).attempt = None;
+        } else if self.chance.per_mille(CHECKPOINT_PER_MILLE) {
+            // One part never changes, and is sent only if the cluster lacks it.
+            let base = digest(index.into());
+            if self.machine.catalog().copies(&base, &self.hosts_where(Host::is_present)) == 0 {
+                self.store_new(name, base)?;
+            }
+            [part, tree].into_iter().try_for_each(|id| self.store_new(name, id))?;
+            self.change([DataChange::Retain { blob: tree, parts: vec![base, part] }])?;
+            let checkpoint = Some(Checkpoint { tree, sequence: self.now.0, is_whole: true });
+            self.apply(Command::Keep {
+                work_id,
+                artifact: Artifact::Checkpoint { token, checkpoint },
+            })?;
+            self.promises.note_checkpoint(index, [tree, part, base]);
+        }
+        Ok(())
+    }
+
+    fn hold(&mut self, name: &NodeId, id: BlobId) -> Checked {
+        self.host(name).disk.insert(id);
+        self.change([DataChange::Hold { node: name.clone(), blobs: vec![(id, 1)] }])
+    }
+
+    /// Whether the catalog leads to a node that delivers a blob.
+    pub(super) fn has_holder(&self, id: BlobId) -> bool {
+        let holders =
+            self.machine.catalog().blobs().get(&id).into_iter().flat_map(|it| &it.holders);
+        holders
+            .filter_map(|name| self.hosts.get(name))
+            .any(|it| it.is_present() && it.disk.contains(&id))
+    }
+
+    fn store_new(&mut self, name: &NodeId, id: BlobId) -> Checked {
+        self.hold(name, id)?;
+        self.place(
+            &Shortfall { id, holders: [name.clone()].into(), must_last: true },
+            self.hosts[name].store_use,
+        )?;
+        self.check_placement(id)
+    }
+
+    pub(super) fn place(&mut self, blob: &Shortfall, store: StoreUse) -> Checked {
+        let lasting =
+            self.hosts_where(|it| it.is_lasting && self.flaw != Some(Flaw::NoLastingCopy));
+        let sites =
+            Sites { nodes: Vec::from_iter(self.hosts_where(Host::is_present)), lasting, store };
+        let mut placer = Placer::new(blob, &sites);
+        while let Some(target) = placer.next_target().filter(|_| self.has_holder(blob.id)) {
+            match &target {
+                Target::Node(node) | Target::Lasting(node) if !self.hosts[node].is_full => {
+                    self.hold(node, blob.id)?
+                }
+                Target::Store if self.store.link == Link::Fast => self.upload(blob.id)?,
+                Target::Node(_) | Target::Lasting(_) | Target::Store => continue,
+            }
+            placer.succeed(&target);
+        }
+        Ok(())
+    }
+}
+
+fn digest(number: u64) -> BlobId {
+    BlobId(std::array::from_fn(|at| number.to_le_bytes()[at % 8]))
+}

@@ -1,0 +1,211 @@
+//! The object store, the leader's uploads and backups, and restores.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use ringrift_cluster::blobs::archiving::{self, Listing, Round};
+use ringrift_core::data::{BlobId, DataChange};
+use ringrift_core::machine::Machine;
+use ringrift_core::time::{Moment, Span};
+use ringrift_store::lineage::{self, History};
+use ringrift_store::{BackupName, Manifest};
+
+use super::nodes::Host;
+use super::oracle::Promises;
+use super::{Checked, Flaw, Fleet};
+
+const BACKUP_PERIOD: Span = Span::seconds(120);
+const BACKUPS_KEPT: usize = 8;
+/// Without faults, even a slow store has a backup that is at most this old.
+const BACKUP_AGE_MAX: Span = Span::seconds(900);
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Link {
+    #[default]
+    NoStore,
+    Fast,
+    /// One blob in a tick, which no task waits for.
+    Slow,
+    Absent,
+}
+
+#[derive(Default)]
+pub(super) struct Store {
+    pub(super) link: Link,
+    blobs: Listing,
+    backups: VecDeque<Backup>,
+    /// The newest backups of ancestors and rehearsals.
+    others: Vec<History>,
+    /// The ancestors of the living cluster, and the time of its fork.
+    origin: (Vec<String>, Moment),
+    underway: Option<(Round, Option<Backup>)>,
+}
+
+struct Backup {
+    history: History,
+    machine: Machine,
+    promises: Promises,
+    needed: Vec<BlobId>,
+}
+
+impl Store {
+    pub(super) fn has(&self, id: BlobId) -> bool {
+        self.blobs.contains_key(&id)
+    }
+}
+
+fn history(
+    cluster: String,
+    (ancestors, forked): (Vec<String>, Moment),
+    created: Moment,
+) -> History {
+    History {
+        name: BackupName { cluster, created },
+        manifest: Manifest { ancestors, ..Manifest::default() },
+        forked,
+    }
+}
+
+/// The origin of a cluster that is restored from this backup.
+fn origin(History { name, manifest, .. }: &History) -> (Vec<String>, Moment) {
+    ([std::slice::from_ref(&name.cluster), &manifest.ancestors].concat(), name.created)
+}
+
+impl Fleet {
+    pub(super) fn disturb_store(&mut self) -> Checked {
+        let store = &mut self.store;
+        match self.chance.below(10) {
+            _ if store.link == Link::NoStore => {}
+            0 => (store.blobs, store.backups, store.others) = Default::default(),
+            1 => {
+                let rehearse = |it: &Backup| {
+                    history(format!("drill-{}", self.now.0), origin(&it.history), self.now)
+                };
+                store.others.extend(store.backups.back().map(rehearse));
+            }
+            2 => return self.restore(),
+            _ => {
+                store.link =
+                    [Link::Fast, Link::Slow, Link::Slow, Link::Absent][self.chance.below(4)]
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn upload(&mut self, id: BlobId) -> Checked {
+        self.store.blobs.insert(id, 1);
+        self.change([DataChange::SetStored { blobs: vec![id], is_stored: true }])
+    }
+
+    /// One tick of the leader's duty for the store.
+    pub(super) fn archive(&mut self) -> Checked {
+        if matches!(self.store.link, Link::NoStore | Link::Absent) {
+            (self.store.underway, self.troubled_at) = (None, self.now);
+            return Ok(());
+        }
+        let last = self.store.backups.back().map(|it| it.history.name.created);
+        if self.now.since(last.unwrap_or_default().max(self.troubled_at)) > BACKUP_AGE_MAX {
+            return Err(format!("at {:?}, the last backup is of {last:?}", self.now));
+        }
+        let (mut round, mut backup) = match self.store.underway.take() {
+            Some(underway) => underway,
+            None => self.begin_round(last.is_none_or(|at| self.now.since(at) >= BACKUP_PERIOD))?,
+        };
+        let possible = round.uploads.iter().map(|(id, _)| *id).filter(|id| self.has_holder(*id));
+        let rate = if self.store.link == Link::Fast { usize::MAX } else { 1 };
+        let batch = Vec::from_iter(possible.take(rate));
+        batch.iter().try_for_each(|id| self.upload(*id))?;
+        round.uploads.retain(|(id, _)| {
+            !batch.contains(id) && self.machine.catalog().blobs().contains_key(id)
+        });
+        if let Some(backup) = backup.as_mut().filter(|_| batch.is_empty()) {
+            backup.needed.retain(|id| {
+                self.is_in_reach(&[*id]) || !self.machine.catalog().lost().contains(id)
+            });
+            round.narrow(self.machine.catalog());
+        }
+        if !round.uploads.is_empty() && (backup.is_some() || !batch.is_empty()) {
+            self.store.underway = Some((round, backup));
+        } else if let Some(mut backup) = backup.filter(|_| round.is_complete(&self.store.blobs)) {
+            backup.history.manifest.blobs = round.needed;
+            self.store.backups.push_back(backup);
+            self.expire();
+            self.store.backups.iter().try_for_each(|backup| self.check_backup(backup))?;
+        }
+        Ok(())
+    }
+
+    fn begin_round(&mut self, is_backup: bool) -> Checked<(Round, Option<Backup>)> {
+        if is_backup {
+            self.change(archiving::corrections(self.machine.catalog(), &self.store.blobs))?;
+        }
+        let (mut round, catalog) = (Round::of(&self.machine.freeze()), self.machine.catalog());
+        if self.flaw == Some(Flaw::WholeBacklog) {
+            let lacking = catalog
+                .blobs()
+                .keys()
+                .filter(|id| !self.store.has(**id) && !catalog.lost().contains(id));
+            round.uploads = lacking.map(|id| (*id, 1)).collect();
+        }
+        let is_backup =
+            is_backup && round.is_in_reach(catalog, &self.hosts_where(Host::is_present));
+        let backup = is_backup.then(|| Backup {
+            history: history(
+                format!("cluster-{}", self.store.origin.0.len()),
+                self.store.origin.clone(),
+                self.now,
+            ),
+            machine: self.machine.clone(),
+            promises: self.promises.clone(),
+            needed: self.needed(),
+        });
+        if self.flaw != Some(Flaw::NoPins) {
+            self.change(round.pins(catalog))?;
+        }
+        Ok((round, backup))
+    }
+
+    fn expire(&mut self) {
+        let Store { blobs, backups, .. } = &mut self.store;
+        backups.drain(..backups.len().saturating_sub(BACKUPS_KEPT));
+        for id in archiving::forgotten(self.machine.catalog(), blobs.keys().copied()) {
+            let is_needed = backups.iter().any(|it| it.history.manifest.blobs.contains(&id));
+            if !is_needed || self.flaw == Some(Flaw::EarlyDeletion) {
+                blobs.remove(&id);
+            }
+        }
+    }
+
+    fn check_backup(&self, backup: &Backup) -> Checked {
+        let missing = backup.needed.iter().find(|id| !self.store.has(**id));
+        missing.map_or(Ok(()), |id| Err(format!("{} does not restore {id}", backup.history.name)))
+    }
+
+    /// All disks are lost. If the restore asks for a choice, the operator makes the right one.
+    fn restore(&mut self) -> Checked {
+        let Some(Backup { history, machine, promises, .. }) = self.store.backups.pop_back() else {
+            return Ok(());
+        };
+        self.store.others.push(history.clone());
+        let has_rehearsal = self.store.others.iter().any(|it| it.name.cluster.starts_with("drill"));
+        let is_right = match &lineage::tips(self.store.others.clone())[..] {
+            [only] => only.name == history.name || only.forked == history.name.created,
+            several => has_rehearsal && !several.is_empty(),
+        };
+        if !is_right {
+            return Err(format!("a restore does not take {}", history.name));
+        }
+        self.store.others.retain(|it| !it.name.cluster.starts_with("drill"));
+        (self.store.origin, self.store.backups, self.store.underway) =
+            (origin(&history), VecDeque::new(), None);
+        (self.machine, self.promises) = (machine, promises);
+        let (gone, stored) =
+            (self.hosts_where(|_| true), self.store.blobs.keys().copied().collect());
+        self.promises.limit_to(&stored);
+        self.machine.relocate_blobs(
+            gone.first().ok_or("there is no node")?,
+            &BTreeSet::new(),
+            &stored,
+        );
+        gone.iter().try_for_each(|name| self.replace_host(name))
+    }
+}
