@@ -1,14 +1,23 @@
 //! A second opinion: the rules of the machine once more, as simply as they can be said. Lists and
 //! linear scans, no index, no code of the machine; only the types of commands are shared.
 
+mod access;
 mod admission;
 mod answer;
 mod arrays;
+mod checkpoints;
 mod claims;
 mod clock;
+mod cluster;
+mod data;
+mod declines;
 mod events;
+mod jobs;
 mod lapses;
 mod locks;
+mod loops;
+mod notify;
+mod pairs;
 mod reservations;
 mod runs;
 mod sessions;
@@ -17,10 +26,12 @@ mod tenants;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringrift_core::command::{Batch, Command, PairResult};
+use ringrift_core::command::{Batch, Command, WorkResult};
 use ringrift_core::event::Event;
-use ringrift_core::id::{NodeId, Position, RunId, Token, WorkId};
+use ringrift_core::id::{CallerName, NodeId, Position, RunId, Token, WorkId};
 use ringrift_core::machine::Bounds;
+use ringrift_core::notify::Deliveries;
+use ringrift_core::queue::artifact::LogCopy;
 use ringrift_core::queue::drain::DrainRequest;
 use ringrift_core::queue::item::{Cause, NewItem, Origin, Payload, Status};
 use ringrift_core::queue::resources::{Capacity, ReportedBy};
@@ -30,6 +41,8 @@ use self::admission::bytes;
 use self::sessions::Sessions;
 use self::stops::Stop;
 use self::tenants::{Lane, Room};
+
+const INVALID: Answer = Answer::Refused("Invalid");
 
 /// A reply without its texts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,7 +93,7 @@ pub(super) enum Standing {
 
 #[derive(Debug, Clone)]
 pub(super) struct Row {
-    id: u64,
+    pub(super) id: u64,
     request: NewItem,
     pub(super) standing: Standing,
     attempts: u32,
@@ -91,6 +104,18 @@ pub(super) struct Row {
     awaited: Vec<(u64, bool)>,
     /// False while it is one of many of an array.
     recorded: bool,
+    pub(super) past: Past,
+}
+
+/// The traces of earlier claims.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Past {
+    /// The last holder.
+    node: Option<String>,
+    /// For the copy of a pair, the node of its first item.
+    avoids: Option<String>,
+    pub(super) starts: u32,
+    pub(super) logs: Vec<LogCopy>,
 }
 
 impl Row {
@@ -114,7 +139,7 @@ impl Row {
         if of_array { self.created + self.request.delay.0 } else { pause_ends }
     }
 
-    fn origin(&self) -> Option<Origin> {
+    pub(super) fn origin(&self) -> Option<Origin> {
         match &self.request.payload {
             Payload::OfRun(origin) => Some(origin.clone()),
             Payload::Opaque(_) | Payload::OfArray(_) => None,
@@ -135,7 +160,7 @@ pub(super) struct HeldLock {
 }
 
 /// The visible state of a run.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub(super) struct RunRow {
     pub(super) id: RunId,
     pub(super) queue: String,
@@ -144,8 +169,13 @@ pub(super) struct RunRow {
     priority: u8,
     suspended: bool,
     pub(super) version: u64,
-    /// (match-up, index, item).
-    pub(super) pairs: Vec<(u16, u32, u64)>,
+    pub(super) job: jobs::Job,
+    pub(super) games: pairs::Games,
+    /// The runs that it still waits for.
+    after: Vec<RunId>,
+    /// Time, node and row.
+    declines: Vec<(u64, String, usize)>,
+    pub(super) author: Option<CallerName>,
     pub(super) tasks: (u32, u32),
     pub(super) fallen: Vec<Origin>,
     pub(super) failures: u64,
@@ -173,7 +203,15 @@ pub(super) struct Model {
     /// Nodes that get no work, with the reason and how soon they must be empty.
     drained: BTreeMap<String, (DrainRequest, ReportedBy)>,
     sessions: Sessions,
-    format: u16,
+    pub(super) format: u16,
+    pub(super) data: data::Data,
+    pub(super) histories: Vec<checkpoints::History>,
+    pub(super) cluster: cluster::Cluster,
+    pub(super) access: access::Access,
+    pub(super) deliveries: Deliveries,
+    pub(super) loops: Vec<loops::Loop>,
+    /// The rare rules that have applied, so that tests can demand them.
+    pub(super) reached: Vec<&'static str>,
     /// Ended claims that can be taken up again, by item.
     lapsed: BTreeMap<u64, Standing>,
     pub(super) reinstated: u32,
@@ -233,6 +271,7 @@ impl Model {
         if let Command::Start { work_id, token }
         | Command::Complete { work_id, token, .. }
         | Command::Fail { work_id, token, .. }
+        | Command::Decline { work_id, token, .. }
         | Command::Release { work_id, token, .. } = command
         {
             self.hear(work_id.0, *token);
@@ -251,7 +290,7 @@ impl Model {
             C::Start { work_id, token } => self.start_held(work_id.0, *token),
             C::Heartbeat { node, claims, lease } => self.heartbeat(node.as_str(), claims, lease.0),
             C::Complete { work_id, token, result, then } => {
-                self.complete(work_id.0, *token, result.pair.as_ref(), then)
+                self.complete(work_id.0, *token, result, then)
             }
             C::Fail { work_id: id, token, retry, .. } => self.fail_held(id.0, *token, *retry),
             C::Release { work_id, token, delay } => self.give_back(work_id.0, *token, delay.0),
@@ -260,9 +299,7 @@ impl Model {
             C::Redrive { work_id } => self.redrive(work_id.0),
             C::SetQueue { queue, settings } => self.set_queue(queue, *settings),
             C::RemoveQueue { queue } => self.remove_queue(queue),
-            C::SetCapacity { node, capacity, by } => {
-                self.set_capacity(node.as_str(), capacity.as_ref(), *by)
-            }
+            C::SetCapacity { node, capacity: it, by } => self.set_capacity(node, it.as_ref(), *by),
             C::ExpireNode { node } => self.lose_node(node),
             C::DrainNode { node, drain, by } => self.drain(node, drain.as_ref(), *by),
             C::ChangeRun { run, version: _, change } => self.change_run(run, *change),
@@ -274,50 +311,44 @@ impl Model {
             C::LockAcquire { name, owner, ttl, wait, asker } => {
                 self.lock(name.as_str(), owner, ttl.0, wait.map(|wait| wait.0), asker.0)
             }
-            C::LockLeave { name, owner, asker } => {
-                self.leave(name.as_str(), owner, asker.map(|asker| asker.0))
-            }
+            C::LockLeave { name, owner, asker } => self.leave(name.as_str(), owner, *asker),
             C::LockRelease { name, token } => self.release(name.as_str(), *token),
-            C::SubmitRun { run, queue, spec } => self.submit(run, queue.as_str(), spec, false),
-            C::SubmitOwnedRun { run, queue, spec, owner: _ } => {
-                self.submit(run, queue.as_str(), spec, true)
+            C::SubmitRun { run, queue, spec } => self.submit(run, queue, spec, false, &[]),
+            C::SubmitOwnedRun { run, queue, spec, .. } => self.submit(run, queue, spec, true, &[]),
+            C::SubmitRunAfter { run, queue, spec, owner, after } => {
+                self.submit(run, queue, spec, owner.is_some(), after)
             }
-            // No history has incidents, callers, declines, extensions, data, Trainings, Optimizations, runs that wait for others, or Jobs that the machine steps itself.
-            C::SubmitRunAfter { .. }
-            | C::RetryLost { .. }
-            | C::RetryFrom { .. }
-            | C::StepJob { .. }
-            | C::RecordIncident { .. }
-            | C::ChangeAccess(_)
-            | C::By { .. }
-            | C::ChangeData(_)
-            | C::PackResults { .. }
-            | C::PackGames { .. }
-            | C::ExtendRun { .. }
-            | C::Keep { .. }
-            | C::ChangeTraining { .. }
-            | C::ChangeOptimization { .. }
-            | C::CopyPair { .. }
-            | C::ChangeRatings { .. }
-            | C::SetHealth(_)
-            | C::Notify(_)
-            | C::Decline { .. }
-            | C::FailDeclinedRun(_)
-            | C::CancelTask { .. } => Answer::Refused("Invalid"),
+            C::RetryRun { run, .. }
+            | C::RetryLost { run, .. }
+            | C::RetryFrom { run, .. }
+            | C::StepJob { run, .. }
+            | C::CancelTask { run, .. }
+            | C::PackResults { run, .. }
+            | C::PackGames { run, .. }
+            | C::ExtendRun { run, .. }
+            | C::CopyPair { run, .. }
+            | C::FailDeclinedRun(run) => self.on_run(run, command),
+            C::Decline { work_id, token, error: _ } => self.decline(work_id.0, *token),
+            C::Keep { work_id, artifact } => self.keep(work_id.0, *artifact),
+            C::ChangeData(change) => self.change_data(change),
+            C::ChangeAccess(change) => self.change_access(change),
+            C::ChangeTraining { training, change } => self.change_training(training, change),
+            C::ChangeOptimization { id, change } => self.change_optimization(id, change),
+            C::ChangeRatings { pool, change } => self.change_ratings(pool, change),
+            C::RecordIncident { node, incident } => self.record_incident(node, incident),
+            C::By { caller, command } => self.by(caller, command, expired),
+            C::SetHealth(absence) => self.set_health(*absence),
+            C::Notify(change) => self.notify(change),
             C::DisownRun { run } => self.disown(run),
             C::AdvanceRun { run, version, advance } => self.advance(run, *version, advance),
             C::CancelRun { run } => self.cancel_run(run),
-            C::RetryRun { run, index } => self.retry_run(run, *index),
             C::ForgetRun { run } => self.forget_run(run),
             C::Tick => Answer::Ticked(expired),
-            C::InitCluster { .. } | C::ChangeMembers { .. } | C::ChangeMode(_) => Answer::Done,
+            C::InitCluster { cluster_id } => self.name_cluster(cluster_id),
+            C::ChangeMembers { retired, automatic } => self.change_members(*retired, *automatic),
+            C::ChangeMode(change) => self.change_mode(*change),
             C::RaiseFormat { format } => self.raise_format(*format),
         }
-    }
-
-    fn raise_format(&mut self, format: u16) -> Answer {
-        self.format = self.format.max(format);
-        Answer::Done
     }
 
     fn start_held(&mut self, id: u64, token: Token) -> Answer {
@@ -358,6 +389,7 @@ impl Model {
             *started = Some(now);
             self.lapsed.remove(&row.id);
             row.attempts += 1;
+            row.past.starts += 1;
         }
         Answer::Done
     }
@@ -388,7 +420,7 @@ impl Model {
         &mut self,
         id: u64,
         token: Token,
-        brought: Option<&PairResult>,
+        brought: &WorkResult,
         then: &[NewItem],
     ) -> Answer {
         let row = self.rows.iter().find(|row| row.id == id).map(|row| &row.standing);
@@ -414,6 +446,8 @@ impl Model {
         for (new, _) in added.iter().filter(|(_, fresh)| *fresh) {
             self.stop_waiting(*new, id);
         }
+        let key = self.rows[at].key();
+        self.histories.iter_mut().filter(|it| it.key == key).for_each(|it| it.kept.clear());
         self.tell_end(at, Status::Completed);
         self.bring(at, brought);
         Answer::Completed(added)
@@ -449,7 +483,8 @@ impl Model {
 
     fn cancel_run(&mut self, run: &RunId) -> Answer {
         let Some(at) = self.runs.iter().position(|row| row.id == *run) else {
-            return Answer::Refused("UnknownRun");
+            let is_loop = self.loops.iter().any(|it| it.is(run));
+            return if is_loop { INVALID } else { Answer::Refused("UnknownRun") };
         };
         match &self.runs[at].outcome {
             Some(RunOutcome::Cancelled) => Answer::Done,
@@ -500,7 +535,7 @@ enum By {
 }
 
 /// SplitMix64, by its definition.
-fn split_mix(seed: u64) -> u64 {
+pub(super) fn split_mix(seed: u64) -> u64 {
     let mut z = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

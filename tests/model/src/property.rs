@@ -3,9 +3,12 @@
 mod bug;
 mod compare;
 mod concrete;
+mod coverage;
 mod crowded;
+mod draw;
 mod history;
 mod outages;
+mod records;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,6 +35,7 @@ struct Pairing {
     locks: Vec<Token>,
     arrays: Vec<WorkId>,
     asked: Vec<Command>,
+    answers: Vec<Answer>,
     last_token: BTreeMap<WorkId, Token>,
     acknowledged: BTreeSet<WorkId>,
     refused: BTreeSet<&'static str>,
@@ -68,6 +72,7 @@ impl Pairing {
                 self.arrays.extend(ids.iter().map(|(id, _)| *id));
             }
         }
+        self.answers.extend(answers);
         self.log.push((position, batch));
         self.note(&replies)?;
         self.note_locks();
@@ -158,7 +163,8 @@ impl Pairing {
         self.compare_events()?;
         for row in &self.model.runs {
             let run = machine.run(&row.id).expect("the model's runs exist");
-            let mut pairs = row.pairs.clone();
+            let reports = row.games.reports.iter();
+            let mut pairs = Vec::from_iter(reports.map(|it| (it.pair.0, it.pair.1, it.item)));
             pairs.sort_unstable();
             let kept: Vec<_> = (0_u16..)
                 .zip(&run.ledger.pairs)
@@ -169,7 +175,7 @@ impl Pairing {
             let fallen: Vec<_> = run.fallen.iter().map(|f| f.origin.clone()).collect();
             prop_assert_eq!(&fallen, &row.fallen);
             prop_assert_eq!((run.version, run.failures_count), (row.version, row.failures));
-            prop_assert_eq!(&run.outcome, &row.outcome);
+            prop_assert_eq!(&run.outcome.clone().map(compare::without_text), &row.outcome);
             prop_assert_eq!(machine.owned_runs().any(|(run, _)| *run == row.id), row.owned);
         }
         prop_assert_eq!(machine.runs().count(), self.model.runs.len());

@@ -69,7 +69,7 @@ impl Model {
             return Err(Answer::Refused("Invalid"));
         }
         let queue = request.queue.as_str();
-        if queue != "default" && !self.lanes.contains_key(queue) {
+        if !self.has_queue(queue) {
             return Err(Answer::Refused("UnknownQueue"));
         }
         let key = request.key.as_deref();
@@ -99,6 +99,7 @@ impl Model {
             created: self.now,
             awaited,
             recorded: true,
+            past: Default::default(),
         });
         Ok((id, true))
     }

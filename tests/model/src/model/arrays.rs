@@ -22,7 +22,7 @@ impl Model {
             return Answer::Refused("Invalid");
         }
         let queue = request.queue.as_str();
-        if queue != "default" && !self.lanes.contains_key(queue) {
+        if !self.has_queue(queue) {
             return Answer::Refused("UnknownQueue");
         }
         let key = request.key.as_deref();
@@ -63,6 +63,7 @@ impl Model {
                 created: self.now,
                 awaited: vec![],
                 recorded: false,
+                past: Default::default(),
             });
         }
         self.arrays.push((first, count, request.clone()));
@@ -119,7 +120,7 @@ impl Model {
             return Answer::Refused("Invalid");
         }
         let queue = row.request.queue.as_str();
-        if queue != "default" && !self.lanes.contains_key(queue) {
+        if !self.has_queue(queue) {
             return Answer::Refused("UnknownQueue");
         }
         let limit = self.lanes.get(queue).and_then(|lane| lane.settings.max_queued);
@@ -136,6 +137,7 @@ impl Model {
         let behind = self.behind(&self.rows[at].awaited);
         let row = &mut self.rows[at];
         row.attempts = 0;
+        row.past = Default::default();
         row.deliveries = row.deliveries.max(1);
         row.claims_lost = 0;
         row.standing =

@@ -19,31 +19,45 @@ impl Model {
         }
         // The first item of each group is determined before the claim. The next one of the group comes with
         // the next claim.
-        let is_other = |at: usize| only.is_some_and(|id| self.rows[at].id != id);
+        let is_other = |at: usize| match only {
+            Some(id) => self.rows[at].id != id,
+            None => self.is_kept_from(&self.rows[at], claim.node.as_str()),
+        };
         let excluded = (0..self.rows.len()).map(|at| is_other(at) || self.is_excluded(at));
         let excluded: Vec<bool> = excluded.collect();
         let mut walk = Walk::new(self, claim, only.is_none());
-        let mut answer = vec![];
-        while answer.len() < claim.limit as usize {
+        let (mut answer, mut waiting) = (vec![], vec![]);
+        while answer.len() + waiting.len() < claim.limit as usize {
             let Some((at, room)) = self.next_for(claim, &excluded, &mut walk) else {
                 break;
             };
-            let (token, deadline) = (self.grant(), self.now + claim.lease.0);
-            let now = self.now;
+            let (now, node, deadline) =
+                (self.now, claim.node.to_string(), self.now + claim.lease.0);
+            self.lanes.entry(self.rows[at].request.queue.to_string()).or_default().serve(now);
+            if let Some(until) = self.resume(at) {
+                // It has had its turn, and takes its room until this claim is over.
+                let token = Default::default();
+                self.rows[at].standing =
+                    Standing::Held { node, token, deadline, started: None, room };
+                waiting.push((at, until));
+                continue;
+            }
+            let token = self.grant();
             let row = &mut self.rows[at];
             if let (0, Standing::Open { since }) = (row.deliveries, &row.standing) {
                 self.waits.push((row.request.work_type.clone(), now - since));
             }
             row.deliveries += 1;
             row.recorded = true;
-            let node = claim.node.as_str().to_owned();
+            row.past.node = Some(node.clone());
             row.standing = Standing::Held { node, token, deadline, started: None, room };
             answer.push((row.id, token, deadline, row.attempts, row.deliveries));
-            let queue = row.request.queue.as_str().to_owned();
-            self.lanes.entry(queue).or_default().serve(now);
+        }
+        for &(at, until) in &waiting {
+            self.rows[at].standing = Standing::Waiting { until };
         }
         if only.is_none() {
-            walk.end(self, !answer.is_empty());
+            walk.end(self, answer.len() + waiting.len() > 0);
         }
         Answer::Claimed(answer)
     }
@@ -90,7 +104,9 @@ impl Model {
 
     /// Whether a row could start on the node if that were idle. Its group is not looked at.
     pub(super) fn may_start(&self, row: &Row, node: &str) -> bool {
+        let cap = || self.lane_of(row).settings.max_priority.unwrap_or(100);
         matches!(row.standing, Standing::Open { .. })
+            && (self.cluster.absence.is_none() || row.request.priority.min(cap()) >= 50)
             && !self.drained.contains_key(node)
             && self.may_leave(row)
             && self.has_room(row, 1)

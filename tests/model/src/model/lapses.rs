@@ -59,6 +59,7 @@ impl Model {
         if has_time && (fits || !reserves) {
             row.attempts += u32::from(started.is_some());
             row.claims_lost -= 1;
+            row.past.node = Some(node);
             self.reinstated += 1;
         } else {
             row.standing = before;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ringrift_core::id::Token;
+use ringrift_core::queue::lock::RequestId;
 
 use super::{Answer, HeldLock, Model};
 
@@ -52,7 +53,8 @@ impl Model {
         Answer::Queued(u32::try_from(place).expect("few"), *last)
     }
 
-    pub(super) fn leave(&mut self, name: &str, owner: &str, asker: Option<u64>) -> Answer {
+    pub(super) fn leave(&mut self, name: &str, owner: &str, asker: Option<RequestId>) -> Answer {
+        let asker = asker.map(|it| it.0);
         let Some(at) = self.locks.iter().position(|lock| lock.name == name) else {
             return Answer::Done;
         };

@@ -1,23 +1,82 @@
 //! The model's runs.
 
-use ringrift_core::command::PairResult;
+use ringrift_core::command::{Command, WorkResult};
 use ringrift_core::event::Event;
-use ringrift_core::id::RunId;
+use ringrift_core::id::{QueueName, RunId};
+use ringrift_core::machine::TaskState;
 use ringrift_core::queue::item::{Needs, NewItem, Origin, Payload};
 use ringrift_core::run::change::RunChange;
 use ringrift_core::run::report::RunKind;
 use ringrift_core::run::{Advance, RunOutcome, RunSpec};
 
-use super::{Answer, By, Model, Row, RunRow, Standing};
+use super::jobs::Job;
+use super::pairs::{COPY, Games};
+use super::{Answer, By, INVALID, Model, Row, RunRow, Standing};
+
+/// The model has no texts for people.
+pub(super) fn failed(reason: &str) -> RunOutcome {
+    RunOutcome::Failed { reason: reason.into(), message: String::new() }
+}
+
+impl RunRow {
+    fn ended_badly(&self) -> bool {
+        matches!(self.outcome, Some(RunOutcome::Failed { .. } | RunOutcome::Cancelled))
+    }
+
+    pub(super) fn count_failure(&mut self, origin: Origin) {
+        self.tasks.1 += u32::from(matches!(self.spec, RunSpec::Job(_)));
+        self.fallen.push(origin);
+        self.failures += 1;
+        self.version += 1;
+    }
+}
 
 impl Model {
+    /// The commands that need a known run.
+    pub(super) fn on_run(&mut self, id: &RunId, command: &Command) -> Answer {
+        use Command as C;
+        let Some(at) = self.runs.iter().position(|row| row.id == *id) else {
+            return Answer::Refused("UnknownRun");
+        };
+        match command {
+            C::RetryRun { index, .. } => self.retry(at, *index, false),
+            C::RetryLost { index, .. } => self.retry(at, *index, true),
+            C::RetryFrom { index, checkpoint, .. } => self.retry_from(at, *index, *checkpoint),
+            C::CancelTask { index, .. } => self.cancel_task(at, *index),
+            C::PackResults { blob, tasks, .. } => self.pack_results(at, *blob, tasks),
+            C::PackGames { blob, games, .. } => self.pack_games(at, *blob, *games),
+            C::ExtendRun { pairs_max, owner, .. } => self.extend(at, *pairs_max, owner.is_some()),
+            _ if self.runs[at].outcome.is_some() => Answer::Refused("RunEnded"),
+            C::StepJob { most, .. } => self.step_job(at, *most),
+            C::CopyPair { matchup, index, .. } => self.copy_pair(at, *matchup, *index),
+            C::FailDeclinedRun(_) => self.fail_declined(at),
+            other => panic!("not about a run: {other:?}"),
+        }
+    }
+
+    /// The unfinished rows of a task or pair.
+    pub(super) fn parts(&self, run: &RunId, matchup: u16, index: u32) -> Vec<usize> {
+        let is_it = |it: Origin| (&it.run, it.matchup, it.index) == (run, matchup, index);
+        let unfinished = (0..self.rows.len()).filter(|at| self.rows[*at].unfinished());
+        unfinished.filter(|at| self.rows[*at].origin().is_some_and(is_it)).collect()
+    }
+
+    fn drop_run(&mut self, id: &RunId) {
+        self.runs.retain(|row| row.id != *id);
+        self.histories.retain(|it| it.key.0.as_ref() != Some(id));
+        let own = self.rows.iter_mut().filter(|row| row.origin().is_some_and(|it| it.run == *id));
+        own.for_each(|row| row.past.logs.clear());
+    }
+
     pub(super) fn submit(
         &mut self,
         id: &RunId,
-        queue: &str,
+        queue: &QueueName,
         spec: &RunSpec,
         owned: bool,
+        after: &[RunId],
     ) -> Answer {
+        let (queue, job) = (queue.as_str(), Job::of(spec));
         if let Some(known) = self.runs.iter().find(|row| row.id == *id) {
             let same = known.spec == *spec && known.queue == queue;
             return if same { Answer::Run(false) } else { Answer::Refused("RunConflict") };
@@ -25,7 +84,19 @@ impl Model {
         if self.past_runs.contains(id) {
             return Answer::Refused("RunEnded");
         }
-        if queue != "default" && !self.lanes.contains_key(queue) {
+        if self.loops.iter().any(|it| it.is(id)) {
+            return Answer::Refused("RunConflict");
+        }
+        let may_succeed = |id| self.runs.iter().any(|it| &it.id == id && !it.ended_badly());
+        // The input counts as used even if the run is refused below.
+        if !after.iter().all(may_succeed)
+            || job.input.is_some_and(|it| !self.data.touch(it, self.now))
+        {
+            return INVALID;
+        }
+        let open = self.runs.iter().filter(|it| after.contains(&it.id) && it.outcome.is_none());
+        let after = open.map(|it| it.id.clone()).collect();
+        if !self.has_queue(queue) {
             return Answer::Refused("UnknownQueue");
         }
         if self.runs.len() >= self.bounds.runs {
@@ -33,7 +104,7 @@ impl Model {
             let oldest =
                 told.min_by_key(|row| (row.ended, row.id.clone())).map(|row| row.id.clone());
             let Some(oldest) = oldest else { return Answer::Refused("TooManyRuns") };
-            self.runs.retain(|row| row.id != oldest);
+            self.drop_run(&oldest);
             self.past_runs.push(oldest);
         }
         self.runs.push(RunRow {
@@ -43,7 +114,11 @@ impl Model {
             priority: spec.priority(),
             suspended: false,
             version: 0,
-            pairs: vec![],
+            job,
+            games: Games::default(),
+            after,
+            declines: vec![],
+            author: None,
             tasks: (0, 0),
             fallen: vec![],
             failures: 0,
@@ -106,6 +181,7 @@ impl Model {
     }
 
     pub(super) fn disown(&mut self, id: &RunId) -> Answer {
+        self.loops.retain(|it| !(it.is(id) && it.owned));
         match self.runs.iter().position(|row| row.id == *id) {
             Some(at) => {
                 if self.runs[at].outcome.is_none() {
@@ -118,38 +194,6 @@ impl Model {
         Answer::Done
     }
 
-    /// The histories use format 1, in which a Job does not know its failed tasks. So only the tasks that its end
-    /// cancelled can run again.
-    pub(super) fn retry_run(&mut self, id: &RunId, index: Option<u32>) -> Answer {
-        let stopped =
-            self.stops.iter().filter_map(|stop| self.rows.iter().find(|row| row.id == stop.id));
-        let is_stopping = stopped.filter_map(Row::origin).any(|part| part.run == *id);
-        let Some(row) = self.runs.iter_mut().find(|row| row.id == *id) else {
-            return Answer::Refused("UnknownRun");
-        };
-        let RunSpec::Job(spec) = &row.spec else { return Answer::Refused("Invalid") };
-        let is_kept_back = row.owned || row.tasks != (0, 0);
-        if index.is_some() || (row.outcome.is_some() && is_kept_back) {
-            return Answer::Refused("Invalid");
-        }
-        if row.outcome.is_some() && is_stopping {
-            return Answer::Refused("RunStopping");
-        }
-        if matches!(row.outcome, None | Some(RunOutcome::Succeeded)) {
-            return Answer::Retried(0);
-        }
-        if row.queue != "default" && !self.lanes.contains_key(&row.queue) {
-            return Answer::Refused("UnknownQueue");
-        }
-        let tasks = spec.completions;
-        row.outcome = None;
-        row.version += 1;
-        row.failures = 0;
-        row.fallen.clear();
-        self.tell(Event::RunRetried { run: id.clone(), tasks });
-        Answer::Retried(tasks)
-    }
-
     pub(super) fn forget_run(&mut self, id: &RunId) -> Answer {
         let Some(at) = self.runs.iter().position(|row| row.id == *id) else {
             let before = self.past_runs.len();
@@ -160,7 +204,7 @@ impl Model {
         if self.runs[at].outcome.is_none() || self.runs[at].owned {
             return Answer::Refused("Invalid");
         }
-        self.runs.remove(at);
+        self.drop_run(id);
         Answer::Done
     }
 
@@ -218,8 +262,28 @@ impl Model {
         self.runs[at].ended = self.now;
         self.runs[at].suspended = false;
         let id = self.runs[at].id.clone();
+        self.runs[at].declines.clear();
+        // A cancelled run waits again if it is retried.
+        self.runs[at].after.retain(|_| outcome == RunOutcome::Cancelled);
+        for part in self.rows.iter().filter(|row| row.unfinished()).filter_map(Row::origin) {
+            let task = self.runs[at].job.tasks.get_mut(part.index as usize);
+            task.into_iter().filter(|_| part.run == id).for_each(|it| it.replay += 1);
+        }
         self.end_parts(|part| part.run == id);
-        self.tell(Event::RunEnded { run: id, outcome });
+        self.tell(Event::RunEnded { run: id.clone(), outcome });
+        if !self.runs[at].ended_badly() {
+            return self.runs.iter_mut().for_each(|run| run.after.retain(|it| *it != id));
+        }
+        let mut followers = Vec::from_iter(0..self.runs.len());
+        followers.retain(|at| self.runs[*at].after.contains(&id));
+        followers.sort_by_key(|at| self.runs[*at].id.clone());
+        followers.iter().for_each(|at| self.runs[*at].version += 1);
+        for at in followers.into_iter().rev() {
+            if self.runs[at].outcome.is_none() {
+                self.reached.push("a run that fails with another");
+                self.end_run(at, failed("DependencyFailed"));
+            }
+        }
     }
 
     fn end_parts(&mut self, which: impl Fn(&Origin) -> bool) {
@@ -239,36 +303,26 @@ impl Model {
         run.outcome.is_none().then_some((origin, run))
     }
 
-    pub(super) fn bring(&mut self, at: usize, brought: Option<&PairResult>) {
-        let work = self.rows[at].id;
-        let Some((origin, run)) = self.run_of(at) else {
-            return;
-        };
-        if matches!(run.spec, RunSpec::Job(_)) {
-            run.tasks.0 += 1;
-            run.version += 1;
-            return;
+    pub(super) fn bring(&mut self, at: usize, brought: &WorkResult) {
+        let (item, node, format) = (self.rows[at].id, self.rows[at].past.node.clone(), self.format);
+        let Some((origin, run)) = self.run_of(at) else { return };
+        run.declines.retain(|it| Some(&it.1) != node.as_ref());
+        if !matches!(run.spec, RunSpec::Job(_)) {
+            return self.bring_pair(at, brought.pair.as_ref(), &brought.text);
         }
-        if run.pairs.iter().any(|(m, i, _)| (*m, *i) == (origin.matchup, origin.index)) {
-            return;
+        if format >= 2 {
+            run.job.finish(origin.index, item, &brought.text);
         }
-        if brought.is_some_and(|pair| pair.games.iter().all(|game| game.score.is_ok())) {
-            run.pairs.push((origin.matchup, origin.index, work));
-            run.version += 1;
-        } else {
-            self.lose(at);
-        }
+        run.tasks.0 += 1;
+        run.version += 1;
     }
 
     pub(super) fn lose(&mut self, at: usize) {
-        let Some((origin, run)) = self.run_of(at) else {
-            return;
-        };
-        if matches!(run.spec, RunSpec::Job(_)) {
-            run.tasks.1 += 1;
+        let (item, format) = (self.rows[at].id, self.format);
+        let Some((origin, run)) = self.run_of(at).filter(|it| it.0.replay != COPY) else { return };
+        if let Some(task) = run.job.tasks.get_mut(origin.index as usize).filter(|_| format >= 2) {
+            task.end = Some((TaskState::Failed, Some(item)));
         }
-        run.fallen.push(origin);
-        run.failures += 1;
-        run.version += 1;
+        run.count_failure(origin);
     }
 }

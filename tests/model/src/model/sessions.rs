@@ -97,7 +97,8 @@ impl Model {
 /// Whether work could not end or be kept without it.
 fn goes_on(command: &Command) -> bool {
     use Command::{
-        Cancel, CancelArray, CancelRun, Complete, DisownRun, Fail, Heartbeat, Release, Start,
+        Cancel, CancelArray, CancelRun, CancelTask, Complete, Decline, DisownRun, Fail,
+        FailDeclinedRun, Heartbeat, Release, Start,
     };
     matches!(
         command,
@@ -109,6 +110,9 @@ fn goes_on(command: &Command) -> bool {
             | Cancel { .. }
             | CancelArray { .. }
             | CancelRun { .. }
+            | CancelTask { .. }
+            | Decline { .. }
+            | FailDeclinedRun(_)
             | DisownRun { .. }
     )
 }

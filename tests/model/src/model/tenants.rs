@@ -91,6 +91,10 @@ impl Model {
         Answer::Done
     }
 
+    pub(super) fn has_queue(&self, queue: &str) -> bool {
+        queue == "default" || self.lanes.contains_key(queue)
+    }
+
     pub(super) fn queued(&self, queue: &str) -> u64 {
         let of = |row: &&super::Row| row.request.queue.as_str() == queue;
         self.rows.iter().filter(of).filter(|row| row.unfinished() && !row.is_held()).count() as u64
@@ -207,10 +211,11 @@ impl Model {
 
     pub(super) fn set_capacity(
         &mut self,
-        node: &str,
+        node: &NodeId,
         capacity: Option<&Capacity>,
         by: ReportedBy,
     ) -> Answer {
+        let node = node.as_str();
         if by == ReportedBy::Agent
             && matches!(self.nodes.get(node), Some((_, ReportedBy::Operator)))
         {

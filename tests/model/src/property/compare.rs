@@ -3,12 +3,20 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
-use ringrift_core::event::Recorded;
+use ringrift_core::event::{Event, Recorded};
 use ringrift_core::queue::lock::{Notified, RequestId};
+use ringrift_core::run::RunOutcome;
 use ringrift_core::time::Moment;
 
 use super::Pairing;
 use crate::model::HeldLock;
+
+pub(super) fn without_text(mut outcome: RunOutcome) -> RunOutcome {
+    if let RunOutcome::Failed { message, .. } = &mut outcome {
+        message.clear();
+    }
+    outcome
+}
 
 impl Pairing {
     pub(super) fn compare_events(&self) -> Result<(), TestCaseError> {
@@ -17,10 +25,13 @@ impl Pairing {
             let (at, event) = (Moment(*at), event.clone());
             Recorded { seq, at, event }
         });
-        prop_assert_eq!(
-            page.events.into_iter().cloned().collect::<Vec<_>>(),
-            told.collect::<Vec<_>>()
-        );
+        let mut recorded: Vec<_> = page.events.into_iter().cloned().collect();
+        for it in &mut recorded {
+            if let Event::RunEnded { outcome, .. } = &mut it.event {
+                *outcome = without_text(outcome.clone());
+            }
+        }
+        prop_assert_eq!(recorded, told.collect::<Vec<_>>());
         let last = self.model.events.len() as u64;
         prop_assert_eq!((page.first_kept, page.gap, page.next), (1, false, last));
         Ok(())

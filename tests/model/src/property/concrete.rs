@@ -32,7 +32,7 @@ fn needing(spec: RunSpec, needs: Needs) -> RunSpec {
 }
 
 impl Pairing {
-    fn pick(&self, pick: usize) -> (WorkId, Token) {
+    pub(super) fn pick(&self, pick: usize) -> (WorkId, Token) {
         let none = (WorkId(999), Token::default());
         // Recent grants are the interesting ones.
         let recent = self.granted.len().saturating_sub(12);
@@ -85,6 +85,7 @@ impl Pairing {
             Op::CancelRun(run) => Command::CancelRun { run: run_id(run) },
             Op::Exactly(command) => *command,
             Op::Tick => Command::Tick,
+            Op::Drawn(topic, seed) => self.draw(topic, seed),
             Op::RaiseFormat => Command::RaiseFormat { format: FORMAT },
             other @ (Op::Lock { .. }
             | Op::Leave { .. }

@@ -115,10 +115,31 @@ pub(super) enum Op {
     ForgetRun(usize),
     Tick,
     RaiseFormat,
+    /// A command that this seed draws to suit the state.
+    Drawn(Topic, u64),
     /// A command that needs no picks.
     Exactly(Box<ringrift_core::command::Command>),
     /// A command from before once more: a retry after a lost reply.
     Again(usize),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Topic {
+    Claim,
+    Holder,
+    Checkpoint,
+    Copies,
+    Catalog,
+    Run,
+    Job,
+    Retry,
+    Pairs,
+    Cluster,
+    Access,
+    Notify,
+    Ratings,
+    Training,
+    Optimization,
 }
 
 impl Op {

@@ -1,0 +1,47 @@
+//! The model's nodes that get no items of a run for a while.
+
+use ringrift_core::id::Token;
+use ringrift_core::queue::item::Cause;
+use ringrift_core::run::RunSpec;
+
+use super::runs::failed;
+use super::{Answer, INVALID, Model, Row, Standing};
+
+impl Model {
+    pub(super) fn decline(&mut self, id: u64, token: Token) -> Answer {
+        let at = match self.held(id, token) {
+            Err(refused) => return refused,
+            Ok(at) => at,
+        };
+        let (now, node) = (self.now, self.rows[at].past.node.clone().expect("a holder"));
+        let Some((_, run)) = self.run_of(at) else { return INVALID };
+        run.declines.push((now, node, at));
+        self.give_back(id, token, 0)
+    }
+
+    pub(super) fn fail_declined(&mut self, run: usize) -> Answer {
+        let last = self.runs[run].declines.iter().max_by_key(|(at, node, _)| (at, node));
+        let Some(&(_, _, at)) = last else { return INVALID };
+        if self.rows[at].unfinished() {
+            self.stop(at);
+            self.rows[at].attempts += 1;
+            self.rows[at].past.starts += 1;
+            self.die(at, Cause::Final);
+        }
+        self.runs[run].version += 1;
+        let is_job = matches!(self.runs[run].spec, RunSpec::Job(_));
+        self.end_run(run, failed(if is_job { "TasksFailed" } else { "PairUnplayable" }));
+        Answer::Done
+    }
+
+    /// Whether the node has declined the row's run, or has played the pair that the row copies.
+    pub(super) fn is_kept_from(&self, row: &Row, node: &str) -> bool {
+        let (Standing::Open { since }, Some(part)) = (&row.standing, row.origin()) else {
+            return false;
+        };
+        let declines = self.runs.iter().filter(|it| it.id == part.run).flat_map(|it| &it.declines);
+        let copied = row.past.avoids.as_ref().map(|node| (since, node));
+        let mut all = declines.map(|(at, node, _)| (at, node)).chain(copied);
+        all.any(|(at, other)| other == node && self.now < at + 600_000)
+    }
+}

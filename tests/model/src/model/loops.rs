@@ -1,0 +1,166 @@
+//! The life cycle of Trainings and Optimizations, without their runs, models and blobs.
+//!
+//! Neither modelled nor issued: of a Training `Crown`, `Replay`, `Update`, `Retrain`, and all steps but `Open`, `Rated`
+//! and `End`; of an Optimization the step `Submit`. The model panics on them.
+
+use ringrift_core::event::{Event, TrainingNews};
+use ringrift_core::id::{QueueName, RunId};
+use ringrift_core::optimization::{OptimizationChange, OptimizationSpec, OptimizationStep};
+use ringrift_core::training::{TrainingChange, TrainingSpec, TrainingState, TrainingStep};
+
+use super::{Answer, INVALID, Model};
+
+#[derive(Debug, Clone, PartialEq)]
+enum Spec {
+    Training(Box<TrainingSpec>),
+    Optimization(Box<OptimizationSpec>),
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Loop {
+    /// Id, queue and spec, as it was started.
+    start: Option<(RunId, QueueName, Spec)>,
+    pub(crate) owned: bool,
+    pub(crate) started: u64,
+    pub(crate) version: u64,
+    pub(crate) resumed: u64,
+    pub(crate) is_paused: bool,
+    pub(crate) is_complete: bool,
+    /// Those that were opened, or learnt from.
+    pub(crate) generations: u32,
+    /// The last generation, if a person has changed it.
+    pub(crate) last: Option<u32>,
+}
+
+impl Loop {
+    pub(crate) fn is(&self, id: &RunId) -> bool {
+        self.start.as_ref().is_some_and(|it| it.0 == *id)
+    }
+
+    pub(crate) fn is_training(&self) -> bool {
+        matches!(self.start, Some((_, _, Spec::Training(_))))
+    }
+
+    fn enter(&mut self, state: TrainingState) -> Option<(u32, TrainingNews)> {
+        let old = (self.is_paused, self.is_complete);
+        self.is_paused = state == TrainingState::Paused;
+        self.is_complete = state == TrainingState::Complete;
+        (old != (self.is_paused, self.is_complete)).then_some((0, TrainingNews::State(state)))
+    }
+}
+
+impl Model {
+    fn start_loop(&mut self, id: &RunId, queue: QueueName, spec: Spec, owned: bool) -> Answer {
+        let has_queue = self.has_queue(queue.as_str());
+        let start = Some((id.clone(), queue, spec));
+        let new = Loop { start, owned, started: self.now, ..Loop::default() };
+        match self.loops.iter().find(|it| it.is(id)) {
+            Some(known) if known.start == new.start => Answer::Run(false),
+            Some(known) if known.is_training() == new.is_training() => INVALID,
+            Some(_) => Answer::Refused("RunConflict"),
+            None if self.runs.iter().any(|it| it.id == *id) => Answer::Refused("RunConflict"),
+            None if owned && self.past_runs.contains(id) => Answer::Refused("RunEnded"),
+            None if !has_queue => Answer::Refused("UnknownQueue"),
+            None => {
+                let news = TrainingNews::State(TrainingState::Running);
+                self.tell(match new.is_training() {
+                    true => Event::OfTraining { training: id.clone(), generation: 0, news },
+                    false => Event::OptimizationStarted { optimization: id.clone() },
+                });
+                self.loops.push(new);
+                Answer::Run(true)
+            }
+        }
+    }
+
+    fn forget_loop(&mut self, id: &RunId) -> Answer {
+        let before = self.loops.len();
+        self.loops.retain(|it| !(it.is(id) && !it.owned && (it.is_paused || it.is_complete)));
+        if self.loops.len() < before { Answer::Done } else { INVALID }
+    }
+
+    pub(super) fn change_training(&mut self, id: &RunId, change: &TrainingChange) -> Answer {
+        use TrainingChange as T;
+        let row = match (
+            change.clone(),
+            self.loops.iter_mut().find(|it| it.is(id) && it.is_training()),
+        ) {
+            (T::Start { queue, spec, owner }, _) => {
+                return self.start_loop(id, queue, Spec::Training(spec), owner.is_some());
+            }
+            (T::Discard, _) => {
+                self.loops.retain(|it| !(it.is(id) && it.is_training() && it.owned));
+                return Answer::Done;
+            }
+            (_, None) => return Answer::Refused("UnknownRun"),
+            (_, Some(row)) => row,
+        };
+        let news = match *change {
+            T::Forget => return self.forget_loop(id),
+            T::Pause => row.enter(TrainingState::Paused),
+            T::Resume { generations: Some(last) } if last < row.generations.max(1) => {
+                return INVALID;
+            }
+            T::Resume { generations } => {
+                (row.resumed, row.last) = (self.now, generations.or(row.last));
+                row.enter(TrainingState::Running)
+            }
+            T::Step { version, .. } if version != row.version => {
+                return Answer::Refused("StaleRun");
+            }
+            T::Step { step: TrainingStep::End, .. } => row.enter(TrainingState::Complete),
+            T::Step { step: TrainingStep::Open(_), .. } => {
+                row.generations += 1;
+                None
+            }
+            T::Step { step: TrainingStep::Rated(against, pairs), generation, .. } => {
+                if generation > row.generations {
+                    return INVALID;
+                }
+                Some((generation, TrainingNews::Rated { against, pairs }))
+            }
+            _ => panic!("the model lacks {change:?}"),
+        };
+        row.version += 1;
+        if let Some((generation, news)) = news {
+            self.tell(Event::OfTraining { training: id.clone(), generation, news });
+        }
+        Answer::Done
+    }
+
+    pub(super) fn change_optimization(
+        &mut self,
+        id: &RunId,
+        change: &OptimizationChange,
+    ) -> Answer {
+        use OptimizationChange as O;
+        if let O::Start { queue, spec, owner } = change.clone() {
+            return self.start_loop(id, queue, Spec::Optimization(spec), owner.is_some());
+        }
+        let Some(at) = self.loops.iter().position(|it| it.is(id) && !it.is_training()) else {
+            return Answer::Refused("UnknownRun");
+        };
+        let row = &mut self.loops[at];
+        match change {
+            O::Forget => return self.forget_loop(id),
+            O::Pause => row.is_paused = true,
+            O::Resume => (row.is_paused, row.resumed) = (false, self.now),
+            O::Step { started, version, .. }
+                if (started.0, *version) != (row.started, row.version) =>
+            {
+                return Answer::Refused("StaleRun");
+            }
+            O::Step { step: OptimizationStep::Learnt(_), .. } => row.generations += 1,
+            O::Step { step: OptimizationStep::Judged(test), .. } => {
+                row.is_complete = true;
+                self.tell(Event::OptimizationEnded {
+                    optimization: id.clone(),
+                    verdict: test.verdict,
+                });
+            }
+            _ => panic!("the model lacks {change:?}"),
+        }
+        self.loops[at].version += 1;
+        Answer::Done
+    }
+}

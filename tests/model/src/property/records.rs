@@ -1,0 +1,163 @@
+//! Compares the state that only drawn commands change. The runner shrinks a panic like any other failure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ringrift_core::data::DataChange;
+use ringrift_core::id::WorkId;
+use ringrift_core::machine::{Machine, TaskState};
+use ringrift_core::ratings::Counted;
+use ringrift_core::run::games::KeptReport;
+use ringrift_core::time::Moment;
+use ringrift_core::training::TrainingState;
+
+use super::history::{queue_name, run_id};
+use crate::model::Model;
+
+pub(super) fn compare(machine: &Machine, model: &Model) {
+    for part in [catalog, items, runs, cluster, ratings, loops] {
+        part(machine, model);
+    }
+}
+
+fn catalog(machine: &Machine, model: &Model) {
+    let (catalog, data, frozen) = (machine.catalog(), &model.data, machine.freeze());
+    assert_eq!(catalog.blobs().len(), data.blobs.len());
+    for row in &data.blobs {
+        assert_eq!(catalog.blobs().get(&row.id), Some(&row.record));
+        assert_eq!(BTreeSet::from_iter(catalog.parts(&row.id)), row.parts);
+        assert_eq!(catalog.is_available(row.id), data.is_available(row.id));
+        for (queue, name) in &row.uploads {
+            assert_eq!(catalog.name(&row.id, Some(queue)), name.as_ref());
+        }
+    }
+    for queue in (0..3).map(queue_name) {
+        let usage = catalog.usage(&queue);
+        assert_eq!((usage.bytes, usage.bytes_max), data.usage(&queue));
+        assert_eq!(usage.blobs, data.ids(|it| it.uploads.contains_key(&queue)).len());
+    }
+    assert_eq!(*catalog.lost(), data.ids(|it| it.is_lost()));
+    assert_eq!(*catalog.pinned(), data.ids(|it| it.pinned));
+    assert_eq!(catalog.store().blobs, data.ids(|it| it.stored));
+    assert_eq!(catalog.store().location, data.store);
+    assert_eq!((catalog.lasting(), catalog.alarm()), (&data.lasting, data.alarm));
+    assert_eq!(frozen.live_blobs(), model.needed_blobs(false));
+    assert_eq!(frozen.essential_blobs(), model.needed_blobs(true));
+    // By then only the blobs of the last entry are within their grace.
+    let later = machine.now().0 + 600_000;
+    let spare = frozen.clean_up(Moment(later)).into_iter().flat_map(|change| match change {
+        DataChange::Forget { blobs, .. } => blobs,
+        other => panic!("no clean-up: {other:?}"),
+    });
+    assert_eq!(BTreeSet::from_iter(spare), model.spare_blobs(later));
+}
+
+fn items(machine: &Machine, model: &Model) {
+    for row in &model.rows {
+        let (item, key) = (machine.item(WorkId(row.id)).expect("no arrays"), row.key());
+        assert_eq!(item.origin(), row.origin().as_ref());
+        assert_eq!(machine.starts(item.id).unwrap_or(item.attempts.into()), row.past.starts);
+        for attempt in 0..3 {
+            let log = row.past.logs.iter().find(|it| it.attempt == attempt);
+            assert_eq!(machine.log_copy(item.id, attempt).as_ref(), log);
+        }
+        let history = model.histories.iter().find(|it| it.key == key).cloned().unwrap_or_default();
+        let current =
+            history.current().filter(|it| model.format >= 11 || model.data.is_available(*it));
+        assert_eq!(machine.checkpoint_of(item), current);
+        assert_eq!(machine.fallback_of(item), history.fallback);
+        let kept = history.kept.iter().filter(|_| model.format >= 11).map(|it| (it.tree, it.at));
+        let listed = machine.checkpoints_of(item).iter().map(|it| (it.tree, it.at.0));
+        assert_eq!(Vec::from_iter(listed), Vec::from_iter(kept));
+    }
+}
+
+fn runs(machine: &Machine, model: &Model) {
+    for row in &model.runs {
+        let run = machine.run(&row.id).expect("compared before");
+        for (index, expected) in (0..).zip(&row.job.tasks) {
+            let task = machine.task(&row.id, index).expect("a task");
+            let item = task.work_id.filter(|_| task.state != TaskState::Cancelled);
+            assert_eq!(Some((task.state, item.map(|id| id.0))), model.task(row, index));
+            assert_eq!(
+                task.text.filter(|_| task.state == TaskState::Done),
+                expected.result.as_deref()
+            );
+        }
+        for it in &row.games.reports {
+            let report = it.packed.map_or(KeptReport::Text(it.text.clone()), KeptReport::Stored);
+            assert_eq!(run.ledger.games.report(it.pair.0, it.pair.1), Some(report));
+        }
+        assert_eq!(machine.copies_of(&row.id).map(|it| (it.same, it.other)), row.games.compared);
+        assert!(row.games.extended_to.is_none_or(|pairs| pairs == run.spec.pairs_max()));
+        assert_eq!(machine.author_of_run(&row.id), row.author.as_ref());
+    }
+}
+
+fn cluster(machine: &Machine, model: &Model) {
+    let (own, access, now) = (&model.cluster, machine.access(), machine.now());
+    assert_eq!((machine.cluster_id(), machine.format()), (own.name.as_str(), model.format));
+    assert_eq!((machine.mode(), machine.absence()), (own.mode, own.absence));
+    assert!((0..3).all(|id| machine.members().is_retired(id) == own.retired.contains(&id)));
+    let author = |seq| Some((seq, machine.author_of_event(seq)?.clone()));
+    assert_eq!(Vec::from_iter((1..=machine.last_event()).filter_map(author)), own.authors);
+    assert_eq!(machine.deliveries(), &model.deliveries);
+    let mut tokens = Vec::from_iter(&model.access.tokens);
+    tokens.retain(|it| it.expires.is_none_or(|end| end > now));
+    tokens.sort_by_key(|it| &it.principal.name);
+    assert_eq!(Vec::from_iter(access.tokens(now)), tokens);
+    assert_eq!(*access.identities(), BTreeMap::from_iter(model.access.identities.clone()));
+    assert_eq!(access.pod_keys(), model.access.pod_keys);
+    let keys = access.generations(now);
+    let keys = [*keys.accepted.end(), keys.sealing, *keys.accepted.start()].map(|it| it as usize);
+    let older = |age: u64| model.access.rotations.iter().filter(|at| **at + age <= now.0).count();
+    assert_eq!(keys, [0, 60_000, 120_000].map(older));
+}
+
+/// Each result as players and score, with the players of a pair in the order of their names.
+fn one_by_one(rows: impl Iterator<Item = ([String; 2], Counted)>) -> Vec<String> {
+    let mut all = vec![];
+    for ([first, second], counted) in rows {
+        let (players, counts) = match counted {
+            Counted::Games(it) => (format!("game {first} {second}"), it.to_vec()),
+            Counted::Pairs(it) if first < second => (format!("{first} {second}"), it.to_vec()),
+            Counted::Pairs(it) => (format!("{second} {first}"), it.into_iter().rev().collect()),
+        };
+        for (score, count) in counts.into_iter().enumerate() {
+            all.extend(vec![format!("{players} {score}"); count as usize]);
+        }
+    }
+    all.sort();
+    all
+}
+
+fn ratings(machine: &Machine, model: &Model) {
+    let imports = &model.cluster.imports;
+    assert!(machine.ratings().keys().eq(BTreeSet::from_iter(imports.iter().map(|it| &it.0))));
+    for (name, pool) in machine.ratings() {
+        let named =
+            pool.results().map(|(two, it)| (two.map(|at| pool.players[at].name.clone()), it));
+        let imported = imports.iter().filter(|it| it.0 == *name).flat_map(|it| it.2.clone());
+        assert_eq!(one_by_one(named), one_by_one(imported));
+    }
+}
+
+fn loops(machine: &Machine, model: &Model) {
+    for id in (0..4).map(run_id) {
+        let expected = |is_training: bool| {
+            let it = model.loops.iter().find(|it| it.is(&id) && it.is_training() == is_training)?;
+            let numbers = [it.started, it.resumed, it.version, it.generations.into()];
+            Some((numbers, it.last.unwrap_or(9), it.owned, [it.is_paused, it.is_complete]))
+        };
+        let training = machine.trainings().get(&id).map(|it| {
+            let numbers = [it.started.0, it.resumed.0, it.version, it.generations.len() as u64 - 1];
+            let state = [TrainingState::Paused, TrainingState::Complete].map(|one| it.state == one);
+            (numbers, it.spec.generations, it.owner.is_some(), state)
+        });
+        let optimization = machine.optimizations().get(&id).map(|it| {
+            let numbers = [it.started.0, it.resumed.0, it.version, it.learnt.into()];
+            let state = [it.is_paused, it.confirmation.is_some()];
+            (numbers, it.spec.generations, it.owner.is_some(), state)
+        });
+        assert_eq!([training, optimization], [true, false].map(expected));
+    }
+}
