@@ -34,9 +34,10 @@ impl Server {
         let home = dir.join("home");
         fs::create_dir(&home).unwrap();
         let port = free_port().unwrap();
+        // Compressing a debug build of the agent takes ten seconds of CPU time for each machine.
         let server = format!(
             "Port {port}\nListenAddress 127.0.0.1\nHostKey {}\nAuthorizedKeysFile {}\nStrictModes no\nUsePAM no\n\
-             PermitRootLogin yes\nPidFile none\nForceCommand cd {home} && HOME={home} exec sh -c \
+             PermitRootLogin yes\nPidFile none\nCompression no\nForceCommand cd {home} && HOME={home} exec sh -c \
              \"$SSH_ORIGINAL_COMMAND\"\n",
             at("host"),
             at("user.pub"),
