@@ -93,7 +93,10 @@ impl Model {
         let played = run.games.reports.iter().find(|it| it.pair == pair).map(|it| it.node.clone());
         let plays = || self.rows[*self.parts(&run.id, matchup, index).first()?].past.node.clone();
         let node = played.or_else(plays);
-        if node.is_none() || run.games.copied.contains(&pair) {
+        if node.is_none()
+            || (self.format >= 11 && run.suspended)
+            || run.games.copied.contains(&pair)
+        {
             return Answer::Done;
         }
         // The real limit is over an hour, and no history holds a claim for so long.

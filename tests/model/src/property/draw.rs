@@ -246,8 +246,10 @@ impl Dice<'_> {
             0 => Op::CancelRun(number),
             1 => Op::DisownRun(number),
             2..4 => Op::ForgetRun(number),
-            // The gauntlet is never suspended: the machine would let nodes claim a later `CopyPair`, and the model would not.
-            4..6 if number == GAUNTLET => Op::ChangeRun(number, None, Some(self.of(&[49, 50]))),
+            // Format 10 lets nodes claim the copy of a pair in a suspended run, which the model does not imitate.
+            4..6 if number == GAUNTLET && self.state.machine.format() < 11 => {
+                Op::ChangeRun(number, None, Some(self.of(&[49, 50])))
+            }
             4..6 => Op::ChangeRun(number, Some(self.one_in(2)), self.maybe(self.of(&[49, 50]))),
             6..8 => return Command::FailDeclinedRun(run_id(number)),
             _ => return self.submit(number),

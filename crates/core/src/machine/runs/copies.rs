@@ -3,7 +3,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use crate::command::{Command, FORMAT_WITH_REACTIONS, Refusal, Reply};
+use crate::command::{Command, FORMAT_11, FORMAT_WITH_REACTIONS, Refusal, Reply};
 use crate::event::Event;
 use crate::id::{NodeId, RunId, WorkId};
 use crate::machine::items::admission::Source;
@@ -122,6 +122,10 @@ impl Machine {
         let pairs = run.ledger.pairs.get(usize::from(matchup));
         let (pairs, mut copy) =
             pairs.zip(pair_item(run, origin)).ok_or_else(|| invalid("matchup", "is not known"))?;
+        // The run may have been suspended since the leader looked.
+        if self.facts.format >= FORMAT_11 && self.run_waits(id).is_some() {
+            return Ok(Reply::Done);
+        }
         let accepted = pairs.get(&index).map(|pair| &pair.node);
         let first = self.items_of(id, matchup).find(|(_, it)| it.index == index);
         // The first item has failed meanwhile, or its match-up is decided.
