@@ -6,7 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use indicatif::HumanBytes;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
-use ringrift_wire::artifact::{CheckpointFallback, CheckpointStatus};
+use ringrift_wire::artifact::CheckpointStatus;
 use ringrift_wire::exact::ExactJson;
 use ringrift_wire::run::{FailureStatus, RunStatus};
 use ringrift_wire::task::{ResultPage, Task, TaskPage, TaskStatus};
@@ -66,10 +66,6 @@ struct WithResult<'a> {
     starts: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     checkpoint: Option<BlobId>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    checkpoints: Vec<CheckpointStatus>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    fallback: Option<Box<CheckpointFallback>>,
 }
 
 async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<ExitCode, Failure> {
@@ -93,18 +89,9 @@ async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<Exi
     let usage = usage.ok().and_then(Result::ok);
     // The task may have no item yet, or a forgotten one.
     let item = client.get::<WorkItem>(&format!("/work/{}", in_path(&task.task))).await;
-    let (starts, checkpoint, checkpoints, fallback) =
-        item.map(|it| (it.starts, it.checkpoint, it.checkpoints, it.fallback)).unwrap_or_default();
+    let (starts, checkpoint) = item.map(|it| (it.starts, it.checkpoint)).unwrap_or_default();
     if json {
-        output::json(&WithResult {
-            task,
-            result,
-            usage,
-            starts,
-            checkpoint,
-            checkpoints,
-            fallback,
-        })?;
+        output::json(&WithResult { task, result, usage, starts, checkpoint })?;
         return Ok(ExitCode::SUCCESS);
     }
     let lines = [
@@ -114,8 +101,8 @@ async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<Exi
         ("attempts", Some(task.attempts.to_string())),
         ("starts", starts.map(|starts| starts.to_string())),
         ("checkpoint", checkpoint.map(String::from)),
-        ("history", history(&checkpoints)),
-        ("fallback", fallback.map(|it| it.to_string())),
+        ("history", history(&task.checkpoints)),
+        ("fallback", task.fallback.map(|it| it.to_string())),
         ("took", task.seconds.map(output::took)),
         ("used", usage.map(used)),
         ("work item", task.work_id.clone()),

@@ -128,7 +128,7 @@ pub enum DataChange {
         /// All of them.
         nodes: BTreeSet<NodeId>,
     },
-    /// Keeps blobs that are on their way to the object store. A pinned checkpoint also stays in its task's history.
+    /// Keeps blobs that are on their way to the object store. A task's newest pinned checkpoint also stays in its history.
     Pin {
         /// The blobs.
         blobs: Vec<BlobId>,

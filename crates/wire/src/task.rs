@@ -8,6 +8,7 @@ use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::artifact::{CheckpointFallback, CheckpointStatus};
 use crate::exact::ExactJson;
 
 words! {
@@ -53,6 +54,12 @@ pub struct Task {
     /// Its last error, with the last lines of output.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The checkpoints that it keeps, the newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checkpoints: Vec<CheckpointStatus>,
+    /// Its last start without its newest checkpoint.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fallback: Option<CheckpointFallback>,
 }
 
 /// Query of `GET /runs/{run_id}/tasks`.

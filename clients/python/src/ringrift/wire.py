@@ -791,6 +791,20 @@ class Submitted(TypedDict):
     success: bool
 
 
+class CheckpointStatus(TypedDict):
+    digest: str
+    lost: bool
+    stored_at: float
+
+
+class _CheckpointFallback(TypedDict):
+    lost: str
+
+
+class CheckpointFallback(_CheckpointFallback, total=False):
+    checkpoint: Optional[str]
+
+
 TaskStatus = Literal["waiting", "running", "done", "failed", "cancelled"]
 
 
@@ -802,7 +816,9 @@ class _Task(TypedDict):
 
 
 class Task(_Task, total=False):
+    checkpoints: List[CheckpointStatus]
     error: Optional[str]
+    fallback: Optional[CheckpointFallback]
     node_id: Optional[str]
     parameters: Dict[str, str]
     seconds: Optional[float]

@@ -101,7 +101,7 @@ pub(crate) fn tasks(
     let page = page.ok_or_else(|| no_tasks(machine, id))?;
     let parameters = parameters(machine, id);
     let lag = requests.clock.wall().since(machine.now());
-    let task = |task| convert::task::task(id.as_str(), task, &parameters, lag);
+    let task = |task| convert::task::task(machine, id, task, &parameters, lag);
     let tasks = page.tasks.iter().map(task).collect();
     Ok(TaskPage { run_id: id.to_string(), tasks, next_offset: page.next })
 }

@@ -1,4 +1,4 @@
-//! Finds the live blobs that are at risk, and decides when that is worth an alarm.
+//! Finds the blobs that are at risk, and decides when that is worth an alarm.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::cell::LazyCell;
@@ -21,14 +21,14 @@ pub fn survey(
     lasting: &BTreeSet<NodeId>,
 ) -> BTreeMap<BlobId, Risk> {
     let (catalog, lasting) = (facts.catalog(), lasting & alive);
-    let live = LazyCell::new(|| facts.live_blobs());
+    let valuable = LazyCell::new(|| facts.valuable_blobs());
     let unstored = catalog.blobs().keys().filter(|id| !catalog.store().blobs.contains(id));
     let risks = unstored.filter_map(|id| match catalog.copies(id, alive) {
         0 => Some((*id, Risk::Lost)),
         1 => Some((*id, Risk::OneCopy)),
         _ => (!catalog.is_safe(id, &lasting)).then_some((*id, Risk::Exposed)),
     });
-    risks.filter(|(id, _)| live.contains(id)).collect()
+    risks.filter(|(id, _)| valuable.contains(id)).collect()
 }
 
 /// Whether a whole backup was missed.

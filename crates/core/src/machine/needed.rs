@@ -4,7 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use super::Frozen;
-use crate::data::{BlobId, Catalog, DataChange, DataWord};
+use crate::data::{BlobId, Catalog, DataChange};
 use crate::id::QueueName;
 use crate::limits;
 use crate::time::Moment;
@@ -24,12 +24,23 @@ impl Frozen {
     /// The blobs that a run, Training, Optimization, log or name needs, with their parts. Replaced checkpoints are not live.
     #[must_use]
     pub fn live_blobs(&self) -> BTreeSet<BlobId> {
+        let logs = self.facts.history.logs.iter().flat_map(|it| it.copy.blobs());
+        self.with_results(self.facts.runs.values().flat_map(|run| run.inputs()).chain(logs))
+    }
+
+    /// The live blobs whose loss costs work: all but logs, and the inputs of runs that have ended.
+    #[must_use]
+    pub fn valuable_blobs(&self) -> BTreeSet<BlobId> {
+        let open = self.facts.runs.values().filter(|run| run.outcome.is_none());
+        self.with_results(open.flat_map(|run| run.inputs()))
+    }
+
+    fn with_results(&self, blobs: impl Iterator<Item = BlobId>) -> BTreeSet<BlobId> {
         let facts = &self.facts;
-        let of_runs = facts.runs.values().flat_map(|run| run.blobs());
+        let of_runs = facts.runs.values().flat_map(|run| run.products());
         let of_trainings = facts.trainings.values().flat_map(|training| training.blobs());
         let outputs = facts.outputs.keys().flat_map(|id| facts.output_blobs(id));
-        let logs = facts.history.logs.iter().flat_map(|it| it.copy.blobs());
-        self.completed(of_runs.chain(of_trainings).chain(outputs).chain(logs))
+        self.completed(blobs.chain(of_runs).chain(of_trainings).chain(outputs))
     }
 
     /// Adds the named blobs, those of Optimizations, the live checkpoints and all parts.
@@ -69,13 +80,7 @@ impl Frozen {
     #[must_use]
     pub fn outputs_of(&self, queue: &QueueName) -> BTreeSet<BlobId> {
         let runs = self.facts.runs.values().filter(|run| run.queue == *queue);
-        let of_runs = runs.clone().flat_map(|run| {
-            // A blob that is both read and written comes twice, and the second one stays.
-            let mut inputs = run.spec.data_words().unwrap_or_default();
-            run.blobs().filter(move |id| {
-                !inputs.remove(&DataWord::Input(*id)) && !inputs.remove(&DataWord::List(*id))
-            })
-        });
+        let of_runs = runs.clone().flat_map(|run| run.products());
         let trainings = self.facts.trainings.values().filter(|it| it.queue == *queue);
         let searches = self.facts.optimizations.values().filter(|it| it.queue == *queue);
         let ids = runs

@@ -22,8 +22,6 @@ use crate::queue::resources::ReportedBy;
 use crate::time::{Moment, Span};
 
 const NO_WORKERS: &str = "no node that runs tasks is alive; start an agent with --slots above 0";
-const ABSENT_HOLDERS: &str =
-    "the nodes that hold its checkpoint are absent, and it waits for them for another";
 const CHOOSE_CHECKPOINT: &str = "`ringrift retry RUN/INDEX --checkpoint DIGEST|none` ends the wait";
 
 /// A reason for which an item waits.
@@ -395,6 +393,14 @@ impl Reason {
     }
 }
 
+fn absent_holders(f: &mut fmt::Formatter<'_>, left: Span) -> fmt::Result {
+    let minutes = left.0.div_ceil(60_000);
+    write!(
+        f,
+        "the nodes that hold its checkpoint are absent, and it waits for them for up to {minutes} min; {CHOOSE_CHECKPOINT}"
+    )
+}
+
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -409,7 +415,7 @@ impl fmt::Display for Reason {
             }
             Self::Capped(queue, cap) => write!(f, "queue {queue} caps its priority at {cap}"),
             Self::Unhealthy(absence) => unhealthy(f, *absence),
-            Self::AbsentHolders(left) => write!(f, "{ABSENT_HOLDERS} {left}; {CHOOSE_CHECKPOINT}"),
+            Self::AbsentHolders(left) => absent_holders(f, *left),
             Self::Avoids(left) => write!(f, "it checks a node, so it needs another one for {left}"),
             Self::AfterRun { run, others } => after_run(f, run, *others),
             Self::Dependencies { open, first } => {

@@ -7,9 +7,15 @@ use crate::run::stored::StoredResult;
 impl Run {
     /// The blobs that it reads, and those that its tasks have written.
     pub fn blobs(&self) -> impl Iterator<Item = BlobId> {
-        let words = self.spec.data_words().unwrap_or_default();
-        let inputs = words.into_iter().filter_map(|word| word.blob());
-        inputs.chain(self.ledger.games.blobs()).chain(self.written().map(|(_, blob)| blob))
+        self.inputs().chain(self.products())
+    }
+
+    pub(crate) fn inputs(&self) -> impl Iterator<Item = BlobId> {
+        self.spec.data_words().unwrap_or_default().into_iter().filter_map(|word| word.blob())
+    }
+
+    pub(crate) fn products(&self) -> impl Iterator<Item = BlobId> {
+        self.ledger.games.blobs().chain(self.written().map(|(_, blob)| blob))
     }
 
     /// The outputs and stored results of its done tasks, each with the index of its task.

@@ -290,7 +290,7 @@ fn with_config(machine: &Machine, item: &Item, config: ExactJson) -> work::WorkI
         attempts: (*attempts).into(),
         starts: machine.starts(*id),
         checkpoint: machine.checkpoint_of(item),
-        checkpoints: data::checkpoints(machine, item),
+        checkpoints: data::checkpoints(machine, machine.checkpoints_of(item)),
         fallback: machine.fallback_of(item).map(|it| data::fallback(it).into()),
         max_attempts: request.attempts_max,
         timeout_seconds: seconds(request.attempt_timeout),

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use crate::command::{FORMAT_11, Refusal, Reply};
 use crate::data::BlobId;
 use crate::event::Event;
-use crate::id::{Token, WorkId};
+use crate::id::{RunId, Token, WorkId};
 use crate::limits;
 use crate::machine::state::history::TaskKey;
 use crate::machine::{Machine, invalid};
@@ -38,6 +38,20 @@ impl Machine {
     pub fn fallback_of(&self, item: &Item) -> Option<Fallback> {
         let all = Some(&self.facts.history.fallbacks).filter(|all| !all.is_empty())?;
         all.get(&TaskKey::of(item)).copied()
+    }
+
+    /// The checkpoints and the last fallback of a Job's task. They outlast its items.
+    #[must_use]
+    pub fn checkpoints_of_task(
+        &self,
+        run: &RunId,
+        index: u32,
+    ) -> (&[KeptCheckpoint], Option<Fallback>) {
+        let (history, key) = (&self.facts.history, TaskKey::OfJob(run.clone(), index));
+        (
+            history.kept.get(&key).map_or(&[], Checkpoints::kept),
+            history.fallbacks.get(&key).copied(),
+        )
     }
 
     /// Most clusters have no checkpoint, and then a claim needs no key.

@@ -3,8 +3,7 @@
 use ringrift_core::data::{Blob, BlobId, Catalog};
 use ringrift_core::id::QueueName;
 use ringrift_core::machine::Machine;
-use ringrift_core::queue::checkpoints::Fallback;
-use ringrift_core::queue::item::Item;
+use ringrift_core::queue::checkpoints::{Fallback, KeptCheckpoint};
 use ringrift_wire::artifact::{CheckpointFallback, CheckpointStatus};
 use ringrift_wire::data::{BlobParts, BlobStatus};
 
@@ -32,8 +31,8 @@ pub fn blob_status(catalog: &Catalog, id: BlobId, queue: Option<&QueueName>) -> 
     })
 }
 
-pub(super) fn checkpoints(machine: &Machine, item: &Item) -> Vec<CheckpointStatus> {
-    let all = machine.checkpoints_of(item).iter().map(|it| CheckpointStatus {
+pub(super) fn checkpoints(machine: &Machine, kept: &[KeptCheckpoint]) -> Vec<CheckpointStatus> {
+    let all = kept.iter().map(|it| CheckpointStatus {
         digest: it.tree,
         stored_at: unix_seconds(it.at),
         lost: !machine.catalog().is_available(it.tree),

@@ -1,11 +1,12 @@
 //! Tasks of Jobs between the wire and the core.
 
-use ringrift_core::machine::{JobTask, TaskState};
+use ringrift_core::id::RunId;
+use ringrift_core::machine::{JobTask, Machine, TaskState};
 use ringrift_core::run::Parameters;
 use ringrift_core::time::Span;
 use ringrift_wire::task as wire;
 
-use super::seconds;
+use super::{data, seconds};
 use crate::requests::failure::Failure;
 
 /// The state that a caller filters by.
@@ -25,7 +26,13 @@ pub fn state(status: &wire::TaskStatus) -> Result<TaskState, Failure> {
 }
 
 /// A task as callers see it. `lag` is the time since the replica's last entry: a running task has run on meanwhile.
-pub fn task(run: &str, task: &JobTask<'_>, parameters: &Parameters, lag: Span) -> wire::Task {
+pub fn task(
+    machine: &Machine,
+    run: &RunId,
+    task: &JobTask<'_>,
+    parameters: &Parameters,
+    lag: Span,
+) -> wire::Task {
     let JobTask { index, state, work_id, node, attempts, took, text } = task;
     let status = match state {
         TaskState::Waiting => wire::TaskStatus::Waiting,
@@ -34,6 +41,7 @@ pub fn task(run: &str, task: &JobTask<'_>, parameters: &Parameters, lag: Span) -
         TaskState::Failed => wire::TaskStatus::Failed,
         TaskState::Cancelled => wire::TaskStatus::Cancelled,
     };
+    let (kept, fallback) = machine.checkpoints_of_task(run, *index);
     wire::Task {
         task: format!("{run}/{index}"),
         index: *index,
@@ -50,5 +58,7 @@ pub fn task(run: &str, task: &JobTask<'_>, parameters: &Parameters, lag: Span) -
             _ => seconds(took),
         }),
         error: text.filter(|_| *state != TaskState::Done).map(ToOwned::to_owned),
+        checkpoints: data::checkpoints(machine, kept),
+        fallback: fallback.map(data::fallback),
     }
 }

@@ -123,3 +123,15 @@ async fn a_full_leader_streams_to_and_from_the_store_and_holds_up_no_departure()
     assert!(head.log_after("retry train --wait").await.starts_with("from 3\n"));
     assert!(!head.disk.join("data/blobs").exists());
 }
+
+#[tokio::test]
+async fn a_worker_with_the_store_uploads_there_itself() {
+    let dir = tempfile::tempdir().unwrap();
+    let head = StoreNode::start(dir.path(), "head", "", "--slots 0 --store bucket").await;
+    head.run("cluster backup --store").await;
+    let worker = head.worker("worker", "--store bucket").await;
+    assert_eq!(head.submit_steps().await.matches(r#"{"status":"stored","copies":2}"#).count(), 3);
+    let stored = head.checkpoints().await.remove(0);
+    assert!(worker.blob(&stored).exists() && !head.blob(&stored).exists());
+    assert!(!worker.log().contains("cannot upload"));
+}

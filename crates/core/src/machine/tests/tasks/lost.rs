@@ -159,3 +159,13 @@ fn lost_checkpoints_do_not_push_out_the_one_that_survives() {
     }
     assert_eq!(bench.attempt_with(&[]), Some(1));
 }
+
+#[test]
+fn the_input_of_an_ended_run_is_kept_but_raises_no_alarm() {
+    let mut bench = with_outputs(1, FORMAT);
+    assert_eq!(bench.machine.freeze().valuable_blobs(), [blob(INPUT)].into());
+    let held = bench.claim("a", 1)[0];
+    bench.complete_with_step(held, 1);
+    assert_eq!(bench.machine.freeze().valuable_blobs(), [blob(1)].into());
+    assert_eq!(bench.machine.freeze().live_blobs(), [blob(1), blob(INPUT)].into());
+}
