@@ -120,6 +120,7 @@ impl Data {
         if bucket.has_blob(cluster, blob).await {
             return Ok(());
         }
+        tracing::debug!(id = %blob.0, "uploading to the store");
         let written = bucket.put_blob(cluster, blob, self.pass_through(blob.0).await?).await;
         written
             .map_err(|error| DataError::Unavailable(format!("cannot upload {}: {error}", blob.0)))
