@@ -10,6 +10,7 @@ mod cluster;
 mod completions;
 mod data;
 mod debug;
+mod diff;
 pub(crate) mod doctor;
 mod drain;
 mod elo;
@@ -27,6 +28,7 @@ mod nodes;
 mod notify;
 mod optimization;
 mod outputs;
+mod provenance;
 mod queues;
 mod report;
 mod retry;
@@ -114,7 +116,15 @@ pub(crate) enum Command {
         installation: Vec<Finding>,
     },
     /// Show a run, a task (`sweep1/13`) or a work item (`w42`).
-    Get(Id),
+    Get {
+        #[command(flatten)]
+        id: Id,
+        /// Show what a run ran: snapshot and commit, and the Python, packages, image and GPUs of its nodes.
+        #[arg(long)]
+        provenance: bool,
+    },
+    /// Show what changed between two runs: spec, files and packages.
+    Diff(diff::Diff),
     /// Wait until a run ends, and show its progress.
     Wait(RunId),
     /// List the tasks of a run.
@@ -236,6 +246,7 @@ impl Command {
                     | Self::Completions { .. }
                     | Self::Man { .. }
                     | Self::Node(_)
+                    | Self::Data(data::Data::Put { dry_run: true, .. })
                     | Self::Stats(_)
                     | Self::Training(training::Training::Try(_))
             ),
@@ -246,7 +257,7 @@ impl Command {
     /// somebody else.
     pub(crate) fn id_mut(&mut self) -> Option<&mut String> {
         match self {
-            Self::Get(Id { id }) | Self::Why(Id { id }) => Some(id),
+            Self::Get { id: Id { id }, .. } | Self::Why(Id { id }) => Some(id),
             Self::Wait(run) => Some(&mut run.run_id),
             Self::Games(games) => Some(&mut games.run_id),
             Self::Gauntlet(gauntlet::Gauntlet::Extend(more)) => Some(&mut more.run_id),
@@ -280,7 +291,9 @@ pub(crate) async fn carry_out(
         Command::Debug { output, installation } => {
             debug::run(connection, &output, installation).await
         }
-        Command::Get(get) => get::run(connection, &get.id, json).await,
+        Command::Get { id, provenance: true } => provenance::run(connection, &id.id, json).await,
+        Command::Get { id, provenance: false } => get::run(connection, &id.id, json).await,
+        Command::Diff(args) => diff::run(connection, args, json).await,
         Command::Wait(run) => wait::run(connection, &run.run_id, json).await,
         Command::Tasks(tasks) => tasks::list(connection, &tasks, json).await,
         Command::Results(results) => tasks::results(connection, &results, json).await,

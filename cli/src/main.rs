@@ -8,6 +8,8 @@ mod kubernetes;
 mod large;
 mod output;
 mod patience;
+mod project;
+mod staleness;
 mod transfer;
 mod url;
 

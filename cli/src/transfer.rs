@@ -12,7 +12,7 @@ use ringrift_snapshot::{Access, Part, Selection, SendError, Snapshot, StoredSnap
 use ringrift_wire::data::BlobStatus;
 use tempfile::NamedTempFile;
 
-use crate::output::{self, Failure};
+use crate::output::Failure;
 
 /// The bar of a smaller transfer would only flicker.
 const BAR_BYTES_MIN: u64 = 1 << 20;
@@ -48,22 +48,22 @@ pub(crate) async fn put_file(
     Ok(client.upload_from(&format!("/data?{query}"), open).await?)
 }
 
-/// Stores a directory without a name, and sends only the parts that the cluster lacks.
-pub(crate) async fn put_directory(
+pub(crate) fn unreadable(path: &Path) -> impl Fn(io::Error) -> Failure {
+    move |error| Failure::usage(format!("cannot upload {}: {error}", path.display()))
+}
+
+/// Stores a whole directory without a name.
+pub(crate) async fn put_directory(client: &Client, path: &Path) -> Result<BlobId, Failure> {
+    let snapshot = Snapshot::take(path, &Selection::All, None).map_err(unreadable(path))?;
+    put_snapshot(client, path, &snapshot).await
+}
+
+/// Sends only the parts that the cluster lacks.
+pub(crate) async fn put_snapshot(
     client: &Client,
     path: &Path,
-    selection: Selection,
+    snapshot: &Snapshot,
 ) -> Result<BlobId, Failure> {
-    let explain = |error: io::Error| format!("cannot upload {}: {error}", path.display());
-    let snapshot =
-        Snapshot::take(path, &selection, None).map_err(|error| Failure::usage(explain(error)))?;
-    let has_files = || fs::read_dir(path).is_ok_and(|mut it| it.next().is_some());
-    if snapshot.summary().entries == 0 && has_files() {
-        output::note(&format!(
-            "warning: the upload is empty, since all of {} is ignored; a line `!*` in its .ringriftignore overrides .gitignore",
-            path.display()
-        ));
-    }
     let bar = &bar("uploading");
     let store = |part: Part| async move {
         let stored: BlobStatus =
@@ -73,7 +73,7 @@ pub(crate) async fn put_directory(
     match snapshot.send(client, |bytes| announce(bar, bytes), store).await {
         Ok(()) => Ok(snapshot.id()),
         Err(SendError::Cluster(failure)) => Err(failure),
-        Err(SendError::Changed(error)) => Err(Failure::failed(explain(error))),
+        Err(SendError::Changed(error)) => Err(Failure::failed(unreadable(path)(error).message)),
     }
 }
 

@@ -25,6 +25,7 @@ VIEWS = HERE / "src/ringrift/views.py"
 USED = (
     "LedgerPage",
     "PriorityReply",
+    "Provenance",
     "Receivers",
     "ResultPage",
     "Retried",

@@ -30,7 +30,8 @@ use look::{Looked, POOLS_AT_ONCE_MAX, Round};
 use plan::{Memory, Sight};
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
-use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacles, Pools};
+use ringrift_spec::resources::pool::runner;
+use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacles, Pools, RunnerImages};
 use seen::{SeenDeployment, SeenPod};
 use tokio::sync::Semaphore;
 use tracing::{debug, warn};
@@ -138,6 +139,13 @@ impl Keeper<'_> {
             warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
         }
         let mut pods = self.pods_by_pool();
+        let images = wanted_images(&loads, &pods);
+        if !images.images.is_empty()
+            && let Err(error) =
+                self.context.agents.put::<_, RunnerImages>("/pools/images", &images).await
+        {
+            debug!(%error, "cannot tell the images of the runners");
+        }
         if outage.is_none() {
             self.context.reports.send_replace(Arc::new(self.reports(&pods)));
         }
@@ -244,6 +252,21 @@ impl Keeper<'_> {
 /// The name of a pool among the agents, such as `lab:gpu`.
 fn full_name(pool: &RunnerPool) -> String {
     format!("{}:{}", namespace_of(&pool.metadata), name_of(&pool.metadata))
+}
+
+/// The images that the agents ask for, as far as the pods' statuses have them.
+fn wanted_images(
+    loads: &BTreeMap<String, PoolLoad>,
+    pods: &BTreeMap<String, Vec<Arc<SeenPod>>>,
+) -> RunnerImages {
+    let mut images = BTreeMap::new();
+    for (pool, load) in loads.iter().filter(|(_, load)| !load.without_image.is_empty()) {
+        let known = pods.get(pool).into_iter().flatten().filter_map(|pod| {
+            Some((runner(pool, name_of(&pod.metadata))?.to_string(), pod.image.clone()?))
+        });
+        images.extend(known.filter(|(node, _)| load.without_image.contains(node)));
+    }
+    RunnerImages { images }
 }
 
 /// The troubles of pools that have runs and no object.

@@ -159,6 +159,7 @@ fn item(work_id: &str, work_type: &str, config: Value, timeout_seconds: f64) -> 
         engines_key: None,
         files: Vec::new(),
         workspace_key: None,
+        source: None,
         training: None,
         embedded_data: false,
         starts: None,

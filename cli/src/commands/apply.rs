@@ -16,8 +16,8 @@ use super::wait;
 use crate::input::openings::Openings;
 use crate::input::{file, program};
 use crate::kubernetes::Kubectl;
-use crate::large;
 use crate::output::{self, Failure};
+use crate::{large, project};
 
 /// The places of `upload` in all kinds.
 const UPLOADS: [&str; 4] =
@@ -52,9 +52,10 @@ pub(crate) async fn run(client: &Client, args: &Apply, json: bool) -> Result<Exi
     for (mut text, object) in file::objects(&args.file)? {
         if let Some(mut object) = object {
             for pointer in UPLOADS {
+                let has_setup = object.pointer(&pointer.replace("upload", "setup")).is_some();
                 if let Some(Value::String(upload)) = object.pointer_mut(pointer) {
-                    *upload =
-                        program::snapshot(client, &program::beside(&args.file, upload)).await?;
+                    let directory = program::beside(&args.file, upload);
+                    *upload = project::upload(client, &directory, has_setup).await?.to_string();
                 }
             }
             store_book(client, &mut object, &args.file).await?;

@@ -1,5 +1,6 @@
 //! `ringrift data`.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::Path;
 use std::path::PathBuf;
@@ -11,7 +12,6 @@ use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::{NodeId, QueueName};
 use ringrift_match::book::BookSettings;
-use ringrift_snapshot::Selection;
 use ringrift_wire::data::{
     BlobName, BlobPage, BlobStatus, Digests, QueueUploads, Synced, UploadQuota,
 };
@@ -19,6 +19,7 @@ use ringrift_wire::rules::Variant;
 
 use crate::input::{file, openings};
 use crate::output::{self, Failure};
+use crate::project::{self, Project};
 use crate::transfer;
 
 /// Requests for one copy. Each waits for ten seconds, so this is a day.
@@ -44,6 +45,12 @@ pub(crate) enum Data {
         /// Store a directory as `--upload` does: without ignored files, and only while a run needs it, or for ten minutes.
         #[arg(long, conflicts_with_all = ["name", "expect"])]
         snapshot: bool,
+        /// List the files that would go, and why the others would not. No agent is needed.
+        #[arg(long, requires = "snapshot")]
+        dry_run: bool,
+        /// For the Python client: the run has its own setup.
+        #[arg(long, hide = true, env = "RINGRIFT_HAS_SETUP")]
+        has_setup: bool,
     },
     /// Store an opening book, and print its address for `--openings` and `play.book`.
     Book {
@@ -107,11 +114,12 @@ pub(crate) async fn run(client: &Client, command: Data, json: bool) -> Result<Ex
     let (blob, sentence) = match command {
         Data::Ls { all } => return list(client, all, json).await,
         Data::Quota { queue, mib } => return quota(client, &queue, mib, json).await,
-        Data::Put { file, snapshot: true, .. } => {
-            let digest = transfer::put_directory(client, &file, Selection::Project).await?;
+        Data::Put { file, dry_run: true, .. } => return dry_run(&file, json),
+        Data::Put { file, snapshot: true, has_setup, .. } => {
+            let digest = project::upload(client, &file, has_setup).await?;
             (client.get(&format!("/data/{digest}")).await?, digest.to_string())
         }
-        Data::Put { file, name, expect, snapshot: false } => {
+        Data::Put { file, name, expect, snapshot: false, .. } => {
             let blob = put(client, &file, name, expect).await?;
             if let [only] = &blob.holders[..] {
                 output::note(&format!("only {only} has it so far"));
@@ -184,6 +192,37 @@ async fn book(
     output::print(json, &reply, |_| output::line(&stored.to_string()))
 }
 
+fn dry_run(directory: &Path, json: bool) -> Result<ExitCode, Failure> {
+    let project = Project::open(directory)?;
+    let files = project.listing.taken.iter().filter_map(|path| {
+        let file = project.root.join(path).symlink_metadata().ok().filter(|it| !it.is_dir())?;
+        Some((path.to_string_lossy(), file.len()))
+    });
+    let files = BTreeMap::from_iter(files);
+    let excluded = BTreeMap::from_iter(
+        project
+            .listing
+            .excluded
+            .iter()
+            .map(|(path, why)| (path.to_string_lossy(), why.to_string())),
+    );
+    if json {
+        output::json(&serde_json::json!({ "files": files, "excluded": excluded }))?;
+    } else {
+        files
+            .iter()
+            .for_each(|(path, bytes)| output::line(&format!("+ {path}  {}", HumanBytes(*bytes))));
+        excluded.iter().for_each(|(path, why)| output::line(&format!("- {path}  {why}")));
+        output::line(&format!(
+            "{} would go, with {}",
+            output::amount(files.len() as u64, "file"),
+            HumanBytes(files.values().sum())
+        ));
+    }
+    project.warn(false);
+    project.snapshot().map(|_fits| ExitCode::SUCCESS)
+}
+
 async fn put(
     client: &Client,
     path: &Path,
@@ -204,7 +243,7 @@ async fn put(
         return transfer::put_file(client, (path, metadata.len()), &format!("name={name}{expect}"))
             .await;
     }
-    let digest = transfer::put_directory(client, path, Selection::All).await?;
+    let digest = transfer::put_directory(client, path).await?;
     if let Some(expect) = expect.filter(|it| !it.eq_ignore_ascii_case(&digest.to_string())) {
         return Err(Failure::failed(format!(
             "the directory has the digest {digest}, not {expect}; it is not kept"

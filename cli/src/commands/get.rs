@@ -99,6 +99,7 @@ async fn task(client: &Client, run: &str, index: &str, json: bool) -> Result<Exi
         ("status", Some(task.status.to_string())),
         ("node", task.node_id.clone()),
         ("attempts", Some(task.attempts.to_string())),
+        ("upload", task.upload.clone()),
         ("starts", starts.map(|starts| starts.to_string())),
         ("checkpoint", checkpoint.map(String::from)),
         ("history", history(&task.checkpoints)),
@@ -232,6 +233,7 @@ async fn show_run(client: &Client, status: &RunStatus) {
     for reason in status.waits.iter().filter(|it| !status.message.contains(&it.message)) {
         output::line(&format!("waits    {}", reason.message));
     }
+    status.warnings.iter().for_each(|it| output::line(&format!("warning  {it}")));
     for failure in &status.failures {
         let FailureStatus { matchup, index, error } = failure;
         let part = if is_job {

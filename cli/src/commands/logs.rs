@@ -36,7 +36,7 @@ const DOWNLOAD_FAILED: &str = "its download failed";
 pub(crate) struct Logs {
     /// Id of a task (`RUN/INDEX`), of a run, or of a work item (`w42`).
     pub(crate) id: String,
-    /// Keep printing new output until the task has ended.
+    /// Keep printing new output until the task has ended. That of its setup goes to standard error.
     #[arg(short, long, conflicts_with = "json")]
     pub(crate) follow: bool,
     /// Start with this many lines from the end.
@@ -111,7 +111,12 @@ pub(crate) async fn run(client: &Client, args: &Logs, json: bool) -> Result<Exit
     }
     let bytes = match args.read(client, work_id).await {
         Err(ClientError::Refused(problem)) if problem.code == Code::NotFound => {
-            output::note(&format!("{work_id}: {}", problem.error));
+            let mut log = Followed::new(work_id, None);
+            log.look(client).await;
+            let setup = log.of_setup(client).await;
+            let cause = if setup.is_empty() { &problem.error } else { "it waits for this setup" };
+            output::note(&format!("{work_id}: {cause}"));
+            output::task_errors(last_lines(&setup, args.tail));
             Vec::new()
         }
         Err(ClientError::Refused(problem)) if problem.code == Code::NodeUnreachable => {
@@ -235,9 +240,10 @@ async fn of_run(
 async fn follow(client: &Client, args: &Logs) -> Result<ExitCode, Failure> {
     await_item(client, &args.id).await?;
     let (mut output, mut tail) = (Followed::new(&args.id, args.stream()), args.tail);
-    let mut gap = None;
+    let (mut gap, mut setup_tail) = (None, args.tail);
     loop {
         let fresh = output.look(client).await;
+        output::task_errors(last_lines(&output.of_setup(client).await, setup_tail.take()));
         if !fresh.stdout.is_empty() {
             let bytes = last_lines(&fresh.stdout, tail.take());
             log::print(bytes);

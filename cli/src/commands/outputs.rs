@@ -25,16 +25,24 @@ pub(crate) struct Outputs {
     /// Directory to write to. Existing files are never replaced.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
+    /// Fetch the files that failed tasks have left instead, into `DIR/failed`.
+    #[arg(long)]
+    failed: bool,
 }
 
 pub(crate) async fn run(client: &Client, args: &Outputs, json: bool) -> Result<ExitCode, Failure> {
-    let Outputs { run_id, directory } = args;
+    let Outputs { run_id, directory, failed } = args;
     let (run, part) = run_id.split_once('/').unwrap_or((run_id, ""));
-    let mut outputs = list(client, run).await?;
-    outputs.retain(|path, _| path.starts_with(part));
+    let mut outputs = list(client, run, *failed).await?;
+    let part = Path::new(if *failed { "failed" } else { "" }).join(part);
+    outputs.retain(|path, _| path.starts_with(&part) || path.with_extension("") == part);
+    if !failed {
+        client.run(run).await?.warnings.iter().for_each(|it| output::note(&format!("{run}: {it}")));
+    }
     if outputs.is_empty() {
+        let which = if *failed { " of failed tasks" } else { "" };
         return Err(Failure::failed(format!(
-            "{run_id} has no outputs; a task stores the files that match --output when it succeeds"
+            "{run_id} has no outputs{which}; a task stores the files that match --output when it ends"
         )));
     }
     let fetches =
@@ -60,10 +68,16 @@ pub(crate) async fn run(client: &Client, args: &Outputs, json: bool) -> Result<E
 }
 
 /// The outputs by their relative paths, none of which lies inside another.
-async fn list(client: &Client, run: &str) -> Result<BTreeMap<PathBuf, BlobId>, Failure> {
+async fn list(
+    client: &Client,
+    run: &str,
+    failed: bool,
+) -> Result<BTreeMap<PathBuf, BlobId>, Failure> {
+    let which = if failed { "&failed=true" } else { "" };
     let (mut outputs, mut next) = (BTreeMap::new(), Some(0));
     while let Some(offset) = next {
-        let page: OutputPage = client.get(&format!("/runs/{run}/outputs?offset={offset}")).await?;
+        let page: OutputPage =
+            client.get(&format!("/runs/{run}/outputs?offset={offset}{which}")).await?;
         for StoredOutput { path, digest } in page.outputs {
             if !Path::new(&path).components().all(|it| matches!(it, Component::Normal(_))) {
                 return Err(Failure::failed(format!(

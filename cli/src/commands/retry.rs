@@ -1,5 +1,6 @@
 //! `ringrift retry`.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -11,6 +12,8 @@ use ringrift_wire::work::{Changed, Redrive, RedriveDead, RedrivenDead};
 use super::get::is_work_id;
 use super::wait;
 use crate::output::{self, Failure};
+use crate::project;
+use crate::staleness::{self, Uploaded};
 
 /// Run failed tasks of a run again, and keep the good ones.
 #[derive(Debug, clap::Args)]
@@ -28,6 +31,10 @@ pub(crate) struct Retry {
     /// If the task was cancelled with its run, the whole run is retried.
     #[arg(long, value_name = "DIGEST", requires = "id", conflicts_with = "lost")]
     pub(crate) checkpoint: Option<String>,
+    /// Run the tasks of an ended Job with a new snapshot of this directory. Without DIR, that is the current directory, if the
+    /// run came from there.
+    #[arg(long, value_name = "DIR", requires = "id", conflicts_with_all = ["lost", "checkpoint"])]
+    pub(crate) upload: Option<Option<PathBuf>>,
     /// Retry all failed items of this queue that belong to no run, at most a thousand at once.
     #[arg(long, conflicts_with = "id")]
     pub(crate) queue: Option<String>,
@@ -37,22 +44,45 @@ pub(crate) struct Retry {
 }
 
 pub(crate) async fn run(client: &Client, args: Retry, json: bool) -> Result<ExitCode, Failure> {
-    let Retry { id, wait, lost, checkpoint, queue, work_type } = args;
+    let Retry { id, wait, lost, checkpoint, upload, queue, work_type } = args;
     if checkpoint.is_some() && id.as_ref().is_none_or(|id| !id.contains('/')) {
         return Err(Failure::usage("--checkpoint needs one task, such as train/0".to_owned()));
     }
-    if lost && id.as_deref().is_none_or(is_work_id) {
+    if (lost || upload.is_some()) && id.as_deref().is_none_or(is_work_id) {
         return Err(Failure::usage(
-            "--lost needs a run or a task, such as sweep1 or sweep1/0".to_owned(),
+            "--lost and --upload need a run or a task, such as sweep1 or sweep1/0".to_owned(),
         ));
     }
     match id {
         Some(id) if is_work_id(&id) => item(client, id, json).await,
         Some(id) => {
-            tasks(client, &id, RetryTasks { index: None, lost, checkpoint }, wait, json).await
+            let upload = match upload {
+                Some(directory) => Some(new_code(client, &id, directory).await?),
+                None => None,
+            };
+            tasks(client, &id, RetryTasks { index: None, lost, checkpoint, upload }, wait, json)
+                .await
         }
         None => all(client, queue, work_type, json).await,
     }
+}
+
+/// The run's record is another user's word, so it never chooses which files leave this machine.
+async fn new_code(
+    client: &Client,
+    id: &str,
+    directory: Option<PathBuf>,
+) -> Result<String, Failure> {
+    let status = client.run(id.split('/').next().unwrap_or(id)).await?;
+    let recorded = Uploaded::of(client, &status.run_id).await.and_then(|it| it.directory);
+    let directory = directory
+        .or_else(|| std::env::current_dir().ok().filter(|it| Some(it) == recorded.as_ref()));
+    let directory = directory.ok_or_else(|| {
+        Failure::usage(format!(
+            "{id} was not uploaded from the current directory; write --upload DIR"
+        ))
+    })?;
+    Ok(project::upload(client, &directory, status.setup.is_some()).await?.to_string())
 }
 
 async fn tasks(
@@ -73,6 +103,19 @@ async fn tasks(
     };
     let retry = RetryTasks { index, ..retry };
     let retried = once_stopped(client, run, &retry).await?;
+    if retried.tasks > 0 && staleness::has_function(client, run).await {
+        output::note(
+            "functions that the submitting script defines run as they were; to change one, submit it again",
+        );
+    }
+    let has_games = client.run(run).await.is_ok_and(|it| it.kind.has_games());
+    if retry.upload.is_none() && retried.tasks > 0 {
+        let command = if has_games { "--again".to_owned() } else { format!("ringrift retry {id}") };
+        Uploaded::of(client, run)
+            .await
+            .and_then(|it| it.note(run, &command))
+            .inspect(|it| output::note(it));
+    }
     if wait {
         return wait::run(client, run, json).await;
     }
@@ -85,6 +128,7 @@ async fn tasks(
             "{id} has no failed task or lost output; an absent node is given up within two minutes"
         ),
         0 => format!("{run} has no failed task"),
+        _ if has_games => format!("{run} continues. Watch: ringrift wait {run}"),
         1 => format!("1 task of {run} runs again. Watch: ringrift wait {run}"),
         count => format!("{count} tasks of {run} run again. Watch: ringrift wait {run}"),
     });

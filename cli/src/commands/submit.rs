@@ -30,6 +30,7 @@ use crate::input::rules::Rules;
 use crate::kubernetes::Kubectl;
 use crate::large;
 use crate::output::{self, Failure};
+use crate::staleness::{self, Uploaded};
 
 /// How often to look whether a new run has its first task, and the pause between two looks.
 const LOOKS_MAX: u32 = 50;
@@ -239,10 +240,12 @@ pub(crate) async fn register(
 ) -> Result<Submitted, Failure> {
     let run_id = &submit.run_id;
     if again {
+        let before = Uploaded::of(client, run_id).await;
         match forget::forget(client, run_id).await {
             Err(ClientError::Refused(problem)) if problem.code == Code::RunUnknown => {}
             forgotten => drop(forgotten?),
         }
+        before.and_then(|it| code_again(&it, submit)).inspect(|it| output::note(it));
     }
     match client.submit(submit).await {
         Err(ClientError::Refused(problem)) if problem.code == Code::RunConflict => {
@@ -257,12 +260,52 @@ pub(crate) async fn register(
                 )));
             }
             Err(Failure::failed(format!(
-                "run {run_id} exists with a different spec; see it with `ringrift get {run_id}`. Choose another \
-                 --run-id, or replace the run with --again when it has ended"
+                "run {run_id} exists with a different spec or other files; see it with `ringrift get {run_id}`, or watch it \
+                 with `ringrift wait {run_id}`. Choose another --run-id, or replace the run with --again when it has ended"
             )))
+        }
+        Ok(submitted) if submitted.status == SubmitOutcome::Exists => {
+            check_repeat(&client.run(run_id).await?).map(|()| submitted)
         }
         submitted => Ok(submitted?),
     }
+}
+
+/// Says which code replaces that of a forgotten run, unless it is the same and current.
+fn code_again(before: &Uploaded, Submit { run_id, spec, .. }: &Submit) -> Option<String> {
+    let upload = match spec {
+        RunSpec::Job(job) => &job.upload,
+        RunSpec::Gauntlet(GauntletSpec { play, .. })
+        | RunSpec::Tournament(TournamentSpec { play, .. }) => &play.upload,
+        RunSpec::Training(_) | RunSpec::Optimization(_) => return None,
+    };
+    match upload {
+        None => Some(format!(
+            "{run_id} had an upload, and now runs without one; --upload DIR sends your code"
+        )),
+        Some(new) if *new != before.snapshot.to_string() => Some(format!(
+            "the directory has changed since the last {run_id}; this one runs the new upload"
+        )),
+        Some(_) => before.directory.as_ref().and_then(|_| before.note(run_id, "--again")),
+    }
+}
+
+/// An equal spec may stand for another program by now.
+fn check_repeat(status: &RunStatus) -> Result<(), Failure> {
+    let (run_id, replaced) = (&status.run_id, staleness::replaced_files(status).join(", "));
+    if !replaced.is_empty() {
+        return Err(Failure::failed(format!(
+            "run {run_id} exists with another build of {replaced}; watch it with `ringrift wait {run_id}`. To test this \
+             build, choose another --run-id, or use --again when it has ended"
+        )));
+    }
+    output::note(&match status.ended_at.map(output::moment) {
+        Some(at) => format!("this is the earlier result of {run_id}, which ended {at}"),
+        None => {
+            format!("{run_id} was submitted {}, and goes on", output::moment(status.submitted_at))
+        }
+    });
+    Ok(())
 }
 
 /// Submits a run, and waits for its end if asked to.

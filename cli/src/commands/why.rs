@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use ringrift_client::Client;
 use ringrift_wire::run::Phase;
 use ringrift_wire::task::{TaskPage, TaskStatus};
-use ringrift_wire::work::{Pending, Why};
+use ringrift_wire::work::{Pending, PendingReason, Why};
 
 use super::get::is_work_id;
 use crate::output::{self, Failure};
@@ -72,6 +72,12 @@ async fn of_run(client: &Client, id: &str, json: bool) -> Result<ExitCode, Failu
         )),
         None => show(id, &status.waits),
     }
+    let setups = status
+        .waits
+        .iter()
+        .skip(1)
+        .filter(|it| status.running > 0 && it.reason == PendingReason::SettingUp);
+    setups.for_each(|it| output::line(&it.message));
     if let Some(sentence) = status.left_out_sentence() {
         output::line(&sentence);
     }

@@ -11,6 +11,7 @@ use super::openings::Openings;
 use super::program::{ProgramFlags, SpecSource, key_value};
 use super::revisions::Exports;
 use crate::output::Failure;
+use crate::project::Project;
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct GameFiles {
@@ -39,13 +40,14 @@ impl GameFiles {
     ) -> Result<(), Failure> {
         let Self { openings, mut program, revisions, unpinned } = self;
         play.unpinned.extend(unpinned);
-        let project = program.upload.as_deref().filter(|_| !revisions.is_empty());
-        let exports = project.map(|it| Exports::new(it, &revisions, &mut contestants)).transpose();
-        let exports = exports.map_err(|cause| Failure::usage(format!("--revision: {cause}")))?;
-        if let Some(exports) = &exports {
-            program.upload = Some(exports.root.path().to_owned());
-            program.setup =
-                program.setup.as_ref().or(play.setup.as_ref()).map(|it| exports.setup_of_all(it));
+        if let Some(directory) = program.upload.as_deref().filter(|_| !revisions.is_empty()) {
+            let (project, setup) =
+                (Project::open(directory)?, program.setup.clone().or_else(|| play.setup.clone()));
+            let exports = Exports::new(&project, setup, &revisions, &mut contestants);
+            let exports =
+                exports.map_err(|cause| Failure::usage(format!("--revision: {cause}")))?;
+            program.setup = exports.setup_of_all();
+            program.upload = Some(exports.upload(client).await?.to_string().into());
         }
         openings.apply(client, play, spec_file).await?;
         program

@@ -7,13 +7,13 @@ use clap::Args;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::queue::process;
-use ringrift_snapshot::{Patterns, Selection};
+use ringrift_snapshot::Patterns;
 use ringrift_wire::run::{JobSpec, Play};
 use ringrift_wire::training::TrainingSpec;
 
 use super::openings::Openings;
 use crate::output::{self, Failure};
-use crate::transfer;
+use crate::project;
 
 /// The directory, environment and nodes of a run's programs. The flags override the file.
 #[derive(Debug, Clone, Default, Args)]
@@ -25,11 +25,12 @@ pub(crate) struct ProgramFlags {
     /// Run the programs in an empty scratch directory, which is deleted when they exit.
     #[arg(long)]
     scratch: bool,
-    /// Send a snapshot of this directory, and run the programs in it on any node. `.gitignore` and
-    /// `.ringriftignore` exclude files. The digest of an earlier snapshot works too.
+    /// Send a snapshot of this directory, and run the programs in it on any node. It holds what git
+    /// would, unless `.ringriftignore` says otherwise. The digest of an earlier snapshot works too.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["cwd", "scratch"])]
     pub(super) upload: Option<PathBuf>,
-    /// Shell command that prepares the uploaded directory once on each node, such as `make -j`
+    /// Shell command that prepares the uploaded directory once on each node, such as `make -j`.
+    /// `ringrift-env` also follows `environment.yml`, `setup.py` and `.python-version`
     /// [default: build a virtual environment if the directory has Python requirements].
     #[arg(long, value_name = "COMMAND")]
     pub(super) setup: Option<String>,
@@ -115,7 +116,9 @@ impl ProgramFlags {
         source: SpecSource<'_>,
     ) -> Result<(), Failure> {
         if let Some(directory) = self.put_into(&mut fields, source)? {
-            *fields.upload = Some(snapshot(client, &directory).await?);
+            *fields.upload = Some(
+                project::upload(client, &directory, fields.setup.is_some()).await?.to_string(),
+            );
         }
         Ok(())
     }
@@ -195,17 +198,6 @@ pub(crate) fn beside(file: &Path, upload: &str) -> PathBuf {
         }
         _ => upload.into(),
     }
-}
-
-/// Uploads a directory, unless it is given by its digest. Returns the digest.
-pub(crate) async fn snapshot(client: &Client, directory: &Path) -> Result<String, Failure> {
-    if let Ok(digest) = directory.to_string_lossy().parse::<BlobId>() {
-        return Ok(digest.to_string());
-    }
-    if !directory.is_dir() {
-        return Err(Failure::usage(format!("cannot upload {directory:?}: it is not a directory")));
-    }
-    Ok(transfer::put_directory(client, directory, Selection::Project).await?.to_string())
 }
 
 fn absolute(directory: &Path) -> Result<String, Failure> {

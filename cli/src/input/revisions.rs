@@ -3,31 +3,43 @@
 //! The snapshot gets one directory for each revision, and one for the working tree if a contestant needs it. The setup runs in
 //! each, and each contestant starts in its own. Nodes need neither git nor access to the repository.
 
-use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
-use std::process::{Command, Stdio};
+mod command;
+mod export;
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use ringrift_client::Client;
+use ringrift_core::data::BlobId;
+use ringrift_core::queue::workspace::SETUP_FROM_FILES;
 use ringrift_core::run::pins::IN_DIRECTORY;
 use ringrift_core::run::validate::pair::OWN_ENGINE;
-use ringrift_snapshot::Selection;
+use ringrift_snapshot::{git, requirements};
 use ringrift_wire::pair::Contestant;
+use ringrift_wire::provenance::SnapshotSource;
 use tempfile::TempDir;
 
-use crate::output;
+use self::command::Tree;
+use crate::output::{self, Failure};
+use crate::project::Project;
 
 const WORKING_TREE: &str = "working-tree";
+const NO_ENVIRONMENT: &str = "revisions get no Python environment by themselves; build one in each, as with --setup 'uv sync'";
 
 /// The directory to upload in place of the project.
-pub(super) struct Exports {
-    pub(super) root: TempDir,
+pub(super) struct Exports<'a> {
+    project: &'a Project,
+    setup: Option<String>,
+    root: TempDir,
     directories: BTreeSet<String>,
+    /// By contestant.
+    commits: BTreeMap<String, String>,
 }
 
-impl Exports {
+impl<'a> Exports<'a> {
     /// Exports the revision of each named contestant, and moves all contestants into their directories.
     pub(super) fn new(
-        project: &Path,
+        project: &'a Project,
+        setup: Option<String>,
         revisions: &[(String, String)],
         contestants: &mut [&mut Contestant],
     ) -> Result<Self, String> {
@@ -39,13 +51,30 @@ impl Exports {
                 return Err(format!("{name} has two revisions"));
             }
         }
+        match setup.as_deref() {
+            Some(SETUP_FROM_FILES) => return Err(NO_ENVIRONMENT.to_owned()),
+            None if requirements::are_followed(&project.root, |_| true) => {
+                output::note(NO_ENVIRONMENT)
+            }
+            Some(_) | None => {}
+        }
         let root = tempfile::tempdir().map_err(|error| error.to_string())?;
-        let mut exports = Self { root, directories: BTreeSet::new() };
+        let mut exports =
+            Self { project, setup, root, directories: BTreeSet::new(), commits: BTreeMap::new() };
         for contestant in contestants.iter_mut().filter(|it| it.argv != [OWN_ENGINE]) {
-            let directory = match revisions.iter().find(|(name, _)| *name == contestant.name) {
-                Some((_, revision)) => exports.add_revision(project, revision)?,
-                None => exports.add_working_tree(project)?,
+            let revision =
+                revisions.iter().find(|(name, _)| *name == contestant.name).map(|it| &it.1);
+            let directory = match revision {
+                Some(revision) => exports.add_revision(&contestant.name, revision)?,
+                None => exports.add_working_tree()?,
             };
+            let tree = Tree {
+                project: &project.root,
+                export: exports.root.path().join(&directory),
+                setup: exports.setup.as_deref(),
+            };
+            tree.redirect(contestant);
+            revision.map_or(Ok(()), |revision| tree.check(contestant, revision))?;
             contestant
                 .argv
                 .splice(..0, IN_DIRECTORY.map(str::to_owned).into_iter().chain([directory]));
@@ -53,33 +82,40 @@ impl Exports {
         Ok(exports)
     }
 
-    /// The command that runs a setup in each directory, and stops at the first failure.
-    pub(super) fn setup_of_all(&self, setup: &str) -> String {
+    /// The command that runs the setup in each directory, and stops at the first failure.
+    pub(super) fn setup_of_all(&self) -> Option<String> {
         let directories = Vec::from_iter(self.directories.iter().map(String::as_str)).join(" ");
+        let setup = self.setup.as_deref()?;
         let setup = shlex::try_quote(setup).unwrap_or(setup.into());
-        format!("for tree in {directories}; do env -C $tree sh -c {setup} || exit; done")
+        Some(format!("for tree in {directories}; do env -C $tree sh -c {setup} || exit; done"))
     }
 
-    fn add_working_tree(&mut self, project: &Path) -> Result<String, String> {
+    pub(super) async fn upload(self, client: &Client) -> Result<BlobId, Failure> {
+        let export = Project::open_export(self.root.path())?;
+        if self.directories.contains(WORKING_TREE) {
+            self.project.warn_of_omissions();
+        }
+        export.warn_of_contents();
+        export
+            .send(client, SnapshotSource { revisions: self.commits, ..self.project.source() })
+            .await
+    }
+
+    fn add_working_tree(&mut self) -> Result<String, String> {
         if self.directories.insert(WORKING_TREE.to_owned()) {
-            ringrift_snapshot::copy(
-                project,
-                &Selection::Project,
-                &self.root.path().join(WORKING_TREE),
-                None,
-            )
-            .map_err(|error| format!("cannot copy {}: {error}", project.display()))?;
+            let (from, into) = (&self.project.root, self.root.path().join(WORKING_TREE));
+            ringrift_snapshot::copy(from, &self.project.selection(), &into, None)
+                .map_err(|error| format!("cannot copy {}: {error}", from.display()))?;
         }
         Ok(WORKING_TREE.to_owned())
     }
 
-    fn add_revision(&mut self, project: &Path, revision: &str) -> Result<String, String> {
-        let commit = printed(git(project).args([
-            "rev-parse",
-            "--verify",
-            "--end-of-options",
-            &format!("{revision}^{{commit}}"),
-        ]))
+    fn add_revision(&mut self, contestant: &str, revision: &str) -> Result<String, String> {
+        let project = &self.project.root;
+        let commit = git::text(
+            project,
+            &["rev-parse", "--verify", "--end-of-options", &format!("{revision}^{{commit}}")],
+        )
         .map_err(|cause| format!("cannot find {revision} in {}: {cause}", project.display()))?;
         let name = format!(
             "{:.40}-{commit:.12}",
@@ -87,34 +123,11 @@ impl Exports {
         );
         if self.directories.insert(name.clone()) {
             let into = self.root.path().join(&name);
-            let archive = fs::create_dir(&into)
-                .and_then(|()| tempfile::NamedTempFile::new())
-                .map_err(|error| error.to_string())?;
-            printed(
-                git(project)
-                    .args(["archive", "--format=tar", "--output"])
-                    .arg(archive.path())
-                    .arg(&commit),
-            )?;
-            printed(Command::new("tar").arg("-xf").arg(archive.path()).arg("-C").arg(&into))?;
-            if into.join(".gitmodules").exists() {
-                output::note(&format!("warning: the submodules of {revision} are not uploaded"));
-            }
+            export::write(project, &commit, &into)
+                .and_then(|()| export::remove_ignored(&self.project.listing, &into))
+                .map_err(|cause| format!("cannot export {revision}: {cause}"))?;
         }
+        self.commits.insert(contestant.to_owned(), commit);
         Ok(name)
     }
-}
-
-fn git(project: &Path) -> Command {
-    let mut git = Command::new("git");
-    git.arg("-C").arg(project);
-    git
-}
-
-fn printed(command: &mut Command) -> Result<String, String> {
-    let output = command.stdin(Stdio::null()).output();
-    let output = output
-        .map_err(|error| format!("cannot run {}: {error}", command.get_program().display()))?;
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-    if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }

@@ -21,6 +21,9 @@ pub(crate) struct Followed {
     /// The source of our standard output.
     stdout: LogCursor,
     stderr: Option<LogCursor>,
+    /// Whether the task was claimed and not started at the last look, and at the one before.
+    may_set_up: [bool; 2],
+    setup_read: u64,
 }
 
 /// The lines that have come since the last look.
@@ -44,7 +47,14 @@ impl Followed {
     /// Follows one stream, or both as one.
     pub(crate) fn new(task: &str, stream: Option<OutputStream>) -> Self {
         let path = format!("/work/{}", in_path(task));
-        Self { path, attempt: (0, None), stdout: LogCursor::new(stream), stderr: None }
+        Self {
+            path,
+            attempt: (0, None),
+            stdout: LogCursor::new(stream),
+            stderr: None,
+            may_set_up: [false; 2],
+            setup_read: 0,
+        }
     }
 
     /// Keeps the streams apart, as if the program ran here. If both go to one place, they keep their order instead.
@@ -60,6 +70,10 @@ impl Followed {
         // Asked before the log, so that nothing is missed at the end.
         let has_ended = match client.get::<WorkItem>(&self.path).await {
             Ok(item) => {
+                self.may_set_up = [
+                    item.status == ItemStatus::Claimed && item.workspace_key.is_some(),
+                    self.may_set_up[0],
+                ];
                 // An attempt is counted a little after its begin.
                 self.turn_to((
                     (item.last_start() + u32::from(item.status == ItemStatus::Claimed)).max(1),
@@ -97,12 +111,27 @@ impl Followed {
         }
     }
 
+    /// After a look: the new output of the setup that the task waits for.
+    pub(crate) async fn of_setup(&mut self, client: &Client) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        if self.may_set_up.contains(&true) {
+            let path = format!("{}/logs?setup=true&from={}", self.path, self.setup_read);
+            let _has_none =
+                client.download(&path, |part| io::Write::write_all(&mut bytes, part)).await;
+        }
+        self.setup_read += bytes.len() as u64;
+        bytes
+    }
+
     fn turn_to(&mut self, attempt: (u32, Option<String>)) {
         let before = std::mem::replace(&mut self.attempt, attempt);
         // A task may start between the two requests of a look, so its first output can come before its node is known.
         let is_first = before.1.is_none() && self.attempt.0 == 1;
         if is_first || before == self.attempt {
             return;
+        }
+        if before.1 != self.attempt.1 {
+            self.setup_read = 0;
         }
         if self.stdout.read > 0 {
             output::note("the task has started again, and so does its output");

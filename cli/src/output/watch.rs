@@ -15,6 +15,7 @@ use ringrift_wire::run::RunKind;
 use ringrift_wire::run::RunStatus;
 use ringrift_wire::status::Status;
 use ringrift_wire::status::{PeerLink, PeerState};
+use ringrift_wire::work::PendingReason;
 
 use super::log::{self, Followed, FreshOutput};
 use super::warnings::EngineWarnings;
@@ -56,6 +57,8 @@ struct View {
     failures: usize,
     /// Whether the nodes that lack the directory were named.
     told_left_out: bool,
+    /// Whether a node that sets up was named.
+    told_setup: bool,
     /// Looks at which a node had declined the run.
     declined_looks: u32,
 }
@@ -93,6 +96,7 @@ async fn follow(client: &Client, run_id: &str, quiet: bool) -> Result<RunStatus,
                 }
                 if status.phase != Phase::Active {
                     view.close();
+                    status.warnings.iter().for_each(|it| output::note(&format!("{run_id}: {it}")));
                     return Ok(status);
                 }
             }
@@ -174,6 +178,7 @@ impl View {
             knows_time: false,
             failures: 0,
             told_left_out: false,
+            told_setup: false,
             declined_looks: 0,
         }
     }
@@ -182,6 +187,7 @@ impl View {
         let is_job = !status.kind.has_games();
         self.is_job = is_job;
         self.tell_failures(status);
+        self.tell_setup(status);
         self.declined_looks += u32::from(status.declined.is_some());
         if !self.quiet
             && !self.told_left_out
@@ -245,6 +251,14 @@ impl View {
         match &self.bar {
             Some(bar) => bar.suspend(print),
             None => print(),
+        }
+    }
+
+    fn tell_setup(&mut self, status: &RunStatus) {
+        let setup = status.waits.iter().find(|it| it.reason == PendingReason::SettingUp);
+        if let Some(setup) = setup.filter(|_| !self.quiet && !self.told_setup) {
+            (self.told_setup, self.reason) = (true, setup.reason.to_string());
+            self.complain(&format!("{}: {}", status.run_id, setup.message));
         }
     }
 

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::deployment::{Digests, LABEL, digest};
-use super::trouble::{self, Trouble};
+use super::trouble::{self, CONTAINER, Trouble};
 use crate::summary::whole;
 
 /// Kubernetes deletes the pod with the lowest cost first when a Deployment shrinks.
@@ -33,6 +33,8 @@ pub(super) struct SeenPod {
     pub(super) trouble: Option<Trouble>,
     /// Its eviction, or the last failure of its runner, which may be running again.
     pub(super) crash: Option<(Timestamp, Trouble)>,
+    /// The image that its runner runs, with its digest.
+    pub(super) image: Option<String>,
 }
 
 impl From<Pod> for SeenPod {
@@ -49,9 +51,16 @@ impl From<Pod> for SeenPod {
                 .unwrap_or(0),
             trouble: trouble::of_pod(&pod),
             crash: trouble::last_crash(&pod),
+            image: image_of(&pod),
             metadata: identity(pod.metadata),
         }
     }
+}
+
+fn image_of(pod: &Pod) -> Option<String> {
+    let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
+    let runner = containers.iter().find(|it| it.name == CONTAINER && !it.image_id.is_empty())?;
+    Some(runner.image_id.trim_start_matches("docker-pullable://").to_owned())
 }
 
 /// A Deployment with the label of a pool.

@@ -210,7 +210,9 @@ fn waiting(run: &RunStatus) -> Reason {
         PendingReason::InLine => Reason::InLine,
         PendingReason::NoClaimer => Reason::NoClaimer,
         // Only items of arrays wait for the first, and runs have no arrays.
-        PendingReason::ArrayFull | PendingReason::Unknown(_) => Reason::WaitingForWorkers,
+        PendingReason::ArrayFull | PendingReason::SettingUp | PendingReason::Unknown(_) => {
+            Reason::WaitingForWorkers
+        }
     }
 }
 
@@ -242,6 +244,7 @@ fn figures(run: &RunStatus) -> Status {
         builds: _,
         left_out: _,
         declined: _,
+        warnings: _,
         upload: _,
         setup: _,
         output: _,

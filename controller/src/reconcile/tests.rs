@@ -72,6 +72,7 @@ fn seen(phase: Phase) -> RunStatus {
         builds: None,
         left_out: Vec::new(),
         declined: None,
+        warnings: Vec::new(),
         upload: None,
         setup: None,
         output: Vec::new(),

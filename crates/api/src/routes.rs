@@ -20,8 +20,8 @@ use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
     access, admin, artifacts, backup, claims, cluster, data, elo, events, games, gossip, health,
-    locks, logs, members, metrics, modes, notify, optimizations, pools, queue, raft, relay,
-    reports, runs, sessions, stream, swim, tasks, tenancy, trainings, uploads, work,
+    locks, logs, members, metrics, modes, notify, optimizations, pools, provenance, queue, raft,
+    relay, reports, runs, sessions, stream, swim, tasks, tenancy, trainings, uploads, work,
 };
 
 type Methods = UtoipaMethodRouter<AppState>;
@@ -137,6 +137,8 @@ pub(crate) fn table(app: &AppState) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(tasks::list)))
         .routes(t.leader(routes!(tasks::results)))
         .routes(t.leader(routes!(tasks::outputs)))
+        .routes(t.leader(routes!(provenance::get)))
+        .routes(t.leader(routes!(provenance::describe)))
         .routes(t.leader(routes!(tasks::retry)))
         .routes(t.leader(routes!(tasks::forget)))
         .routes(t.leader(routes!(runs::cancel)))
@@ -278,6 +280,7 @@ fn tokens_and_identities(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.replica(routes!(access::keys_in_force)))
         .routes(t.leader(routes!(pools::list, pools::report)))
         .routes(t.leader(routes!(pools::trust)))
+        .routes(t.leader(routes!(provenance::images)))
 }
 
 /// Gossip, the relay, and commands for one agent.
@@ -301,6 +304,7 @@ fn files_of_attempts(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(t.leader(routes!(artifacts::checkpoint)))
         .routes(t.leader(routes!(artifacts::log)))
+        .routes(t.leader(routes!(provenance::report)))
         .routes(t.leader(routes!(logs::of_item)))
         .routes(t.leader(routes!(logs::usage)))
         .routes(t.local(routes!(logs::here)))

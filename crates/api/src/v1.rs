@@ -21,6 +21,7 @@ pub(crate) mod modes;
 pub(crate) mod notify;
 pub(crate) mod optimizations;
 pub(crate) mod pools;
+pub(crate) mod provenance;
 pub(crate) mod queue;
 pub(crate) mod raft;
 pub(crate) mod relay;

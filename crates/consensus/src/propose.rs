@@ -334,6 +334,8 @@ fn items_of(command: &Command) -> usize {
         | Command::RetryRun { .. }
         | Command::RetryLost { .. }
         | Command::RetryFrom { .. }
+        | Command::RetryWith { .. }
+        | Command::Provenance(_)
         | Command::ForgetRun { .. }
         | Command::InitCluster { .. }
         | Command::ChangeMembers { .. }

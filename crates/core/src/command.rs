@@ -26,6 +26,7 @@ use crate::id::{CallerName, LockName, NodeId, Owner, QueueName, RunId, SessionId
 use crate::mode::ModeChange;
 use crate::notify::NotifyChange;
 use crate::optimization::OptimizationChange;
+use crate::provenance::ProvenanceChange;
 use crate::queue::artifact::Artifact;
 use crate::queue::drain::DrainRequest;
 use crate::queue::item::NewItem;
@@ -471,6 +472,17 @@ pub enum Command {
         /// One of its checkpoints, or `None` for an empty directory.
         checkpoint: Option<BlobId>,
     },
+    /// Like [`Self::RetryRun`], with another snapshot for the tasks that run from now on.
+    RetryWith {
+        /// The Job.
+        run: RunId,
+        /// The task, or `None` for all that failed.
+        index: Option<u32>,
+        /// The snapshot.
+        upload: BlobId,
+    },
+    /// Records what a run runs. Returns [`Reply::Done`].
+    Provenance(ProvenanceChange),
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -515,6 +527,7 @@ impl Command {
             | Self::Fail { .. }
             | Self::Decline { .. }
             | Self::Keep { .. }
+            | Self::Provenance(_)
             | Self::Release { .. } => self,
             _ => Self::By { caller: caller.clone(), command: Box::new(self) },
         }
@@ -543,6 +556,7 @@ impl Command {
             | Self::RetryRun { .. }
             | Self::RetryLost { .. }
             | Self::RetryFrom { .. }
+            | Self::RetryWith { .. }
             | Self::ExtendRun { .. }
             | Self::SetQueue { .. }
             | Self::RemoveQueue { .. }
@@ -587,6 +601,7 @@ impl Command {
             | Self::PackResults { .. }
             | Self::PackGames { .. }
             | Self::Keep { .. }
+            | Self::Provenance(_)
             | Self::RaiseFormat { .. } => CommandClass::Upkeep,
         }
     }

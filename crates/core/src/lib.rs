@@ -34,6 +34,7 @@ pub mod notify;
 pub mod optimization;
 pub mod plan;
 pub mod preference;
+pub mod provenance;
 pub mod queue;
 pub mod ratings;
 pub mod run;

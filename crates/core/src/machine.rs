@@ -189,9 +189,7 @@ impl Machine {
             C::LockLeave { name, owner, asker } => self.leave_lock(name, owner, *asker, grants),
             C::LockRelease { name, token } => self.release_lock(name, *token, grants),
             C::SubmitRun { run, queue, spec } => self.submit_run(run, queue, spec, None, &[]),
-            C::SubmitOwnedRun { run, queue, spec, owner } => {
-                self.submit_run(run, queue, spec, Some(owner), &[])
-            }
+            C::SubmitOwnedRun { run, queue, spec, owner } => self.own_run(run, queue, spec, owner),
             C::SubmitRunAfter { run, queue, spec, owner, after } => {
                 self.submit_run(run, queue, spec, owner.as_ref(), after)
             }
@@ -207,6 +205,8 @@ impl Machine {
             C::RetryRun { run, index } => self.retry_run(run, *index, &[]),
             C::RetryLost { run, index } => self.retry_lost(run, *index),
             C::RetryFrom { run, index, checkpoint } => self.retry_from(run, *index, *checkpoint),
+            C::RetryWith { run, index, upload } => self.retry_with(run, *index, *upload),
+            C::Provenance(change) => self.change_provenance(change),
             C::ForgetRun { run } => self.forget_run(run),
             C::Tick => Ok(Reply::Ticked { expired }),
             C::InitCluster { cluster_id } => self.name_cluster(cluster_id),

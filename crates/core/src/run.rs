@@ -84,6 +84,11 @@ pub struct Fallen {
     pub error: String,
 }
 
+impl Fallen {
+    /// The error of a pair that was only cancelled, and so counts as no failure.
+    pub(crate) const STOPPED: &str = "its test had stopped";
+}
+
 /// The state of a planner: the items that it has added, and its decisions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanState {

@@ -131,6 +131,7 @@ mod tests {
             builds: None,
             left_out: Vec::new(),
             declined: None,
+            warnings: Vec::new(),
             upload: None,
             setup: None,
             output: Vec::new(),

@@ -5,9 +5,12 @@
 //! checkpoints, so equal content has an equal digest. All calls but [`Snapshot::send`] block.
 
 mod copy;
+pub mod git;
 mod link;
 mod manifest;
 mod part;
+mod project;
+pub mod requirements;
 mod select;
 mod send;
 mod snapshot;
@@ -21,6 +24,7 @@ use std::path::Path;
 
 pub use copy::copy;
 pub use part::{Part, PartReader, open_owned};
+pub use project::{Exclusion, Listing};
 pub use select::{Patterns, Selection};
 pub use send::SendError;
 pub use snapshot::{Snapshot, Summary};

@@ -121,6 +121,17 @@ impl Manifest {
     }
 }
 
+/// Ends the listing of a directory with too many entries.
+pub(crate) fn check_count(entries: usize, last: &Path) -> io::Result<()> {
+    if entries > TREE_ENTRIES_MAX {
+        return Err(io::Error::other(format!(
+            "it has more than {TREE_ENTRIES_MAX} files and directories; the count stopped at {}",
+            last.display()
+        )));
+    }
+    Ok(())
+}
+
 /// The lengths of all files together.
 pub(crate) fn total_bytes(entries: &[Entry]) -> u64 {
     entries.iter().map(Entry::bytes).fold(0, u64::saturating_add)

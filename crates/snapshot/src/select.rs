@@ -6,18 +6,20 @@ use std::io;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use globset::{GlobBuilder, GlobSet, GlobSetBuilder};
 use ignore::{DirEntry, Walk, WalkBuilder};
 
-use crate::manifest::{Entry, Kind, TREE_ENTRIES_MAX};
+use crate::manifest::{Entry, Kind, check_count};
+use crate::project::Listing;
 use crate::{at, link};
 
 /// The entries to take. Sockets, pipes and devices are always left out, and links are never followed.
 #[derive(Debug, Clone)]
 pub enum Selection {
-    /// All but `.git`, `__pycache__`, Python environments, and the matches of `.gitignore` and `.ringriftignore`.
-    Project,
+    /// Those of a project.
+    Project(Arc<Listing>),
     /// All of them.
     All,
     /// All of them, with their modification times.
@@ -96,6 +98,14 @@ impl Patterns {
 }
 
 impl Selection {
+    /// The files that an upload of this directory has.
+    ///
+    /// # Errors
+    /// As [`Listing::of`].
+    pub fn project(directory: &Path) -> io::Result<Self> {
+        Ok(Self::Project(Arc::new(Listing::of(&directory.canonicalize()?, true)?)))
+    }
+
     /// The entries in the order of a manifest. `root` is canonical.
     pub(crate) fn entries(&self, root: &Path, owner: Option<u32>) -> io::Result<Vec<Entry>> {
         let mut selection = self.clone();
@@ -110,25 +120,14 @@ impl Selection {
 
     fn list(&self, root: &Path, owner: Option<u32>) -> io::Result<Vec<Entry>> {
         let roots = match self {
-            // The target of a link may be left out, and exist on the nodes.
-            Self::Project => Vec::new(),
+            Self::Project(listing) => return of_project(root, listing, owner),
             Self::All | Self::Matching(_) => vec![root.to_owned()],
             Self::Checkpoint { former } => [former, &[root.to_owned()][..]].concat(),
         };
         // Directories that do not match wait here until something in them does.
         let (mut entries, mut parents) = (Vec::new(), Vec::<Entry>::new());
-        for found in self.walk(root) {
-            if let (Self::Project, Ok(entry)) = (self, &found)
-                && is_directory(entry)
-            {
-                check_ignore_files(entry.path())?;
-            }
-            let found = match found {
-                Ok(found) if found.depth() > 0 => found,
-                Err(error) if error.is_io() => return Err(io::Error::other(error)),
-                // The root itself, or a malformed ignore rule, which git skips too.
-                Ok(_) | Err(_) => continue,
-            };
+        for found in self.walk(root).filter(|it| !it.as_ref().is_ok_and(|it| it.depth() == 0)) {
+            let found = found.map_err(io::Error::other)?;
             let relative = found.path().strip_prefix(root).map_err(io::Error::other)?;
             let path = relative.as_os_str().as_bytes().to_vec();
             parents.retain(|parent| relative.starts_with(parent.path()));
@@ -141,12 +140,7 @@ impl Selection {
                 entries.append(&mut parents);
                 entries.push(Entry { path, kind });
             }
-            if entries.len() > TREE_ENTRIES_MAX {
-                return Err(io::Error::other(format!(
-                    "it has more than {TREE_ENTRIES_MAX} files and directories; the count stopped at {}",
-                    relative.display()
-                )));
-            }
+            check_count(entries.len(), relative)?;
         }
         Ok(entries)
     }
@@ -154,46 +148,31 @@ impl Selection {
     fn walk(&self, root: &Path) -> Walk {
         let mut walk = WalkBuilder::new(root);
         walk.standard_filters(false).sort_by_file_name(|one, other| one.cmp(other));
-        match self {
-            Self::All | Self::Checkpoint { .. } => {}
-            Self::Project => {
-                // Rules above the directory count only within its repository.
-                let is_in_git = root.ancestors().any(|it| it.join(".git").exists());
-                walk.git_ignore(true)
-                    .git_exclude(is_in_git)
-                    .parents(is_in_git)
-                    .require_git(is_in_git);
-                walk.add_custom_ignore_filename(".ringriftignore").filter_entry(|it| !is_local(it));
-            }
-            Self::Matching(patterns) => {
-                let (patterns, root) = (patterns.clone(), root.to_owned());
-                walk.filter_entry(move |it| {
-                    it.depth() < patterns.depth
-                        || it.path().strip_prefix(&root).is_ok_and(|path| patterns.select(path))
-                });
-            }
+        if let Self::Matching(patterns) = self {
+            let (patterns, root) = (patterns.clone(), root.to_owned());
+            walk.filter_entry(move |it| {
+                it.depth() < patterns.depth
+                    || it.path().strip_prefix(&root).is_ok_and(|path| patterns.select(path))
+            });
         }
         walk.build()
     }
 }
 
-/// The walk silently skips rules that are not UTF-8, and would upload the files that they exclude.
-fn check_ignore_files(directory: &Path) -> io::Result<()> {
-    let is_unreadable = |line: &[u8]| {
-        line.contains(&0) || (!line.starts_with(b"#") && str::from_utf8(line).is_err())
-    };
-    let paths = [".gitignore", ".ringriftignore"].map(|name| directory.join(name));
-    for path in paths.iter().filter(|path| path.is_file()) {
-        let rules = fs::read(path).map_err(at(path))?;
-        if let Some(index) = rules.split(|byte| *byte == b'\n').position(is_unreadable) {
-            return Err(io::Error::other(format!(
-                "line {} of {} is not UTF-8; save the file as UTF-8",
-                index + 1,
-                path.display()
-            )));
-        }
+fn of_project(root: &Path, listing: &Listing, owner: Option<u32>) -> io::Result<Vec<Entry>> {
+    let mut entries = Vec::new();
+    for relative in &listing.taken {
+        let path = root.join(relative);
+        // An absolute link stays if its target is left out, since that may exist on the nodes.
+        let is_inside =
+            path.read_link().is_ok_and(|it| it.strip_prefix(root).is_ok_and(|it| listing.has(it)));
+        let roots = is_inside.then(|| root.to_owned());
+        let kind = kind(&path, relative, roots.as_slice(), owner).map_err(at(relative))?;
+        entries.extend(
+            kind.map(|kind| Entry { path: relative.as_os_str().as_bytes().to_vec(), kind }),
+        );
     }
-    Ok(())
+    Ok(entries)
 }
 
 /// The entry that a link names, which may be a link again. Both paths are relative to `root`.
@@ -206,14 +185,6 @@ fn target_below(root: &Path, link: &Path) -> Option<PathBuf> {
 
 fn is_directory(entry: &DirEntry) -> bool {
     entry.file_type().is_some_and(|it| it.is_dir())
-}
-
-/// Whether an entry is of use on its own machine only. Environments are known by their contents, since they can have any name.
-fn is_local(entry: &DirEntry) -> bool {
-    let is_file = entry.file_type().is_some_and(|it| it.is_file());
-    matches!(entry.file_name().as_bytes(), b".git" | b"__pycache__")
-        || (!is_file
-            && ["pyvenv.cfg", "conda-meta"].iter().any(|it| entry.path().join(it).exists()))
 }
 
 fn kind(

@@ -39,12 +39,13 @@ impl Snapshot {
     ) -> Result<(), SendError<E>> {
         let refused = |error: ClientError| SendError::Cluster(error.into());
         let parts: Vec<BlobId> = self.parts.iter().map(|part| part.id).collect();
-        let all = [&parts[..], &[self.id()]].concat();
+        let all = [&parts[..], &[self.id()], self.times().map(|it| it.id).as_slice()].concat();
         let missing = BTreeSet::from_iter(client.missing_blobs(&all).await.map_err(refused)?);
         let blobs: Vec<Part> = self
             .parts
             .iter()
             .chain([&self.root])
+            .chain(self.times())
             .filter(|it| missing.contains(&it.id))
             .cloned()
             .collect();

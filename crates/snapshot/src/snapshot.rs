@@ -1,13 +1,14 @@
 //! Turns a directory into a tree and its parts.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ringrift_spec::data::BlobId;
 
-use crate::manifest::{self, Entry, total_bytes};
+use crate::manifest::{self, Entry, Kind, total_bytes};
 use crate::part::{Files, Part, changed};
 use crate::select::{Selection, check_owner};
 use crate::times;
@@ -28,6 +29,8 @@ pub struct Snapshot {
     /// Each digest once.
     pub(crate) parts: Vec<Part>,
     summary: Summary,
+    times: Option<Part>,
+    files: Arc<Files>,
 }
 
 /// The digest and size of a snapshot.
@@ -56,7 +59,10 @@ impl Snapshot {
         let entries = selection.entries(&root, owner)?;
         check_size(&entries, selection)?;
         let bytes = total_bytes(&entries);
-        let times = times::read(&root, &entries, selection)?;
+        let mut times = times::read(&root, &entries, selection)?;
+        let is_project = matches!(selection, Selection::Project(_));
+        let order =
+            is_project.then(|| times::order(&entries, &std::mem::take(&mut times))).transpose()?;
         let files = Arc::new(Files { root, owner, entries });
         let (mut parts, mut inline) = (Vec::new(), Vec::new());
         for slices in files.cut() {
@@ -82,6 +88,8 @@ impl Snapshot {
             summary: Summary { id: root.id, entries: files.entries.len(), bytes },
             root,
             parts,
+            times: order.map(Part::of_bytes),
+            files,
         })
     }
 
@@ -89,6 +97,28 @@ impl Snapshot {
     #[must_use]
     pub const fn id(&self) -> BlobId {
         self.summary.id
+    }
+
+    /// For a project, a blob with the order in which its files were modified.
+    #[must_use]
+    pub const fn times(&self) -> Option<&Part> {
+        self.times.as_ref()
+    }
+
+    /// For each file and link, a digest of its content and kind.
+    ///
+    /// # Errors
+    /// A file cannot be read.
+    pub fn file_digests(&self) -> io::Result<BTreeMap<PathBuf, BlobId>> {
+        let digest = |entry: &Entry| {
+            let mut hasher = blake3::Hasher::new();
+            hasher.update(&postcard::to_allocvec(&entry.kind).map_err(io::Error::other)?);
+            if entry.bytes() > 0 {
+                hasher.update_reader(self.files.open(entry, 0..entry.bytes())?)?;
+            }
+            Ok((entry.path().to_owned(), BlobId(hasher.finalize().into())))
+        };
+        self.files.entries.iter().filter(|it| it.kind != Kind::Directory).map(digest).collect()
     }
 
     /// Its digest and size.
@@ -100,7 +130,7 @@ impl Snapshot {
 
 fn check_size(entries: &[Entry], selection: &Selection) -> io::Result<()> {
     let (most, advice) = match selection {
-        Selection::Project => (
+        Selection::Project(_) => (
             PROJECT_BYTES_MAX,
             "List files in .ringriftignore, and store data with `ringrift data put`",
         ),

@@ -43,6 +43,10 @@ fn selected(root: &Path, selection: &Selection) -> String {
     Vec::from_iter(entries.iter().map(|it| it.path().to_str().unwrap())).join(" ")
 }
 
+fn project(root: &Path) -> String {
+    selected(root, &Selection::project(root).unwrap())
+}
+
 #[test]
 fn a_small_directory_is_one_blob_and_comes_back_equal() {
     let root = directory(&[("a/run", "x"), ("a-b", ""), ("a.b", "y")]);
@@ -88,19 +92,19 @@ fn a_project_follows_its_ignore_files_with_and_without_git() {
         ("env/__pycache__/x", ""),
     ]);
     let expected = ".gitignore .ringriftignore env env/game.py kept.log";
-    assert_eq!(selected(root.path(), &Selection::Project), expected);
+    assert_eq!(project(root.path()), expected);
     fs::create_dir(root.path().join(".git")).unwrap();
-    assert_eq!(selected(root.path(), &Selection::Project), expected);
-    assert_eq!(selected(&root.path().join("env"), &Selection::Project), "game.py");
+    assert_eq!(project(root.path()), expected);
+    assert_eq!(project(&root.path().join("env")), "game.py");
 }
 
 #[test]
 fn ignore_files_from_windows_are_followed_or_refused() {
     let root = directory(&[("a", ""), ("b", "")]);
     let save = |rules: &[u8]| fs::write(root.path().join(".gitignore"), rules).unwrap();
-    let refusal = || Selection::Project.entries(root.path(), None).unwrap_err().to_string();
+    let refusal = || Selection::project(root.path()).unwrap_err().to_string();
     save(b"\xef\xbb\xbfa\r\n# caf\xe9\r\n");
-    assert_eq!(selected(root.path(), &Selection::Project), ".gitignore b");
+    assert_eq!(project(root.path()), ".gitignore b");
     save(b"\xff\xfea\0\r\0\n\0");
     assert!(refusal().starts_with("line 1 of"));
     save(b"a\r\ncaf\xe9\r\n");
@@ -139,8 +143,11 @@ fn a_matching_link_brings_its_target_unless_that_is_outside() {
 fn a_large_project_and_files_of_another_user_are_refused() {
     let root = directory(&[("small", "x")]);
     File::create(root.path().join("weights")).unwrap().set_len(2 << 30).unwrap();
-    let refusal =
-        |owner| Snapshot::take(root.path(), &Selection::Project, owner).unwrap_err().to_string();
+    let refusal = |owner| {
+        Snapshot::take(root.path(), &Selection::project(root.path()).unwrap(), owner)
+            .unwrap_err()
+            .to_string()
+    };
     assert!(refusal(None).contains("are weights (2048 MiB), small"));
     assert!(refusal(Some(root.path().metadata().unwrap().uid() + 1)).contains("task's user"));
 }
@@ -176,4 +183,54 @@ fn an_absolute_link_into_the_directory_becomes_relative() {
     for (link, _, expected) in links {
         assert_eq!(copy.path().join(link).read_link().unwrap(), Path::new(expected));
     }
+}
+
+#[test]
+fn a_project_holds_what_git_would_unless_its_own_rules_differ() {
+    let names =
+        ["a.pem", "b.pem", "data/big", "data/loader.py", "data/secret", "sub/data/x", "sub/y.o"];
+    let root = directory(&names.map(|name| (name, "")));
+    let git = |at: &str, words: &str| {
+        crate::git::run(&root.path().join(at), &Vec::from_iter(words.split(' '))).unwrap()
+    };
+    for (at, words) in [
+        ("", "init"),
+        ("", "add data/loader.py data/secret"),
+        ("", "config core.excludesFile .git/global"),
+        ("sub", "init"),
+    ] {
+        git(at, words);
+    }
+    for (file, rules) in [
+        (".gitignore", "data/\n.*"),
+        (".git/global", "*.pem"),
+        (".ringriftignore", "secret\n!b.pem"),
+        ("sub/.git/info/exclude", "*.o"),
+    ] {
+        fs::write(root.path().join(file), rules).unwrap();
+    }
+    assert_eq!(project(root.path()), "b.pem data data/loader.py sub sub/data sub/data/x");
+    let mut excluded = crate::Listing::of(root.path(), true).unwrap().excluded;
+    excluded.retain(|(_, why)| matches!(why, crate::Exclusion::Rule { is_global: true, .. }));
+    assert_eq!(Vec::from_iter(excluded.iter().map(|it| &it.0)), [Path::new("a.pem")]);
+}
+
+#[test]
+fn the_order_of_times_travels_beside_the_content_and_ends_in_the_past() {
+    let (root, names) = (directory(&[("a", ""), ("b", ""), ("c", "")]), ["a", "b", "c"]);
+    let [one, other] = [[1, 2, 3], [9_000_000_000, 5, 5]].map(|seconds| {
+        for (name, seconds) in names.iter().zip(seconds) {
+            let time = std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
+            File::open(root.path().join(name)).unwrap().set_modified(time).unwrap();
+        }
+        Snapshot::take(root.path(), &Selection::project(root.path()).unwrap(), None).unwrap()
+    });
+    assert_eq!([one.id(), other.id()], [take(&root).id(); 2]);
+    let (copy, mut order) = (unpacked(&other), tempfile::tempfile().unwrap());
+    io::copy(&mut other.times().unwrap().reader(), &mut order).unwrap();
+    order.rewind().unwrap();
+    open(other.root.reader()).unwrap().unwrap().restore_times(copy.path(), order).unwrap();
+    let [a, b, c, now] =
+        ["a", "b", "c", ""].map(|it| copy.path().join(it).metadata().unwrap().mtime());
+    assert!(b == c && c < a && a <= now, "{a} {b} {c} {now}");
 }

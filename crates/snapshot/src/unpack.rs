@@ -60,6 +60,17 @@ impl StoredSnapshot {
         self.manifest.entries.len()
     }
 
+    /// Gives the files of its new copy the [order of times](crate::Snapshot::times) that is in this blob.
+    ///
+    /// # Errors
+    /// Those of the disk, and [`io::ErrorKind::InvalidData`] if the blob is something else.
+    pub fn restore_times(&self, copy: &Path, blob: File) -> io::Result<()> {
+        // A number in postcard has at most five bytes.
+        let mut order = Vec::new();
+        blob.take(5 * (self.entries() as u64 + 1)).read_to_end(&mut order)?;
+        times::restore_order(copy, &self.manifest.entries, &order)
+    }
+
     /// Creates the directory `into`, or replaces an empty one, once all files are written. `open` reads a part.
     ///
     /// # Errors

@@ -25,6 +25,7 @@ pub mod optimization;
 pub mod parsers;
 pub mod play;
 pub mod program;
+pub mod provenance;
 pub mod resources;
 pub mod run;
 pub mod submit;

@@ -248,6 +248,18 @@ pub const BLOBS_MAX: usize = 100_000;
 pub const CLUSTER_ANCESTORS_MAX: usize = 1_000;
 /// Tasks with a checkpoint. A task gives its place up when it succeeds or its run is forgotten.
 pub const CHECKPOINTS_MAX: usize = 20_000;
+/// Uploads whose directory and commit are remembered for runs to come. The oldest goes first.
+pub const SOURCES_MAX: usize = 4_096;
+/// Bytes of such a record: a long path, and a revision for each contestant.
+pub const SOURCE_BYTES_MAX: usize = 16 * 1024;
+/// Bytes of one recorded environment: about 3,500 packages.
+pub const ENVIRONMENT_BYTES_MAX: usize = 256 * 1024;
+/// Bytes of the distinct environments of all kept runs: about 4,000 with 200 packages each.
+pub const ENVIRONMENTS_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Snapshots, and distinct environments, that one run remembers. The oldest goes first.
+pub const PROVENANCE_ENTRIES_MAX: usize = 256;
+/// Failed tasks of one run whose files are kept. If more fail, they usually have one cause.
+pub const FAILED_OUTPUTS_MAX: usize = 10_000;
 /// The newest checkpoints that a task keeps. Each takes room on two nodes.
 pub const CHECKPOINTS_KEPT: usize = 3;
 /// A task waits this long for the absent holders of its checkpoint: enough for a reboot, or a short network outage.

@@ -14,6 +14,7 @@ pub mod nodes;
 pub mod optimization;
 pub mod overview;
 pub mod pair;
+pub mod provenance;
 pub mod queues;
 pub mod ratings;
 mod results;

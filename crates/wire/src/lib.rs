@@ -26,6 +26,7 @@ pub mod pair;
 pub mod pool;
 pub mod problem;
 pub mod process;
+pub mod provenance;
 pub mod routes;
 pub mod rows;
 pub mod run;

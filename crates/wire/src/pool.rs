@@ -43,6 +43,9 @@ pub struct PoolLoad {
     /// The runners of which only some GPUs work, each with the first fault.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub partial_gpu_faults: BTreeMap<String, String>,
+    /// The runners whose image the agents ask for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without_image: Vec<String>,
 }
 
 /// Body of `PUT /pools`. The leader keeps it in memory until the next one comes, to explain why items wait.
@@ -70,4 +73,11 @@ pub struct PodKeys {
     /// JSON Web Keys: RSA, or elliptic curves of 256 or 384 bits.
     #[schema(value_type = Vec<Object>)]
     pub keys: Vec<Value>,
+}
+
+/// Body and reply of `PUT /pools/images`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RunnerImages {
+    /// The image of each runner, with its digest.
+    pub images: BTreeMap<String, String>,
 }

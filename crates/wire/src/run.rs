@@ -133,6 +133,9 @@ pub struct RunStatus {
     /// Names the nodes that cannot set it up or lack its program, with the error of one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub declined: Option<String>,
+    /// Sentences about things that may need attention, such as nodes that differ in their packages.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// Digest of the uploaded directory that its programs run in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<String>,

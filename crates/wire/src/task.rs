@@ -60,6 +60,9 @@ pub struct Task {
     /// Its last start without its newest checkpoint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fallback: Option<CheckpointFallback>,
+    /// The snapshot that it ran, if its Job has had several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload: Option<String>,
 }
 
 /// Query of `GET /runs/{run_id}/tasks`.
@@ -125,6 +128,9 @@ pub struct OutputsQuery {
     /// Largest number of tasks or pairs in the reply; 1 to 10,000.
     #[serde(default = "thousand")]
     pub limit: u32,
+    /// The files of failed attempts instead. Their paths begin with `failed/`.
+    #[serde(default)]
+    pub failed: bool,
 }
 
 /// Reply of `GET /runs/{run_id}/outputs`.
@@ -195,6 +201,9 @@ pub struct RetryTasks {
     /// With `index`: the digest of the checkpoint to start from, or `none` for an empty directory. The task may also be waiting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checkpoint: Option<String>,
+    /// The digest of the snapshot that the tasks run from now on. The Job must have ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload: Option<String>,
 }
 
 /// Reply of `POST /runs/{run_id}/retry`.

@@ -117,6 +117,7 @@ fn the_words_of_work_items_stay() {
         (PendingReason::AfterRun, "after_run"),
         (PendingReason::Dependencies, "dependencies"),
         (PendingReason::GroupBusy, "group_busy"),
+        (PendingReason::SettingUp, "setting_up"),
         (PendingReason::QueueFull, "queue_full"),
         (PendingReason::QueueMaxRunning, "queue_max_running"),
         (PendingReason::QueueMaxGpu, "queue_max_gpu"),

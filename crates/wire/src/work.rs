@@ -24,6 +24,7 @@ pub use self::why::{Pending, PendingReason, Why};
 use crate::artifact::{CheckpointFallback, CheckpointStatus};
 use crate::exact::ExactJson;
 use crate::problem::Problem;
+use crate::provenance::ClaimedSource;
 use crate::rows::RowAddress;
 use crate::warm::TrainingPart;
 
@@ -48,6 +49,9 @@ pub struct LogsQuery {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[param(value_type = Option<String>)]
     pub stream: Option<OutputStream>,
+    /// The output of the setup that the item has waited for, instead of its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub setup: bool,
 }
 
 /// An output of a program.
@@ -230,6 +234,10 @@ pub struct WorkItem {
     /// Present if its run has `upload` or `output`. Items with the same key may share a directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workspace_key: Option<String>,
+    /// In a claim, for agents: present if the cluster records what its run runs. It comes and goes with the program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub source: Option<Box<ClaimedSource>>,
     /// In a claim: present if its run belongs to a Training.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub training: Option<Box<TrainingPart>>,

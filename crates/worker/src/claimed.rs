@@ -22,8 +22,9 @@ impl ClaimedItem {
     /// Reads the items of one claim, in the order of its reply.
     pub(super) fn all(items: Vec<WorkItem>) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::with_capacity(items.len());
-        for item in items {
+        for mut item in items {
             let program = all.last_mut().filter(|_| lacks_program(&item)).map(|before| {
+                item.source.clone_from(&before.item.source);
                 Arc::clone(
                     before.program.0.get_or_insert_with(|| Arc::new(before.item.config.clone())),
                 )

@@ -21,6 +21,7 @@ use ringrift_spec::program::workspace::OUTPUTS_FIELD;
 use ringrift_supervisor::TaskUser;
 use ringrift_wire::data::BlobStatus;
 use ringrift_wire::exact::{ExactJson, Fields};
+use ringrift_wire::provenance::AttemptNews;
 use ringrift_wire::task::columns;
 use ringrift_wire::work::WorkItem;
 use rustix::fs::OFlags;
@@ -98,6 +99,9 @@ pub(super) struct Outputs {
     variables: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) matching: Option<Matching>,
+    /// Whether the cluster wants its matches, and its named outputs, after a failure too.
+    #[serde(default)]
+    after_failure: (bool, bool),
 }
 
 /// The files of an attempt's working directory that are stored.
@@ -208,7 +212,7 @@ pub(super) async fn fill(
     made.map_err(|error| {
         InputError::NoRoom(format!("cannot create {}: {error}", folder.display()))
     })?;
-    Ok((Some(Outputs { folder, names, variables, matching: None }), pins))
+    Ok((Some(Outputs { names, variables, ..Outputs::unnamed(folder, item) }), pins))
 }
 
 fn output_variables(config: &Fields) -> BTreeMap<String, String> {
@@ -250,8 +254,17 @@ fn with_paths(text: &str, placement: Placement, inputs: &BTreeMap<DataWord, Inpu
 }
 
 impl Outputs {
-    pub(super) fn unnamed(folder: PathBuf) -> Self {
-        Self { folder, names: BTreeSet::new(), variables: BTreeMap::new(), matching: None }
+    pub(super) fn unnamed(folder: PathBuf, item: &WorkItem) -> Self {
+        // A Training has no use for half a model or shard.
+        let after_failure =
+            (item.source.is_some(), item.source.is_some() && item.training.is_none());
+        Self {
+            folder,
+            names: BTreeSet::new(),
+            variables: BTreeMap::new(),
+            matching: None,
+            after_failure,
+        }
     }
 
     pub(super) fn has_own_directory(&self) -> bool {
@@ -277,6 +290,32 @@ impl Outputs {
         format!(
             "the program ended well, but did not write its output {output}; that directory has {found}"
         )
+    }
+
+    /// Stores whatever a failed attempt has written; `None` if there is no such file.
+    pub(super) async fn store_remains(
+        &self,
+        data: &dyn TaskData,
+    ) -> Result<Option<AttemptNews>, String> {
+        let (mut matching, mut named) = (None, None);
+        if let Some(Matching { directory, patterns, owner, .. }) =
+            self.matching.clone().filter(|_| self.after_failure.0)
+        {
+            let (patterns, root) = (Patterns::new(&patterns)?, directory.clone());
+            let selection = Selection::Matching(patterns.clone());
+            if let Ok(false) =
+                tokio::task::spawn_blocking(move || patterns.match_nothing_in(&root, owner)).await
+            {
+                matching = Some(data.store_directory(directory, selection, owner, false).await?.id);
+            }
+        }
+        if self.after_failure.1 && self.folder.read_dir().is_ok_and(|mut it| it.next().is_some()) {
+            let owner = self.folder.metadata().map_err(|error| error.to_string())?.uid();
+            let storing =
+                data.store_directory(self.folder.clone(), Selection::All, Some(owner), false);
+            named = Some(renewing(data, matching.as_slice(), storing).await?.id);
+        }
+        Ok(matching.or(named).map(|_| AttemptNews::FailedOutputs { matching, named }))
     }
 
     /// Stores the files, and adds their digests to the result.

@@ -1,6 +1,6 @@
 //! The GPUs of this node, as programs see them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -103,6 +103,12 @@ pub struct GpuAccess {
     /// The devices that this node offers.
     #[serde(skip)]
     pub count: usize,
+    /// Their models.
+    #[serde(skip)]
+    pub models: BTreeSet<String>,
+    /// The version of their driver.
+    #[serde(skip)]
+    pub driver: Option<String>,
 }
 
 impl GpuAccess {
@@ -158,8 +164,12 @@ mod tests {
     fn a_program_sees_the_devices_that_it_has_reserved_and_no_others() {
         let seen = |ids: &[&str], is_amd| {
             let numbers = [("GPU-a".to_owned(), 2), ("GPU-c".to_owned(), 5)].into();
-            let access =
-                GpuAccess { is_amd, numbers, library_path: vec!["/driver".to_owned()], count: 2 };
+            let access = GpuAccess {
+                is_amd,
+                numbers,
+                library_path: vec!["/driver".to_owned()],
+                ..GpuAccess::default()
+            };
             let device = |id: &&str| Device { device: 0, id: Some((*id).to_owned()), part: 1.0 };
             let own = [(NVIDIA_VARIABLE, "0"), ("LD_LIBRARY_PATH", "/own")];
             let mut env = own.map(|(name, value)| (name.to_owned(), value.to_owned())).into();

@@ -14,6 +14,7 @@ mod config;
 mod congestion;
 mod data;
 mod digests;
+mod environment;
 mod folders;
 mod games;
 pub mod gpus;
@@ -222,7 +223,7 @@ impl Worker {
         let environment = config.environment();
         let folders = Folders::new(config.secrets_dir.clone());
         let runners = Runners::new(&config, environment, &spool, folders.clone(), supervisors);
-        let reporter = Reporter::new(client.clone(), clock, timing, spool.clone());
+        let reporter = Reporter::new(client.clone(), &config.node_id, clock, timing, spool.clone());
         Self {
             timing,
             runners: Arc::new(runners),

@@ -5,6 +5,7 @@
 //! w42.1.failed.log    the same, if the attempt failed; such files are kept longer than others
 //! w42.1.switches      the parts of the output that are standard error
 //! w42.1.usage         its use of the machine, as JSON
+//! w42.setup.log       a link to the output of the setup that it has waited for
 //! ```
 
 use std::fs::File;
@@ -29,6 +30,12 @@ const FILES_MAX: usize = 100_000;
 /// The file of an attempt, which is counted from 1.
 pub(super) fn path(spool: &Path, work_id: WorkId, attempt: u32) -> PathBuf {
     spool.join(format!("{work_id}.{attempt}.log"))
+}
+
+/// The output of the setup that an item has waited for.
+#[must_use]
+pub fn of_setup(spool: &Path, work_id: WorkId) -> PathBuf {
+    spool.join(format!("{work_id}.setup.log"))
 }
 
 /// The file's name after the attempt has failed.
@@ -201,7 +208,7 @@ mod tests {
         let spool = tempfile::tempdir().unwrap();
         let log = failed(&path(spool.path(), WorkId(4), 1));
         let read = |stream, from, tail| {
-            let query = LogsQuery { attempt: None, from, tail, stream: Some(stream) };
+            let query = LogsQuery { attempt: None, from, tail, stream: Some(stream), setup: false };
             String::from_utf8(read_stream(spool.path(), WorkId(4), query).unwrap()).unwrap()
         };
         let both = |from, tail| {

@@ -1,16 +1,18 @@
 //! Telling the cluster what became of an item, until it has heard.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
 use ringrift_client::Client;
 use ringrift_spec::data::BlobId;
-use ringrift_spec::id::WorkId;
+use ringrift_spec::id::{NodeId, WorkId};
 use ringrift_spec::limits;
 use ringrift_system::clock::Clock;
 use ringrift_wire::data::Digests;
 use ringrift_wire::exact::ExactJson;
 use ringrift_wire::problem::Code;
+use ringrift_wire::provenance::{AttemptNews, ReportAttempt};
 use ringrift_wire::work;
 use serde::Serialize;
 
@@ -40,6 +42,7 @@ pub(super) struct Success {
 /// Reports to the cluster; cheap to clone.
 #[derive(Debug, Clone)]
 pub(super) struct Reporter {
+    node_id: Arc<str>,
     client: Client,
     clock: Clock,
     timing: Timing,
@@ -59,9 +62,15 @@ impl Success {
 }
 
 impl Reporter {
-    pub(super) fn new(client: Client, clock: Clock, timing: Timing, spool: Spool) -> Self {
+    pub(super) fn new(
+        client: Client,
+        node: &NodeId,
+        clock: Clock,
+        timing: Timing,
+        spool: Spool,
+    ) -> Self {
         let completions = Completions::new(client.clone(), clock, timing);
-        Self { client, clock, timing, spool, completions }
+        Self { node_id: node.as_str().into(), client, clock, timing, spool, completions }
     }
 
     pub(super) fn timing(&self) -> Timing {
@@ -79,6 +88,19 @@ impl Reporter {
         let body = work::Start { work_id: work_id.to_string(), token: holding.token().to_owned() };
         let reply = self.insist("/work/start", &body, || holding.until()).await;
         log(work_id, "start", &reply);
+        matches!(reply, ClusterReply::Accepted)
+    }
+
+    /// Adds to the provenance of a run. Returns whether the cluster has accepted that.
+    pub(super) async fn tell(&self, work_id: WorkId, report: AttemptNews) -> bool {
+        let body = ReportAttempt {
+            work_id: work_id.to_string(),
+            node_id: self.node_id.to_string(),
+            report,
+        };
+        let until = self.now().saturating_add(RESULT_TIMEOUT);
+        let reply = self.insist("/work/report", &body, || until).await;
+        log(work_id, "report", &reply);
         matches!(reply, ClusterReply::Accepted)
     }
 

@@ -8,6 +8,7 @@
 //! bin/ringrift             a link to the agent, if the node lacks the CLI
 //! checkpoints/             the checkpoint directories of running tasks
 //! leashes.sock             where programs of an earlier agent find this one
+//! python/                  the installer of environments, and `ringrift` for uploaded scripts
 //! results/w42.0.3.1042.7.json the file in its RINGRIFT_RESULT
 //! suspect.json             the note of the largest attempt, while the memory of a pod is nearly full
 //! trash/                   such directories, until they are removed

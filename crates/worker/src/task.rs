@@ -9,6 +9,7 @@ mod large;
 mod log_copies;
 mod missing;
 mod prepare;
+mod provenance;
 mod result;
 mod returns;
 mod rows;
@@ -31,6 +32,7 @@ use tokio::sync::watch;
 use self::checkpoints::Uploads;
 use self::conclude::conclude;
 use self::log_copies::CopyBudget;
+use self::provenance::EnvironmentReports;
 use self::stopping::stop;
 use super::data::{Outputs, TaskData};
 use super::digests::DigestCache;
@@ -78,6 +80,7 @@ pub(super) struct Runners {
     data: Option<Arc<dyn TaskData>>,
     stand_in: Option<Arc<dyn StandIn>>,
     copy_budget: CopyBudget,
+    environments: EnvironmentReports,
 }
 
 impl Runners {
@@ -120,6 +123,7 @@ impl Runners {
             data: config.data.clone(),
             stand_in: config.stand_in.clone(),
             copy_budget: CopyBudget::default(),
+            environments: EnvironmentReports::default(),
         }
     }
 

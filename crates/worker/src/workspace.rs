@@ -12,40 +12,42 @@ mod python;
 mod setup;
 
 use std::collections::BTreeMap;
+use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use cache::{Pinned, WorkspaceCache};
+use python::{Installer, PythonEnvironment};
+use ringrift_snapshot::{StoredSnapshot, requirements};
 use ringrift_spec::data::BlobId;
+use ringrift_spec::program::workspace::SETUP_FROM_FILES;
 use ringrift_system::clock::Clock;
 use ringrift_wire::work::WorkItem;
 pub(crate) use setup::{Requester, Unready};
+use tokio::sync::OnceCell;
 
 use crate::data::TaskData;
+use crate::logs;
 use crate::spool::Spool;
 
 /// Time between two sweeps. Tasks of an earlier agent have been adopted before the first one.
 const SWEEP_PERIOD: Duration = Duration::from_secs(30);
+/// The file of an entry with the digest of the times that it was unpacked with.
+const TIMES: &str = "times";
 
 /// A directory that is set up.
 #[derive(Debug, Clone)]
 pub(crate) struct Checkout {
     pub(crate) directory: PathBuf,
-    virtual_env: Option<PathBuf>,
+    python: Option<PythonEnvironment>,
     /// It stays in the cache, with all that it depends on, while these live.
     pub(crate) pins: Vec<Pinned>,
 }
 
 impl Checkout {
-    /// Activates its virtual environment, if it has one.
-    pub(crate) fn activate(&self, env: &mut BTreeMap<String, String>) {
-        if let Some(virtual_env) = &self.virtual_env {
-            python::activate(virtual_env, &self.directory, env);
-        }
-    }
-
     /// Copies it to a path that does not exist.
     pub(crate) async fn copy_to(
         self,
@@ -62,6 +64,9 @@ impl Checkout {
 #[derive(Debug)]
 pub(crate) struct Workspaces {
     cache: Arc<WorkspaceCache>,
+    spool: PathBuf,
+    python_files: PathBuf,
+    has_python_files: OnceCell<()>,
     /// The shared copies that were used since the last sweep, by [`WorkItem::workspace_key`].
     recent: Mutex<BTreeMap<String, Checkout>>,
 }
@@ -69,7 +74,22 @@ pub(crate) struct Workspaces {
 impl Workspaces {
     pub(crate) fn new(spool: &Spool) -> Self {
         let cache = WorkspaceCache::new(spool.root().join("workspaces"), spool.trash());
-        Self { cache: Arc::new(cache), recent: Mutex::default() }
+        let (spool, python_files) = (spool.root().to_owned(), spool.root().join("python"));
+        Self {
+            cache: Arc::new(cache),
+            spool,
+            python_files,
+            has_python_files: OnceCell::new(),
+            recent: Mutex::default(),
+        }
+    }
+
+    /// Activates the environment of a directory, and lets its scripts import `ringrift`.
+    pub(crate) fn activate(&self, checkout: &Checkout, env: &mut BTreeMap<String, String>) {
+        if let Some(python) = &checkout.python {
+            python.activate(&checkout.directory, env);
+        }
+        python::add_modules(&self.python_files.join("modules"), env);
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Checkout>> {
@@ -99,42 +119,101 @@ impl Workspaces {
         data: &dyn TaskData,
         task: &Requester<'_>,
     ) -> Result<Checkout, Unready> {
-        let snapshot =
-            self.entry("snapshot", &[&upload.to_string(), setup.unwrap_or_default()], task);
-        let directory = snapshot.files();
-        let unpack = async {
-            task.unless_stopped(data.unpack(upload, directory.clone(), task.owner())).await??;
-            if let Some(command) = setup {
-                return task
-                    .run_shell("the setup", &[command], &directory, &snapshot)
-                    .await
-                    .map(|()| String::new());
+        self.has_python_files
+            .get_or_try_init(|| async { python::provide_files(&self.python_files) })
+            .await?;
+        let source = task.source.cloned().unwrap_or_default();
+        let (digest, times) =
+            (upload.to_string(), source.times.map(String::from).unwrap_or_default());
+        let build = |more: &[&str]| {
+            let inputs = [&[&digest, setup.unwrap_or_default()], more].concat();
+            self.build_visibly(self.entry("snapshot", &inputs, task), (upload, setup), data, task)
+        };
+        let is_command = setup.is_some_and(|it| it != SETUP_FROM_FILES);
+        let settings = format!("{times} {} {:?}", python::settings(task), source.describe);
+        let settings = Vec::from_iter((!is_command).then_some(settings.as_str()));
+        // Only a first build shows what else the directory depends on.
+        let first = build(&settings).await?;
+        let further = match is_command {
+            true => {
+                (!times.is_empty() && needs_other_times(&first.directory, &times)).then_some(times)
             }
-            let project = directory.clone();
-            Ok(blocking(move || python::requirements_digest(&project)).await?.unwrap_or_default())
+            false => first.python.as_ref().and_then(|it| it.variables(task)),
         };
-        let requirements = self.build_once(&snapshot, task, Box::pin(unpack)).await?;
-        if requirements.is_empty() {
-            let virtual_env = Some(directory.join(".venv")).filter(|it| copy::is_virtual_env(it));
-            return Ok(Checkout { directory, virtual_env, pins: vec![snapshot] });
+        let Some(further) = further else { return Ok(first) };
+        let second = build(&[&settings[..], &[&further]].concat()).await?;
+        Ok(Checkout { pins: [first.pins, second.pins].concat(), ..second })
+    }
+
+    async fn build_visibly(
+        &self,
+        snapshot: Pinned,
+        (upload, setup): (BlobId, Option<&str>),
+        data: &dyn TaskData,
+        task: &Requester<'_>,
+    ) -> Result<Checkout, Unready> {
+        let (log, link) = (snapshot.log(), logs::of_setup(&self.spool, task.work_id));
+        let unpack = unpack(upload, &snapshot, data, task);
+        tokio::select! {
+            built = Box::pin(self.build(&snapshot, setup, unpack, task)) => built,
+            never = task.announce(&log, &link) => match never {},
         }
-        let version = task.attempt.env.get("UV_PYTHON").map_or("", String::as_str);
-        let environment = self.entry("python", &[&requirements, version], task);
-        let virtual_env = environment.files().join("venv");
-        let install = async {
-            create_directory(&environment.files(), task.owner())?;
-            let target = virtual_env.to_string_lossy();
-            let argv = [python::INSTALL, "sh", &target, python::INSTALL_WITH_PIP];
-            task.run_shell("the setup of the Python environment", &argv, &directory, &environment)
-                .await
-                .map(|()| String::new())
+    }
+
+    async fn build(
+        &self,
+        snapshot: &Pinned,
+        setup: Option<&str>,
+        unpack: impl Future<Output = Result<(), Unready>>,
+        task: &Requester<'_>,
+    ) -> Result<Checkout, Unready> {
+        let (directory, follows_all) = (snapshot.files(), setup == Some(SETUP_FROM_FILES));
+        let installer = Installer { files: &self.python_files, snapshot, follows_all, task };
+        let steps = async {
+            unpack.await?;
+            if let Some(command) = setup.filter(|_| !follows_all) {
+                task.run_shell("the setup", (&["-c", command], &[]), &directory, snapshot.log())
+                    .await?;
+            } else if follows_all || requirements::are_followed(&directory, |_| true) {
+                create_directory(&installer.local_packages(), task.owner())?;
+                let requirements = installer.plan().await?;
+                let (_pinned, root) = self.install(&requirements, &installer).await?;
+                installer.run_for_snapshot("link", Some(&root)).await?;
+                return Ok(requirements);
+            }
+            Ok(String::new())
         };
-        self.build_once(&environment, task, Box::pin(install)).await?;
-        Ok(Checkout {
-            directory,
-            virtual_env: Some(virtual_env),
-            pins: vec![snapshot, environment],
-        })
+        let requirements = self.build_once(snapshot, task, Box::pin(steps)).await?;
+        if requirements.is_empty() {
+            let root = Some(directory.join(".venv")).filter(|it| copy::is_virtual_env(it));
+            let python = root.map(|root| PythonEnvironment::new(root, None));
+            return Ok(Checkout { directory, python, pins: vec![Arc::clone(snapshot)] });
+        }
+        // It may have been evicted since the snapshot was set up.
+        let (environment, root) = self.install(&requirements, &installer).await?;
+        let python = Some(PythonEnvironment::new(root, Some(installer.local_packages())));
+        Ok(Checkout { directory, python, pins: vec![Arc::clone(snapshot), environment] })
+    }
+
+    /// Installs the dependencies of a project, unless that was done before.
+    async fn install(
+        &self,
+        requirements: &str,
+        installer: &Installer<'_>,
+    ) -> Result<(Pinned, PathBuf), Unready> {
+        let task = installer.task;
+        let entry = self.entry("python", &[requirements, &python::settings(task)], task);
+        let root = entry.files().join("venv");
+        let install = async {
+            create_directory(&entry.files(), task.owner())?;
+            installer.run("install", Some(&root), entry.log()).await.map(|()| String::new())
+        };
+        let built = self.build_once(&entry, task, Box::pin(install));
+        match entry.completed().await {
+            Some(_) => built.await?,
+            None => setup::mirrored(&entry.log(), &installer.snapshot.log(), built).await?,
+        };
+        Ok((entry, root))
     }
 
     /// The copy of a snapshot that the tasks with this key share.
@@ -199,9 +278,40 @@ impl Workspaces {
     }
 }
 
+/// A `touch` must reach `make`, but must not install an environment again.
+fn needs_other_times(directory: &Path, times: &str) -> bool {
+    let entries = || directory.read_dir().into_iter().flatten().flatten();
+    let built_with = fs::read_to_string(directory.with_file_name(TIMES));
+    !built_with.is_ok_and(|it| it == times || entries().any(|it| copy::is_virtual_env(&it.path())))
+}
+
+/// Fills an entry with the files of a snapshot, in the order of their times.
+async fn unpack(
+    upload: BlobId,
+    entry: &Pinned,
+    data: &dyn TaskData,
+    task: &Requester<'_>,
+) -> Result<(), Unready> {
+    // The task's user cannot enter it, and so cannot swap a directory for a link meanwhile.
+    fs::DirBuilder::new().mode(0o700).create(entry.join("private"))?;
+    let files = entry.join("private/files");
+    task.unless_stopped(data.unpack(upload, files.clone(), task.owner())).await??;
+    if let Some(times) = task.source.and_then(|it| it.times) {
+        fs::write(entry.join(TIMES), times.to_string())?;
+        let both = futures::future::try_join(data.input(upload), data.input(times));
+        let ((tree, times), files) = (task.unless_stopped(both).await??, files.clone());
+        blocking(move || {
+            StoredSnapshot::open(File::open(tree)?)?
+                .map_or(Ok(()), |it| it.restore_times(&files, File::open(times)?))
+        })
+        .await?;
+    }
+    Ok(fs::rename(files, entry.files())?)
+}
+
 /// Creates an empty directory for this user and group id.
 pub(crate) fn create_directory(path: &Path, owner: Option<(u32, u32)>) -> io::Result<()> {
-    std::fs::create_dir(path)?;
+    fs::create_dir(path)?;
     owner.map_or(Ok(()), |(uid, gid)| std::os::unix::fs::chown(path, Some(uid), Some(gid)))
 }
 

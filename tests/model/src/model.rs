@@ -18,6 +18,7 @@ mod locks;
 mod loops;
 mod notify;
 mod pairs;
+mod provenance;
 mod reservations;
 mod runs;
 mod sessions;
@@ -26,7 +27,7 @@ mod tenants;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringrift_core::command::{Batch, Command, WorkResult};
+use ringrift_core::command::{Batch, Command, Command as C, WorkResult};
 use ringrift_core::event::Event;
 use ringrift_core::id::{CallerName, NodeId, Position, RunId, Token, WorkId};
 use ringrift_core::machine::Bounds;
@@ -171,6 +172,9 @@ pub(super) struct RunRow {
     pub(super) version: u64,
     pub(super) job: jobs::Job,
     pub(super) games: pairs::Games,
+    pub(super) record: provenance::Record,
+    /// The pairs that were cancelled when no node could play.
+    stopped: Option<Vec<Origin>>,
     /// The runs that it still waits for.
     after: Vec<RunId>,
     /// Time, node and row.
@@ -205,6 +209,7 @@ pub(super) struct Model {
     sessions: Sessions,
     pub(super) format: u16,
     pub(super) data: data::Data,
+    uploads: Vec<provenance::Upload>,
     pub(super) histories: Vec<checkpoints::History>,
     pub(super) cluster: cluster::Cluster,
     pub(super) access: access::Access,
@@ -280,7 +285,6 @@ impl Model {
     }
 
     fn carry_out(&mut self, command: &Command, expired: u32) -> Answer {
-        use Command as C;
         self.hear_holder(command);
         match command {
             C::Enqueue(requests) => self.enqueue(requests, By::Submitter),
@@ -321,6 +325,7 @@ impl Model {
             C::RetryRun { run, .. }
             | C::RetryLost { run, .. }
             | C::RetryFrom { run, .. }
+            | C::RetryWith { run, .. }
             | C::StepJob { run, .. }
             | C::CancelTask { run, .. }
             | C::PackResults { run, .. }
@@ -330,6 +335,7 @@ impl Model {
             | C::FailDeclinedRun(run) => self.on_run(run, command),
             C::Decline { work_id, token, error: _ } => self.decline(work_id.0, *token),
             C::Keep { work_id, artifact } => self.keep(work_id.0, *artifact),
+            C::Provenance(change) => self.change_provenance(change),
             C::ChangeData(change) => self.change_data(change),
             C::ChangeAccess(change) => self.change_access(change),
             C::ChangeTraining { training, change } => self.change_training(training, change),

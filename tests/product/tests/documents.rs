@@ -26,6 +26,7 @@ const DOCUMENTS: &[&str] = &[
     "clients/python/README.md",
     "docs/guides/jobs.md",
     "docs/guides/upload.md",
+    "docs/guides/provenance.md",
     "docs/guides/resources.md",
     "docs/guides/python.md",
     "docs/guides/gauntlets.md",

@@ -279,6 +279,7 @@ fn kind(path: &str, field: &str) -> Option<&'static str> {
         | "swim_seeds" => "address",
         "last_heartbeat" | "last_seen" => "time",
         "at" if path.ends_with("/metrics") => "time",
+        "round" if path.starts_with("/work") => "time",
         "bind_port" | "port" => "port",
         "certificates" => "certificate",
         "lease_id" => "lease",

@@ -8,7 +8,6 @@ use std::time::Duration;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::RunId;
-use ringrift_snapshot::Selection;
 use ringrift_wire::manifest;
 use ringrift_wire::training::{
     TrainingAction, TrainingSpec, TrainingSummary, TrainingUpdate, merge_diff,
@@ -119,7 +118,7 @@ async fn put(client: &Client, path: &Path) -> Result<BlobId, Failure> {
         return Ok(digest);
     }
     match path.metadata().map_err(|error| file::unreadable(path, &error.to_string()))? {
-        it if it.is_dir() => transfer::put_directory(client, path, Selection::All).await,
+        it if it.is_dir() => transfer::put_directory(client, path).await,
         it if it.is_file() => {
             let blob = transfer::put_file(client, (path, it.len()), "").await?;
             blob.digest.parse().map_err(Failure::failed)

@@ -123,6 +123,7 @@ class RunStatusView(Dict[str, Any]):
         self.verdict = fields.get("verdict")
         self.version = fields["version"]
         self.waits = fields.get("waits", [])
+        self.warnings = fields.get("warnings", [])
 
     if TYPE_CHECKING:
         @overload
@@ -140,7 +141,7 @@ class RunStatusView(Dict[str, Any]):
         @overload
         def __getitem__(self, key: Literal["kind"]) -> wire.RunKind: ...
         @overload
-        def __getitem__(self, key: Literal["left_out", "output"]) -> List[str]: ...
+        def __getitem__(self, key: Literal["left_out", "output", "warnings"]) -> List[str]: ...
         @overload
         def __getitem__(self, key: Literal["matchups"]) -> List[wire.MatchupStatus]: ...
         @overload

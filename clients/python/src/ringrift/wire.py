@@ -27,6 +27,58 @@ class PriorityReply(TypedDict):
     priority: float
 
 
+class GitState(TypedDict):
+    commit: str
+    dirty: bool
+
+
+class _SnapshotSource(TypedDict):
+    directory: str
+
+
+class SnapshotSource(_SnapshotSource, total=False):
+    describe: Optional[str]
+    git: Optional[GitState]
+    revisions: Dict[str, str]
+    times: Optional[str]
+
+
+class _CodeStatus(TypedDict):
+    snapshot: str
+
+
+class CodeStatus(_CodeStatus, total=False):
+    source: Optional[SnapshotSource]
+
+
+class _Environment(TypedDict):
+    gpus: List[str]
+    packages: Dict[str, str]
+
+
+class Environment(_Environment, total=False):
+    driver: Optional[str]
+    python: Optional[str]
+
+
+class _NodeEnvironment(TypedDict):
+    environment: Environment
+    nodes: List[str]
+
+
+class NodeEnvironment(_NodeEnvironment, total=False):
+    git: Optional[GitState]
+    image: Optional[str]
+    snapshot: Optional[str]
+
+
+class Provenance(TypedDict):
+    code: List[CodeStatus]
+    environments: List[NodeEnvironment]
+    run_id: str
+    spec: Dict[str, str]
+
+
 class _ReceiverStatus(TypedDict):
     is_quiet: bool
     kind: str
@@ -75,6 +127,7 @@ class RetryTasks(TypedDict, total=False):
     checkpoint: Optional[str]
     index: Optional[int]
     lost: bool
+    upload: Optional[str]
 
 
 class _FileDigest(TypedDict):
@@ -195,6 +248,7 @@ PendingReason = Literal[
     "after_run",
     "dependencies",
     "group_busy",
+    "setting_up",
     "queue_full",
     "queue_max_running",
     "queue_max_gpu",
@@ -264,6 +318,7 @@ class RunStatus(_RunStatus, total=False):
     upload: Optional[str]
     verdict: Optional[Verdict]
     waits: List[Pending]
+    warnings: List[str]
 
 
 SessionStatus = Literal["open", "closed"]
@@ -822,6 +877,7 @@ class Task(_Task, total=False):
     node_id: Optional[str]
     parameters: Dict[str, str]
     seconds: Optional[float]
+    upload: Optional[str]
     work_id: Optional[str]
 
 

@@ -124,3 +124,16 @@ fn shared_memory_is_half_of_the_limit_unless_the_template_has_its_own() {
         assert!(!pod(&[], plain(), json!({ "spec": base })).to_string().contains("ringrift-shm"));
     }
 }
+
+#[test]
+fn the_agents_get_the_digests_that_they_ask_for_once_the_kubelet_has_them() {
+    let pods = ["docker-pullable://x@sha256:ab", "", "x@sha256:cd"].map(|id| {
+        let status = json!({ "name": "runner", "image": "x", "imageID": id, "ready": true, "restartCount": 0 });
+        (Some(0), json!({ "status": { "containerStatuses": [status] } }))
+    });
+    let Sight { pool, pods, mut load, .. } = sight(plain(), 3, &pods, 0);
+    load.without_image = load.runners.keys().take(2).cloned().collect();
+    let name = crate::pools::full_name(&pool);
+    let told = crate::pools::wanted_images(&[(name.clone(), load)].into(), &[(name, pods)].into());
+    assert_eq!(Vec::from_iter(told.images.values()), ["x@sha256:ab"]);
+}

@@ -93,7 +93,7 @@ pub(crate) async fn run(
     let is_descending = order.as_deref() == Some("desc");
     let sort = sort.map(|column| Sort { column, is_descending }).unwrap_or_default();
     let wanted = Selection { matchup, sort, error, page: page.unwrap_or(1), is_live: true };
-    shown(RunView::of(&app, &id, wanted).await?.page(made))
+    shown(RunView::of(&app, &id, wanted).await?.page(&app.requests, made)?)
 }
 
 pub(crate) async fn report(
@@ -219,7 +219,7 @@ async fn output(
     attempt: Option<u32>,
     bytes: u64,
 ) -> Result<String, String> {
-    let query = LogsQuery { attempt, from: 0, tail: Some(bytes), stream: None };
+    let query = LogsQuery { attempt, from: 0, tail: Some(bytes), stream: None, setup: false };
     let reply = logs::fetch(app, item, query, Record::Output)
         .await
         .unwrap_or_else(|failure| failure.into_response());

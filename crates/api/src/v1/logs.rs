@@ -67,7 +67,7 @@ pub(crate) async fn usage(
     Path(work_id): Path<String>,
     UrlQuery(UsageQuery { attempt }): UrlQuery<UsageQuery>,
 ) -> Result<Response, Failure> {
-    let query = LogsQuery { attempt, from: 0, tail: None, stream: None };
+    let query = LogsQuery { attempt, from: 0, tail: None, stream: None, setup: false };
     find(&app, &work_id, query, Record::Usage).await
 }
 
@@ -103,6 +103,9 @@ pub(crate) async fn fetch(
     let attempt = query.attempt.or(attempts).filter(|attempt| *attempt > 0);
     let query = LogsQuery { attempt, ..query };
     let node = node.ok_or_else(|| missing(id, record, "nobody has claimed it yet"))?;
+    if query.setup {
+        return ask(app, &node, id, query, record).await;
+    }
     let text =
         |bytes: Vec<u8>| ([(header::CONTENT_TYPE, content_type(record))], bytes).into_response();
     if record == Record::Output
@@ -157,11 +160,12 @@ async fn ask(
     if *node == app.requests.node_id {
         return kept(Spool::from_ref(app), id, query, record).await;
     }
-    let LogsQuery { attempt, from, tail, stream } = query;
+    let LogsQuery { attempt, from, tail, stream, setup } = query;
     let attempt = attempt.map(|attempt| format!("attempt={attempt}")).unwrap_or_default();
     let tail = tail.map(|bytes| format!("&tail={bytes}")).unwrap_or_default();
     let stream = stream.map_or("", OutputStream::in_query);
     let path = match record {
+        Record::Output if setup => format!("/spool/{id}?from={from}{tail}&setup=true"),
         Record::Output => format!("/spool/{id}?from={from}&{attempt}{tail}{stream}"),
         Record::Usage => format!("/spool/{id}/usage?{attempt}"),
     };
@@ -208,7 +212,7 @@ pub(crate) async fn usage_here(
     Path(work_id): Path<String>,
     UrlQuery(UsageQuery { attempt }): UrlQuery<UsageQuery>,
 ) -> Result<Response, Failure> {
-    let query = LogsQuery { attempt, from: 0, tail: None, stream: None };
+    let query = LogsQuery { attempt, from: 0, tail: None, stream: None, setup: false };
     kept(spool, convert::id("work_id", &work_id)?, query, Record::Usage).await
 }
 
@@ -244,12 +248,15 @@ async fn kept(
     query: LogsQuery,
     record: Record,
 ) -> Result<Response, Failure> {
-    let LogsQuery { attempt, from, tail, stream } = query;
+    let LogsQuery { attempt, from, tail, stream, setup } = query;
     let absent = match record {
         Record::Output => "it printed none",
         Record::Usage => "it still runs, it took less than a second",
     };
     let body = async {
+        if setup {
+            return read_from(File::open(logs::of_setup(&spool, id)).await?, from, tail).await;
+        }
         if stream.is_some() {
             return spawn_blocking(move || logs::read_stream(&spool, id, query))
                 .await?

@@ -45,6 +45,7 @@ fn pools(machine: &Machine, is_crowded: bool) -> Pools {
     for (name, node, held) in machine.runners() {
         let load = all.pools.entry(name.to_owned()).or_default();
         load.runners.insert(node.to_string(), held as u64);
+        load.without_image.extend(machine.lacks_image(node).then(|| node.to_string()));
         let Some(capacity) = machine.capacity(node) else { continue };
         let faults = if capacity.gpu_devices == 0 {
             &mut load.gpu_faults

@@ -18,7 +18,7 @@ use ringrift_node::requests::{Requests, convert};
 use ringrift_web::pages::games::Lineup;
 use ringrift_web::pages::gauntlet::Question;
 use ringrift_web::pages::job::JobParts;
-use ringrift_web::pages::{gauntlet, job, optimization, tournament, training};
+use ringrift_web::pages::{gauntlet, job, optimization, provenance, tournament, training};
 use ringrift_web::survey::Sort;
 use ringrift_web::{Chart, Made, Page};
 use ringrift_wire::course::{MatchupPath, PathQuery, PlotQuery};
@@ -108,7 +108,17 @@ impl RunView {
         Ok(Self::Games(status, path, question, lineup, last))
     }
 
-    pub(crate) fn page(&self, made: Made) -> Page {
+    pub(crate) fn page(&self, requests: &Requests, made: Made) -> Result<Page, Failure> {
+        let (Self::Job(run, ..)
+        | Self::Games(run, ..)
+        | Self::Training(run, ..)
+        | Self::Optimization(run, _)) = self;
+        let id = convert::id("run_id", &run.run_id)?;
+        let record = requests.view_own(|machine| convert::provenance::of_run(machine, &id))?;
+        Ok(provenance::below(self.page_of_kind(made), &record, made))
+    }
+
+    fn page_of_kind(&self, made: Made) -> Page {
         match self {
             Self::Job(run, parts) => job::page(run, parts, made),
             Self::Games(run, path, question, lineup, last) if run.kind == RunKind::Gauntlet => {
@@ -135,7 +145,8 @@ impl RunView {
             is_report: true,
             ..Made::default()
         };
-        Ok(axum::response::Html(self.page(made).html(made).map_err(unwritten)?).into_response())
+        Ok(axum::response::Html(self.page(requests, made)?.html(made).map_err(unwritten)?)
+            .into_response())
     }
 }
 

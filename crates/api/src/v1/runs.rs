@@ -204,7 +204,7 @@ pub(crate) fn statuses<'a>(
     let explainer = requests.explainer(machine, &claimers);
     let mut explained = 0;
     let status = |run: &Run| {
-        let waits = match machine.why_no_items(run) {
+        let mut waits = match machine.why_no_items(run) {
             Some(reason) => vec![reason],
             None => {
                 let first = machine.first_held_up(&run.id).filter(|_| explained < EXPLAINED_MAX);
@@ -212,6 +212,11 @@ pub(crate) fn statuses<'a>(
                 first.map(|item| explainer.why(item)).unwrap_or_default()
             }
         };
+        if let Some(setup) = machine.setting_up(&run.id, None).filter(|it| !waits.contains(it)) {
+            let is_cause =
+                machine.run_items(&run.id).running == 0 && !machine.is_suspended(&run.id);
+            waits.insert(if is_cause { 0 } else { waits.len() }, setup);
+        }
         let left_out = explainer.left_out(&run.spec).iter().map(ToString::to_string).collect();
         RunStatus { left_out, ..convert::run::status(machine, run, &waits) }
     };

@@ -154,11 +154,12 @@ pub(crate) async fn results(
 pub(crate) async fn outputs(
     State(requests): State<Arc<Requests>>,
     Path(run_id): Path<String>,
-    UrlQuery(OutputsQuery { offset, limit }): UrlQuery<OutputsQuery>,
+    UrlQuery(OutputsQuery { offset, limit, failed }): UrlQuery<OutputsQuery>,
 ) -> Answer<OutputPage> {
     let id: RunId = convert::id("run_id", &run_id)?;
     let bounds = bounds(offset, limit)?;
-    let page = requests.view(|machine| convert::outputs::page(machine, &id, bounds)).await?;
+    let list = if failed { convert::outputs::failed_page } else { convert::outputs::page };
+    let page = requests.view(|machine| list(machine, &id, bounds)).await?;
     Ok(Json(page.ok_or(Refusal::UnknownRun(id))?))
 }
 
@@ -181,7 +182,7 @@ pub(crate) const fn first(tasks: usize, from: u32) -> PageBounds {
 }
 
 /// Runs failed tasks of a Job again: one, or all. Good ones keep their results. A Job that has ended goes on,
-/// also with the tasks that its end had cancelled.
+/// also with the tasks that its end had cancelled. So does a gauntlet or tournament that no node could play.
 #[utoipa::path(
     post, path = "/runs/{run_id}/retry", operation_id = "run_retry", tag = "runs",
     params(("run_id" = String, Path, description = "The Job.")),
@@ -192,11 +193,19 @@ pub(crate) async fn retry(
     State(requests): State<Arc<Requests>>,
     Path(run_id): Path<String>,
     session: SessionSlot,
-    JsonBody(RetryTasks { index, lost, checkpoint }): JsonBody<RetryTasks>,
+    JsonBody(RetryTasks { index, lost, checkpoint, upload }): JsonBody<RetryTasks>,
 ) -> Answer<Retried> {
     let run = convert::id("run_id", &run_id)?;
     let command = match (checkpoint, index, lost) {
-        (None, _, false) => Command::RetryRun { run, index },
+        (None, _, false) => match upload {
+            Some(digest) => {
+                Command::RetryWith { run, index, upload: convert::id("upload", &digest)? }
+            }
+            None => Command::RetryRun { run, index },
+        },
+        _ if upload.is_some() => {
+            return Err(Failure::invalid("upload", "excludes `lost` and `checkpoint`"));
+        }
         (None, _, true) => Command::RetryLost { run, index },
         (Some(text), Some(index), false) => {
             let wrong = |_| Failure::invalid("checkpoint", "must be a whole digest, or `none`");

@@ -5,6 +5,7 @@ mod declines;
 mod notify;
 mod optimization;
 mod pins;
+mod provenance;
 mod reactions;
 mod reservation;
 mod stored;
@@ -352,6 +353,7 @@ impl Story {
     /// A Job with a task that is done, one that failed, and one that runs again.
     fn tasks(&mut self) {
         self.stored_values(job());
+        self.provenance();
         let run: RunId = "job".parse().unwrap();
         let queue = || "tenant".parse().unwrap();
         self.act(Command::SubmitRun { run: run.clone(), queue: queue(), spec: job() });

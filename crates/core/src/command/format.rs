@@ -17,6 +17,7 @@ use crate::event::{Duty, Incident};
 use crate::mode::ModeChange;
 use crate::notify::{DeliveryStep, NotifyChange};
 use crate::optimization::{OptimizationChange, OptimizationStep};
+use crate::provenance::{AttemptReport, ProvenanceChange};
 use crate::queue::artifact::Artifact;
 use crate::queue::drain::DrainRequest;
 use crate::queue::item::{NewItem, Payload};
@@ -63,7 +64,9 @@ impl Command {
             Self::ChangeRatings { pool: _, change } => of_ratings(change),
             Self::Notify(change) => of_notification(change),
             Self::Keep { work_id: _, artifact } => of_artifact(artifact),
+            Self::Provenance(change) => of_provenance(change),
             Self::RetryLost { run: _, index: _ }
+            | Self::RetryWith { run: _, index: _, upload: _ }
             | Self::RetryFrom { run: _, index: _, checkpoint: _ } => FORMAT_11,
             Self::Decline { work_id: _, token: _, error: _ }
             | Self::FailDeclinedRun(_)
@@ -377,5 +380,17 @@ fn of_notification(change: &NotifyChange) -> u16 {
 fn of_artifact(artifact: &Artifact) -> u16 {
     match artifact {
         Artifact::Checkpoint { token: _, checkpoint: _ } | Artifact::Log(_) => FORMAT_10,
+    }
+}
+
+fn of_provenance(change: &ProvenanceChange) -> u16 {
+    match change {
+        ProvenanceChange::Describe { snapshot: _, queue: _, source: _ }
+        | ProvenanceChange::Image { node: _, image: _ } => FORMAT_11,
+        ProvenanceChange::Report { work_id: _, node: _, report } => match **report {
+            AttemptReport::SettingUp
+            | AttemptReport::Environment(_, _)
+            | AttemptReport::FailedOutputs(_) => FORMAT_11,
+        },
     }
 }

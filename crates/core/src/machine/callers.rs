@@ -14,6 +14,7 @@ use crate::event::Event;
 use crate::id::{CallerName, QueueName, RunId, SessionId, WorkId};
 use crate::limits;
 use crate::machine::{Grants, Machine, invalid};
+use crate::provenance::ProvenanceChange;
 use crate::queue::artifact::Artifact;
 use crate::queue::item::{NewItem, Predecessor};
 use crate::queue::pool;
@@ -164,6 +165,7 @@ impl Machine {
             | Command::Fail { work_id, .. }
             | Command::Decline { work_id, .. }
             | Command::Keep { work_id, .. }
+            | Command::Provenance(ProvenanceChange::Report { work_id, .. })
             | Command::Release { work_id, .. } => match self.find(*work_id) {
                 Some(item) => pool::among(&item.request.needs.capabilities) == Some(own),
                 // A forgotten item does not come back.
@@ -176,7 +178,8 @@ impl Machine {
     fn is_own_business(&self, own: &str, command: &Command) -> bool {
         match command {
             Command::Claim(claim) | Command::ClaimItem { claim, .. } => claim.node.as_str() == own,
-            Command::Heartbeat { node, .. } => node.as_str() == own,
+            Command::Heartbeat { node, .. }
+            | Command::Provenance(ProvenanceChange::Report { node, .. }) => node.as_str() == own,
             Command::SetCapacity { by, .. } | Command::DrainNode { by, .. } => {
                 *by == ReportedBy::Agent
             }
@@ -224,6 +227,9 @@ impl Machine {
             }
             Command::ChangeData(DataChange::Renew { blobs }) => blobs.iter().all(is_upload),
             Command::ChangeData(DataChange::NameInQueue { queue, .. }) => queue == own,
+            Command::Provenance(ProvenanceChange::Describe { snapshot, queue, source }) => {
+                queue.as_ref() == Some(own) && source.times.iter().chain([snapshot]).all(is_upload)
+            }
             Command::Enqueue(items) => items.iter().all(is_own),
             Command::EnqueueArray { request, count: _ } => is_own(request),
             Command::SubmitRun { queue, .. } => queue == own,
@@ -237,6 +243,7 @@ impl Machine {
             | Command::RetryRun { run, .. }
             | Command::RetryLost { run, .. }
             | Command::RetryFrom { run, .. }
+            | Command::RetryWith { run, .. }
             | Command::ForgetRun { run } => has_run(run),
             Command::Cancel { work_id } | Command::Redrive { work_id } => {
                 self.has_item_in(own, *work_id)

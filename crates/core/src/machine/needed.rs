@@ -25,10 +25,14 @@ impl Frozen {
     #[must_use]
     pub fn live_blobs(&self) -> BTreeSet<BlobId> {
         let logs = self.facts.history.logs.iter().flat_map(|it| it.copy.blobs());
-        self.with_results(self.facts.runs.values().flat_map(|run| run.inputs()).chain(logs))
+        let (runs, provenance) = (&self.facts.runs, &self.facts.provenance);
+        let failed = provenance.records.keys().flat_map(|id| provenance.failed_blobs(id));
+        let code = runs.keys().filter_map(|id| provenance.records.get(id)).flat_map(|it| &it.code);
+        let inputs = runs.values().flat_map(|run| run.inputs()).chain(code.map(|it| it.snapshot));
+        self.with_results(inputs.chain(logs).chain(failed))
     }
 
-    /// The live blobs whose loss costs work: all but logs, and the inputs of runs that have ended.
+    /// The live blobs whose loss costs work: all but logs, the files of failed tasks, and the inputs of runs that have ended.
     #[must_use]
     pub fn valuable_blobs(&self) -> BTreeSet<BlobId> {
         let open = self.facts.runs.values().filter(|run| run.outcome.is_none());
@@ -49,7 +53,8 @@ impl Frozen {
         let named = catalog.blobs().keys().copied().filter(|id| catalog.name(id, None).is_some());
         let words = self.facts.optimizations.values().flat_map(|it| it.spec.data_words()).flatten();
         let blobs = blobs.chain(named).chain(words.filter_map(|it| it.blob()));
-        let mut all = catalog.with_parts(blobs.chain(self.live_checkpoints()));
+        let all = catalog.with_parts(blobs.chain(self.live_checkpoints()));
+        let mut all = self.facts.provenance.with_times(all);
         all.retain(|id| catalog.blobs().contains_key(id));
         all
     }
@@ -87,7 +92,8 @@ impl Frozen {
             .map(|it| &it.id)
             .chain(trainings.clone().map(|it| &it.id))
             .chain(searches.map(|it| &it.id));
-        let of_runs = of_runs.chain(ids.flat_map(|id| self.facts.output_blobs(id)));
+        let kept = |id| self.facts.output_blobs(id).chain(self.facts.provenance.failed_blobs(id));
+        let of_runs = of_runs.chain(ids.flat_map(kept));
         self.facts.catalog.with_parts(of_runs.chain(trainings.flat_map(|it| it.blobs())))
     }
 
@@ -101,7 +107,8 @@ impl Frozen {
         if spare.is_empty() {
             return Vec::new();
         }
-        let (retained, in_use) = (self.retained_blobs(), catalog.with_parts(in_use));
+        let in_use = self.facts.provenance.with_times(catalog.with_parts(in_use));
+        let retained = self.retained_blobs();
         spare.retain(|id| !retained.contains(id) && !in_use.contains(id));
         // A part can only go with or after the blobs that retain it.
         spare.sort_by_key(|id| catalog.parts(id).next().is_none());

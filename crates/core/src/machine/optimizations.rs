@@ -107,6 +107,7 @@ impl Machine {
         self.drop_child(run, *submitted);
         self.facts.optimizations.remove(id);
         self.facts.outputs.remove(id);
+        self.facts.provenance.forget(id);
         self.facts.pins.remove(id);
         Ok(Reply::Done)
     }
@@ -118,6 +119,7 @@ impl Machine {
             self.drop_child(&run, submitted);
             self.facts.optimizations.remove(id);
             self.facts.outputs.remove(id);
+            self.facts.provenance.forget(id);
             self.facts.pins.remove(id);
         }
     }

@@ -7,6 +7,7 @@ mod declines;
 mod order;
 mod outputs;
 mod pins;
+mod provenance;
 mod retry;
 pub(super) mod tasks;
 
@@ -90,6 +91,7 @@ impl Machine {
         self.index.insert_run(&run, owner.is_some());
         self.index.results.resize(&run, 0, results::bytes_of(&run));
         self.facts.runs.insert(id.clone(), Arc::new(run));
+        self.record_code(id);
         if !awaited.is_empty() {
             self.facts.awaited_runs.insert(id.clone(), awaited);
         }
@@ -98,6 +100,17 @@ impl Machine {
         }
         self.record(Event::RunSubmitted { run: id.clone(), kind: RunKind::of(spec) });
         Ok(Reply::RunAccepted { fresh: true })
+    }
+
+    /// The same for a run that is kept until its owner disowns it.
+    pub(super) fn own_run(
+        &mut self,
+        id: &RunId,
+        queue: &QueueName,
+        spec: &RunSpec,
+        owner: &Owner,
+    ) -> Result<Reply, Refusal> {
+        self.submit_run(id, queue, spec, Some(owner), &[])
     }
 
     /// Carries out a planner's step, if the run is still as the planner saw it.
@@ -304,7 +317,9 @@ impl Machine {
             self.facts.extended_runs.remove(id);
             self.facts.copies.remove(id);
             self.facts.pins.remove(id);
+            self.facts.stopped_tests.remove(id);
             self.facts.outputs.remove(id);
+            self.facts.provenance.forget(id);
             self.facts.history.drop_run(id);
             self.facts.authors.runs.remove(id);
             self.facts.awaited_runs.remove(id);

@@ -11,4 +11,5 @@ pub(super) mod history;
 pub(super) mod index;
 pub(super) mod invariant;
 pub(super) mod line;
+pub(super) mod provenance;
 pub(super) mod written;

@@ -310,6 +310,7 @@ impl Machine {
         }
         self.facts.trainings.remove(id);
         self.facts.outputs.remove(id);
+        self.facts.provenance.forget(id);
         Ok(Reply::Done)
     }
 

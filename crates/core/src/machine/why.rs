@@ -127,10 +127,13 @@ impl Explainer<'_> {
                 first.map(reason).into_iter().collect()
             }
             State::Ready { since } => self.why_ready(&item, *since),
-            State::Claimed(_)
-            | State::Completed(_)
-            | State::Dead { .. }
-            | State::Cancelled { .. } => Vec::new(),
+            State::Claimed(lease) => {
+                let origin = item.origin().filter(|_| lease.started.is_none());
+                Vec::from_iter(
+                    origin.and_then(|it| self.machine.setting_up(&it.run, Some(&lease.node))),
+                )
+            }
+            State::Completed(_) | State::Dead { .. } | State::Cancelled { .. } => Vec::new(),
         }
     }
 

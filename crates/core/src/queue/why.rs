@@ -33,6 +33,15 @@ pub enum Reason {
     Avoids(Span),
     /// The nodes that hold its checkpoint are absent, and it waits for them for this further time.
     AbsentHolders(Span),
+    /// Its node is setting up the run's directory.
+    SettingUp {
+        /// The node.
+        node: NodeId,
+        /// An item that has the output of the setup.
+        work_id: WorkId,
+        /// Further nodes that do so.
+        others: usize,
+    },
     /// Its queue lowers its priority to this cap.
     Capped(QueueName, u8),
     /// It cannot be claimed before a certain time.
@@ -255,6 +264,7 @@ impl Reason {
         match self {
             Self::Unhealthy(_) => "cluster_unhealthy",
             Self::Avoids(_) | Self::AbsentHolders(_) => "delayed",
+            Self::SettingUp { .. } => "setting_up",
             Self::Delayed { .. } => "delayed",
             Self::Suspended { .. } => "suspended",
             Self::AfterRun { .. } => "after_run",
@@ -291,7 +301,9 @@ impl Reason {
             | Self::Avoids(_) => Vec::new(),
             Self::AbsentHolders(left) => vec![("left_ms", left.0)],
             Self::Capped(_, cap) => vec![("max_priority", u64::from(*cap))],
-            Self::AfterRun { run: _, others } => vec![("others", count(others))],
+            Self::AfterRun { run: _, others } | Self::SettingUp { others, .. } => {
+                vec![("others", count(others))]
+            }
             Self::Dependencies { open, first: _ } => vec![("open", count(open))],
             Self::GroupBusy { group: _, held, waiting } => {
                 vec![("held", *held), ("waiting", count(waiting))]
@@ -388,9 +400,18 @@ impl Reason {
             | Self::Unhealthy(_)
             | Self::Avoids(_)
             | Self::AbsentHolders(_)
+            | Self::SettingUp { .. }
             | Self::NoClaimer { .. } => None,
         }
     }
+}
+
+fn setting_up(f: &mut fmt::Formatter<'_>, node: &NodeId, id: WorkId, others: usize) -> fmt::Result {
+    match others {
+        0 => write!(f, "node {node} is")?,
+        _ => write!(f, "node {node} and {others} more are")?,
+    }
+    write!(f, " setting up its directory; see `ringrift logs {id} --follow`")
 }
 
 fn absent_holders(f: &mut fmt::Formatter<'_>, left: Span) -> fmt::Result {
@@ -415,6 +436,7 @@ impl fmt::Display for Reason {
             }
             Self::Capped(queue, cap) => write!(f, "queue {queue} caps its priority at {cap}"),
             Self::Unhealthy(absence) => unhealthy(f, *absence),
+            Self::SettingUp { node, work_id, others } => setting_up(f, node, *work_id, *others),
             Self::AbsentHolders(left) => absent_holders(f, *left),
             Self::Avoids(left) => write!(f, "it checks a node, so it needs another one for {left}"),
             Self::AfterRun { run, others } => after_run(f, run, *others),

@@ -181,8 +181,15 @@ impl Watcher {
         if let Some(known) = self.found.take().filter(|_| found.has_driver_failed) {
             found = Found { faults: found.faults, ..known };
         }
-        self.access
-            .send_replace(Some(GpuAccess { count: found.gpus.len(), ..found.access.clone() }));
+        let models = found.gpus.iter().map(|gpu| gpu.model.clone()).collect();
+        let driver =
+            if found.access.is_amd { amd::driver_version() } else { found.driver_version.clone() };
+        self.access.send_replace(Some(GpuAccess {
+            count: found.gpus.len(),
+            models,
+            driver,
+            ..found.access.clone()
+        }));
         self.found = Some(found);
     }
 

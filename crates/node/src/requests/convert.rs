@@ -14,6 +14,7 @@ pub mod mode;
 pub mod optimization;
 pub mod outputs;
 pub mod pair;
+pub mod provenance;
 pub mod run;
 pub mod task;
 pub mod training;
@@ -225,6 +226,7 @@ pub fn claimed_items(
     let convert = |(at, item): (usize, &Arc<Item>)| {
         let before = items[..at].last().filter(|_| programs_once);
         let short = before.and_then(|before| config::without_program(machine, before, item));
+        let source = short.is_none().then(|| provenance::claimed(machine, item)).flatten();
         let config = short.unwrap_or_else(|| {
             let config = config::render(machine, item);
             embedded_data = Placement::Anywhere.is_in(config.json())
@@ -237,6 +239,7 @@ pub fn claimed_items(
         work::WorkItem {
             token,
             embedded_data,
+            source,
             training,
             files,
             ..with_config(machine, item, config)
@@ -302,6 +305,7 @@ fn with_config(machine: &Machine, item: &Item, config: ExactJson) -> work::WorkI
         engines_key: config::engines_key(machine, item),
         files: Vec::new(),
         workspace_key: config::workspace_key(machine, item),
+        source: None,
         training: None,
         embedded_data: false,
         row: config::row_address(machine, item),

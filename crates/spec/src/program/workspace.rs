@@ -10,6 +10,8 @@ use crate::program::process;
 
 /// The field of a result that has the digest of the files which match [`Workspace::output`], or null if none does.
 pub const OUTPUTS_FIELD: &str = "outputs";
+/// As a [`Workspace::setup`], this word builds the environment from all files that describe one.
+pub const SETUP_FROM_FILES: &str = "ringrift-env";
 
 /// The directory of a program. Without `cwd` and `upload`, each attempt gets an empty one, which is
 /// deleted when the attempt ends. The type that flattens this one refuses unknown fields.

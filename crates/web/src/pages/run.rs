@@ -27,9 +27,10 @@ pub(super) fn head_with(
 ) -> Page {
     let report = Link::new("Report", format!("/ui/runs/{}/report", run.run_id));
     let buttons = [report].into_iter().chain(action::of_run(run, made)).chain(more).collect();
+    let warnings = run.warnings.iter().map(|it| Part::Text(format!("▲ {it}")));
     Page::new(Section::Runs, answer, lead)
         .at([Link::new("Runs", "/ui/runs")], &run.run_id)
-        .with([Part::Buttons(buttons)])
+        .with([Part::Buttons(buttons)].into_iter().chain(warnings))
 }
 
 /// When a run ended and how long it took, or when it was submitted.
@@ -41,13 +42,9 @@ pub(super) fn time(run: &RunStatus, made: Made) -> Fact {
     }
 }
 
-/// The uploaded directory, and the nodes that are left out without one.
+/// The setup, and the nodes that are left out.
 pub(super) fn directory(run: &RunStatus) -> Vec<Part> {
-    let texts = [
-        ("Uploaded directory", run.upload.clone()),
-        ("Setup", run.setup.clone()),
-        ("Unused nodes", run.left_out_sentence()),
-    ];
+    let texts = [("Setup", run.setup.clone()), ("Unused nodes", run.left_out_sentence())];
     let section = |(title, text): (&'static str, Option<String>)| {
         Some([Part::heading(title, ""), Part::Code(text?)])
     };

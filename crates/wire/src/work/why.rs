@@ -47,6 +47,8 @@ words! {
         Dependencies = "dependencies",
         /// A worker holds another item of its group, or such an item is ahead of it.
         GroupBusy = "group_busy",
+        /// A node is setting up the directory of its run.
+        SettingUp = "setting_up",
         /// Its run has no items, since its queue takes no more of them.
         QueueFull = "queue_full",
         /// Workers hold as many items of its queue as the queue's `max_running` allows.

@@ -43,21 +43,17 @@ pub(super) async fn conclude(
         Ending::Exited { code: 0 } | Ending::Done { .. } => {}
         _ => Box::pin(log_copies::keep(work_id, attempt, holding, context)).await,
     }
+    let of_task = (work_id, attempt, holding);
     let result = match finished.ending {
         Ending::Exited { code: 0 } | Ending::Done { .. } if is_pair => {
             games::report(&finished, &attempt.log).await
         }
         Ending::Exited { code: 0 } | Ending::Done { .. } => Ok(finished.result()),
         _ => {
-            context.runners.clear(outputs).await;
-            return settle_failure(
-                work_id,
-                is_pair,
-                holding,
-                finished,
-                (attempt, context.reporter),
-            )
-            .await;
+            let has_failed = finished.ending.has_failed().is_some();
+            let report =
+                settle_failure(work_id, is_pair, holding, finished, (attempt, context.reporter));
+            return Box::pin(with_remains(of_task, outputs, has_failed, report, context)).await;
         }
     };
     let result = match (result, &outputs) {
@@ -80,17 +76,50 @@ pub(super) async fn conclude(
                 warn_of_unmatched(outputs, attempt).await;
             }
             let haste = if attempt.is_awaited { Haste::Awaited } else { Haste::OfSingleTask };
-            let holding = holding.clone();
-            context
-                .reporter
-                .clone()
-                .complete(vec![Success { work_id, holding, result }], haste)
-                .await;
+            let success = Success { work_id, holding: holding.clone(), result };
+            context.reporter.clone().complete(vec![success], haste).await;
         }
-        Err(fault) => context.reporter.fail(work_id, holding, &fault, true).await,
+        Err(fault) => {
+            let report = context.reporter.fail(work_id, holding, &fault, true);
+            Box::pin(with_remains(of_task, outputs, true, report, context)).await;
+            return ItemEnd::Settled;
+        }
     }
     context.runners.clear(outputs).await;
     ItemEnd::Settled
+}
+
+/// Stores the files of a failed attempt, and clears its directories. `report` waits for the files while the attempt has time.
+async fn with_remains<T>(
+    (work_id, attempt, holding): (WorkId, &Attempt, &Holding),
+    outputs: Option<Outputs>,
+    has_failed: bool,
+    report: impl Future<Output = T>,
+    context: TaskContext<'_>,
+) -> T {
+    let (stored, has_stored) = tokio::sync::oneshot::channel::<()>();
+    let store = async {
+        let _until_dropped = stored;
+        if let (Some(outputs), Some(data), true) = (&outputs, &context.runners.data, has_failed) {
+            let remains = tokio::select! {
+                remains = outputs.store_remains(&**data) => remains,
+                Cause::Cancelled | Cause::GivenBack | Cause::Succession = holding.stopped() => Ok(None),
+            };
+            match remains {
+                Ok(Some(news)) => _ = context.reporter.tell(work_id, news).await,
+                Ok(None) => {}
+                Err(cause) => {
+                    tracing::warn!(%work_id, cause, "cannot store the files of a failed task")
+                }
+            }
+        }
+        context.runners.clear(outputs).await;
+    };
+    let report = async {
+        let _goes_on = tokio::time::timeout(attempt.time_to_spare(), has_stored).await;
+        report.await
+    };
+    tokio::join!(store, report).1
 }
 
 async fn warn_of_unmatched(outputs: &Outputs, attempt: &Attempt) {

@@ -26,7 +26,7 @@ pub(super) async fn enter(
     match provided {
         Ok(None) => {}
         Ok(Some(checkout)) => {
-            checkout.activate(Arc::make_mut(&mut attempt.env));
+            context.runners.workspaces.activate(&checkout, Arc::make_mut(&mut attempt.env));
             attempt.cwd = Some(checkout.directory.to_string_lossy().into_owned());
             note.workspaces = checkout.pins.iter().map(|it| it.name.clone()).collect();
         }
@@ -54,19 +54,27 @@ async fn provide(
         .data
         .as_deref()
         .ok_or_else(|| InputError::Wrong("this worker keeps no data".to_owned()))?;
-    let task =
-        Requester { queue: &item.queue, attempt, secrets, holding, reporter: context.reporter };
+    let task = Requester {
+        work_id: note.work_id,
+        queue: &item.queue,
+        source: item.source.as_deref(),
+        attempt,
+        secrets,
+        holding,
+        reporter: context.reporter,
+    };
     let (own, is_shared) =
         (context.runners.spool.attempt_directory(note.work_id, &note.token), output.is_empty());
     if !is_shared {
         let existing = attempt.cwd.as_ref().filter(|_| upload.is_none());
         let folder = context.runners.spool.output_directory(note.work_id, &note.token);
-        note.outputs.get_or_insert_with(|| Outputs::unnamed(folder)).matching = Some(Matching {
-            directory: existing.map_or_else(|| own.clone(), PathBuf::from),
-            is_temporary: existing.is_none(),
-            patterns: output,
-            owner: task.owner().map(|(uid, _gid)| uid),
-        });
+        note.outputs.get_or_insert_with(|| Outputs::unnamed(folder, item)).matching =
+            Some(Matching {
+                directory: existing.map_or_else(|| own.clone(), PathBuf::from),
+                is_temporary: existing.is_none(),
+                patterns: output,
+                owner: task.owner().map(|(uid, _gid)| uid),
+            });
     }
     let Some(upload) = upload else {
         if attempt.cwd.is_none() {

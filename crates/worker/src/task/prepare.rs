@@ -8,7 +8,7 @@ use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 
 use super::{
-    ItemEnd, Prepared, Runners, TaskContext, directory, give_up, leave_to_others, line,
+    ItemEnd, Prepared, Runners, TaskContext, directory, give_up, leave_to_others, line, provenance,
     start_of_reply,
 };
 use crate::data::{self, InputError, Outputs};
@@ -121,11 +121,12 @@ async fn with_secrets(
     let fault = match TaskSecrets::read(&context.runners.secrets_dir, &note.secrets).await {
         Ok(secrets) => {
             secrets.put_into(&mut attempt);
-            let prepared = Prepared { item, attempt, note, secrets, pins: Vec::new() };
-            return match prepared.item.workspace_key {
-                Some(_) => Box::pin(directory::enter(prepared, holding, context)).await,
-                None => Ok(prepared),
-            };
+            let mut prepared = Prepared { item, attempt, note, secrets, pins: Vec::new() };
+            if prepared.item.workspace_key.is_some() {
+                prepared = Box::pin(directory::enter(prepared, holding, context)).await?;
+            }
+            provenance::record(&mut prepared, context).await;
+            return Ok(prepared);
         }
         Err(fault) => fault,
     };

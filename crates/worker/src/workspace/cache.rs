@@ -3,6 +3,7 @@
 //! ```text
 //! NAME/files      the contents
 //! NAME/setup.log  the output of the command that built them
+//! NAME/local      the installed packages whose source is in this snapshot
 //! NAME/complete   written last
 //! ```
 //!
@@ -61,6 +62,10 @@ impl SetupFailure {
 impl CacheEntry {
     pub(super) fn files(&self) -> PathBuf {
         self.path.join("files")
+    }
+
+    pub(super) fn join(&self, name: &str) -> PathBuf {
+        self.path.join(name)
     }
 
     pub(super) fn log(&self) -> PathBuf {

@@ -1,146 +1,159 @@
-//! The virtual environment of a project: its identity, its installers and its activation.
+//! The Python environment of a project: the steps of its installer, and its activation.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
+use std::collections::BTreeMap;
+use std::fs::{self, Permissions};
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
 
-use ringrift_snapshot::{Selection, Snapshot};
+use super::cache::CacheEntry;
+use super::setup::{Requester, Unready, mirrored};
 
-pub(super) const INSTALL: &str = include_str!("install.sh");
-pub(super) const INSTALL_WITH_PIP: &str = include_str!("install_with_pip.py");
+const FILES: [(&str, &str); 6] = [
+    ("installer/main.sh", include_str!("installer/main.sh")),
+    ("installer/__main__.py", include_str!("installer/__main__.py")),
+    ("installer/project.py", include_str!("installer/project.py")),
+    ("installer/tools.py", include_str!("installer/tools.py")),
+    ("modules/ringrift/__init__.py", include_str!("fallback.py")),
+    (
+        "modules/ringrift/checkpoints.py",
+        include_str!("../../../../clients/python/src/ringrift/checkpoints.py"),
+    ),
+];
+/// The variables that begin with these choose interpreters and indexes, so an environment depends on them.
+const INSTALLER_VARIABLES: [&str; 5] = ["PIP_", "UV_", "POETRY_", "CONDA_", "MAMBA_"];
+/// Room for the names of hundreds of variables that requirements refer to.
+const VARIABLE_NAMES_BYTES_MAX: u64 = 64 * 1024;
 
-/// Bytes of a requirements file that are searched for local paths. Large lock files have a few megabytes.
-const SEARCHED_BYTES_MAX: u64 = 16 * 1024 * 1024;
-/// The TOML keys and the pip options that a local path may follow.
-const PATH_KEYS: [&str; 6] = ["path", "file", "directory", "registry", "find-links", "editable"];
-const PATH_OPTIONS: [&str; 8] =
-    ["-r", "--requirement", "-c", "--constraint", "-f", "--find-links", "-e", "--editable"];
-
-/// A digest of the requirements and of the local files that they name; `None` if the project has none.
-pub(super) fn requirements_digest(project: &Path) -> io::Result<Option<String>> {
-    let project = project.canonicalize()?;
-    let has_requirements =
-        ["uv.lock", "requirements.txt"].iter().any(|it| project.join(it).is_file());
-    if !has_requirements && !declares_project(&project.join("pyproject.toml")) {
-        return Ok(None);
-    }
-    let names = [
-        "uv.lock",
-        "pyproject.toml",
-        "requirements.txt",
-        "uv.toml",
-        ".python-version",
-        "setup.py",
-        "setup.cfg",
-    ];
-    let mut pending = names.map(|name| project.join(name)).to_vec();
-    let (mut hasher, mut seen) = (blake3::Hasher::new(), BTreeSet::new());
-    while let Some(path) = pending.pop() {
-        let Ok(path) = path.canonicalize() else { continue };
-        let Ok(relative) = path.strip_prefix(&project) else { continue };
-        if !seen.insert(path.clone()) {
+/// Writes the installer and the module `ringrift` for all users.
+pub(super) fn provide_files(root: &Path) -> io::Result<()> {
+    for (path, text) in FILES.map(|(name, text)| (root.join(name), text)) {
+        if fs::read_to_string(&path).is_ok_and(|found| found == text) {
             continue;
         }
-        hasher.update(relative.as_os_str().as_encoded_bytes());
-        if path.is_file() {
-            hasher.update_reader(File::open(&path)?)?;
-            let is_list = path.extension().is_none_or(|it| it == "txt" || it == "in");
-            for name in text(&path).lines().flat_map(|line| local_paths(line, is_list)) {
-                pending
-                    .extend(path.parent().into_iter().chain([&*project]).map(|it| it.join(name)));
-            }
-        } else if ["pyproject.toml", "setup.py"].iter().any(|it| path.join(it).exists()) {
-            // An editable package points into this very snapshot.
-            hasher.update(project.as_os_str().as_encoded_bytes());
-        } else {
-            hasher.update(&Snapshot::take(&path, &Selection::All, None)?.id().0);
-        }
+        fs::create_dir_all(path.parent().unwrap_or(root))?;
+        fs::write(&path, text)?;
+        let mut own = path.ancestors().take_while(|it| it.starts_with(root));
+        own.try_for_each(|it| fs::set_permissions(it, Permissions::from_mode(0o755)))?;
     }
-    Ok(Some(hasher.finalize().to_string()))
+    Ok(())
 }
 
-/// A `pyproject.toml` may only configure a linter.
-fn declares_project(path: &Path) -> bool {
-    let tables = ["[project", "[build-system", "[tool.poetry"];
-    let blanks = [' ', '\t', '\u{feff}'];
-    path.is_file()
-        && text(path)
-            .lines()
-            .any(|line| tables.iter().any(|it| line.trim_start_matches(blanks).starts_with(it)))
+/// The settings of a task's installers as one text.
+pub(super) fn settings(task: &Requester<'_>) -> String {
+    let all = task
+        .attempt
+        .env
+        .iter()
+        .filter(|(name, _)| INSTALLER_VARIABLES.iter().any(|it| name.starts_with(it)));
+    format!("{:?}", Vec::from_iter(all))
 }
 
-/// Empty for a binary file, such as a wheel.
-fn text(path: &Path) -> String {
-    File::open(path)
-        .and_then(|file| io::read_to_string(file.take(SEARCHED_BYTES_MAX)))
-        .unwrap_or_default()
+/// Runs the steps of `installer/main.sh` in a snapshot.
+pub(super) struct Installer<'a> {
+    pub(super) files: &'a Path,
+    pub(super) snapshot: &'a CacheEntry,
+    pub(super) follows_all: bool,
+    pub(super) task: &'a Requester<'a>,
 }
 
-/// The words that may be paths, in a line of a list for pip or of TOML. One too many costs a needless build at worst.
-fn local_paths(line: &str, is_list: bool) -> impl Iterator<Item = &str> {
-    let code = line.split('#').next().unwrap_or_default();
-    let words = code
-        .split(|it: char| it.is_whitespace() || "\"'=,;:[]{}".contains(it))
-        .filter(|it| !it.is_empty());
-    let pairs = std::iter::once("").chain(words.clone()).zip(words);
-    pairs.filter_map(move |(before, word)| {
-        let is_path = match is_list {
-            true => PATH_OPTIONS.contains(&before) || word.contains(['.', '/']),
-            // A lock file lists the project itself, which is not installed.
-            false => PATH_KEYS.contains(&before) && word != ".",
-        };
-        is_path.then_some(word)
-    })
-}
-
-/// Sets the variables of a task that runs in `project`. Its modules are found there, since they are not installed.
-pub(super) fn activate(virtual_env: &Path, project: &Path, env: &mut BTreeMap<String, String>) {
-    let (root, project) = (virtual_env.display(), project.display());
-    let path = env.get("PATH").map_or("/bin:/usr/bin", String::as_str);
-    let modules = env.get("PYTHONPATH").map(|own| format!("{own}:")).unwrap_or_default();
-    let variables = [
-        ("PATH", format!("{root}/bin:{path}")),
-        ("PYTHONPATH", format!("{modules}{project}:{project}/src")),
-        ("VIRTUAL_ENV", root.to_string()),
-        // `uv run` uses it as it is.
-        ("UV_PROJECT_ENVIRONMENT", root.to_string()),
-        ("UV_NO_SYNC", "1".to_owned()),
-    ];
-    env.extend(variables.map(|(name, value)| (name.to_owned(), value)));
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn digest(files: &[(&str, &str)]) -> Option<String> {
-        let project = tempfile::tempdir().unwrap();
-        std::fs::create_dir(project.path().join("sub")).unwrap();
-        for (name, text) in files {
-            std::fs::write(project.path().join(name), text).unwrap();
-        }
-        requirements_digest(project.path()).unwrap()
+impl Installer<'_> {
+    pub(super) fn local_packages(&self) -> PathBuf {
+        self.snapshot.join("local")
     }
 
-    #[test]
-    fn an_environment_is_rebuilt_only_for_files_that_the_requirements_name() {
-        assert_eq!(digest(&[("pyproject.toml", "[tool.ruff]")]), None);
-        assert!(digest(&[("pyproject.toml", "\u{feff}[project]\r\n")]).is_some());
-        for (file, edited, is_rebuilt) in [
-            (("requirements.txt", "sub==1.0 # for train.py"), "train.py", false),
-            (("requirements.txt", "sub==1.0"), "sub/a.py", false),
-            (("requirements.txt", ""), "requirements.txt", true),
-            (("requirements.txt", "-r sub/base.txt\n-r requirements.txt"), "sub/base.txt", true),
-            (("requirements.txt", "--find-links=sub"), "sub/a.whl", true),
-            (("requirements.txt", "./sub/a.whl"), "train.py", false),
-            (("requirements.txt", "-e .[gpu]"), "train.py", true),
-            (("pyproject.toml", "[project]\nreadme = 'README.md'"), "README.md", false),
-            (("uv.lock", "source = { editable = \".\" }"), "train.py", false),
-            (("uv.lock", "source = { path = \"sub/a.whl\" }"), "sub/a.whl", true),
-        ] {
-            let [before, after] = ["a", "b"].map(|text| digest(&[file, (edited, text)]).unwrap());
-            assert_eq!(before != after, is_rebuilt, "{file:?} {edited}");
-        }
+    /// Returns a digest of all files that the environment depends on.
+    pub(super) async fn plan(&self) -> Result<String, Unready> {
+        self.run_for_snapshot("plan", None).await?;
+        let owner = self.task.owner().map(|(uid, _gid)| uid);
+        let (key, _) = ringrift_snapshot::open_owned(&self.local_packages().join("key"), owner)?;
+        Ok(blake3::Hasher::new()
+            .update(&[self.follows_all.into()])
+            .update_reader(key)?
+            .finalize()
+            .to_string())
     }
+
+    pub(super) async fn run_for_snapshot(
+        &self,
+        step: &str,
+        environment: Option<&Path>,
+    ) -> Result<(), Unready> {
+        let log = self.snapshot.join(&format!("{step}.log"));
+        mirrored(&log, &self.snapshot.log(), self.run(step, environment, log.clone())).await
+    }
+
+    pub(super) async fn run(
+        &self,
+        step: &str,
+        environment: Option<&Path>,
+        log: PathBuf,
+    ) -> Result<(), Unready> {
+        let (script, local) = (self.files.join("installer/main.sh"), self.local_packages());
+        let paths = [&*script, Path::new(step), &local].into_iter().chain(environment);
+        let arguments = Vec::from_iter(paths.filter_map(Path::to_str));
+        let source = self.task.source.cloned().unwrap_or_default();
+        let variables = [
+            ("RINGRIFT_FOLLOW_ALL", self.follows_all.then(|| "1".to_owned())),
+            ("RINGRIFT_GIT_COMMIT", source.commit),
+            ("RINGRIFT_GIT_DESCRIBE", source.describe),
+        ];
+        let variables =
+            Vec::from_iter(variables.into_iter().filter_map(|(name, it)| Some((name, it?))));
+        let title = "the setup of the Python environment";
+        self.task.run_shell(title, (&arguments, &variables), &self.snapshot.files(), log).await
+    }
+}
+
+/// A virtual or conda environment.
+#[derive(Debug, Clone)]
+pub(super) struct PythonEnvironment {
+    root: PathBuf,
+    local_packages: Option<PathBuf>,
+    is_conda: bool,
+}
+
+impl PythonEnvironment {
+    pub(super) fn new(root: PathBuf, local_packages: Option<PathBuf>) -> Self {
+        Self { is_conda: root.join("conda-meta").exists(), root, local_packages }
+    }
+
+    /// The task's values of the variables that the requirements refer to, as in `--index-url ${INDEX}`.
+    pub(super) fn variables(&self, task: &Requester<'_>) -> Option<String> {
+        let (path, owner) =
+            (self.local_packages.as_ref()?.join("variables"), task.owner().map(|it| it.0));
+        let (file, _) = ringrift_snapshot::open_owned(&path, owner).ok()?;
+        let names = io::read_to_string(file.take(VARIABLE_NAMES_BYTES_MAX))
+            .ok()
+            .filter(|it| !it.is_empty())?;
+        Some(format!(
+            "{:?}",
+            Vec::from_iter(names.split(' ').map(|name| task.attempt.env.get(name)))
+        ))
+    }
+
+    /// Sets the variables of a task that runs in `project`. Its modules are found there, even if they are not installed.
+    pub(super) fn activate(&self, project: &Path, env: &mut BTreeMap<String, String>) {
+        let (root, local) =
+            (self.root.display(), self.local_packages.as_ref().map(|it| it.display().to_string()));
+        let scripts = local.as_ref().map(|it| format!("{it}/bin:")).unwrap_or_default();
+        let path = env.get("PATH").map_or("/bin:/usr/bin", String::as_str);
+        let variables = [
+            ("PATH", Some(format!("{scripts}{root}/bin:{path}"))),
+            ("VIRTUAL_ENV", Some(root.to_string())),
+            ("CONDA_PREFIX", self.is_conda.then(|| root.to_string())),
+            ("RINGRIFT_LOCAL_PACKAGES", local),
+            // `uv run` uses it as it is.
+            ("UV_PROJECT_ENVIRONMENT", Some(root.to_string())),
+            ("UV_NO_SYNC", Some("1".to_owned())),
+        ];
+        env.extend(variables.into_iter().filter_map(|(name, it)| Some((name.to_owned(), it?))));
+        add_modules(project, env);
+        add_modules(&project.join("src"), env);
+    }
+}
+
+pub(super) fn add_modules(directory: &Path, env: &mut BTreeMap<String, String>) {
+    let path = env.entry("PYTHONPATH".to_owned()).or_default();
+    path.extend([if path.is_empty() { "" } else { ":" }, &directory.to_string_lossy()]);
 }

@@ -1,11 +1,17 @@
 //! Runs a setup command in the slot and under the lease of the first task that needs it.
 
-use std::io;
-use std::path::Path;
+use std::convert::Infallible;
+use std::fs::{self, File};
+use std::io::{self, Seek as _, SeekFrom};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::cache::{CacheEntry, SetupFailure};
+use ringrift_spec::id::WorkId;
+use ringrift_wire::provenance::{AttemptNews, ClaimedSource};
+
+use super::cache::SetupFailure;
 use crate::data::InputError;
 use crate::lease::{Cause, Holding};
 use crate::process::{self, Attempt, Ending, Interruption, Supervisors};
@@ -14,10 +20,16 @@ use crate::secrets::TaskSecrets;
 
 /// Time of one setup. Compiling CUDA extensions can take hours.
 const SETUP_TIME_MAX: Duration = Duration::from_secs(6 * 3_600);
+/// A task that has waited this long for its directory tells the cluster.
+const ANNOUNCED_AFTER: Duration = Duration::from_millis(500);
+/// Time between two copies of a step's new output.
+const MIRROR_PERIOD: Duration = Duration::from_millis(250);
 
 /// The task that waits for a workspace.
 pub(crate) struct Requester<'a> {
+    pub(crate) work_id: WorkId,
     pub(crate) queue: &'a str,
+    pub(crate) source: Option<&'a ClaimedSource>,
     pub(crate) attempt: &'a Attempt,
     pub(crate) secrets: &'a TaskSecrets,
     pub(crate) holding: &'a Holding,
@@ -61,20 +73,31 @@ impl Requester<'_> {
         }
     }
 
-    /// Runs `sh -c` with these arguments. It has the task's user, environment and GPUs, but not its limits.
+    /// Makes a setup that takes a while visible: `link` then leads to its `log`.
+    pub(super) async fn announce(&self, log: &Path, link: &Path) -> Infallible {
+        tokio::time::sleep(ANNOUNCED_AFTER).await;
+        let _usually_missing = fs::remove_file(link);
+        let _only_for_people = std::os::unix::fs::symlink(log, link);
+        if self.source.is_some() {
+            self.reporter.tell(self.work_id, AttemptNews::SettingUp).await;
+        }
+        std::future::pending().await
+    }
+
+    /// Runs `sh` with these arguments and further variables. It has the task's user, environment and GPUs, but not its limits.
     pub(super) async fn run_shell(
         &self,
         title: &str,
-        arguments: &[&str],
+        (arguments, variables): (&[&str], &[(&str, String)]),
         cwd: &Path,
-        entry: &CacheEntry,
+        log: PathBuf,
     ) -> Result<(), Unready> {
         let mut attempt = Attempt {
             // The next agent starts over, so it does not adopt this process.
             supervisors: Supervisors::new(None, 0),
-            argv: ["/bin/sh", "-c"].iter().chain(arguments).map(ToString::to_string).collect(),
+            argv: ["/bin/sh"].iter().chain(arguments).map(ToString::to_string).collect(),
             cwd: Some(cwd.to_string_lossy().into_owned()),
-            log: entry.log(),
+            log: log.clone(),
             stdin: Vec::new(),
             reply: None,
             memory_mib: 0,
@@ -83,7 +106,9 @@ impl Requester<'_> {
             begun: self.reporter.now(),
             ..self.attempt.clone()
         };
-        Arc::make_mut(&mut attempt.env).retain(|name, _| !name.starts_with("RINGRIFT_"));
+        let env = Arc::make_mut(&mut attempt.env);
+        env.retain(|name, _| !name.starts_with("RINGRIFT_"));
+        env.extend(variables.iter().map(|(name, value)| ((*name).to_owned(), value.clone())));
         tracing::info!(log = %attempt.log.display(), "setting up a workspace");
         let stop = async {
             self.holding.stopped().await;
@@ -102,10 +127,31 @@ impl Requester<'_> {
                 let error = finished.setup_error(title);
                 Err(Unready::Failed(Arc::new(SetupFailure {
                     error,
-                    log: entry.log(),
+                    log,
                     reported: OnceLock::new(),
                 })))
             }
+        }
+    }
+}
+
+/// Appends the output of one step to the log of the whole setup, as it comes.
+pub(super) async fn mirrored<T>(of_step: &Path, whole: &Path, step: impl Future<Output = T>) -> T {
+    let (mut step, mut offset) = (Box::pin(step), 0);
+    let mut copy = || {
+        let mut source = File::open(of_step)?;
+        source.seek(SeekFrom::Start(offset))?;
+        offset += io::copy(
+            &mut source,
+            &mut fs::OpenOptions::new().create(true).append(true).mode(0o600).open(whole)?,
+        )?;
+        io::Result::Ok(())
+    };
+    loop {
+        let outcome = tokio::time::timeout(MIRROR_PERIOD, &mut step).await;
+        let _no_output_yet = copy();
+        if let Ok(outcome) = outcome {
+            return outcome;
         }
     }
 }

@@ -187,6 +187,7 @@ impl Model {
         all.extend(self.histories.iter().flat_map(|it| it.live(&self.data)));
         for run in &self.runs {
             all.extend(run.games.reports.iter().filter_map(|it| Some(it.packed?.blob)));
+            all.extend(run.record.blobs().filter(|_| !for_backup));
             if !for_backup || run.outcome.is_none() {
                 all.extend(run.job.tasks.iter().filter_map(|it| it.output).chain(run.job.input));
             }
@@ -194,15 +195,16 @@ impl Model {
         for copy in self.rows.iter().flat_map(|row| &row.past.logs).filter(|_| !for_backup) {
             all.extend(copy.switches.into_iter().chain([copy.log]));
         }
-        self.data.with_parts(all)
+        self.with_times(&self.data.with_parts(all))
     }
 
     /// The blobs that a clean-up at this time forgets.
     pub(crate) fn spare_blobs(&self, now: u64) -> BTreeSet<BlobId> {
         let mut wanted = self.needed_blobs(false);
-        wanted.extend(self.data.ids(|it| it.is_in_use(now - 600_000)));
-        wanted.extend(self.histories.iter().flat_map(|it| &it.kept).map(|it| it.tree));
-        let wanted = self.data.with_parts(wanted);
+        let in_use = self.data.ids(|it| it.is_in_use(now - 600_000));
+        wanted.extend(self.with_times(&self.data.with_parts(in_use)));
+        let kept = self.histories.iter().flat_map(|it| &it.kept).map(|it| it.tree);
+        wanted.extend(self.data.with_parts(kept));
         self.data.ids(|it| !wanted.contains(&it.id))
     }
 }

@@ -1,9 +1,11 @@
 //! The model's nodes that get no items of a run for a while.
 
+use ringrift_core::event::Event;
 use ringrift_core::id::Token;
 use ringrift_core::queue::item::Cause;
 use ringrift_core::run::RunSpec;
 
+use super::pairs::COPY;
 use super::runs::failed;
 use super::{Answer, INVALID, Model, Row, Standing};
 
@@ -30,8 +32,26 @@ impl Model {
         }
         self.runs[run].version += 1;
         let is_job = matches!(self.runs[run].spec, RunSpec::Job(_));
+        let mut open =
+            Vec::from_iter(self.rows.iter().filter(|it| it.unfinished()).filter_map(Row::origin));
+        open.retain(|it| it.run == self.runs[run].id && it.replay != COPY);
+        open.sort_by_key(|it| it.matchup);
+        self.runs[run].stopped = (!is_job && self.format >= 11).then_some(open);
         self.end_run(run, failed(if is_job { "TasksFailed" } else { "PairUnplayable" }));
         Answer::Done
+    }
+
+    pub(super) fn resume_test(&mut self, at: usize) -> Answer {
+        if !self.has_queue(&self.runs[at].queue) {
+            return Answer::Refused("UnknownQueue");
+        }
+        let run = &mut self.runs[at];
+        run.fallen.splice(..0, run.stopped.take().expect("stopped"));
+        (run.outcome, run.version) = (None, run.version + 1);
+        let (run, tasks) = (run.id.clone(), u32::try_from(run.fallen.len().max(1)).expect("few"));
+        self.reached.push("a resumed test");
+        self.tell(Event::RunRetried { run, tasks });
+        Answer::Retried(tasks)
     }
 
     /// Whether the node has declined the row's run, or has played the pair that the row copies.

@@ -39,7 +39,9 @@ impl Job {
         Self {
             tasks: vec![TaskRow::default(); spec.completions as usize],
             next: 0,
-            input: word("ringrift-data:").and_then(|it| it.parse().ok()),
+            input: word("ringrift-data:")
+                .and_then(|it| it.parse().ok())
+                .or(spec.task.workspace.upload),
             writes: word("ringrift-output:").is_some(),
         }
     }
@@ -129,6 +131,9 @@ impl Model {
     }
 
     pub(super) fn retry(&mut self, at: usize, only: Option<u32>, also_lost: bool) -> Answer {
+        if only.is_none() && self.runs[at].stopped.is_some() {
+            return self.resume_test(at);
+        }
         let run = &self.runs[at];
         let RunSpec::Job(spec) = &run.spec else { return INVALID };
         let (mut again, mut left) = (vec![], run.tasks);

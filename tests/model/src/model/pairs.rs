@@ -133,15 +133,20 @@ impl Model {
         let run = &mut self.runs[at];
         let RunSpec::Gauntlet(spec) = &run.spec else { return INVALID };
         if run.games.extended_to == Some(pairs) {
+            if run.stopped.is_some() && !owned {
+                self.resume_test(at);
+            }
             return Answer::Done;
         }
         if run.owned && !owned
             || pairs <= run.games.extended_to.unwrap_or(spec.stop.pairs_max)
-            || !matches!(run.outcome, None | Some(RunOutcome::Verdict(Verdict::Inconclusive)))
+            || run.stopped.is_none()
+                && !matches!(run.outcome, None | Some(RunOutcome::Verdict(Verdict::Inconclusive)))
         {
             return INVALID;
         }
         self.reached.extend(run.outcome.take().map(|_| "a reopened gauntlet"));
+        run.fallen.splice(..0, run.stopped.take().unwrap_or_default());
         (run.games.extended_to, run.owned) = (Some(pairs), owned);
         run.version += 1;
         self.tell(Event::RunChanged {

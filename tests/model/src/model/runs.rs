@@ -11,6 +11,7 @@ use ringrift_core::run::{Advance, RunOutcome, RunSpec};
 
 use super::jobs::Job;
 use super::pairs::{COPY, Games};
+use super::provenance::Record;
 use super::{Answer, By, INVALID, Model, Row, RunRow, Standing};
 
 /// The model has no texts for people.
@@ -42,6 +43,7 @@ impl Model {
             C::RetryRun { index, .. } => self.retry(at, *index, false),
             C::RetryLost { index, .. } => self.retry(at, *index, true),
             C::RetryFrom { index, checkpoint, .. } => self.retry_from(at, *index, *checkpoint),
+            C::RetryWith { index, upload, .. } => self.retry_with(at, *index, *upload),
             C::CancelTask { index, .. } => self.cancel_task(at, *index),
             C::PackResults { blob, tasks, .. } => self.pack_results(at, *blob, tasks),
             C::PackGames { blob, games, .. } => self.pack_games(at, *blob, *games),
@@ -116,6 +118,8 @@ impl Model {
             version: 0,
             job,
             games: Games::default(),
+            record: Record::since(self.now),
+            stopped: None,
             after,
             declines: vec![],
             author: None,
@@ -126,6 +130,7 @@ impl Model {
             ended: 0,
             owned,
         });
+        self.note_code(self.runs.len() - 1);
         let kind = match spec {
             RunSpec::Job(_) => RunKind::Job,
             RunSpec::Gauntlet(_) => RunKind::Gauntlet,
@@ -307,6 +312,7 @@ impl Model {
         let (item, node, format) = (self.rows[at].id, self.rows[at].past.node.clone(), self.format);
         let Some((origin, run)) = self.run_of(at) else { return };
         run.declines.retain(|it| Some(&it.1) != node.as_ref());
+        run.record.failed.remove(&run.path_of(&origin));
         if !matches!(run.spec, RunSpec::Job(_)) {
             return self.bring_pair(at, brought.pair.as_ref(), &brought.text);
         }

@@ -46,7 +46,7 @@ variants! { COMMANDS, command_name, Command:
     SubmitRun SubmitOwnedRun SubmitRunAfter AdvanceRun CancelRun ChangeRun ForgetRun ExtendRun
     RetryRun RetryLost RetryFrom StepJob CancelTask Decline FailDeclinedRun CopyPair Keep
     PackResults PackGames ChangeData ChangeAccess ChangeRatings ChangeTraining ChangeOptimization
-    InitCluster By Notify;
+    InitCluster By Notify RetryWith Provenance;
     ExpireNode OpenSession CloseSession Tick ChangeMembers RaiseFormat DisownRun RecordIncident
     ChangeMode SetHealth LockLeave
 }
@@ -74,6 +74,8 @@ const RARE: &[&str] = &[
     "an old stored checkpoint",
     "a log",
     "a lost output",
+    "a retry with new code",
+    "a resumed test",
     "a packed result",
     "a packed game",
     "a cancelled twin",
@@ -167,11 +169,12 @@ fn every_command_does_what_the_model_says() {
         6 => with(&[(Checkpoint, 12), (Copies, 6), (Catalog, 5), (Job, 5), (Retry, 3)], 600_000),
         2 => with(&[(Job, 7), (Retry, 3), (Run, 4), (Copies, 2), (Checkpoint, 1)], 600_000),
         2 => with(&[(Pairs, 9), (Holder, 3), (Checkpoint, 1), (Copies, 1)], 600_000),
+        2 => with(&[(Provenance, 9), (Job, 5), (Retry, 4), (Run, 4), (Copies, 2), (Catalog, 1)], 600_000),
         1 => drawn(&[(Catalog, 4), (Copies, 1)], 600_000),
         1 => drawn(&[(Access, 4), (Notify, 3), (Ratings, 1)], 86_400_000),
         1 => drawn(&[(Training, 3), (Optimization, 2), (Cluster, 2), (Run, 1)], 600_000),
     ];
-    let played = runner(11, 1_000).run(&histories, |it| play_drawn(&it, false).map(count));
+    let played = runner(11, 1_200).run(&histories, |it| play_drawn(&it, false).map(count));
     if let Err(TestError::Fail(_, smallest)) = &played {
         // Seeds tell a reader nothing.
         play_drawn(smallest, true).expect("the machine and the model agree");

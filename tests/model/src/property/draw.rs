@@ -12,6 +12,9 @@ use ringrift_core::command::{Claim, Command, WorkResult};
 use ringrift_core::data::{Alarm, BlobId, DataChange};
 use ringrift_core::fixtures::{gauntlet, job, pair_result, task};
 use ringrift_core::id::{NodeId, Owner, QueueName, RunId, Token, WorkId};
+use ringrift_core::provenance::{
+    AttemptReport, Environment, FailedOutputs, ProvenanceChange, SnapshotSource,
+};
 use ringrift_core::queue::artifact::{Artifact, Checkpoint, LogCopy};
 use ringrift_core::queue::item::NewItem;
 use ringrift_core::queue::process::OnDisconnect;
@@ -50,6 +53,7 @@ impl Pairing {
             Topic::Run => dice.run(),
             Topic::Job => dice.job(),
             Topic::Retry => dice.retry(),
+            Topic::Provenance => Command::Provenance(dice.provenance()),
             Topic::Pairs => dice.pairs(),
             Topic::Cluster => dice.cluster(),
             Topic::Access => Command::ChangeAccess(dice.access()),
@@ -232,7 +236,11 @@ impl Dice<'_> {
             (job.completions, job.parallelism) = (self.of(&[1, 2, 4]), self.of(&[1, 2, 3]));
             job.failures_max = self.maybe(self.below(2));
             job.task.on_disconnect = self.of(&[OnDisconnect::Stop, OnDisconnect::Continue]);
-            job.task.argv.extend(self.maybe(format!("ringrift-data:{}", self.blob())));
+            match self.below(4) {
+                0 => job.task.argv.push(format!("ringrift-data:{}", self.blob())),
+                1 => job.task.workspace.upload = Some(self.blob()),
+                _ => {}
+            }
             job.task.argv.extend((!self.one_in(4)).then(|| "ringrift-output:model".into()));
         }
         let after = (0..self.of(&[0, 0, 1, 2])).map(|_| run_id(self.below(3))).collect();
@@ -278,12 +286,52 @@ impl Dice<'_> {
         let key = (Some(run.clone()), u64::from(index));
         let own = self.state.model.histories.iter().filter(|it| it.key == key);
         let kept = own.flat_map(|it| &it.kept).map(|it| Some(it.tree)).chain([None]);
-        match self.below(6) {
+        match self.below(8) {
+            6.. => Command::RetryWith {
+                run,
+                index: self.one_in(4).then_some(index),
+                upload: self.blob(),
+            },
             0 => Command::RetryRun { run, index: self.maybe(index) },
             1..3 => Command::RetryLost { run, index: self.maybe(index) },
             _ => {
                 Command::RetryFrom { run, index, checkpoint: self.mostly(kept, Some(self.blob())) }
             }
+        }
+    }
+
+    fn provenance(&self) -> ProvenanceChange {
+        let report = Box::new(match self.below(9) {
+            0..2 => AttemptReport::SettingUp,
+            2..4 => AttemptReport::Environment(
+                Environment {
+                    python: self.maybe(self.name(&["3.9", "3.12"])),
+                    ..Environment::default()
+                },
+                None,
+            ),
+            4..6 => AttemptReport::FailedOutputs(FailedOutputs {
+                matching: Some(self.blob()),
+                named: self.maybe(self.blob()),
+            }),
+            6 => return ProvenanceChange::Image { node: self.node(), image: "image".into() },
+            _ => {
+                let source =
+                    SnapshotSource { times: self.maybe(self.blob()), ..SnapshotSource::default() }
+                        .into();
+                return ProvenanceChange::Describe {
+                    snapshot: self.blob(),
+                    queue: self.maybe(self.queue()),
+                    source,
+                };
+            }
+        });
+        let work_id = self.held().0;
+        let holder = self.state.machine.item(work_id).and_then(|it| it.last_node.clone());
+        ProvenanceChange::Report {
+            work_id,
+            node: self.mostly(holder.into_iter(), self.node()),
+            report,
         }
     }
 
@@ -293,7 +341,9 @@ impl Dice<'_> {
         };
         let run = self.mostly([row.id.clone()].into_iter(), run_id(self.below(4)));
         let (matchup, index) = (self.of(&[0, 0, 0, 1, 2]), self.below(2));
-        match self.below(10) {
+        match self.below(12) {
+            10 => Command::FailDeclinedRun(run),
+            11 => Command::RetryRun { run, index: None },
             0..4 => Command::CopyPair { run, matchup, index },
             4 => Command::ExtendRun {
                 run,

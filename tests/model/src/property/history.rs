@@ -134,6 +134,7 @@ pub(super) enum Topic {
     Job,
     Retry,
     Pairs,
+    Provenance,
     Cluster,
     Access,
     Notify,

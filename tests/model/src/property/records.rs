@@ -14,7 +14,7 @@ use super::history::{queue_name, run_id};
 use crate::model::Model;
 
 pub(super) fn compare(machine: &Machine, model: &Model) {
-    for part in [catalog, items, runs, cluster, ratings, loops] {
+    for part in [catalog, items, runs, provenance, cluster, ratings, loops] {
         part(machine, model);
     }
 }
@@ -68,6 +68,23 @@ fn items(machine: &Machine, model: &Model) {
         let kept = history.kept.iter().filter(|_| model.format >= 11).map(|it| (it.tree, it.at));
         let listed = machine.checkpoints_of(item).iter().map(|it| (it.tree, it.at.0));
         assert_eq!(Vec::from_iter(listed), Vec::from_iter(kept));
+    }
+}
+
+fn provenance(machine: &Machine, model: &Model) {
+    for row in &model.runs {
+        let record = machine.provenance(&row.id).cloned().unwrap_or_default();
+        let code = record.code.iter().map(|it| {
+            (it.snapshot, it.source.as_deref().cloned(), it.first_item.0.saturating_sub(1))
+        });
+        assert_eq!(Vec::from_iter(code), row.record.code);
+        let nodes = record.groups.iter().flat_map(|(platform, nodes)| {
+            let python = &machine.environment(platform).expect("kept").python;
+            nodes.iter().map(|node| (node.to_string(), python.clone(), platform.snapshot))
+        });
+        assert_eq!(BTreeSet::from_iter(nodes), row.record.nodes);
+        assert_eq!(record.failed_outputs, row.record.failed);
+        assert_eq!(machine.setting_up(&row.id, None).is_some(), model.is_setting_up(row));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Uploaded directories on real agents: setup, environments and outputs.
 
+mod provenance;
+
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;

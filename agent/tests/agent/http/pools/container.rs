@@ -69,6 +69,25 @@ async fn a_task_has_a_user_name_and_a_home() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_leader_asks_for_the_image_of_a_runner_until_its_run_has_it() {
+    let (pod, node) = (Container::new().await, "pool:lab:gpu:pod-1");
+    let mut runner = pod.start();
+    submit(&pod.agent, "r", "lab:gpu", "true").await;
+    let asked = || async {
+        pod.agent.get("/pools").await.ok()["pools"]["lab:gpu"].get("without_image").cloned()
+    };
+    assert_eq!(until("the leader asks", asked).await, json!([node]));
+    pod.agent.put("/pools/images", &json!({ "images": { node: "x@sha256:ab" } })).await.ok();
+    let own = &pod.agent.get("/runs/r/provenance").await.ok()["environments"][0];
+    assert_eq!(
+        json!([own["nodes"], own["image"], asked().await]),
+        json!([[node], "x@sha256:ab", null])
+    );
+    runner.kill().await.unwrap();
+    pod.agent.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_task_that_fills_its_pod_uses_its_attempts_and_spares_its_neighbour() {
     let pod = Container::new().await;
     let mut runner = pod.start();

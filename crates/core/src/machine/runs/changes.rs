@@ -10,7 +10,6 @@ use crate::command::{Refusal, Reply};
 use crate::event::Event;
 use crate::id::{Owner, RunId, WorkId};
 use crate::limits;
-use crate::machine::callers::is_kept_for;
 use crate::machine::{Machine, invalid};
 use crate::queue::item::State;
 use crate::queue::why::Reason;
@@ -72,11 +71,14 @@ impl Machine {
         owner: Option<&Owner>,
     ) -> Result<Reply, Refusal> {
         let before = self.shared_run(id).ok_or_else(|| Refusal::UnknownRun(id.clone()))?;
+        let is_stopped = self.is_stopped_test(id);
         if before.spec.pairs_max() == pairs_max && self.facts.extended_runs.contains_key(id) {
+            if is_stopped && owner.is_none() {
+                self.resume_test(id)?;
+            }
             return Ok(Reply::Done);
         }
-        let mut loops = self.facts.trainings.keys().chain(self.facts.optimizations.keys());
-        if let Some(parent) = loops.find(|parent| is_kept_for(parent, id)) {
+        if let Some(parent) = self.parent_of(id) {
             return Err(invalid(
                 "run_id",
                 alloc::format!("belongs to {parent}, which sets its pairs"),
@@ -88,7 +90,9 @@ impl Machine {
         }
         self.check_room(&before.queue, 0)?;
         let mut run = Run::clone(&before);
+        run.outcome.take_if(|_| is_stopped);
         run.extend(pairs_max).map_err(|error| invalid(error.field, error.problem))?;
+        self.replay_stopped(&mut run);
         self.index.remove_run(&before);
         self.index.insert_run(&run, owner.is_some());
         self.facts.runs.insert(id.clone(), run.into());

@@ -4,6 +4,7 @@
 use crate::command::Refusal;
 use crate::id::{Owner, QueueName, RunId};
 use crate::machine::Machine;
+use crate::machine::callers::is_kept_for;
 use crate::plan::child::Runs;
 use crate::run::change::RunChange;
 use crate::run::{Run, RunSpec};
@@ -18,6 +19,12 @@ impl Machine {
 
     pub(in crate::machine) fn is_loop(&self, id: &RunId) -> bool {
         self.facts.trainings.contains_key(id) || self.facts.optimizations.contains_key(id)
+    }
+
+    /// The Training or Optimization whose runs have such ids.
+    pub(super) fn parent_of(&self, run: &RunId) -> Option<&RunId> {
+        let mut loops = self.facts.trainings.keys().chain(self.facts.optimizations.keys());
+        loops.find(|parent| is_kept_for(parent, run))
     }
 
     pub(in crate::machine) fn child(&self, run: &RunId, submitted: Moment) -> Option<&Run> {

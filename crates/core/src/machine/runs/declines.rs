@@ -3,13 +3,14 @@
 use alloc::format;
 use alloc::string::String;
 
-use crate::command::{Refusal, Reply};
+use crate::command::{FORMAT_11, Refusal, Reply};
+use crate::event::Event;
 use crate::id::{NodeId, RunId, Token, WorkId};
 use crate::machine::state::facts::Decline;
 use crate::machine::{Machine, clip, invalid};
 use crate::queue::failure::FailureKind;
 use crate::queue::item::{Cause, Item};
-use crate::run::{JobSpec, RunOutcome, RunSpec};
+use crate::run::{Fallen, JobSpec, Run, RunOutcome, RunSpec};
 use crate::time::Span;
 
 impl Machine {
@@ -67,8 +68,47 @@ impl Machine {
         if let Some(run) = self.facts.run_mut(id) {
             run.version += 1;
         }
+        self.note_stopped_test(id);
         self.end_run(id, RunOutcome::Failed { reason: reason.into(), message });
         Ok(Reply::Done)
+    }
+
+    /// Whether a gauntlet or tournament has failed only for lack of a node with its files. Such an end does not depend on
+    /// the scores, so the test may go on.
+    #[must_use]
+    pub fn is_stopped_test(&self, id: &RunId) -> bool {
+        self.facts.stopped_tests.contains_key(id)
+    }
+
+    fn note_stopped_test(&mut self, id: &RunId) {
+        let has_games = self.run(id).is_some_and(|run| run.spec.play().is_some());
+        if self.facts.format >= FORMAT_11 && has_games && self.parent_of(id).is_none() {
+            let items = self.index.runs.get(id).into_iter().flat_map(|it| &it.outstanding);
+            let pairs = items.filter_map(|(_, id)| self.item(*id)?.origin());
+            let pairs = pairs.filter(|it| !it.is_copy() && !it.is_trial()).cloned().collect();
+            self.facts.stopped_tests.insert(id.clone(), pairs);
+        }
+    }
+
+    /// Lets the planner add the pairs again that were cancelled when a test stopped.
+    pub(super) fn replay_stopped(&mut self, run: &mut Run) {
+        let pairs = self.facts.stopped_tests.remove(&run.id).into_iter().flatten();
+        run.fallen
+            .splice(..0, pairs.map(|origin| Fallen { origin, error: Fallen::STOPPED.into() }));
+    }
+
+    pub(super) fn resume_test(&mut self, id: &RunId) -> Result<Reply, Refusal> {
+        let before = self.shared_run(id).ok_or_else(|| Refusal::UnknownRun(id.clone()))?;
+        self.check_room(&before.queue, 0)?;
+        let mut run =
+            Run { ended: None, outcome: None, version: before.version + 1, ..Run::clone(&before) };
+        self.replay_stopped(&mut run);
+        let tasks = u32::try_from(run.fallen.len()).unwrap_or(u32::MAX).max(1);
+        self.index.remove_run(&before);
+        self.index.insert_run(&run, self.facts.owners.contains_key(id));
+        self.facts.runs.insert(id.clone(), run.into());
+        self.record(Event::RunRetried { run: id.clone(), tasks });
+        Ok(Reply::RunRetried { tasks })
     }
 
     /// Names the nodes that get no items of this run at present, with the error of one.

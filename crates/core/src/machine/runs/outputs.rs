@@ -1,14 +1,16 @@
-//! The stored files of pairs, and of the runs of Trainings and Optimizations. A Job has its own in its results.
+//! The stored files of pairs, of failed tasks, and of the runs of Trainings and Optimizations. A Job has its own in its results.
 
 use alloc::format;
+use alloc::string::{String, ToString as _};
 
 use serde::Deserialize;
 
-use crate::data::BlobId;
+use crate::command::{FORMAT_11, Refusal};
+use crate::data::{BlobId, DataWord};
 use crate::id::RunId;
 use crate::limits;
-use crate::machine::Machine;
-use crate::machine::callers::is_kept_for;
+use crate::machine::{Machine, invalid};
+use crate::provenance::FailedOutputs;
 use crate::queue::item::Origin;
 use crate::run::RunSpec;
 
@@ -19,22 +21,65 @@ struct WithOutputs {
 }
 
 impl Machine {
-    /// Records the outputs of a result. A parent keeps those of its runs, since it outlives them.
+    /// The owner and the path of an item's outputs. A parent keeps those of its runs, since it outlives them.
+    fn place_of_outputs(
+        &self,
+        Origin { run: id, matchup, index, replay: _ }: &Origin,
+    ) -> (RunId, String) {
+        let is_job = self.run(id).is_some_and(|run| matches!(run.spec, RunSpec::Job(_)));
+        let path = if is_job { index.to_string() } else { format!("{matchup}/{index}") };
+        match self.parent_of(id) {
+            Some(parent) => (parent.clone(), format!("{id}/{path}")),
+            None => (id.clone(), path),
+        }
+    }
+
+    /// Those of a later attempt replace them, and a success releases them.
+    pub(super) fn keep_failed_outputs(
+        &mut self,
+        origin: &Origin,
+        outputs: FailedOutputs,
+    ) -> Result<(), Refusal> {
+        self.use_data(Ok(outputs.blobs().map(DataWord::Input).collect()))?;
+        let (owner, path) = self.place_of_outputs(origin);
+        let kept = &mut self.facts.provenance.record_mut(&owner).failed_outputs;
+        if kept.len() >= limits::FAILED_OUTPUTS_MAX && !kept.contains_key(&path) {
+            return Err(invalid(
+                "outputs",
+                format!("have no room: the run keeps those of {} failed tasks", kept.len()),
+            ));
+        }
+        kept.insert(path, outputs);
+        Ok(())
+    }
+
+    /// Records the outputs of a result.
     pub(super) fn keep_outputs(&mut self, origin: &Origin, result: &str) {
-        let Origin { run: id, matchup, index, replay: _ } = origin;
-        let Some(run) = self.run(id).filter(|run| !run.spec.program().workspace.output.is_empty())
-        else {
+        let Some(run) = self.run(&origin.run).filter(|_| !origin.is_trial()) else { return };
+        let (has_patterns, is_job) =
+            (!run.spec.program().workspace.output.is_empty(), matches!(run.spec, RunSpec::Job(_)));
+        if !has_patterns
+            && self.provenance(&origin.run).is_none_or(|it| it.failed_outputs.is_empty())
+        {
+            return;
+        }
+        let (owner, path) = self.place_of_outputs(origin);
+        if self.provenance(&owner).is_some_and(|it| it.failed_outputs.contains_key(&path)) {
+            self.facts.provenance.record_mut(&owner).failed_outputs.remove(&path);
+        }
+        if !has_patterns {
+            return;
+        }
+        let Ok(WithOutputs { outputs }) = serde_json::from_str(result) else {
+            // The programs of a Training share its patterns, and few of them write files.
+            if self.facts.format >= FORMAT_11 && owner == origin.run {
+                self.facts.provenance.record_mut(&owner).unmatched += 1;
+            }
             return;
         };
-        let Ok(WithOutputs { outputs }) = serde_json::from_str(result) else { return };
-        let mut loops = self.facts.trainings.keys().chain(self.facts.optimizations.keys());
-        let (owner, path) = match (loops.find(|parent| is_kept_for(parent, id)), &run.spec) {
-            _ if origin.is_trial() => return,
-            (None, RunSpec::Job(_)) => return,
-            (Some(parent), RunSpec::Job(_)) => (parent.clone(), format!("{id}/{index}")),
-            (Some(parent), _) => (parent.clone(), format!("{id}/{matchup}/{index}")),
-            (None, _) => (id.clone(), format!("{matchup}/{index}")),
-        };
+        if is_job && owner == origin.run {
+            return;
+        }
         let kept = self.facts.outputs.entry(owner).or_default();
         kept.insert(kept.last_key().map_or(0, |last| last.saturating_add(1)), (path, outputs));
         if kept.len() > limits::OUTPUTS_MAX as usize {

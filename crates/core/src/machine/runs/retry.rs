@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::command::{Refusal, Reply};
-use crate::data::BlobId;
+use crate::data::{BlobId, DataWord};
 use crate::event::Event;
 use crate::id::{RunId, WorkId};
 use crate::machine::callers::is_kept_for;
@@ -13,6 +13,7 @@ use crate::machine::runs::order::DEPENDENCY_FAILED;
 use crate::machine::runs::tasks::TaskState;
 use crate::machine::state::history::TaskKey;
 use crate::machine::{Machine, invalid};
+use crate::provenance::CodeVersion;
 use crate::run::{JobSpec, Ledger, Run, RunOutcome, RunSpec};
 
 impl Machine {
@@ -100,6 +101,46 @@ impl Machine {
         Ok(reply)
     }
 
+    /// The Job must have ended, so that the number of an item tells which snapshot it ran.
+    pub(in crate::machine) fn retry_with(
+        &mut self,
+        id: &RunId,
+        index: Option<u32>,
+        upload: BlobId,
+    ) -> Result<Reply, Refusal> {
+        let run = self.run(id).ok_or_else(|| Refusal::UnknownRun(id.clone()))?;
+        let current = run.spec.program().workspace.upload;
+        let refuse = |problem: &str| Err(invalid("upload", problem));
+        if current == Some(upload) {
+            return self.retry_run(id, index, &[]);
+        } else if current.is_none() || run.spec.play().is_some() {
+            return refuse(
+                "is only for a Job that was submitted with an upload; submit other runs with --again",
+            );
+        } else if self.facts.owners.contains_key(id) || self.parent_of(id).is_some() {
+            return refuse("cannot change: the run belongs to an object or a Training");
+        } else if run.ended.is_none() {
+            return refuse(
+                "cannot change while the run is active; cancel it first, and its done tasks keep their results",
+            );
+        }
+        self.use_data(Ok([DataWord::Input(upload)].into()))?;
+        let reply = self.retry_run(id, index, &[])?;
+        if let Some(Run { spec: RunSpec::Job(job), ended: None, .. }) = self.facts.run_mut(id) {
+            job.task.workspace.upload = Some(upload);
+            // A run from format 10 has no record of its first snapshot.
+            let code = &mut self.facts.provenance.record_mut(id).code;
+            let first = current.filter(|_| code.is_empty());
+            code.extend(first.map(|snapshot| CodeVersion {
+                snapshot,
+                source: None,
+                first_item: WorkId(0),
+            }));
+            self.record_code(id);
+        }
+        Ok(reply)
+    }
+
     /// Lets failed tasks of a Job run again: one, or all. A Job that has ended goes on, also with the tasks
     /// that were cancelled with it. `lost` are done tasks that run again too.
     pub(in crate::machine) fn retry_run(
@@ -110,6 +151,9 @@ impl Machine {
     ) -> Result<Reply, Refusal> {
         let run = self.run(id).ok_or_else(|| Refusal::UnknownRun(id.clone()))?;
         let RunSpec::Job(spec) = &run.spec else {
+            if index.is_none() && self.is_stopped_test(id) {
+                return self.resume_test(id);
+            }
             let problem = "must be a Job; submit a gauntlet or tournament again under another id";
             return Err(invalid("run_id", problem));
         };

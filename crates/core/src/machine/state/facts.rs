@@ -19,11 +19,12 @@ use crate::machine::callers::Authors;
 use crate::machine::events::Events;
 use crate::machine::places::members::Members;
 use crate::machine::state::history::History;
+use crate::machine::state::provenance::ProvenanceState;
 use crate::mode::ModeState;
 use crate::notify::Deliveries;
 use crate::optimization::Optimization;
 use crate::queue::drain::Drain;
-use crate::queue::item::{Item, Lease, NewItem};
+use crate::queue::item::{Item, Lease, NewItem, Origin};
 use crate::queue::lock::Lock;
 use crate::queue::resources::{ReportedCapacity, Share};
 use crate::queue::tenant::{QueueSettings, Service};
@@ -142,6 +143,12 @@ pub(in crate::machine) struct Facts {
     /// The starts, checkpoints and logs of earlier attempts. Format 10 added them.
     #[serde(skip)]
     pub(in crate::machine) history: History,
+    /// The code and the environments of runs. Format 11 added them and the next.
+    #[serde(skip)]
+    pub(in crate::machine) provenance: ProvenanceState,
+    /// The gauntlets and tournaments that no node could go on with, and the pairs that were cancelled then.
+    #[serde(skip)]
+    pub(in crate::machine) stopped_tests: BTreeMap<RunId, Vec<Origin>>,
     /// Runs that are no longer kept, or that were disowned before they were submitted, in the order in
     /// which this happened.
     pub(in crate::machine) past_runs: CowMap<u64, RunId>,

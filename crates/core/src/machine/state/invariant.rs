@@ -12,7 +12,7 @@ use crate::machine::state::index::Index;
 use crate::machine::{ArrayEnds, ArrayStatus, Machine};
 use crate::queue::item::{Item, State};
 use crate::queue::lock::{Lock, Waiter};
-use crate::run::Run;
+use crate::run::{Fallen, Run};
 
 /// The newest events that are looked at: more than one entry of a simulation records.
 const EVENTS_LOOKED_AT: usize = 64;
@@ -397,9 +397,9 @@ impl Machine {
         findings.expect(run.ended.is_none() || outstanding == 0, "the end ends all", || {
             format!("{id} has ended with {outstanding} outstanding items")
         });
+        let has_failed = |it: &&Fallen| !it.origin.is_trial() && it.error != Fallen::STOPPED;
         findings.expect(
-            run.fallen.iter().filter(|it| !it.origin.is_trial()).count() as u64
-                <= run.failures_count
+            run.fallen.iter().filter(has_failed).count() as u64 <= run.failures_count
                 && run.failures.len() <= limits::RUN_FAILURES_KEPT,
             "failures are counted",
             || format!("{id}: {} fallen of {}", run.fallen.len(), run.failures_count),

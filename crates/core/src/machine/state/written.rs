@@ -8,7 +8,7 @@
 //! pairs that were played twice. Format 8 adds the progress of notifications, and format 9 adds no part.
 //! Format 10 adds the reservations of nodes, lapsed claims, the parts and uploads of the catalog, the tasks that were cancelled
 //! on a node, declined runs, pinned files, the history of attempts, the outputs and games of pairs, and extended runs.
-//! Format 11 adds the histories of checkpoints, and the safety of blobs.
+//! Format 11 adds the histories of checkpoints, the safety of blobs, provenance, and stopped tests.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -104,6 +104,8 @@ pub(in crate::machine) fn write<S: Serializer>(
             &facts.history.kept,
             &facts.history.fallbacks,
             &facts.catalog.safety,
+            &facts.provenance,
+            &facts.stopped_tests,
         ))?;
     }
     parts.end()
@@ -183,8 +185,13 @@ impl<'de> Visitor<'de> for Parts {
         }
         if facts.format >= FORMAT_11 {
             let catalog = Arc::make_mut(&mut facts.catalog);
-            (facts.history.kept, facts.history.fallbacks, catalog.safety) =
-                parts.next_element()?.ok_or_else(|| missing(15))?;
+            (
+                facts.history.kept,
+                facts.history.fallbacks,
+                catalog.safety,
+                facts.provenance,
+                facts.stopped_tests,
+            ) = parts.next_element()?.ok_or_else(|| missing(15))?;
         }
         Ok(facts)
     }

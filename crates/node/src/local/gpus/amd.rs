@@ -92,6 +92,12 @@ fn property(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok())
 }
 
+/// The kernel's own driver has the kernel's version.
+pub(super) fn driver_version() -> Option<String> {
+    let files = ["/sys/module/amdgpu/version", "/proc/sys/kernel/osrelease"];
+    files.iter().find_map(|path| Some(std::fs::read_to_string(path).ok()?.trim().to_owned()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

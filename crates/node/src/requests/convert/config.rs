@@ -193,6 +193,9 @@ pub(crate) fn workspace_key(machine: &Machine, item: &Item) -> Option<String> {
         (Some(key), Some(upload)) if workspace.output.is_empty() => {
             format!("{key}/{upload}/{}", workspace.setup.as_deref().unwrap_or_default())
         }
+        (_, Some(upload)) if machine.provenance(&run.id).is_some_and(|it| it.code.len() > 1) => {
+            format!("{}/{}/{upload}", run.id, run.submitted.0)
+        }
         _ => format!("{}/{}", run.id, run.submitted.0),
     })
 }

@@ -104,6 +104,7 @@ pub fn status<'a>(
             (of_optimization(machine, it), Vec::from_iter(machine.run_of(it)), trouble)
         }
     };
+    status.warnings = super::provenance::warnings(machine, id);
     if status.phase != Phase::Active {
         let ends = runs.iter().filter_map(|run| run.ended);
         return Some(RunStatus {
@@ -222,6 +223,7 @@ fn bare(
         builds: None,
         left_out: Vec::new(),
         declined: None,
+        warnings: Vec::new(),
         upload: workspace.upload.map(String::from),
         setup: workspace.setup.clone(),
         output: workspace.output.clone(),

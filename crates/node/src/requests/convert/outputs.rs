@@ -20,6 +20,21 @@ pub fn page(machine: &Machine, id: &RunId, bounds: PageBounds) -> Option<OutputP
     })
 }
 
+/// The files of failed attempts; `None` if the id is unknown.
+pub fn failed_page(machine: &Machine, id: &RunId, bounds: PageBounds) -> Option<OutputPage> {
+    let _known = machine.outputs(id)?;
+    let all = machine.provenance(id).into_iter().flat_map(|it| &it.failed_outputs);
+    let (mut rest, mut outputs) = ((0..).zip(all).skip(bounds.from as usize), Vec::new());
+    for (_, (path, files)) in rest.by_ref().take(bounds.tasks) {
+        let beside = if files.matching.is_some() { ".named" } else { "" };
+        for (blob, suffix) in [(files.matching, ""), (files.named, beside)] {
+            let path = format!("failed/{path}{suffix}");
+            outputs.extend(blob.map(|it| StoredOutput { path, digest: it.to_string() }));
+        }
+    }
+    Some(OutputPage { outputs, next_offset: rest.next().map(|(number, _)| number) })
+}
+
 fn of_job(machine: &Machine, id: &RunId, bounds: PageBounds) -> Option<OutputPage> {
     let page = machine.tasks(id, bounds, |state| state == TaskState::Done)?;
     let spec = &machine.run(id)?.spec;

@@ -124,6 +124,7 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
         cwd,
         left_out: Vec::new(),
         declined: machine.declines_in_words(&run.id),
+        warnings: super::provenance::warnings(machine, &run.id),
         upload: upload.map(String::from),
         setup,
         output,

@@ -42,6 +42,7 @@ pub fn task(
         TaskState::Cancelled => wire::TaskStatus::Cancelled,
     };
     let (kept, fallback) = machine.checkpoints_of_task(run, *index);
+    let record = machine.provenance(run).filter(|it| it.code.len() > 1);
     wire::Task {
         task: format!("{run}/{index}"),
         index: *index,
@@ -60,5 +61,6 @@ pub fn task(
         error: text.filter(|_| *state != TaskState::Done).map(ToOwned::to_owned),
         checkpoints: data::checkpoints(machine, kept),
         fallback: fallback.map(data::fallback),
+        upload: record.and_then(|it| Some(it.code_of((*work_id)?)?.snapshot.to_string())),
     }
 }

@@ -77,6 +77,7 @@ pub fn pending(reason: &Reason) -> work::Pending {
 pub fn pending_reason(reason: &Reason) -> work::PendingReason {
     match reason {
         Reason::Delayed { .. } => work::PendingReason::Delayed,
+        Reason::SettingUp { .. } => work::PendingReason::SettingUp,
         Reason::Suspended { .. } => work::PendingReason::Suspended,
         Reason::AfterRun { .. } => work::PendingReason::AfterRun,
         Reason::Dependencies { .. } => work::PendingReason::Dependencies,

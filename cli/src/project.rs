@@ -1,0 +1,231 @@
+//! Uploads a project with its origin, and warns of files that go, or stay, against the user's likely intent.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ringrift_client::{Client, ClientError};
+use ringrift_core::data::BlobId;
+use ringrift_core::queue::workspace::SETUP_FROM_FILES;
+use ringrift_snapshot::{Exclusion, Listing, Selection, Snapshot, git, requirements};
+use ringrift_wire::provenance::{GitState, SnapshotSource};
+
+use crate::output::{self, Failure};
+use crate::transfer::{self, unreadable};
+
+/// Paths in one warning.
+const NAMED_MAX: usize = 8;
+const RESTORE: &str = "a line `!NAME` in .ringriftignore uploads one";
+const SECRET_NAMES: [&str; 7] =
+    [".env", ".envrc", ".netrc", ".pypirc", ".git-credentials", "credentials", "kaggle.json"];
+/// Endings of files such as `.env.example`, which have no real values.
+const TEMPLATES: [&str; 4] = ["example", "sample", "template", "dist"];
+/// Endings of the files that are searched for a private key. SSH keys have none.
+const KEY_EXTENSIONS: [&str; 5] = ["", "pem", "key", "json", "p8"];
+/// A key file with its chain of certificates is smaller.
+const KEY_BYTES_MAX: u64 = 32 * 1024;
+
+/// A local directory, and the files of it that an upload has.
+pub(crate) struct Project {
+    pub(crate) root: PathBuf,
+    pub(crate) listing: Arc<Listing>,
+}
+
+impl Project {
+    pub(crate) fn open(directory: &Path) -> Result<Self, Failure> {
+        Self::list(directory, true)
+    }
+
+    /// A directory whose files git has chosen already.
+    pub(crate) fn open_export(directory: &Path) -> Result<Self, Failure> {
+        Self::list(directory, false)
+    }
+
+    fn list(directory: &Path, follows_git: bool) -> Result<Self, Failure> {
+        if !directory.is_dir() {
+            return Err(Failure::usage(format!(
+                "cannot upload {directory:?}: it is not a directory"
+            )));
+        }
+        let root = directory.canonicalize().map_err(unreadable(directory))?;
+        let listing = Listing::of(&root, follows_git).map_err(unreadable(directory))?;
+        Ok(Self { root, listing: Arc::new(listing) })
+    }
+
+    pub(crate) fn selection(&self) -> Selection {
+        Selection::Project(Arc::clone(&self.listing))
+    }
+
+    pub(crate) fn snapshot(&self) -> Result<Snapshot, Failure> {
+        Snapshot::take(&self.root, &self.selection(), None).map_err(unreadable(&self.root))
+    }
+
+    pub(crate) fn source(&self) -> SnapshotSource {
+        let ask = |arguments: &[&str]| {
+            git::top_of(&self.root).and_then(|_| git::text(&self.root, arguments).ok())
+        };
+        let git = ask(&["rev-parse", "--verify", "HEAD"]).map(|commit| {
+            let has_edits =
+                || ask(&["status", "--porcelain", "-uno", "."]).is_none_or(|it| !it.is_empty());
+            GitState { commit, dirty: self.listing.has_untracked || has_edits() }
+        });
+        let describe = ask(&["describe", "--tags", "--long", "--match", "*[0-9]*"]);
+        SnapshotSource {
+            directory: self.root.display().to_string(),
+            git,
+            describe,
+            revisions: BTreeMap::new(),
+            times: None,
+        }
+    }
+
+    pub(crate) async fn send(
+        &self,
+        client: &Client,
+        source: SnapshotSource,
+    ) -> Result<BlobId, Failure> {
+        let snapshot = self.snapshot()?;
+        let id = transfer::put_snapshot(client, &self.root, &snapshot).await?;
+        let source = SnapshotSource { times: snapshot.times().map(|it| it.id), ..source };
+        match client.put::<_, SnapshotSource>(&format!("/data/{id}/source"), &source).await {
+            // An older cluster still runs it.
+            Err(ClientError::Refused(problem)) if problem.status < 500 => output::note(&format!(
+                "warning: the cluster keeps neither the commit nor the file times, so `make` may miss an edit: {}",
+                problem.error
+            )),
+            reply => drop(reply?),
+        }
+        Ok(id)
+    }
+
+    /// Prints its warnings. With a setup, the user sees to the environment.
+    pub(crate) fn warn(&self, has_setup: bool) {
+        self.warn_of_omissions();
+        self.warn_of_contents();
+        if !has_setup {
+            let is_sent = |name: &str| self.listing.has(name);
+            name(
+                "the environment never follows",
+                requirements::unsupported(is_sent),
+                "install from such a file with --setup COMMAND",
+            );
+            let remedy = format!(
+                "`--setup {SETUP_FROM_FILES}` follows such files, and `--setup true` uses the node's Python"
+            );
+            name(
+                "the environment does not follow",
+                requirements::unfollowed(&self.root, is_sent),
+                &remedy,
+            );
+            name(
+                "the environment does not follow ignored files",
+                requirements::unsent(&self.root, is_sent),
+                RESTORE,
+            );
+        }
+    }
+
+    pub(crate) fn warn_of_omissions(&self) {
+        let Listing { taken, excluded, has_untracked: _, git_error } = &*self.listing;
+        if taken.is_empty() && !excluded.is_empty() {
+            output::note(&format!(
+                "warning: the upload is empty, since all of {} is ignored; a line `!*` in its .ringriftignore overrides .gitignore",
+                self.root.display()
+            ));
+        }
+        if let Some(cause) = git_error.as_ref().and_then(|it| it.lines().next()) {
+            output::note(&format!(
+                "warning: tracked files that an ignore rule matches are left out: {cause}"
+            ));
+        }
+        let global = excluded
+            .iter()
+            .filter(|(_, why)| matches!(why, Exclusion::Rule { is_global: true, .. }));
+        name("left out by your global git rules", global.map(|(path, _)| path), RESTORE);
+    }
+
+    pub(crate) fn warn_of_contents(&self) {
+        let taken = &self.listing.taken;
+        let links = taken.iter().filter(|it| self.leads_outside(it));
+        name(
+            "warning: links that point outside the upload",
+            links,
+            "nodes need the same paths, or upload a directory that holds their targets",
+        );
+        let secrets = taken.iter().filter(|it| looks_secret(&self.root.join(it)));
+        name(
+            "warning: files that look like secrets, which every reader of the run can fetch",
+            secrets,
+            "list them in .ringriftignore, and use --secret",
+        );
+    }
+
+    fn leads_outside(&self, link: &Path) -> bool {
+        let path = self.root.join(link);
+        let Ok(target) = path.read_link() else { return false };
+        let is_sent = |real: PathBuf| {
+            real == self.root || real.strip_prefix(&self.root).is_ok_and(|it| self.listing.has(it))
+        };
+        // A setup may create a target that is missing here.
+        let stays_inside = is_inside(&link.with_file_name(&target));
+        path.canonicalize()
+            .map_or(!stays_inside, |real| !is_sent(real) || (target.is_relative() && !stays_inside))
+    }
+}
+
+/// Whether a path stays below the directory that it starts from.
+pub(crate) fn is_inside(path: &Path) -> bool {
+    use std::path::Component::{CurDir, Normal, ParentDir, Prefix, RootDir};
+    let step = |depth: usize, part| match part {
+        Normal(_) => Some(depth + 1),
+        CurDir => Some(depth),
+        ParentDir => depth.checked_sub(1),
+        Prefix(_) | RootDir => None,
+    };
+    path.components().try_fold(0, step).is_some()
+}
+
+/// Uploads a directory, unless it is given by its digest.
+pub(crate) async fn upload(
+    client: &Client,
+    directory: &Path,
+    has_setup: bool,
+) -> Result<BlobId, Failure> {
+    if let Ok(digest) = directory.to_string_lossy().parse() {
+        return Ok(digest);
+    }
+    let project = Project::open(directory)?;
+    project.warn(has_setup);
+    project.send(client, project.source()).await
+}
+
+fn name(title: &str, paths: impl IntoIterator<Item = impl AsRef<Path>>, remedy: &str) {
+    let mut names = Vec::from_iter(paths.into_iter().map(|it| it.as_ref().display().to_string()));
+    if names.len() > NAMED_MAX {
+        let rest = names.split_off(NAMED_MAX).len();
+        names.push(format!("and {rest} more"));
+    }
+    if !names.is_empty() {
+        output::note(&format!("{title}: {}; {remedy}", names.join(", ")));
+    }
+}
+
+fn looks_secret(path: &Path) -> bool {
+    let [name, extension] =
+        [path.file_name(), path.extension()].map(|it| it.unwrap_or_default().to_string_lossy());
+    let has_name = SECRET_NAMES.contains(&&*name)
+        || extension == "env"
+        || (name.starts_with(".env.") && !TEMPLATES.contains(&&*extension));
+    let has_key = |file: File| {
+        let mut bytes = Vec::new();
+        file.take(KEY_BYTES_MAX).read_to_end(&mut bytes).is_ok()
+            && memchr::memmem::find(&bytes, b"PRIVATE KEY-----").is_some()
+    };
+    (has_name || KEY_EXTENSIONS.contains(&&*extension))
+        && fs::symlink_metadata(path).is_ok_and(|it| {
+            it.is_file()
+                && (has_name || (it.len() <= KEY_BYTES_MAX && File::open(path).is_ok_and(has_key)))
+        })
+}

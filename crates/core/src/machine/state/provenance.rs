@@ -1,0 +1,99 @@
+//! The [provenance](crate::provenance) of all kept runs.
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::data::BlobId;
+use crate::id::{NodeId, QueueName, RunId};
+use crate::limits;
+use crate::provenance::{Environment, RunRecord, SnapshotSource};
+
+type Upload = (BlobId, Option<QueueName>, Arc<SnapshotSource>);
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::machine) struct ProvenanceState {
+    pub(in crate::machine) records: BTreeMap<RunId, Arc<RunRecord>>,
+    /// Each distinct one once, with its bytes.
+    environments: Arc<BTreeMap<u64, (usize, Arc<Environment>)>>,
+    /// The oldest is first.
+    uploads: Arc<VecDeque<Upload>>,
+    /// Runners, each with the runs that lack its image.
+    pub(in crate::machine) without_image: BTreeMap<NodeId, BTreeSet<RunId>>,
+}
+
+impl ProvenanceState {
+    pub(in crate::machine) fn record_mut(&mut self, id: &RunId) -> &mut RunRecord {
+        Arc::make_mut(self.records.entry(id.clone()).or_default())
+    }
+
+    pub(in crate::machine) fn forget(&mut self, id: &RunId) {
+        self.records.remove(id);
+        self.without_image.retain(|_, runs| !(runs.remove(id) && runs.is_empty()));
+    }
+
+    pub(in crate::machine) fn describe(&mut self, new: Upload) {
+        let uploads = Arc::make_mut(&mut self.uploads);
+        uploads.retain(|(snapshot, queue, _)| (snapshot, queue) != (&new.0, &new.1));
+        if uploads.len() >= limits::SOURCES_MAX {
+            uploads.pop_front();
+        }
+        uploads.push_back(new);
+    }
+
+    pub(in crate::machine) fn source(
+        &self,
+        snapshot: BlobId,
+        queue: &QueueName,
+    ) -> Option<Arc<SnapshotSource>> {
+        let is_it = |it: &&Upload| it.0 == snapshot && it.1.as_ref().is_none_or(|own| own == queue);
+        self.uploads.iter().rfind(is_it).map(|(_, _, source)| Arc::clone(source))
+    }
+
+    pub(in crate::machine) fn environment(&self, number: u64) -> Option<&Environment> {
+        self.environments.get(&number).map(|(_, it)| &**it)
+    }
+
+    /// The number of an environment; `None` if it is new and has no room. A new one clears out the unused ones.
+    pub(in crate::machine) fn intern(&mut self, environment: &Environment) -> Option<u64> {
+        let bytes = environment.bytes();
+        let known =
+            self.environments.iter().rfind(|(_, it)| it.0 == bytes && *it.1 == *environment);
+        if let Some((number, _)) = known {
+            return Some(*number);
+        }
+        let groups = self.records.values().flat_map(|it| &it.groups);
+        let used = BTreeSet::from_iter(groups.map(|(platform, _)| platform.environment));
+        let all = Arc::make_mut(&mut self.environments);
+        all.retain(|number, _| used.contains(number));
+        let number = used.last().map_or(0, |last| last + 1);
+        (all.values().map(|it| it.0).sum::<usize>() + bytes <= limits::ENVIRONMENTS_BYTES_MAX).then(
+            || {
+                all.insert(number, (bytes, Arc::new(environment.clone())));
+                number
+            },
+        )
+    }
+
+    /// Adds the times of the snapshots among these blobs.
+    pub(in crate::machine) fn with_times(&self, mut blobs: BTreeSet<BlobId>) -> BTreeSet<BlobId> {
+        let of_runs = self.records.values().flat_map(|it| &it.code);
+        let of_runs = of_runs.filter_map(|it| Some((&it.snapshot, it.source.as_ref()?)));
+        let all =
+            self.uploads.iter().map(|(snapshot, _, source)| (snapshot, source)).chain(of_runs);
+        let times =
+            all.filter(|(snapshot, _)| blobs.contains(snapshot)).filter_map(|(_, it)| it.times);
+        blobs.extend(Vec::from_iter(times));
+        blobs
+    }
+
+    pub(in crate::machine) fn failed_blobs(&self, id: &RunId) -> impl Iterator<Item = BlobId> {
+        self.records
+            .get(id)
+            .into_iter()
+            .flat_map(|it| it.failed_outputs.values())
+            .flat_map(|it| it.blobs())
+    }
+}

@@ -1,0 +1,165 @@
+//! The provenance of runs, as callers and workers see it.
+
+use std::collections::BTreeMap;
+
+use ringrift_core::command::FORMAT_11;
+use ringrift_core::id::RunId;
+use ringrift_core::machine::Machine;
+use ringrift_core::provenance::{NodeGroup, Platform};
+use ringrift_core::queue::item::Item;
+use ringrift_core::run::RunSpec;
+use ringrift_wire::provenance::{ClaimedSource, CodeStatus, NodeEnvironment, Provenance};
+use serde_json::{Value, json};
+
+/// A longer setting, such as a table or a pickled function, is cut and gets a digest.
+const SETTING_BYTES_MAX: usize = 300;
+/// Parts of a stored spec that users' specs do not have.
+const INNER_PARTS: [&str; 4] = ["task", "workspace", "needs", "demand"];
+
+pub(super) fn claimed(machine: &Machine, item: &Item) -> Option<Box<ClaimedSource>> {
+    let origin = item.origin().filter(|_| machine.format() >= FORMAT_11)?;
+    let code = machine.provenance(&origin.run).and_then(|it| it.code_of(item.id));
+    let source = code.and_then(|it| it.source.as_deref());
+    // It differs for a later run with this id, after a retry, and for new code.
+    let since = machine.run(&origin.run)?.submitted.0 + code.map_or(0, |it| it.first_item.0);
+    Some(Box::new(ClaimedSource {
+        round: since + u64::from(origin.replay),
+        times: source.and_then(|it| it.times),
+        commit: source.and_then(|it| Some(it.git.as_ref()?.commit.clone())),
+        describe: source.and_then(|it| it.describe.clone()),
+    }))
+}
+
+/// The record of a run, without its spec.
+pub fn of_run(machine: &Machine, id: &RunId) -> Provenance {
+    let record = machine.provenance(id);
+    let code = record.iter().flat_map(|it| &it.code);
+    let mut code = Vec::from_iter(
+        code.map(|it| CodeStatus { snapshot: it.snapshot, source: it.source.as_deref().cloned() }),
+    );
+    let unrecorded = machine
+        .run(id)
+        .and_then(|run| run.spec.program().workspace.upload)
+        .filter(|_| code.is_empty());
+    code.extend(unrecorded.map(|snapshot| CodeStatus { snapshot, source: None }));
+    let group = |(platform, nodes): &NodeGroup| {
+        let Platform { environment: _, snapshot, git, image } = platform.clone();
+        let nodes = nodes.iter().map(ToString::to_string).collect();
+        Some(NodeEnvironment {
+            nodes,
+            snapshot,
+            git,
+            image,
+            environment: machine.environment(platform)?.clone(),
+        })
+    };
+    let environments = record.iter().flat_map(|it| &it.groups).filter_map(group).collect();
+    Provenance { run_id: id.to_string(), code, environments, spec: BTreeMap::new() }
+}
+
+/// The settings of a run by their paths; `None` if the id is unknown.
+pub fn settings(machine: &Machine, id: &RunId) -> Option<BTreeMap<String, String>> {
+    let spec = match (machine.run(id).map(|run| &run.spec), machine.trainings().get(id)) {
+        (Some(RunSpec::Job(spec)), _) => json!(spec),
+        (Some(RunSpec::Gauntlet(spec)), _) => json!(spec),
+        (Some(RunSpec::Tournament(spec)), _) => json!(spec),
+        (None, Some(training)) => json!(training.spec),
+        (None, None) => json!(machine.optimizations().get(id)?.spec),
+    };
+    let mut settings = BTreeMap::new();
+    flatten("", &spec, &mut settings);
+    Some(settings)
+}
+
+/// Cuts a long setting, but keeps it comparable.
+pub fn shorten(text: &mut String) {
+    if text.len() > SETTING_BYTES_MAX {
+        let start = &text[..text.floor_char_boundary(SETTING_BYTES_MAX / 4)];
+        *text = format!("{start}... ({:.12})", blake3::hash(text.as_bytes()).to_hex().as_str());
+    }
+}
+
+fn flatten(path: &str, value: &Value, into: &mut BTreeMap<String, String>) {
+    let below =
+        |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
+    match value {
+        Value::Null => {}
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                let is_inner = value.is_object() && INNER_PARTS.contains(&name.as_str());
+                flatten(&if is_inner { path.to_owned() } else { below(name) }, value, into);
+            }
+        }
+        Value::Array(all) if all.iter().all(Value::is_object) => {
+            all.iter().enumerate().for_each(|(at, it)| flatten(&format!("{path}[{at}]"), it, into));
+        }
+        _ => {
+            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            into.insert(path.to_owned(), text);
+        }
+    }
+}
+
+pub(super) fn warnings(machine: &Machine, id: &RunId) -> Vec<String> {
+    let mut all = Vec::new();
+    if let Some(record) = machine.provenance(id) {
+        let differing = record.groups.iter().find_map(|other| {
+            let first = record.groups.iter().find(|it| it.0.snapshot == other.0.snapshot)?;
+            difference(machine, [first, other])
+        });
+        all.extend(differing.map(|it| format!("{it}; see `ringrift get {id} --provenance`")));
+        let setup = machine.run(id).map(|run| &run.spec.program().workspace.setup);
+        let lacks_times = record
+            .code
+            .last()
+            .is_some_and(|it| it.source.as_ref().is_none_or(|it| it.times.is_none()));
+        let gaps = [
+            (
+                setup.is_some() && record.code.len() > 1,
+                "its tasks have run different snapshots; `ringrift get` shows that of a task",
+            ),
+            (
+                lacks_times && setup.is_some_and(Option::is_some),
+                "its snapshot has no file times, so `make` may miss an edit; upload the directory again",
+            ),
+            (
+                record.lacks_environments,
+                "the cluster had no room to record its environments; forget old runs",
+            ),
+        ];
+        all.extend(
+            gaps.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()),
+        );
+        let (unmatched, failed) = (record.unmatched, record.failed_outputs.len());
+        all.extend((unmatched > 0).then(|| format!("no file matched the output patterns in {unmatched} of its tasks; their logs list the files")));
+        all.extend((failed > 0).then(|| format!("{failed} of its tasks left files when they failed: `ringrift outputs {id} DIR --failed`")));
+    }
+    all.extend(machine.is_stopped_test(id).then(|| {
+        format!(
+            "its games are kept; once the nodes have its files, `ringrift retry {id}` continues it"
+        )
+    }));
+    all
+}
+
+fn difference(machine: &Machine, [(one, here), (other, there)]: [&NodeGroup; 2]) -> Option<String> {
+    let (here, there) = (here.first()?, there.first()?);
+    let subject = |what| match here == there {
+        true => format!("the {what} changed during the run"),
+        false => format!("its nodes differ in their {what}"),
+    };
+    if let Some((a, b)) =
+        one.git.as_ref().zip(other.git.as_ref()).filter(|(a, b)| a.commit != b.commit)
+    {
+        return Some(format!(
+            "{}: {:.12} on {here}, {:.12} on {there}",
+            subject("commit"),
+            a.commit,
+            b.commit
+        ));
+    }
+    let first = machine.environment(one).filter(|_| one.environment != other.environment)?;
+    let (name, versions) = first.first_difference(machine.environment(other)?)?;
+    let [a, b] = versions.map(|it| it.map_or("absent", String::as_str));
+    Some(format!("{}: {name:.64} is {a:.64} on {here}, {b:.64} on {there}", subject("packages")))
+}

@@ -1,0 +1,228 @@
+//! Finds the Python, the packages and the git commit that a task will see.
+
+use std::collections::BTreeMap;
+use std::io::{BufReader, Read as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ringrift_wire::provenance::{Environment, GitState};
+use serde_json::Value;
+use tokio::io::AsyncReadExt as _;
+use tokio::process::Command;
+use tokio::sync::Mutex;
+use tokio::task::spawn_blocking;
+
+use crate::process::Attempt;
+
+const PROBE: &str = include_str!("environment/probe.py");
+/// Time for Python or git to reply, also from a cold network file system.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The rest of a reply or of a package's record is not read.
+const REPLY_BYTES_MAX: u64 = 256 * 1024;
+/// An interpreter is asked for its module path again after this time. Its packages are listed afresh for each report.
+const INTERPRETER_TTL: Duration = Duration::from_secs(60);
+/// The variables that choose an interpreter and its modules begin with these.
+const PYTHON_VARIABLES: [&str; 7] =
+    ["PATH", "PY", "HOME", "VIRTUAL_ENV", "CONDA", "UV_", "RINGRIFT_LOCAL"];
+
+#[derive(Debug)]
+struct Interpreter {
+    version: String,
+    program: PathBuf,
+    prefix: PathBuf,
+    module_path: Vec<PathBuf>,
+    asked: Duration,
+    changed: Option<(i64, i64)>,
+}
+
+/// The interpreters that tasks have used lately, so that a short run starts no further one.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Interpreters(Arc<Mutex<BTreeMap<String, Arc<Interpreter>>>>);
+
+impl Interpreters {
+    /// The Python and the packages of a task; `None` if it has no Python.
+    pub(crate) async fn environment(
+        &self,
+        attempt: &Attempt,
+        now: Duration,
+    ) -> Option<Environment> {
+        let task = attempt.clone();
+        let program = spawn_blocking(move || python_of(&task)).await.ok()?;
+        let variables = attempt
+            .env
+            .iter()
+            .filter(|(name, _)| PYTHON_VARIABLES.iter().any(|it| name.starts_with(it)));
+        let key = format!("{:?}", (&program, &attempt.cwd, Vec::from_iter(variables)));
+        let known = {
+            let mut all = self.0.lock().await;
+            all.retain(|_, it| now.saturating_sub(it.asked) < INTERPRETER_TTL);
+            all.get(&key).cloned()
+        };
+        let python = match known {
+            Some(known) if last_change(&known.program).await == known.changed => known,
+            Some(_) | None => Arc::new(Interpreter::ask(&program, attempt, now).await?),
+        };
+        self.0.lock().await.insert(key, Arc::clone(&python));
+        let list = move || Environment {
+            python: Some(python.version.clone()),
+            packages: python.packages(),
+            ..Environment::default()
+        };
+        spawn_blocking(list).await.ok()
+    }
+}
+
+impl Interpreter {
+    async fn ask(program: &Path, attempt: &Attempt, asked: Duration) -> Option<Self> {
+        let reply = output(program, &["-c", PROBE], attempt).await?;
+        let mut lines = reply.lines();
+        let version = lines
+            .next()
+            .filter(|it| it.starts_with(|first: char| first.is_ascii_digit()))?
+            .to_owned();
+        let (program, prefix) = (PathBuf::from(lines.next()?), lines.next()?.into());
+        let changed = last_change(&program).await;
+        Some(Self {
+            version,
+            program,
+            prefix,
+            module_path: lines.map(PathBuf::from).collect(),
+            asked,
+            changed,
+        })
+    }
+
+    /// The names of the installers' records have all that is needed. As for an import, the first one on the path counts.
+    fn packages(&self) -> BTreeMap<String, String> {
+        let (mut packages, of_conda) = (BTreeMap::new(), self.prefix.join("conda-meta"));
+        for directory in self.module_path.iter().chain([&of_conda]).rev() {
+            let mut paths = Vec::from_iter(
+                directory.read_dir().into_iter().flatten().flatten().map(|it| it.path()),
+            );
+            paths.sort();
+            packages.extend(paths.iter().filter_map(|path| package(path, *directory == of_conda)));
+        }
+        packages
+    }
+}
+
+fn package(record: &Path, is_of_conda: bool) -> Option<(String, String)> {
+    let (stem, extension) = record.file_name()?.to_str()?.rsplit_once('.')?;
+    if is_of_conda {
+        let (name, version) = stem.split_at(stem.rmatch_indices('-').nth(1)?.0);
+        return Some((format!("conda:{name}"), version[1..].to_owned()));
+    }
+    let mut words =
+        matches!(extension, "dist-info" | "egg-info" | "egg").then(|| stem.split('-'))?;
+    let (name, version) = (words.next()?.to_lowercase().replace(['_', '.'], "-"), words.next()?);
+    // Many commits of a package from git share one version.
+    let commit = || {
+        let (file, _) =
+            ringrift_snapshot::open_owned(&record.join("direct_url.json"), None).ok()?;
+        let origin: Value =
+            serde_json::from_reader(BufReader::new(file.take(REPLY_BYTES_MAX))).ok()?;
+        Some(format!("@{:.12}", origin["vcs_info"]["commit_id"].as_str()?))
+    };
+    Some((name, format!("{version}{}", commit().unwrap_or_default())))
+}
+
+/// The interpreter that a command names or lies beside, or else `python3` on its `PATH`.
+fn python_of(Attempt { argv, env, cwd, .. }: &Attempt) -> PathBuf {
+    let (cwd, program) =
+        (Path::new(cwd.as_deref().unwrap_or("/")), argv.first().map_or("", String::as_str));
+    // The client's launchers change to the submitter's interpreter, unless the run has its own environment.
+    let settings =
+        env.get("SETTINGS_OF_RINGRIFT").and_then(|it| it.parse::<Value>().ok()).unwrap_or_default();
+    let of_training =
+        argv.last_chunk().filter(|[flag, _]| flag == "--python").map(|[_, it]| it.as_str());
+    let of_submitter = settings["executable"]
+        .as_str()
+        .or(of_training)
+        .or((program == "uv").then_some(".venv/bin/python"));
+    let of_submitter =
+        of_submitter.filter(|_| !env.contains_key("UV_PROJECT_ENVIRONMENT")).map(|it| cwd.join(it));
+    let name = program.rsplit('/').next().unwrap_or(program);
+    let is_python = matches!(
+        name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.'),
+        "python" | "pypy"
+    );
+    let beside = cwd.join(program).with_file_name(if is_python { name } else { "python3" });
+    let is_in_environment =
+        || ["../pyvenv.cfg", "../conda-meta"].iter().any(|it| beside.with_file_name(it).exists());
+    let beside = (name != program && (is_python || is_in_environment())).then_some(beside);
+    let found = of_submitter.into_iter().chain(beside).find(|it| it.is_file());
+    found.unwrap_or_else(|| if is_python { program } else { "python3" }.into())
+}
+
+/// The state of the repository that a task runs in. Untracked files do not count, since tasks write their results there.
+pub(crate) async fn git_state(attempt: &Attempt) -> Option<GitState> {
+    let cwd = PathBuf::from(attempt.cwd.as_ref()?);
+    spawn_blocking(move || ringrift_snapshot::git::top_of(&cwd).map(drop)).await.ok()??;
+    let arguments = [
+        "--no-optional-locks",
+        "status",
+        "--porcelain=v2",
+        "--branch",
+        "--no-ahead-behind",
+        "-uno",
+    ];
+    let status = output(Path::new("git"), &arguments, attempt).await?;
+    let commit =
+        status.lines().next()?.strip_prefix("# branch.oid ").filter(|it| *it != "(initial)")?;
+    Some(GitState {
+        commit: commit.to_owned(),
+        dirty: status.lines().any(|it| !it.starts_with('#')),
+    })
+}
+
+/// Runs a program with the task's user, variables and directory.
+async fn output(program: &Path, arguments: &[&str], attempt: &Attempt) -> Option<String> {
+    let mut command = Command::new(program);
+    command
+        .args(arguments)
+        .env_clear()
+        .envs(&*attempt.env)
+        .current_dir(attempt.cwd.as_deref().unwrap_or("/"));
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
+    if let Some(user) = &attempt.user {
+        command.uid(user.uid).gid(user.gid);
+    }
+    // The start waits for the file system.
+    let (mut child, mut bytes) =
+        (spawn_blocking(move || command.spawn()).await.ok()?.ok()?, Vec::new());
+    let mut reply = child.stdout.take()?.take(REPLY_BYTES_MAX);
+    let read = tokio::time::timeout(PROBE_TIMEOUT, reply.read_to_end(&mut bytes)).await;
+    let _has_ended = child.kill().await;
+    read.ok()?.ok().map(|_| String::from_utf8_lossy(&bytes).into_owned())
+}
+
+async fn last_change(path: &Path) -> Option<(i64, i64)> {
+    tokio::fs::symlink_metadata(path).await.ok().map(|it| (it.ctime(), it.ctime_nsec()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_record_tells_the_package() {
+        for (record, is_of_conda, expected) in [
+            ("torch-2.5.1+cu124.dist-info", false, Some("torch 2.5.1+cu124")),
+            ("Zope.Event_x-5.0-py3.11.egg-info", false, Some("zope-event-x 5.0")),
+            (
+                "cuda-cudart-12.4.127-he02047a_2.json",
+                true,
+                Some("conda:cuda-cudart 12.4.127-he02047a_2"),
+            ),
+            ("distutils-precedence.pth", false, None),
+            ("history", true, None),
+        ] {
+            let found = package(Path::new(record), is_of_conda)
+                .map(|(name, version)| format!("{name} {version}"));
+            assert_eq!(found.as_deref(), expected);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Reports this node's environment before its first task of a run, and again if it changes.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, Shared};
+use ringrift_spec::program::work_type::PAIR;
+use ringrift_wire::provenance::{AttemptNews, Environment};
+
+use super::{Prepared, TaskContext};
+use crate::environment::{self, Interpreters};
+
+/// A task that starts this long after the last look at the environment causes another one.
+const RECHECK_AFTER: Duration = Duration::from_secs(60);
+/// Tasks wait this long for the first report, which then goes on by itself.
+const START_DELAY_MAX: Duration = Duration::from_secs(2);
+/// A run without a new task is forgotten after so many such periods, and would be reported again.
+const PERIODS_KEPT: u32 = 3;
+
+/// A report on its way. Its result is a digest of what the cluster has accepted.
+type Report = Shared<BoxFuture<'static, Option<blake3::Hash>>>;
+
+#[derive(Debug, Clone)]
+struct Look {
+    first: Duration,
+    last: Duration,
+    report: Report,
+}
+
+/// Round, run and interpreter, since a sweep may compare several.
+type LookKey = (u64, String, Option<String>);
+
+#[derive(Debug, Default)]
+pub(super) struct EnvironmentReports {
+    looks: Mutex<BTreeMap<LookKey, Look>>,
+    interpreters: Interpreters,
+}
+
+pub(super) async fn record(prepared: &mut Prepared, context: TaskContext<'_>) {
+    let now = context.reporter.now();
+    let Some(Look { first, report, .. }) = look(prepared, now, context) else { return };
+    let patience = (first + START_DELAY_MAX).saturating_sub(now);
+    if report.peek().is_none() && !patience.is_zero() {
+        let _goes_on = Box::pin(tokio::time::timeout(patience, report)).await;
+        // The wait does not count towards the timeout.
+        let Prepared { attempt, note, .. } = prepared;
+        note.begun = context.reporter.now();
+        (attempt.begun, attempt.note) = (note.begun, context.runners.for_successor(note));
+    }
+}
+
+fn look(prepared: &Prepared, now: Duration, context: TaskContext<'_>) -> Option<Look> {
+    let python = prepared.attempt.argv.first().filter(|it| it.contains("python")).cloned();
+    let key = (prepared.item.source.as_ref()?.round, prepared.item.run_id.clone()?, python);
+    let mut looks =
+        context.runners.environments.looks.lock().unwrap_or_else(PoisonError::into_inner);
+    let (first, accepted) = match looks.get(&key).map(|it| (it, it.report.peek())) {
+        Some((known, Some(accepted))) if now >= known.last + RECHECK_AFTER => {
+            (known.first, *accepted)
+        }
+        Some((known, _)) => return Some(known.clone()),
+        None => (now, None),
+    };
+    let look = Look { first, last: now, report: report(prepared, accepted, context) };
+    tokio::spawn(look.report.clone());
+    looks.retain(|_, it| now < it.last + RECHECK_AFTER * PERIODS_KEPT);
+    looks.insert(key, look.clone());
+    Some(look)
+}
+
+fn report(
+    Prepared { item, attempt, note, .. }: &Prepared,
+    accepted: Option<blake3::Hash>,
+    context: TaskContext<'_>,
+) -> Report {
+    // The packages of a node say nothing about compiled engines.
+    let may_use_python = item.work_type != PAIR
+        || item.config.get("payload").is_some()
+        || attempt.env.contains_key("VIRTUAL_ENV")
+        || ["python", ".py"].iter().any(|it| item.config.json().contains(it));
+    let (work_id, attempt, has_cwd) =
+        (note.work_id, attempt.clone(), item.config.get("cwd").is_some_and(|it| !it.is_null()));
+    let (reporter, interpreters) =
+        (context.reporter.clone(), context.runners.environments.interpreters.clone());
+    let gpus = context.runners.gpu_access.clone();
+    let report = async move {
+        let python = async {
+            if may_use_python {
+                interpreters.environment(&attempt, reporter.now()).await
+            } else {
+                None
+            }
+        };
+        let git = async { if has_cwd { environment::git_state(&attempt).await } else { None } };
+        let (python, git) = tokio::join!(python, git);
+        // A probe that fails on a busy node is no change.
+        if accepted.is_some() && python.is_none() && git.is_none() {
+            return accepted;
+        }
+        let gpus = gpus.borrow().clone().unwrap_or_default();
+        let environment =
+            Environment { gpus: gpus.models, driver: gpus.driver, ..python.unwrap_or_default() };
+        let news = AttemptNews::Environment { environment, git };
+        let digest = Some(blake3::hash(&serde_json::to_vec(&news).ok()?));
+        if digest == accepted || reporter.tell(work_id, news).await { digest } else { None }
+    };
+    report.boxed().shared()
+}
