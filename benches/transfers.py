@@ -28,6 +28,11 @@ ARRAYS = 1_000
 ARRAY_BYTES = {"8 KB": 8_000, "1 MB": 1_000_000}
 BLOB_MB = 300
 BLOB_NODES = 6
+EDITABLE = {
+    "pyproject.toml": '[project]\nname = "lab"\nversion = "1"\n[tool.setuptools]\npy-modules = ["lab"]\n',
+    "requirements.txt": "-e .\nsix\n",
+    "lab.py": "",
+}
 
 Seconds = dict[str, float]
 
@@ -89,7 +94,14 @@ def of_ringrift(directory: Path, scale: float) -> Seconds:
             client = ringrift.Client(agents.addresses, token_file=agents.token)
             return next(iter(client.map(ringrift.task(function, upload=project, **options), [0])))
 
-        edits = time_edits(project, run, lambda read: [run(read, labels={"name": f"n{at}"}) for at in range(NODES)])
+        def run_everywhere(function: Any) -> None:
+            for at in range(NODES):
+                run(function, labels={"name": f"n{at}"})
+
+        edits = time_edits(project, run, run_everywhere)
+        for name, text in EDITABLE.items():
+            (project / name).write_text(text)
+        edits["editable"] = time_edits(project, run, run_everywhere)["edit"]
         return edits | time_arrays(lambda function, items: list(agents.client.map(function, items)), scale)
 
 
@@ -188,6 +200,7 @@ RingRift starts Python and imports NumPy in each run.
 |---|---|---|---|---|
 {row(f"{project}, fresh nodes", ours["fresh"], "Ray", rays["fresh"], "at most 1")}
 {row(f"{project}, after an edit", ours["edit"], "Ray", rays["edit"], "at most 0.33")}
+{row("The same with `-e .`", ours["editable"], "Ray, which installs nothing", rays["edit"], "at most 0.33")}
 {row(f"{arrays} 8 KB", ours["8 KB"], "Ray", rays["8 KB"], "at most 0.5")}
 {row(f"{arrays} 1 MB", ours["1 MB"], "Ray", rays["1 MB"], "none")}
 {row(f"{round(BLOB_MB * scale)} MB on {BLOB_NODES} nodes", blobs["blob"], "`cp`, `sync`", blobs["cp"], "at most 1.4")}

@@ -1,7 +1,9 @@
 """The executor, against the cluster that the environment names."""
 
 import concurrent.futures
+import importlib
 import os
+import sys
 import tempfile
 import threading
 import time
@@ -36,6 +38,29 @@ class Executors(unittest.TestCase):
         self.assertEqual([future.result(timeout=0) for future in futures], ["executor", "task"])
         with self.assertRaisesRegex(RuntimeError, "after shutdown"):
             executor.submit(abs, 1)
+
+    def test_each_call_runs_the_code_of_its_submit(self) -> None:
+        sys.path.append(str(self.directory))
+        self.addCleanup(sys.path.remove, str(self.directory))
+        futures = []
+        with self.client.executor(upload=self.directory) as executor:
+            for name, value in [("edited", 2), ("edited", 1000), ("added", 7)]:
+                (self.directory / f"{name}.py").write_text(f"def scale(): return {value}")
+                importlib.invalidate_caches()
+                futures.append(executor.submit(importlib.reload(importlib.import_module(name)).scale))
+        self.assertEqual([future.result() for future in futures], [2, 1000, 7])
+
+    def test_a_retry_warns_of_old_code_and_takes_new_code(self) -> None:
+        (self.directory / "run").write_text("exit 1")
+        run = self.client.submit("sh run", upload=self.directory)
+        run.wait()
+        (self.directory / "run").write_text("exit 0")
+        with self.assertLogs("ringrift") as logs:
+            run.retry()
+        self.assertIn("although run has changed", logs.output[0])
+        self.assertEqual(run.wait()["phase"], "failed")
+        run.retry(upload=self.directory)
+        self.assertEqual((run.wait()["phase"], len(run.provenance()["code"])), ("succeeded", 2))
 
     def test_a_failure_stays_with_its_future(self) -> None:
         calls = [(int, "x"), (id, threading.Lock()), (lambda: threading.Lock(),), (os._exit, 3), (int, "7")]

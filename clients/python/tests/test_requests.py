@@ -80,7 +80,7 @@ class Requests(unittest.TestCase):
         with FakeAgent(answer) as one, FakeAgent(answer) as other:
             self.assertEqual(client(one.address, other.address).run("a").retry(), 3)
             self.assertEqual(one.routes(), ["POST /sessions", "POST /runs/a/retry"])
-            self.assertEqual(other.routes(), ["POST /runs/a/retry", "DELETE /sessions/7"])
+            self.assertEqual(other.routes(), ["POST /runs/a/retry", "DELETE /sessions/7", "GET /runs/a/provenance"])
             first, second = one.seen[1].headers, other.seen[0].headers
             for header in ("x-ringrift-session", "x-ringrift-seq"):
                 self.assertEqual(first[header], second[header])

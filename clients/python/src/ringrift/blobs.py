@@ -17,6 +17,7 @@ from urllib.parse import urlencode
 
 from .agents import Agents
 from .problem import RingRiftError, invalid
+from .progress import warn_once
 
 AnyPath = Union[str, "os.PathLike[str]"]
 
@@ -59,13 +60,15 @@ def store_once(agents: Agents, known: dict[Hashable, str], key: Hashable, store:
     return known[key]
 
 
-def snapshot(agents: Agents, upload: AnyPath) -> str:
+def snapshot(agents: Agents, upload: AnyPath, setup: str | None = None) -> str:
     """The digest for the option `upload`, which is a directory or a digest already."""
     if digest := DIGEST.fullmatch(os.fspath(upload)):
         return digest[1]
     if not os.path.isdir(upload):
         raise invalid("upload", f"must be a directory or a digest, but is {os.fspath(upload)!r}")
-    return run_cli(agents, "data", "put", "--snapshot", os.path.abspath(upload))
+    # An older command would refuse a flag.
+    variables = {"RINGRIFT_HAS_SETUP": "true"} if setup else {}
+    return run_cli(agents, "data", "put", "--snapshot", os.path.abspath(upload), **variables)
 
 
 def put(agents: Agents, source: AnyPath | bytes, name: str | None) -> str:
@@ -111,15 +114,16 @@ def checked(digest: str) -> str:
     raise invalid("digest", f"must be blake3: and 64 hexadecimal digits, not {digest!r}")
 
 
-def run_cli(agents: Agents, *arguments: str) -> str:
-    """Runs `ringrift` against the same cluster, and returns its output."""
+def run_cli(agents: Agents, *arguments: str, **variables: str) -> str:
+    """Runs `ringrift` against the same cluster, logs its notes, and returns its output."""
     program = shutil.which("ringrift", path=sysconfig.get_path("scripts")) or shutil.which("ringrift")
     if program is None:
         text = "transferring a directory needs the `ringrift` command; install the package with the programs"
         raise RingRiftError("TRANSFER_FAILED", f"{text}, or put the command on PATH")
-    ended = subprocess.run(
-        [program, *arguments], env=agents.environment(), stdin=subprocess.DEVNULL, capture_output=True, check=False
-    )
+    env = {**agents.environment(), **variables}
+    ended = subprocess.run([program, *arguments], env=env, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     if ended.returncode != 0:
         raise RingRiftError("TRANSFER_FAILED", ended.stderr.decode(errors="replace").strip())
+    for note in ended.stderr.decode(errors="replace").splitlines():
+        warn_once(note)
     return ended.stdout.decode(errors="replace").strip()

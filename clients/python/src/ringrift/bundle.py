@@ -64,11 +64,18 @@ def own_files() -> dict[str, bytes]:
     return {**files, "__main__.py": files["ringrift/launcher.py"]}
 
 
-def modules_in(directory: Path) -> Iterator[tuple[str, bytes]]:
-    """The sources of the modules that this program has imported from a directory."""
+def module_files() -> Iterator[tuple[str, str]]:
+    """The name and the file of each module that this program has imported."""
     for name, module in sorted(sys.modules.copy().items()):
         # An attribute lookup would load a lazy module.
         file = object.__getattribute__(module, "__dict__").get("__file__") if isinstance(module, type(sys)) else None
+        if isinstance(file, str):
+            yield name, file
+
+
+def modules_in(directory: Path) -> Iterator[tuple[str, bytes]]:
+    """The sources of the modules that this program has imported from a directory."""
+    for name, file in module_files():
         stem = name.replace(".", "/")
         for relative in (f"{stem}.py", f"{stem}/__init__.py"):
             if file == f"{directory}/{relative}" and Path(directory, relative).is_file():

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple
 from typing import Hashable, Literal, Sized, TypedDict, TypeVar, Union, cast, overload
 
-from . import blobs, secret
+from . import blobs, secret, staleness
 from .agents import Agents
 from .empty import EmptyRun
 from .executor import Executor
@@ -23,6 +23,7 @@ from .pauses import Pausing, finish
 from .problem import invalid
 from .run import Run
 from .shipping import Shipment
+from .snapshots import Snapshots
 from .spec import Command, Grid, argv_of, folder_of, fresh_id, present, resources_of, rows_of, scaled
 from .spec import failures_of, patterns_of, with_activated
 from .tables import table_fields
@@ -153,8 +154,9 @@ class Client:
         - `cwd`: the folder that tasks run in, on nodes that have it. The default is the current one. With
           `scratch`, each task gets an empty folder of its own.
         - `upload`: a directory, or the digest of one. Tasks run in a copy of it on any node.
-        - `setup`: a shell command that each node runs once in that copy. Without it, a `uv.lock`, `pyproject.toml`
-          or `requirements.txt` becomes a virtual environment.
+        - `setup`: a shell command that each node runs once in that copy. Without it, a lock, `pyproject.toml`
+          or `requirements.txt` becomes a virtual environment. `"ringrift-env"` also follows `environment.yml`,
+          `setup.py` and `.python-version`.
         - `output`: patterns of the files to keep from each task. `Run.outputs` fetches them.
         - `env`: variables of the command. `PATH` is that of the node, or without `upload` yours in a virtual
           environment.
@@ -220,7 +222,7 @@ class Client:
         those of the function, the same for each call. `task` gives a function options such as `attempts`.
         """
         if callable(command):
-            return self._call(command, grid, options, snapshots={})
+            return self._call(command, grid, options)
         return finish(self.mapping(command, grid, **options))
 
     def _call(
@@ -228,7 +230,6 @@ class Client:
         function: Callable[..., Result],
         items: Iterable[Any],
         fixed: Dict[str, Any],
-        snapshots: Dict[Hashable, str],
     ) -> Calls[Result]:
         if isinstance(items, Mapping):
             raise invalid("items", "must be a list with the first argument of each call, not a dict")
@@ -242,7 +243,7 @@ class Client:
             items = itertools.chain(first, rest) if first else []
         if isinstance(items, Sized) and len(items) == 0:
             return Calls(EmptyRun(self._agents, options.get("run_id") or fresh_id("job")), 0)
-        shipment = Shipment(blobs.Uploads(self._agents), self._bundles, snapshots)
+        shipment = Shipment(blobs.Uploads(self._agents), self._bundles)
         job = shipment.job(function, items, fixed, options)
         return Calls(self.submit(**job), job["count"], shipment.definitions)
 
@@ -256,7 +257,7 @@ class Client:
         check_options(options)
         if "run_id" in options or "output" in options:
             raise invalid("options", "of an executor must have neither run_id nor output, since it has many runs; use map")
-        return Executor(functools.partial(self._call, fixed={}, snapshots={}), max_workers, options)
+        return Executor(functools.partial(self._call, fixed={}), max_workers, options, Snapshots(self._agents).pin)
 
     def register_joblib(self, **options: Any) -> None:
         """Makes this cluster the joblib backend `ringrift`, with the options of `task`.
@@ -457,14 +458,17 @@ class Client:
         output: Union[str, Sequence[str], None],
     ) -> Dict[str, Any]:
         directory = folder_of(cwd, scratch, upload)
-        digest = None if upload is None else blobs.snapshot(self._agents, upload)
+        digest = None if upload is None else blobs.snapshot(self._agents, upload, setup)
         return present(cwd=directory, upload=digest, setup=setup, output=patterns_of(output))
 
     def _submit(self, run_id: str, queue: str, spec: RunSpec) -> Run:
         body: Submit = {"run_id": run_id, "queue": queue, "spec": spec}
         has_table = "each_blobs" in cast(Dict[str, Any], spec).get("job", ())
         submitted: Submitted = self._agents.post("/runs", body, is_slow=has_table)
-        return self.run(submitted["run_id"])
+        run = self.run(submitted["run_id"])
+        if submitted.get("status") == "exists":
+            staleness.check_repeat(self._agents, run.status())
+        return run
 
 
 def check_options(options: Mapping[str, Any]) -> None:

@@ -123,6 +123,7 @@ class AsyncRun(Threaded[Run]):
     forget = in_thread(Run.forget)
     logs = in_thread(Run.logs)
     stdout = in_thread(Run.stdout)
+    provenance = in_thread(Run.provenance)
     outputs = in_thread(Run.outputs)
     check = in_thread(Run.check)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from .run import Run
-from .wire import RunStatus
+from .wire import Provenance, RunStatus
 
 
 class EmptyRun(Run):
@@ -37,7 +37,10 @@ class EmptyRun(Run):
     def forget(self) -> None:
         """The cluster has no record to remove."""
 
-    def outputs(self, directory: str | os.PathLike[str]) -> Path:
+    def provenance(self) -> Provenance:
+        return {"run_id": self.run_id, "code": [], "environments": [], "spec": {}}
+
+    def outputs(self, directory: str | os.PathLike[str], *, failed: bool = False) -> Path:
         os.makedirs(directory, exist_ok=True)
         return Path(directory)
 

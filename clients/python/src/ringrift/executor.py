@@ -38,11 +38,15 @@ class Executor(concurrent.futures.Executor):
     """Runs calls on a cluster. `Client.executor` creates one."""
 
     def __init__(
-        self, start: Callable[[Task[Any], list[Any]], Calls[Any]], max_workers: int | None, options: dict[str, Any]
+        self,
+        start: Callable[[Task[Any], list[Any]], Calls[Any]],
+        max_workers: int | None,
+        options: dict[str, Any],
+        pin_code: Callable[[dict[str, Any]], dict[str, Any]] = lambda _: {},
     ) -> None:
         if max_workers is not None and max_workers < 1:
             raise ValueError("max_workers must be greater than 0")
-        self._start = start
+        self._start, self._pin_code = start, pin_code
         self._max_workers = max_workers and min(max_workers, PARALLELISM_MAX)
         self._options = options
         self._changed = threading.Condition()
@@ -55,12 +59,17 @@ class Executor(concurrent.futures.Executor):
         """Schedules `fn(*args, **kwargs)`. The options of a `task` override those of the executor."""
         function, options = (fn.function, fn.options) if isinstance(fn, Task) else (fn, {})
         future: Future[Result] = Future()
+        try:
+            code = {} if self._is_shut_down else self._pin_code({**self._options, **options})
+        except RingRiftError as error:
+            future.set_exception(error)
+            return future
         with self._changed:
             if self._is_shut_down:
                 raise RuntimeError("cannot schedule new futures after shutdown")
             self._unfinished.add(future)
             future.add_done_callback(self._finished)
-            self._waiting.append(Call(future, (function, args, kwargs), options))
+            self._waiting.append(Call(future, (function, args, kwargs), {**options, **code}))
             self._changed.notify()
             if self._thread is None:
                 # As with the standard executors, the program does not exit before its calls have ended.

@@ -5,6 +5,7 @@ Without progress there is only a warning when nothing runs, for example because 
 
 from __future__ import annotations
 
+import functools
 import importlib
 import logging
 import sys
@@ -16,6 +17,12 @@ from .wire import RunStatus
 LINE_SECONDS = 2.0
 """Time before the first line and between two lines."""
 LOG = logging.getLogger("ringrift")
+
+
+@functools.lru_cache(maxsize=256)
+def warn_once(text: str) -> None:
+    """A loop of submissions would repeat the same warning."""
+    LOG.warning("%s", text)
 
 
 class Progress:
@@ -31,6 +38,9 @@ class Progress:
 
     def show(self, status: RunStatus) -> None:
         """Shows how far the run is."""
+        for warning in status.get("warnings", ()):
+            if status["phase"] != "active":
+                warn_once(f"{status['run_id']}: {warning}")
         if self._is_quiet:
             self._explain(status)
             return

@@ -13,14 +13,15 @@ from pathlib import Path
 from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Tuple, Union
 from urllib.parse import quote
 
-from . import blobs
+from . import blobs, staleness
 from .agents import PASSING_CODES, Agents
 from .pauses import Pausing, finish
 from .problem import RingRiftError
 from .progress import Progress, notice
 from .spec import present
 from .views import RunStatusView
-from .wire import LedgerPair, ResultPage, Retried, RetryTasks, RunStatus, Task, TaskPage, TaskResult, TaskStatus
+from .wire import LedgerPair, Provenance, ResultPage, Retried, RetryTasks, RunStatus
+from .wire import Task, TaskPage, TaskResult, TaskStatus
 
 PAGE = 1_000
 """Tasks or results of one request."""
@@ -168,9 +169,18 @@ class Run:
                     name = f"{prefix}.{name}"
         return {**entry, "result": fields}
 
-    def outputs(self, directory: Union[str, os.PathLike[str]]) -> Path:
-        """Fetches the files that `output` has matched into `directory/INDEX`, and returns the directory."""
-        blobs.run_cli(self._agents, "outputs", "--", self.run_id, os.path.abspath(directory))
+    def provenance(self) -> Provenance:
+        """The snapshots and commits that the run has used, and the Python, packages, image and GPUs of its nodes."""
+        record: Provenance = self._agents.get(f"{self._path}/provenance")
+        return record
+
+    def outputs(self, directory: Union[str, os.PathLike[str]], *, failed: bool = False) -> Path:
+        """Fetches the files that `output` has matched into `directory/INDEX`, and returns the directory.
+
+        With `failed`, it fetches those of failed tasks instead, into `directory/failed/INDEX`.
+        """
+        flags = ["--failed"] if failed else []
+        blobs.run_cli(self._agents, "outputs", *flags, "--", self.run_id, os.path.abspath(directory))
         return Path(directory)
 
     def pairs(self) -> Results:
@@ -187,18 +197,32 @@ class Run:
             yield page
             offset = page.get("next_offset")
 
-    def retry(self, index: Optional[int] = None, *, lost: bool = False, checkpoint: Optional[str] = None) -> int:
+    def retry(
+        self,
+        index: Optional[int] = None,
+        *,
+        lost: bool = False,
+        checkpoint: Optional[str] = None,
+        upload: Union[str, os.PathLike[str], None] = None,
+    ) -> int:
         """Runs all failed tasks again, or the one with this index. Returns their number.
 
         `lost` adds the done tasks whose outputs are lost. `checkpoint` starts one task from the checkpoint with this
-        digest, or with `"none"` from an empty directory.
+        digest, or with `"none"` from an empty directory. `upload` gives an ended Job a new snapshot of this directory.
+        A function that the submitting script defines itself stays as it was.
         """
         body: RetryTasks = {} if index is None else {"index": index}
         if lost:
             body["lost"] = True
         if checkpoint is not None:
             body["checkpoint"] = checkpoint
+        if upload is not None:
+            body["upload"] = blobs.snapshot(self._agents, upload, self.status().get("setup"))
         retried: Retried = self._agents.post_once(f"{self._path}/retry", body)
+        if retried["tasks"]:
+            # An older cluster has no record.
+            with contextlib.suppress(RingRiftError):
+                staleness.warn_of_old_code(self._agents, self.provenance(), has_new_upload=upload is not None)
         return retried["tasks"]
 
     def update(

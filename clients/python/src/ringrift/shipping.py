@@ -19,6 +19,7 @@ from .items import Packs, rows_of_calls
 from .launcher import SETTINGS_VARIABLE, VERSION
 from .pickling import Definitions
 from .problem import invalid
+from .snapshots import Snapshot
 from .spec import bounded, failures_of
 from .values import RETRY_VARIABLE, VARIABLE, checked_size
 
@@ -29,12 +30,12 @@ OLD_FUNCTION_BYTES_MAX = 48 * 1024
 
 
 class Shipment:
-    """The arguments of `Client.submit` for one `map`. `bundles` and `snapshots` remember earlier uploads."""
+    """The arguments of `Client.submit` for one `map`. `bundles` remembers earlier uploads."""
 
-    def __init__(self, uploads: Uploads, bundles: dict[Hashable, str], snapshots: dict[Hashable, str]) -> None:
+    def __init__(self, uploads: Uploads, bundles: dict[Hashable, str]) -> None:
         self.definitions = Definitions()
         self._uploads, self._agents = uploads, uploads.agents
-        self._bundles, self._snapshots = bundles, snapshots
+        self._bundles = bundles
         self._has_blobs = self._agents.takes_large_values()
 
     def job(
@@ -77,8 +78,11 @@ class Shipment:
 
     def _directory(self, options: Mapping[str, Any]) -> dict[str, Any]:
         agents, upload = self._agents, options.get("upload")
+        # The cluster forgets a snapshot that no run has used for ten minutes.
+        if isinstance(upload, Snapshot) and not blobs.missing(agents, [upload.digest]):
+            return {"upload": upload.digest}
         if upload is not None:
-            return {"upload": blobs.store_once(agents, self._snapshots, upload, lambda: blobs.snapshot(agents, upload))}
+            return {"upload": blobs.snapshot(agents, upload, options.get("setup"))}
         if not options.get("scratch"):
             return {}
         if options.get("output"):

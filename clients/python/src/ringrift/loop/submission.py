@@ -34,7 +34,7 @@ def uploaded(agents: Agents, loop: Training | AnyPath | Mapping[str, Any]) -> di
         text = text.replace(encode(BUNDLE), encode(blobs.REFERENCE + digest))
     request: dict[str, Any] = json.loads(text)
     if directory := request["spec"].get("upload"):
-        request["spec"]["upload"] = blobs.snapshot(agents, directory)
+        request["spec"]["upload"] = blobs.snapshot(agents, directory, request["spec"].get("setup"))
     return request
 
 
