@@ -62,6 +62,24 @@ class Executors(unittest.TestCase):
         run.retry(upload=self.directory)
         self.assertEqual((run.wait()["phase"], len(run.provenance()["code"])), ("succeeded", 2))
 
+    def test_a_node_without_the_module_declines_and_other_calls_are_spared(self) -> None:
+        module = sys.modules["only_here"] = type(sys)("only_here")
+        self.addCleanup(sys.modules.pop, "only_here")
+        exec("def function(): pass", vars(module))
+        with self.client.executor() as executor:
+            lacking, other = executor.submit(module.function), executor.submit(abs, -1)
+        self.assertEqual(other.result(), 1)
+        with self.assertRaisesRegex(ModuleNotFoundError, "only_here'; install it"):
+            lacking.result()
+
+    def test_a_wait_that_cannot_end_is_explained(self) -> None:
+        with self.assertLogs("ringrift") as logs, self.client.executor(cwd="/of/the/laptop") as executor:
+            future = executor.submit(abs, 1)
+            try:
+                wait_until(lambda: "/of/the/laptop" in str(logs.output))
+            finally:
+                self.assertTrue(future.cancel())
+
     def test_a_failure_stays_with_its_future(self) -> None:
         calls = [(int, "x"), (id, threading.Lock()), (lambda: threading.Lock(),), (os._exit, 3), (int, "7")]
         with self.client.executor() as executor:

@@ -19,3 +19,6 @@ class Scripts(unittest.TestCase):
 
     def test_scikit_learn(self) -> None:
         self.passes("search.py")
+
+    def test_isolated_calls(self) -> None:
+        self.passes("isolated.py")

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from .coroutines import AsyncClient, AsyncResults, AsyncRun, AsyncTrainingRun, P2PClient
     from .executor import Executor
     from .functions import Calls, task
+    from .isolation import shared
     from .loop.definition import Training
     from .loop.step import Part, Step
     from .notify import send_webhook_notification
@@ -36,7 +37,7 @@ else:
     def __getattr__(name):
         if name in __all__:
             light = ("checkpoints", "problem", "spec", "loop.definition", "loop.step")
-            for part in (*light, "run", "functions", "client", "coroutines", "training", "notify"):
+            for part in (*light, "run", "functions", "isolation", "client", "coroutines", "training", "notify"):
                 names = vars(importlib.import_module(f"{__name__}.{part}"))
                 if name in names:
                     return globals().setdefault(name, names[name])
@@ -68,6 +69,7 @@ __all__ = [
     "checkpoint",
     "engine",
     "send_webhook_notification",
+    "shared",
     "should_trigger_training",
     "task",
 ]

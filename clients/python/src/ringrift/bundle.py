@@ -13,7 +13,9 @@ from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
 
 PRECOMPILED = {
-    *(f"ringrift/{name}.py" for name in ("__init__", "launcher", "pickling", "problem", "runner", "values")),
+    *(f"ringrift/{name}.py" for name in ("__init__", "pickling", "problem", "protocol", "runner", "values")),
+    "ringrift/closures.py",
+    "ringrift/isolation.py",
     "cloudpickle/cloudpickle.py",
     "cloudpickle/cloudpickle_fast.py",
 }

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 import itertools
 import math
 import os
@@ -10,8 +9,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple
 from typing import Hashable, Literal, Sized, TypedDict, TypeVar, Union, cast, overload
 
-from . import blobs, secret, staleness
+from . import attachment, blobs, secret, staleness
 from .agents import Agents
+from .capture import Code
 from .empty import EmptyRun
 from .executor import Executor
 from .functions import Calls, Task
@@ -20,12 +20,12 @@ from .loop.changes import patch_of
 from .loop.definition import Training
 from .loop.request import merged
 from .pauses import Pausing, finish
-from .problem import invalid
+from .problem import RingRiftError, invalid
 from .run import Run
 from .shipping import Shipment
 from .snapshots import Snapshots
 from .spec import Command, Grid, argv_of, folder_of, fresh_id, present, resources_of, rows_of, scaled
-from .spec import failures_of, patterns_of, with_activated
+from .spec import failures_of, patterns_of, queue_of, with_activated
 from .tables import table_fields
 from .training_run import TrainingRun
 from .wire import Contestant, Hypotheses, Peer, RunSpec, Status, Submit, Submitted
@@ -120,7 +120,7 @@ class Client:
         count: int = 1,
         each: Optional[Grid] = None,
         run_id: Optional[str] = None,
-        queue: str = "default",
+        queue: Optional[str] = None,
         cwd: Union[str, os.PathLike[str], None] = None,
         scratch: bool = False,
         upload: Union[str, os.PathLike[str], None] = None,
@@ -151,6 +151,7 @@ class Client:
         the task's result.
 
         - `run_id`: submitting the same run under the same id again starts nothing and returns that run.
+        - `queue`: by default that of `RINGRIFT_QUEUE`, or else `default`.
         - `cwd`: the folder that tasks run in, on nodes that have it. The default is the current one. With
           `scratch`, each task gets an empty folder of its own.
         - `upload`: a directory, or the digest of one. Tasks run in a copy of it on any node.
@@ -230,6 +231,7 @@ class Client:
         function: Callable[..., Result],
         items: Iterable[Any],
         fixed: Dict[str, Any],
+        code: Optional[Code] = None,
     ) -> Calls[Result]:
         if isinstance(items, Mapping):
             raise invalid("items", "must be a list with the first argument of each call, not a dict")
@@ -243,9 +245,26 @@ class Client:
             items = itertools.chain(first, rest) if first else []
         if isinstance(items, Sized) and len(items) == 0:
             return Calls(EmptyRun(self._agents, options.get("run_id") or fresh_id("job")), 0)
-        shipment = Shipment(blobs.Uploads(self._agents), self._bundles)
+        shipment = Shipment(blobs.Uploads(self._agents), self._bundles, code)
         job = shipment.job(function, items, fixed, options)
-        return Calls(self.submit(**job), job["count"], shipment.definitions)
+        try:
+            run = self.submit(**job)
+        except RingRiftError as error:
+            if error.code != "RUN_CONFLICT":
+                raise
+            run = self.run(job["run_id"])
+            attachment.check_same(run, shipment.fingerprint)
+            staleness.check_repeat(self._agents, run.status())
+        return Calls(run, job["count"], shipment.definitions)
+
+    def calls(self, run_id: str) -> Calls[Any]:
+        """The calls of a `map` that was submitted before, by this program or another one.
+
+        Values get this program's classes of the same names, or else copies of the submitter's. It loads the run's
+        pickles, so it needs their packages and the same minor version of Python, and you must trust their author.
+        """
+        run = self.run(run_id)
+        return Calls(run, run.status()["total"], attachment.definitions_of(run))
 
     def executor(self, max_workers: Optional[int] = None, *, cpus: float = 0.0, **options: Any) -> Executor:
         """A `concurrent.futures.Executor` that runs at most `max_workers` calls at once; by default, all that fit.
@@ -257,7 +276,7 @@ class Client:
         check_options(options)
         if "run_id" in options or "output" in options:
             raise invalid("options", "of an executor must have neither run_id nor output, since it has many runs; use map")
-        return Executor(functools.partial(self._call, fixed={}), max_workers, options, Snapshots(self._agents).pin)
+        return Executor(self._call, max_workers, options, Snapshots(self._agents).pin)
 
     def register_joblib(self, **options: Any) -> None:
         """Makes this cluster the joblib backend `ringrift`, with the options of `task`.
@@ -303,7 +322,7 @@ class Client:
         baselines: Sequence[Contestant],
         *,
         run_id: Optional[str] = None,
-        queue: str = "default",
+        queue: Optional[str] = None,
         pairs_min: Optional[int] = None,
         pairs_max: Optional[int] = None,
         elo: Optional[Tuple[float, float]] = None,
@@ -380,7 +399,7 @@ class Client:
         *,
         pairs: int = 20,
         run_id: Optional[str] = None,
-        queue: str = "default",
+        queue: Optional[str] = None,
         rules: Optional[Rules] = None,
         time_margin_ms: Optional[int] = None,
         openings: Optional[Sequence[str]] = None,
@@ -461,8 +480,8 @@ class Client:
         digest = None if upload is None else blobs.snapshot(self._agents, upload, setup)
         return present(cwd=directory, upload=digest, setup=setup, output=patterns_of(output))
 
-    def _submit(self, run_id: str, queue: str, spec: RunSpec) -> Run:
-        body: Submit = {"run_id": run_id, "queue": queue, "spec": spec}
+    def _submit(self, run_id: str, queue: Optional[str], spec: RunSpec) -> Run:
+        body: Submit = {"run_id": run_id, "queue": queue_of(queue), "spec": spec}
         has_table = "each_blobs" in cast(Dict[str, Any], spec).get("job", ())
         submitted: Submitted = self._agents.post("/runs", body, is_slow=has_table)
         run = self.run(submitted["run_id"])

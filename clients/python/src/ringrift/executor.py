@@ -10,12 +10,15 @@ from collections.abc import Iterable
 from concurrent.futures import Future
 from typing import Any, Callable, NamedTuple, TypeVar
 
-from .exceptions import causes
+from .capture import Code
+from .exceptions import causes, task_failure
 from .functions import KNOWN, Calls, Task
-from .pickling import Definitions
+from .items import Pickled
 from .problem import RingRiftError
+from .progress import LOG, Progress
 from .run import POLL_GROWTH, POLL_SECONDS_MAX, POLL_SECONDS_MIN, is_passing
 from .runner import apply
+from .wire import RunStatus
 
 Result = TypeVar("Result")
 
@@ -30,8 +33,14 @@ PARALLELISM_MAX = 20_000
 
 class Call(NamedTuple):
     future: Future[Any]
-    item: tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
+    item: Pickled
     options: dict[str, Any]
+    code: Code
+    packages: frozenset[str]
+
+    def joins(self, other: Call) -> bool:
+        """Whether both can be in one run. A node that lacks a package declines the whole run."""
+        return self.code is other.code and self.packages == other.packages
 
 
 class Executor(concurrent.futures.Executor):
@@ -39,7 +48,7 @@ class Executor(concurrent.futures.Executor):
 
     def __init__(
         self,
-        start: Callable[[Task[Any], list[Any]], Calls[Any]],
+        start: Callable[[Task[Any], list[Any], dict[str, Any], Code], Calls[Any]],
         max_workers: int | None,
         options: dict[str, Any],
         pin_code: Callable[[dict[str, Any]], dict[str, Any]] = lambda _: {},
@@ -51,25 +60,30 @@ class Executor(concurrent.futures.Executor):
         self._options = options
         self._changed = threading.Condition()
         self._waiting: list[Call] = []
+        self._capturing = threading.RLock()
+        self._codes: list[tuple[dict[str, Any], Code]] = []
+        """For each set of options, the code that further calls may join."""
+        self._has_warned = False
         self._unfinished: set[Future[Any]] = set()
         self._is_shut_down = self._is_aborted = False
         self._thread: threading.Thread | None = None
 
     def submit(self, fn: Callable[..., Result], /, *args: Any, **kwargs: Any) -> Future[Result]:
-        """Schedules `fn(*args, **kwargs)`. The options of a `task` override those of the executor."""
+        """Schedules `fn(*args, **kwargs)` as they are now. The options of a `task` override those of the executor."""
         function, options = (fn.function, fn.options) if isinstance(fn, Task) else (fn, {})
         future: Future[Result] = Future()
+        self._check_open()
         try:
-            code = {} if self._is_shut_down else self._pin_code({**self._options, **options})
-        except RingRiftError as error:
+            options = {**options, **self._pin_code({**self._options, **options})}
+            call = self._capture(future, (function, args, kwargs), options)
+        except Exception as error:
             future.set_exception(error)
             return future
         with self._changed:
-            if self._is_shut_down:
-                raise RuntimeError("cannot schedule new futures after shutdown")
+            self._check_open()
             self._unfinished.add(future)
             future.add_done_callback(self._finished)
-            self._waiting.append(Call(future, (function, args, kwargs), {**options, **code}))
+            self._waiting.append(call)
             self._changed.notify()
             if self._thread is None:
                 # As with the standard executors, the program does not exit before its calls have ended.
@@ -102,6 +116,20 @@ class Executor(concurrent.futures.Executor):
             self.terminate_workers()
         self.shutdown()
 
+    def _check_open(self) -> None:
+        if self._is_shut_down:
+            raise RuntimeError("cannot schedule new futures after shutdown")
+
+    def _capture(self, future: Future[Any], item: Any, options: dict[str, Any]) -> Call:
+        with self._capturing:
+            at = next((at for at, (known, _) in enumerate(self._codes) if known == options), None)
+            code = None if at is None else self._codes.pop(at)[1]
+            if code is None or not code.is_current():
+                code = Code()
+            pickled, packages = code.capture(item)
+            self._codes.append((options, code))
+            return Call(future, pickled, options, code, packages)
+
     def _finished(self, future: Future[Any]) -> None:
         with self._changed:
             self._unfinished.discard(future)
@@ -118,6 +146,7 @@ class Executor(concurrent.futures.Executor):
             started = self._dispatch(self._gather(batches), free) if free != 0 else []
             batches += started
             settled = sum(batch.poll(self._is_aborted) for batch in batches)
+            self._explain(batches)
             batches = [batch for batch in batches if batch.futures]
             pause = POLL_SECONDS_MIN if started or settled else min(pause * POLL_GROWTH, POLL_SECONDS_MAX)
             with self._changed:
@@ -144,18 +173,32 @@ class Executor(concurrent.futures.Executor):
         return free
 
     def _gather(self, batches: list[Batch]) -> list[Call]:
-        """Takes the waiting calls for one run, which all have the same options."""
+        """Takes the waiting calls for one run, which all have the same options and code."""
         backlogs = [batch.options for batch in batches if batch.has_backlog]
         count, deadline = 0, time.monotonic() + GATHER_SECONDS_MAX
         while count != len(self._waiting) and time.monotonic() < deadline:
             count = len(self._waiting)
             time.sleep(QUIET_SECONDS)
         self._drop_cancelled()
-        with self._changed:
+        with self._capturing, self._changed:
             waiting = self._waiting
-            options = next((call.options for call in waiting if backlogs.count(call.options) < BACKLOGS_MAX), None)
-            self._waiting = [call for call in waiting if call.options != options]
-        return [call for call in waiting if call.options == options]
+            first = next((call for call in waiting if backlogs.count(call.options) < BACKLOGS_MAX), None)
+            if first is None:
+                return []
+            self._waiting = [call for call in waiting if not call.joins(first)]
+            self._codes = [entry for entry in self._codes if entry[1] is not first.code]
+        return [call for call in waiting if call.joins(first)]
+
+    def _explain(self, batches: list[Batch]) -> None:
+        """Says why no call runs, and once what else needs attention."""
+        statuses = [batch.status for batch in batches if batch.status]
+        is_busy = any(status["running"] for status in statuses)
+        for batch in batches:
+            if batch.status and not is_busy:
+                batch.view.explain(batch.status)
+        if not self._has_warned and (warnings := [text for one in statuses for text in one.get("warnings", ())]):
+            self._has_warned = True
+            LOG.warning("%s", warnings[0])
 
     def _dispatch(self, calls: list[Call], workers: int | None) -> list[Batch]:
         if not calls:
@@ -165,11 +208,8 @@ class Executor(concurrent.futures.Executor):
         if workers is not None:
             options["parallelism"] = workers = min(workers, most)
         try:
-            started = self._start(Task(apply, options), [call.item for call in calls])
+            started = self._start(Task(apply, options), [call.item for call in calls], {}, calls[0].code)
         except Exception as error:
-            picklable = [call for call in calls if check_picklable(call)]
-            if len(picklable) < len(calls):
-                return self._dispatch(picklable, workers)
             fail((call.future for call in calls), error)
             return []
         return [Batch(started, calls, workers or most, most)]
@@ -182,6 +222,8 @@ class Batch:
         self.futures = {index: call.future for index, call in enumerate(members)}
         self.options = members[0].options
         self.has_backlog = False
+        self.status: RunStatus | None = None
+        self.view = Progress(is_quiet=True)
         self.workers = workers
         self._workers_max = workers_max
         self._calls = calls
@@ -231,7 +273,7 @@ class Batch:
 
     def _read(self) -> None:
         calls = self._calls
-        status = calls.run.look(self._heard)
+        status = self.status = calls.run.look(self._heard)
         if status is None or not self.futures:
             return
         for index, packed in calls._new_results(self._marks, status, self._marks.count(KNOWN)):
@@ -268,19 +310,12 @@ def fail(futures: Iterable[Future[Any]], error: BaseException) -> None:
             future.set_exception(error)
 
 
-def check_picklable(call: Call) -> bool:
-    """Fails a call that cannot be pickled, so that it does not fail the others."""
-    try:
-        Definitions().dump_result(call.item)
-    except Exception as error:
-        fail([call.future], error)
-        return False
-    return True
-
-
 def original_of(failure: RingRiftError) -> BaseException:
     """The function's own exception. The node's traceback becomes the last of its causes."""
     if failure.original is None:
+        for kind in (ModuleNotFoundError, ImportError):
+            if f"cannot read the function: {kind.__name__}" in failure.text:
+                return task_failure(failure.text, kind(failure.text))
         return failure
     *_, root = causes(failure.original)
     with contextlib.suppress(AttributeError):

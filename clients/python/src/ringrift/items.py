@@ -29,6 +29,19 @@ Piece = tuple[int, int, int]
 compact = json.JSONEncoder(separators=(",", ":")).encode
 
 
+class Pickled:
+    """An item that is pickled already."""
+
+    def __init__(self, chunks: list[bytes]) -> None:
+        self.chunks = chunks
+
+
+class Hashed(bytes):
+    """A chunk that knows its SHA-256."""
+
+    digest: bytes
+
+
 class Packs:
     """Uploads each pack when it is full."""
 
@@ -46,7 +59,8 @@ class Packs:
         for chunk in chunks:
             piece = fresh = (len(self.references), self._size, len(chunk))
             if len(chunk) >= SHARED_BYTES_MIN and len(used) < PACKS_OF_ITEM_MAX:
-                piece = self._shared.setdefault(hashlib.sha256(chunk).digest(), fresh)
+                digest = chunk.digest if type(chunk) is Hashed else hashlib.sha256(chunk).digest()
+                piece = self._shared.setdefault(digest, fresh)
             if piece is fresh:
                 # A generator may reuse the buffer for its next item.
                 self._open.append(bytes(chunk))
@@ -82,7 +96,7 @@ def rows_of_calls(items: Iterable[Any], definitions: Definitions, packs: Packs |
         most = ROW_ITEM_BYTES_MAX if in_rows < ROW_ITEMS_BYTES_MAX else 0
         text = compact({PLAIN: item}) if is_exact(item) else ""
         if not text or (packs and len(text) > most):
-            chunks = definitions.dump_item(item)
+            chunks = item.chunks if type(item) is Pickled else definitions.dump_item(item)
             size = checked_size(f"item {index}", chunks)
             if packs and (size > most or (size >= PACKED_BYTES_MIN and not packs.references)):
                 text, packed[index] = "", packs.add(chunks)

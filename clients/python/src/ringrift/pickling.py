@@ -14,16 +14,27 @@ import sys
 import types
 import weakref
 from collections.abc import Iterable
-from typing import IO, Any, Callable, Optional
+from typing import IO, Any, Callable, Optional, TypeVar
 
 import cloudpickle
 
+from . import closures
+
+
+class Shared:
+    """A value that travels with the definitions, so a worker loads it once."""
+
+    def __init__(self, value: Any) -> None:
+        self.value = value
+
+
 CACHED_FUNCTION = type(functools.cache(len))
-DEFINITION_TYPES = (type, types.FunctionType, CACHED_FUNCTION)
+DEFINITION_TYPES = (type, types.FunctionType, CACHED_FUNCTION, Shared)
 NUMBER_TYPES = frozenset({int, float, bool, type(None)})
 
 Numbering = Callable[[Any], Optional[int]]
 """Gives the number that stands for a definition, or `None` to pickle its code."""
+AnyPickler = TypeVar("AnyPickler", bound="Pickler")
 
 
 class Definitions:
@@ -33,18 +44,43 @@ class Definitions:
         self.known = list(known)
         self._numbers = {id(definition): number for number, definition in enumerate(self.known)}
         self._seen_once: dict[int, Any] = {}
+        self._blanks: dict[tuple[int, int], types.FunctionType] = {}
 
     def __reduce__(self) -> tuple[Any, ...]:
         return Definitions, (self.known,)
 
     def dump_item(self, item: Any) -> list[Any]:
         """Pickles an item, and adds its definitions. Each large buffer is a chunk of its own, and is not copied."""
-        return dump_flat(item) or Pickler(self._find, self._share).chunks(item)
+        return dump_flat(item) or self.item_pickler(Pickler).chunks(item)
+
+    def item_pickler(self, kind: Callable[..., AnyPickler], *, is_reused: bool = False) -> AnyPickler:
+        """A local function may hold the data of one item alone, so it is shared only once it `is_reused`."""
+
+        def is_new(function: Any) -> bool:
+            if is_reused or id(function) in self._seen_once or id(function) in self._numbers:
+                return False
+            self._seen_once[id(function)] = function
+            return True
+
+        def share(definition: Any) -> int | None:
+            is_local = type(definition) is not Shared and closures.is_local(definition)
+            if not (is_local and is_new(definition)):
+                self._add(definition)
+            return self._find(definition)
+
+        return kind(self._find, share, lambda function: None if is_new(function) else self._blank(function))
 
     def dump_function(self, function: Any) -> list[Any]:
         """Pickles the function, and then all definitions. Call it after the last item."""
-        pickler = Pickler(lambda _: None, self._add)
+        return self.extend(self.function_pickler(Pickler, function))
+
+    def function_pickler(self, kind: Callable[..., AnyPickler], function: Any) -> AnyPickler:
+        pickler = kind(lambda _: None, self._add)
         pickler.chunks(function)
+        return pickler
+
+    def extend(self, pickler: Pickler) -> list[Any]:
+        """Appends the definitions that a `function_pickler` lacks, and returns all its output."""
         count = None
         # Pickling a definition adds those that it uses.
         while count != len(self.known):
@@ -52,9 +88,12 @@ class Definitions:
             pickler.chunks(self.known.copy())
         return pickler.written
 
+    def result_pickler(self, kind: Callable[..., AnyPickler]) -> AnyPickler:
+        return kind(self._find, lambda _: None)
+
     def dump_result(self, result: Any) -> list[Any]:
         """Pickles a value on a node, where no definition can be added."""
-        return dump_flat(result) or Pickler(self._find, lambda _: None).chunks(result)
+        return dump_flat(result) or self.result_pickler(Pickler).chunks(result)
 
     def load(self, file: IO[bytes]) -> Any:
         """Reads an item or a result."""
@@ -67,14 +106,11 @@ class Definitions:
         if self._numbers.setdefault(id(definition), len(self.known)) == len(self.known):
             self.known.append(definition)
 
-    def _share(self, definition: Any) -> int | None:
-        is_closure = not isinstance(definition, type) and "<" in getattr(definition, "__qualname__", "<")
-        if is_closure and id(definition) not in self._seen_once:
-            # It may hold the data of this item alone.
-            self._seen_once[id(definition)] = definition
-        else:
-            self._add(definition)
-        return self._find(definition)
+    def _blank(self, function: types.FunctionType) -> types.FunctionType:
+        key = id(function.__code__), id(function.__globals__)
+        if key not in self._blanks:
+            self._add(self._blanks.setdefault(key, closures.blank(function)))
+        return self._blanks[key]
 
 
 def dump_flat(value: Any) -> list[Any]:
@@ -83,11 +119,11 @@ def dump_flat(value: Any) -> list[Any]:
     return [pickle.dumps(value)] if is_flat else []
 
 
-def load_function(file: IO[bytes]) -> tuple[Any, Definitions]:
+def load_function(file: IO[bytes], kind: type[pickle.Unpickler] = pickle.Unpickler) -> tuple[Any, Definitions]:
     """Reads the output of `Definitions.dump_function`. Released clients wrote only its first pickle."""
     size = file.seek(0, io.SEEK_END)
     file.seek(0)
-    unpickler = pickle.Unpickler(file)
+    unpickler = kind(file)
     function, known = unpickler.load(), []
     while file.tell() < size:
         known = unpickler.load()
@@ -95,12 +131,18 @@ def load_function(file: IO[bytes]) -> tuple[Any, Definitions]:
 
 
 class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
-    """Asks `find` about each definition, and then `add` if it cannot be imported."""
+    """Asks `find` about each definition, and then `add` if it cannot be imported. `blank` splits closures."""
 
-    def __init__(self, find: Numbering, add: Numbering) -> None:
+    def __init__(self, find: Numbering, add: Numbering, blank: Callable[[Any], Any] | None = None, **more: Any) -> None:
         self.written: list[Any] = []
-        super().__init__(types.SimpleNamespace(write=self.written.append), protocol=5)
-        self._find, self._add = find, add
+        self.modules: set[str] = set()
+        """Those that loading will import."""
+        super().__init__(types.SimpleNamespace(write=self.writer(self.written)), protocol=5, **more)
+        self._find, self._add, self._blank = find, add, blank
+
+    @staticmethod
+    def writer(written: list[Any]) -> Callable[[Any], None]:
+        return written.append
 
     def chunks(self, value: Any) -> list[Any]:
         """Pickles a value, and returns all output so far as flat buffers."""
@@ -117,19 +159,30 @@ class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
             return weakref.WeakKeyDictionary, (), None, None, iter(value.items())
         if not issubclass(type(value), DEFINITION_TYPES):
             return super().reducer_override(value)
+        if self._blank and closures.has_values(value):
+            if blank := self._blank(value):
+                return closures.blank, (blank,), closures.values_of(value), None, None, closures.fill
+            return self.reduce_definition(value)
         number = self._find(value)
         if number is None:
-            reduced = reduce_cached(value) if type(value) is CACHED_FUNCTION else super().reducer_override(value)
+            reduced = self.reduce_definition(value)
+            if reduced is NotImplemented:
+                self.modules.add(str(value.__module__))
             if reduced is NotImplemented or (number := self._add(value)) is None:
                 return reduced
         return definition, (number,)
+
+    def reduce_definition(self, value: Any) -> Any:
+        if type(value) is Shared:
+            return read_only, (value.value,)
+        return reduce_cached(value) if type(value) is CACHED_FUNCTION else super().reducer_override(value)
 
 
 class Unpickler(pickle.Unpickler):
     """Resolves the numbers of definitions."""
 
-    def __init__(self, file: IO[bytes], known: list[Any]) -> None:
-        super().__init__(file)
+    def __init__(self, file: IO[bytes], known: list[Any], buffers: Iterable[Any] | None = None) -> None:
+        super().__init__(file, buffers=buffers)
         self._known = known
 
     def find_class(self, module: str, name: str) -> Any:
@@ -140,7 +193,20 @@ class Unpickler(pickle.Unpickler):
 
 def definition(_number: int) -> Any:
     """Stands for a definition in a pickle. Only another unpickler than ours calls it."""
-    raise pickle.UnpicklingError("this value uses a class of the submitting script; read it from the result of `map`")
+    raise pickle.UnpicklingError("this value uses a class of the submitting script; read it through `client.calls`")
+
+
+def read_only(value: Any) -> Any:
+    """Locks the NumPy arrays of a shared value, also those in lists, tuples and dicts."""
+    pending, seen = [value], set()
+    while pending:
+        one = pending.pop()
+        if isinstance(one, (list, tuple, dict)) and id(one) not in seen:
+            seen.add(id(one))
+            pending.extend(one.values() if isinstance(one, dict) else one)
+        elif hasattr(type(one), "setflags"):
+            one.setflags(write=False)
+    return value
 
 
 def reduce_cached(function: Any) -> Any:

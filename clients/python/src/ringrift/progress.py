@@ -42,7 +42,7 @@ class Progress:
             if status["phase"] != "active":
                 warn_once(f"{status['run_id']}: {warning}")
         if self._is_quiet:
-            self._explain(status)
+            self.explain(status)
             return
         is_job = status["kind"] == "job"
         over = status["done"] + (status["failed"] if is_job else 0)
@@ -67,7 +67,7 @@ class Progress:
             print(line, file=sys.stderr)
             self._next_line, self._last_line = now + LINE_SECONDS, line
 
-    def _explain(self, status: RunStatus) -> None:
+    def explain(self, status: RunStatus) -> None:
         """Warns once for each reason for which nothing runs."""
         # Short tasks never count as running, and no node may hold one at this moment.
         if status["done"] + status["failed"] != self._ended:

@@ -6,7 +6,6 @@ the function prints goes to the standard error, so that it never looks like a re
 
 from __future__ import annotations
 
-import base64
 import functools
 import io
 import json
@@ -14,14 +13,18 @@ import os
 import sys
 import traceback
 import types
-import zlib
 from typing import Any, Callable, Dict, Iterable, List, Tuple
 
-from .launcher import SETTINGS_VARIABLE, VERSION, decline, take_streams
+from .isolation import Frozen
 from .pickling import Definitions, load_function
-from .values import FIRST_PACK_VARIABLE, PIECES, RETRY_VARIABLE, VARIABLE, encoded, unpack
+from .protocol import DECLINED, SETTINGS_VARIABLE, VERSION, decline, take_streams
+from .values import FIRST_PACK_VARIABLE, PIECES, RETRY_VARIABLE, VARIABLE, encoded, unpack, unsealed
 
 Call = Callable[[Dict[str, Any]], Any]
+
+
+class Declined(Exception):
+    """This node cannot load a call, and another one may."""
 
 
 def main() -> None:
@@ -33,10 +36,7 @@ def main() -> None:
         call, definitions = prepare()
     except Exception as error:
         traceback.print_exc()
-        reason = f"cannot read the function: {type(error).__name__}: {error}"
-        if isinstance(error, ImportError):
-            reason += f'; install it for {sys.executable}, or use ringrift.task(upload=".") with a requirements.txt'
-        return decline(reason, tasks, io.TextIOWrapper(replies))
+        return decline(unreadable(error), tasks, io.TextIOWrapper(replies))
     if settings.get("scratch"):
         call = functools.partial(in_scratch, call)
     attempt = None
@@ -49,15 +49,22 @@ def main() -> None:
         replies.flush()
 
 
+def unreadable(error: Exception) -> str:
+    reason = f"cannot read the function: {type(error).__name__}: {error}"
+    if isinstance(error, ImportError):
+        reason += f'; install it for {sys.executable}, or use ringrift.task(upload=".") with a requirements.txt'
+    return reason
+
+
 def opened(text: str) -> Tuple[Any, Definitions]:
     """The function from the path of its blob, or from the text of `shipping.sealed`."""
     if os.path.isabs(text):
         with open(text, "rb") as file:
             return load_function(file)
-    version, _, content = text.partition(":")
+    version = text.partition(":")[0]
     if version != VERSION:
         raise RuntimeError(f"the function comes from Python {version}, and this node has {VERSION}")
-    return load_function(io.BytesIO(zlib.decompress(base64.b64decode(content))))
+    return load_function(io.BytesIO(unsealed(text)))
 
 
 def prepare() -> Tuple[Call, Definitions]:
@@ -66,9 +73,18 @@ def prepare() -> Tuple[Call, Definitions]:
     # Plain pickle, and so multiprocessing, looks the script's definitions up there.
     sys.modules["__main__"] = script = types.ModuleType("__main__")
     vars(script).update(names_of_script(definitions), __spec__=__spec__)
+    if type(function) is Frozen:
+        function = function.open()
 
     def call(payload: Dict[str, Any]) -> Any:
-        value = function(item_of(payload, definitions) if items is None else items[payload["index"]], **fixed)
+        try:
+            item = item_of(payload, definitions) if items is None else items[payload["index"]]
+        except ImportError as error:
+            # The item of an executor has the function.
+            if function is apply:
+                raise Declined(unreadable(error)) from error
+            raise
+        value = function(item, **fixed)
         return event_loop().run_until_complete(value) if isinstance(value, types.CoroutineType) else value
 
     return call, definitions
@@ -76,7 +92,7 @@ def prepare() -> Tuple[Call, Definitions]:
 
 def names_of_script(definitions: Definitions) -> Dict[str, Any]:
     """A decorator's wrapper is pickled before the function of the same name, and takes precedence."""
-    of_script = [one for one in reversed(definitions.known) if one.__module__ == "__main__"]
+    of_script = [one for one in reversed(definitions.known) if getattr(one, "__module__", None) == "__main__"]
     return {getattr(one, "__qualname__", ""): one for one in of_script}
 
 
@@ -116,6 +132,8 @@ def answer(call: Call, task: Dict[str, Any], definitions: Definitions, retry_on:
     """The reply line with the result of a call, or with its error."""
     try:
         return [f'{{"id":"{task["id"]}","result":'.encode(), *encoded(call(task["payload"]), definitions), b"}\n"]
+    except Declined as error:
+        return [json.dumps({"id": task["id"], "error": f"{DECLINED}{error}"}).encode(), b"\n"]
     except BaseException as error:  # The function may call sys.exit.
         from .exceptions import report
 

@@ -14,13 +14,16 @@ from pathlib import Path
 from typing import Any, Callable
 
 from . import blobs, bundle
+from .attachment import Fingerprint
 from .blobs import REFERENCE, Uploads
+from .capture import Code
+from .isolation import isolated
 from .items import Packs, rows_of_calls
-from .launcher import SETTINGS_VARIABLE, VERSION
 from .pickling import Definitions
 from .problem import invalid
+from .protocol import SETTINGS_VARIABLE, VERSION
 from .snapshots import Snapshot
-from .spec import bounded, failures_of
+from .spec import bounded, failures_of, queue_of
 from .values import RETRY_VARIABLE, VARIABLE, checked_size
 
 INLINE_FUNCTION_BYTES_MAX = 8 * 1024
@@ -30,10 +33,15 @@ OLD_FUNCTION_BYTES_MAX = 48 * 1024
 
 
 class Shipment:
-    """The arguments of `Client.submit` for one `map`. `bundles` remembers earlier uploads."""
+    """The arguments of `Client.submit` for one `map`. `bundles` remembers earlier uploads.
 
-    def __init__(self, uploads: Uploads, bundles: dict[Hashable, str]) -> None:
-        self.definitions = Definitions()
+    An executor has pickled its items already, and gives their `code`.
+    """
+
+    def __init__(self, uploads: Uploads, bundles: dict[Hashable, str], code: Code | None = None) -> None:
+        self.definitions = code.definitions if code else Definitions()
+        self.fingerprint: str | None = None
+        self._code = code
         self._uploads, self._agents = uploads, uploads.agents
         self._bundles = bundles
         self._has_blobs = self._agents.takes_large_values()
@@ -45,16 +53,24 @@ class Shipment:
         items = bounded("items", items)
         numbers = items if isinstance(items, range) else None
         packs = Packs(self._uploads) if self._has_blobs else None
+        fingerprint = Fingerprint() if options.get("run_id") and not self._code else None
+        items = fingerprint.passing(items) if fingerprint else items
         rows = [] if numbers else rows_of_calls(items, self.definitions, packs)
-        env = {
-            VARIABLE: self._function(self.definitions.dump_function((function, numbers, fixed))),
-            SETTINGS_VARIABLE: json.dumps(settings_of(options)),
-            **(packs.env if packs else {}),
-            **environment_of(options),
-        }
+        pickled = self._function(self._code.function if self._code else self._dump(function, numbers, fixed))
         command = [*self._runner(options), getattr(function, "__name__", "function")]
-        job = {"command": command, "count": len(numbers or rows), "each": rows or None, "env": env, "persistent": True}
-        return {**options, **self._directory(options), **job}
+        job = {**options, **self._directory(options), "command": command, "env": environment_of(options)}
+        settings = settings_of(options)
+        if fingerprint:
+            context = job, settings, root_of(options), queue_of(options.get("queue"))
+            self.fingerprint = settings["fingerprint"] = fingerprint.end((function, numbers, fixed, context))
+        env = {VARIABLE: pickled, SETTINGS_VARIABLE: json.dumps(settings), **(packs.env if packs else {}), **job["env"]}
+        return {**job, "count": len(numbers or rows), "each": rows or None, "env": env, "persistent": True}
+
+    def _dump(self, function: Callable[..., Any], numbers: range | None, fixed: dict[str, Any]) -> list[Any]:
+        # Without blobs, nodes use their installed runner, which may be an older one.
+        if self._has_blobs:
+            function, fixed = isolated(function, fixed, self.definitions)
+        return self.definitions.dump_function((function, numbers, fixed))
 
     def _function(self, chunks: list[Any]) -> str:
         if checked_size("function", chunks) > INLINE_FUNCTION_BYTES_MAX and self._has_blobs:

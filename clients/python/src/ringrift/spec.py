@@ -83,6 +83,11 @@ def folder_of(cwd: Union[str, "os.PathLike[str]", None], scratch: bool, upload: 
     return None if scratch else os.path.abspath(cwd or ".")
 
 
+def queue_of(queue: Optional[str]) -> str:
+    """The queue of a run, as the command line chooses it."""
+    return (os.environ.get("RINGRIFT_QUEUE") or "default") if queue is None else queue
+
+
 def patterns_of(output: Union[str, Sequence[str], None]) -> Optional[List[str]]:
     """Output patterns, from one or from a list."""
     patterns = [output] if isinstance(output, (str, os.PathLike)) else output or ()

@@ -7,9 +7,9 @@ import time
 
 from . import blobs
 from .agents import Agents
-from .launcher import SETTINGS_VARIABLE
 from .problem import RingRiftError
 from .progress import LOG
+from .protocol import SETTINGS_VARIABLE
 from .wire import Provenance, RunStatus
 
 

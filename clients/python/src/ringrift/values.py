@@ -8,6 +8,7 @@ import contextlib
 import io
 import itertools
 import json
+import zlib
 from typing import Any, Dict, List
 
 from .pickling import Definitions
@@ -75,6 +76,11 @@ def unpack(packed: Dict[str, Any], definitions: Definitions) -> Any:
     if PICKLED in packed:
         return definitions.load(io.BytesIO(base64.b64decode(packed[PICKLED])))
     return packed.get(PLAIN)
+
+
+def unsealed(text: str) -> bytes:
+    """The pickle in the text of `shipping.sealed`."""
+    return zlib.decompress(base64.b64decode(text.partition(":")[2]))
 
 
 def checked_size(name: str, chunks: List[Any]) -> int:

@@ -11,7 +11,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from ..launcher import take_streams
+from ..protocol import take_streams
 from . import source
 from .request import request_of
 from .serving import report, serve

@@ -17,7 +17,7 @@ def main() -> None:
             os.environ["PATH"] = os.pathsep.join([os.path.dirname(program), *os.get_exec_path()])
             os.execv(program, [program, *sys.argv])
     if sys.hexversion < 0x03090000:
-        from ringrift.launcher import decline
+        from ringrift.protocol import decline
 
         return decline(f"a Training needs Python 3.9 or later, and {sys.executable} is older", sys.stdin, sys.stdout)
     from ringrift.loop import __main__ as command

@@ -11,8 +11,8 @@ import traceback
 from pathlib import Path
 from typing import Any
 
-from ..launcher import decline, take_streams
 from ..problem import RingRiftError
+from ..protocol import decline, take_streams
 from . import source
 from .roles import Roles
 

@@ -1,0 +1,47 @@
+"""Splits a closure into its code, which calls share with its globals, and its values, which each call gets anew."""
+
+from __future__ import annotations
+
+import contextlib
+import types
+from typing import Any
+
+ATTRIBUTES = ("__defaults__", "__kwdefaults__", "__dict__", "__annotations__", "__doc__", "__name__", "__qualname__")
+Values = tuple[dict[int, Any], dict[str, Any]]
+
+
+def is_local(definition: Any) -> bool:
+    """Whether it is a lambda, or a function that another one has defined."""
+    return not isinstance(definition, type) and "<" in getattr(definition, "__qualname__", "<")
+
+
+def has_values(function: Any) -> bool:
+    if type(function) is not types.FunctionType or not is_local(function):
+        return False
+    return bool(function.__closure__ or function.__defaults__ or function.__kwdefaults__)
+
+
+def blank(function: types.FunctionType) -> types.FunctionType:
+    """A function with the same code and globals, and without values."""
+    cells = tuple(types.CellType() for _ in function.__code__.co_freevars)
+    copy = types.FunctionType(function.__code__, function.__globals__, None, None, cells)
+    # Under this name it is neither local nor importable.
+    copy.__qualname__ = "blank closure"
+    return copy
+
+
+def values_of(function: types.FunctionType) -> Values:
+    cells = {}
+    for at, cell in enumerate(function.__closure__ or ()):
+        # A variable may be unbound.
+        with contextlib.suppress(ValueError):
+            cells[at] = cell.cell_contents
+    return cells, {name: value for name in ATTRIBUTES if (value := getattr(function, name))}
+
+
+def fill(function: Any, values: Values) -> None:
+    cells, attributes = values
+    for at, value in cells.items():
+        function.__closure__[at].cell_contents = value
+    for name, value in attributes.items():
+        setattr(function, name, value)
