@@ -157,6 +157,7 @@ fn item(work_id: &str, work_type: &str, config: Value, timeout_seconds: f64) -> 
         deadline: None,
         run_id: None,
         engines_key: None,
+        reuse_key: None,
         files: Vec::new(),
         workspace_key: None,
         source: None,

@@ -517,6 +517,9 @@ pub struct RunQuery {
     /// Seconds to wait for the end of the run. After them the reply shows it as it is.
     #[serde(default)]
     pub wait_seconds: f64,
+    /// The wait for a Job also ends once `done` plus `failed` differs from this number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settled: Option<u64>,
 }
 
 /// Query of `GET /runs`.

@@ -18,13 +18,13 @@ pub struct TrainingPart {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct ProgramsQuery {
-    /// The `training.programs_key` of a claimed item.
+    /// The `training.programs_key` or `reuse_key` of a claimed item.
     pub key: String,
 }
 
 /// Reply of `GET /work/programs`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ProgramsNeeded {
-    /// False once the Training is complete, paused or deleted.
+    /// False once the Training is complete, paused or deleted, or no Job with that key is recent.
     pub needed: bool,
 }

@@ -241,6 +241,9 @@ pub struct WorkItem {
     /// In a claim: present if its run belongs to a Training.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub training: Option<Box<TrainingPart>>,
+    /// In a claim: present if its program may serve other Jobs with this key. It comes and goes with the program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reuse_key: Option<String>,
     /// In a claim: whether the worker must also replace references to data that are only a part of a text.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub embedded_data: bool,

@@ -226,6 +226,7 @@ async fn prepare_first(
 ) -> Result<Prepared, ItemEnd> {
     let with_references = data::is_used(&item).then(|| item.config.clone());
     let mut prepared = task::prepare(held.work_id, item, begun, &held.holding, shared).await?;
+    prepared.equip_resident(shared.runners);
     if let Some(config) = with_references {
         prepared.item.config = config;
     }

@@ -25,6 +25,7 @@ impl ClaimedItem {
         for mut item in items {
             let program = all.last_mut().filter(|_| lacks_program(&item)).map(|before| {
                 item.source.clone_from(&before.item.source);
+                item.reuse_key.clone_from(&before.item.reuse_key);
                 Arc::clone(
                     before.program.0.get_or_insert_with(|| Arc::new(before.item.config.clone())),
                 )

@@ -24,6 +24,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
 const REPLY_BYTES_MAX: u64 = 256 * 1024;
 /// An interpreter is asked for its module path again after this time. Its packages are listed afresh for each report.
 const INTERPRETER_TTL: Duration = Duration::from_secs(60);
+/// Shorter than an edit and a commit take.
+const GIT_TTL: Duration = Duration::from_secs(1);
 /// The variables that choose an interpreter and its modules begin with these.
 const PYTHON_VARIABLES: [&str; 7] =
     ["PATH", "PY", "HOME", "VIRTUAL_ENV", "CONDA", "UV_", "RINGRIFT_LOCAL"];
@@ -158,7 +160,7 @@ fn python_of(Attempt { argv, env, cwd, .. }: &Attempt) -> PathBuf {
 }
 
 /// The state of the repository that a task runs in. Untracked files do not count, since tasks write their results there.
-pub(crate) async fn git_state(attempt: &Attempt) -> Option<GitState> {
+async fn git_state(attempt: &Attempt) -> Option<GitState> {
     let cwd = PathBuf::from(attempt.cwd.as_ref()?);
     spawn_blocking(move || ringrift_snapshot::git::top_of(&cwd).map(drop)).await.ok()??;
     let arguments = [
@@ -176,6 +178,33 @@ pub(crate) async fn git_state(attempt: &Attempt) -> Option<GitState> {
         commit: commit.to_owned(),
         dirty: status.lines().any(|it| !it.starts_with('#')),
     })
+}
+
+/// The last state of a checkout. An executor may start a hundred runs a second.
+#[derive(Debug, Default)]
+pub(crate) struct RecentGit {
+    /// A reuse key and a directory.
+    key: (Option<String>, Option<String>),
+    asked: Duration,
+    state: Option<GitState>,
+}
+
+impl RecentGit {
+    pub(crate) async fn state(
+        recent: &Mutex<Self>,
+        attempt: &Attempt,
+        reuse_key: Option<String>,
+        now: Duration,
+    ) -> Option<GitState> {
+        let (key, known) = ((reuse_key, attempt.cwd.clone()), recent.lock().await);
+        if key.0.is_some() && known.key == key && now < known.asked + GIT_TTL {
+            return known.state.clone();
+        }
+        drop(known);
+        let state = git_state(attempt).await;
+        *recent.lock().await = Self { key, asked: now, state: state.clone() };
+        state
+    }
 }
 
 /// Runs a program with the task's user, variables and directory.

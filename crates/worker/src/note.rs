@@ -21,6 +21,9 @@ pub(super) struct Note {
     pub(super) work_type: String,
     /// Whether the item belongs to a run.
     pub(super) is_of_run: bool,
+    /// Its run, if the program may reply with bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) run_of_bytes: Option<String>,
     /// The number of the attempt, from 1.
     pub(super) attempt: u32,
     pub(super) timeout: Duration,
@@ -64,6 +67,7 @@ mod tests {
         let text = r#"{"work_id":42,"token":"0.3.1042.7","work_type":"process","is_of_run":true,"attempt":1,
             "timeout":{"secs":600,"nanos":0},"begun":{"secs":9,"nanos":5},"scratch":"/spool/attempts/w42"}"#;
         let note = Note {
+            run_of_bytes: None,
             work_id: WorkId(42),
             token: "0.3.1042.7".to_owned(),
             work_type: "process".to_owned(),

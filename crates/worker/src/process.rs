@@ -18,6 +18,7 @@
 //! user, so it can kill or stop its supervisor.
 
 mod batch;
+pub(crate) mod bytes;
 mod captured;
 mod checkpoint;
 mod child;
@@ -28,6 +29,7 @@ mod interruption;
 pub(crate) mod object;
 mod pod_memory;
 mod reply;
+pub(crate) mod reuse;
 mod successor;
 mod supervisor;
 mod trash;
@@ -125,7 +127,7 @@ pub struct Attempt {
     pub note: Vec<u8>,
     /// The checkpoint that it starts with, and the way of those that it stores.
     pub checkpoint: CheckpointLink,
-    /// `None` outside a Training.
+    /// `None` outside a Training, unless its Job asks for reuse.
     pub training: Option<OfTraining>,
 }
 
@@ -374,7 +376,7 @@ async fn supervise(
     }
     if finished.ending == Ending::PodFull {
         // The next attempt must not share the pod with idle programs.
-        attempt.supervisors.yield_slots(0).await;
+        attempt.supervisors.yield_slots(0, None).await;
     }
     finished
 }

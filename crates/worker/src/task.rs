@@ -80,6 +80,7 @@ pub(super) struct Runners {
     data: Option<Arc<dyn TaskData>>,
     stand_in: Option<Arc<dyn StandIn>>,
     copy_budget: CopyBudget,
+    packs: large::ResultPacks,
     environments: EnvironmentReports,
 }
 
@@ -123,6 +124,7 @@ impl Runners {
             data: config.data.clone(),
             stand_in: config.stand_in.clone(),
             copy_budget: CopyBudget::default(),
+            packs: large::ResultPacks::new(),
             environments: EnvironmentReports::default(),
         }
     }
@@ -139,11 +141,11 @@ impl Runners {
         [Some(PROCESS), pair].into_iter().flatten().map(ToOwned::to_owned).collect()
     }
 
-    /// Ends idle programs of Trainings when other work has taken their slots. `free` slots are left.
+    /// Ends idle residents when other work has taken their slots. `free` slots are left.
     pub(super) async fn make_way_for(&self, item: &work::WorkItem, free: usize) {
-        if item.training.as_ref().is_none_or(|part| part.programs_key.is_none()) {
-            self.supervisors.yield_slots(free).await;
-        }
+        let reusing = item.reuse_key.as_deref().map(process::reuse::part);
+        let training = item.training.as_deref().filter(|it| it.programs_key.is_some());
+        self.supervisors.yield_slots(free, training.or(reusing.as_ref())).await;
     }
 
     /// The attempt that the note is about, as far as it matters after its start.
@@ -316,11 +318,8 @@ pub(super) async fn run(
     holding: Holding,
     context: TaskContext<'_>,
 ) -> ItemEnd {
-    let in_use = context.runners.workspaces.pin(&prepared.note.workspaces);
-    if let Some(training) = &mut prepared.attempt.training {
-        training.gpu_milli = prepared.item.devices.iter().map(|it| milli(it.part)).sum();
-        training.pins.push(Arc::new((in_use.clone(), prepared.pins.clone())));
-    }
+    let _in_use = context.runners.workspaces.pin(&prepared.note.workspaces);
+    prepared.equip_resident(context.runners);
     let Prepared { item, attempt, note: Note { work_id, .. }, .. } = &mut prepared;
     tracing::debug!(%work_id, work_type = item.work_type, "attempt started");
     let deadline = holding.deadline(context.reporter.timing());

@@ -47,7 +47,7 @@ impl WarmRuns {
         }
         let mut runs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let key = item.training.as_ref().and_then(|part| part.programs_key.as_ref());
-        let id = key.or(item.run_id.as_ref());
+        let id = key.or(item.reuse_key.as_ref()).or(item.run_id.as_ref());
         let known =
             runs.iter().position(|run| run.id.as_ref() == id).and_then(|at| runs.remove(at));
         let run =

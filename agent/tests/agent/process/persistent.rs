@@ -224,7 +224,7 @@ async fn each_role_of_a_training_keeps_one_program_for_each_free_slot() {
     }
     wait_until(|| !is_there(pids[1])).await;
     for (free, alive) in [(2, [true; 3]), (1, [true, false, true]), (0, [false; 3])] {
-        bench.supervisors.yield_slots(free).await;
+        bench.supervisors.yield_slots(free, None).await;
         assert_eq!([0, 2, 3].map(|at| is_there(pids[at])), alive, "{free} free slots");
     }
 }

@@ -107,7 +107,8 @@ pub(crate) async fn programs(
     State(requests): State<Arc<Requests>>,
     UrlQuery(ProgramsQuery { key }): UrlQuery<ProgramsQuery>,
 ) -> Answer<ProgramsNeeded> {
-    let needed = requests.view(|machine| machine.needs_programs(&key)).await?;
+    let needed =
+        requests.view(|machine| machine.needs_programs(&key, requests.clock.wall())).await?;
     Ok(Json(ProgramsNeeded { needed }))
 }
 

@@ -254,15 +254,25 @@ pub(crate) async fn name(
     visible(&app, blob, own_queue()).await
 }
 
+#[derive(serde::Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ContentQuery {
+    /// The first byte to send.
+    offset: Option<u64>,
+    /// The most bytes to send.
+    length: Option<u64>,
+}
+
 /// The bytes of a blob. This agent keeps a copy if it has room. The stream breaks off at a damaged block.
 #[utoipa::path(
     get, path = "/data/{digest}/content", operation_id = "data_content", tag = "data",
-    params(("digest" = String, Path, description = "The blob.")),
+    params(("digest" = String, Path, description = "The blob."), ContentQuery),
     responses((status = 200, body = String, content_type = "application/octet-stream"), (status = "default", body = Problem))
 )]
 pub(crate) async fn content(
     State(app): State<AppState>,
     Path(text): Path<String>,
+    UrlQuery(ContentQuery { offset, length }): UrlQuery<ContentQuery>,
 ) -> Result<Response, Failure> {
     let id = digest(&text)?;
     if let Some(queue) = own_queue() {
@@ -272,7 +282,11 @@ pub(crate) async fn content(
             .await
             .map_err(passed_on)?;
     }
-    Ok(octets(Body::from_stream(app.port.data.content(id).await?)))
+    let content = match offset.or(length) {
+        None => app.port.data.content(id).await?,
+        Some(_) => app.port.data.part(id, offset.unwrap_or(0), length.unwrap_or(u64::MAX)).await?,
+    };
+    Ok(octets(Body::from_stream(content)))
 }
 
 /// Lets a node fetch a copy of a blob, without its parts.

@@ -232,15 +232,29 @@ pub(crate) fn statuses<'a>(
 pub(crate) async fn get(
     State(requests): State<Arc<Requests>>,
     Path(run_id): Path<String>,
-    UrlQuery(RunQuery { wait_seconds }): UrlQuery<RunQuery>,
+    UrlQuery(RunQuery { wait_seconds, settled }): UrlQuery<RunQuery>,
 ) -> Answer<RunStatus> {
     let id = convert::id("run_id", &run_id)?;
     let wait = convert::wait("wait_seconds", wait_seconds)?;
     if !wait.is_zero() {
         let _place = requests.place_to_wait()?;
-        until_ended(&requests, &id, wait).await?;
+        tokio::select! {
+            ended = until_ended(&requests, &id, wait) => ended?,
+            moved = until_settled(&requests, &id, settled), if settled.is_some() => moved?,
+        }
     }
     status_of(&requests, id).await
+}
+
+/// Waits until the number of a Job's done and failed tasks is not the `known` one.
+async fn until_settled(requests: &Requests, id: &RunId, known: Option<u64>) -> Result<(), Failure> {
+    let replica = requests.replica()?;
+    let count = |machine: &Machine| {
+        machine.run(id).map(|it| u64::from(it.ledger.tasks_done) + it.failures_count)
+    };
+    let mut applied = replica.applied();
+    while replica.read(count) == known && applied.changed().await.is_ok() {}
+    Ok(())
 }
 
 /// Waits until a run has ended, but no longer than `wait`.

@@ -24,7 +24,7 @@ impl Run {
         let writes = words.iter().any(|word| word.blob().is_none())
             || !self.spec.program().workspace.output.is_empty();
         self.ledger.tasks.done.iter().flat_map(move |(index, end)| {
-            let stored = StoredResult::in_record(&end.text).map(|result| result.blob);
+            let stored = StoredResult::blob_in(&end.text);
             let outputs = BlobId::all_in(if writes { &end.text } else { "" });
             stored.into_iter().chain(outputs).map(move |blob| (index, blob))
         })

@@ -227,6 +227,7 @@ pub fn claimed_items(
         let before = items[..at].last().filter(|_| programs_once);
         let short = before.and_then(|before| config::without_program(machine, before, item));
         let source = short.is_none().then(|| provenance::claimed(machine, item)).flatten();
+        let reuse_key = short.is_none().then(|| warm::reuse_key(machine, item)).flatten();
         let config = short.unwrap_or_else(|| {
             let config = config::render(machine, item);
             embedded_data = Placement::Anywhere.is_in(config.json())
@@ -241,6 +242,7 @@ pub fn claimed_items(
             embedded_data,
             source,
             training,
+            reuse_key,
             files,
             ..with_config(machine, item, config)
         }
@@ -303,6 +305,7 @@ fn with_config(machine: &Machine, item: &Item, config: ExactJson) -> work::WorkI
         deadline: lease.map(|lease| unix_seconds(lease.deadline)),
         run_id: item.origin().map(|origin| origin.run.to_string()),
         engines_key: config::engines_key(machine, item),
+        reuse_key: None,
         files: Vec::new(),
         workspace_key: config::workspace_key(machine, item),
         source: None,

@@ -64,12 +64,24 @@ pub struct StoredResult {
 impl StoredResult {
     /// The name of the field.
     pub const FIELD: &str = "ringrift-result";
+    /// The field with the place of a result that is not JSON, such as a pickle. Readers get only that address.
+    pub const BYTES_FIELD: &str = "ringrift-bytes";
 
     /// The address in the JSON text of a task's record, if it has one.
     #[must_use]
     pub fn in_record(record: &str) -> Option<Self> {
-        let (address, _) = record.split_once("\"ringrift-result\":\"")?.1.split_once('"')?;
-        Self::parse(address)
+        Self::after("\"ringrift-result\":\"", record)
+    }
+
+    /// The blob with the result of a task, in either form.
+    #[must_use]
+    pub fn blob_in(record: &str) -> Option<BlobId> {
+        let of_bytes = || Self::after("\"ringrift-bytes\":\"", record);
+        Some(Self::in_record(record).or_else(of_bytes)?.blob)
+    }
+
+    fn after(start: &str, record: &str) -> Option<Self> {
+        Self::parse(record.split_once(start)?.1.split_once('"')?.0)
     }
 
     /// Reads the text that `Display` writes.
@@ -104,5 +116,8 @@ mod tests {
         let record = format!(r#"{{"loss":1,"{}":"{stored}"}}"#, StoredResult::FIELD);
         assert_eq!(StoredResult::in_record(&record), Some(stored));
         assert_eq!(StoredResult::in_record(r#"{"ringrift-result":"a:1:2"}"#), None);
+        let bytes = record.replace(StoredResult::FIELD, StoredResult::BYTES_FIELD);
+        assert_eq!(StoredResult::in_record(&bytes), None);
+        assert_eq!([record, bytes].map(|it| StoredResult::blob_in(&it)), [Some(stored.blob); 2]);
     }
 }

@@ -14,6 +14,10 @@ use crate::time::Span;
 
 /// The agents set the variables whose names begin so, such as `RINGRIFT_INDEX`.
 pub const AGENTS_VARIABLES: &str = "RINGRIFT_";
+/// The Python client passes its settings in variables whose names end so.
+pub const CLIENTS_VARIABLES: &str = "_OF_RINGRIFT";
+/// Jobs of one queue with the same value in this variable share their persistent programs.
+pub const REUSE_VARIABLE: &str = "REUSE_OF_RINGRIFT";
 /// A variable with the value `ringrift-secret:wandb` gets the text of the secret `wandb` on its node.
 pub const SECRET: &str = "ringrift-secret:";
 

@@ -192,7 +192,9 @@ impl Underway {
             supervise(attempt, Child::new(self.0, attempt), deadline.clone(), stop.as_mut()).await;
         // The program may have ended before it read the task.
         if matches!(finished.ending, Ending::NotStarted { .. }) {
-            return Box::pin(run(attempt, deadline, stop)).await;
+            // Its line may lack the variables that a program of another Job would need.
+            let training = attempt.training.clone().filter(|_| !attempt.is_reusing());
+            return Box::pin(run(&Attempt { training, ..attempt.clone() }, deadline, stop)).await;
         }
         finished
     }

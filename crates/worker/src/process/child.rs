@@ -30,7 +30,7 @@ impl Child {
             ending: None,
             captured: Captured::default(),
             is_asked: false,
-            keeps_non_finite: attempt.training.is_some(),
+            keeps_non_finite: attempt.training.is_some() && !attempt.is_reusing(),
         }
     }
 
@@ -133,10 +133,14 @@ impl Child {
                 attempt.supervisors.put_back(self.supervisor);
             }
             // An error may last, as those of CUDA do, and no later run would replace this process.
-            Some(Ending::Failed { .. }) if self.supervisor.is_own() && attempt.keeps_programs() => {
+            Some(Ending::Failed { .. } | Ending::Oversized { .. })
+                if self.supervisor.is_own()
+                    && attempt.keeps_programs()
+                    && !attempt.is_reusing() =>
+            {
                 drop(self.supervisor.order(&Order::Kill).await);
             }
-            Some(Ending::Done { .. } | Ending::Failed { .. })
+            Some(Ending::Done { .. } | Ending::Failed { .. } | Ending::Oversized { .. })
                 if self.supervisor.is_own() && !self.is_asked =>
             {
                 attempt.supervisors.keep_idle(attempt, self.supervisor);

@@ -1,6 +1,6 @@
 //! The persistent programs that wait for a task, and which of them must make room.
 //!
-//! Ordinary ones end by themselves after a minute. The *residents*, which belong to a Training, stay for as long as
+//! Ordinary ones end by themselves after a minute. The *residents*, of a Training or of reusing Jobs, stay for as long as
 //! their deadline is renewed.
 
 use std::any::Any;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use ringrift_wire::warm::TrainingPart;
 
-use super::Attempt;
+use super::{Attempt, reuse};
 use crate::gpus;
 
 /// Idle residents for each slot: the players and judges of two Trainings.
@@ -37,6 +37,7 @@ pub(super) struct ProgramKey {
     memory_mib: u32,
     cpu_milli: u32,
     gpu_milli: Option<u32>,
+    reuse_key: Option<String>,
 }
 
 impl ProgramKey {
@@ -48,12 +49,15 @@ impl ProgramKey {
             memory_mib: attempt.memory_mib,
             cpu_milli: attempt.cpu_milli,
             gpu_milli: attempt.training.as_ref().map(|it| it.gpu_milli),
+            reuse_key: attempt.reuse_key().map(str::to_owned),
         }
     }
 
     pub(super) fn is_of(&self, attempt: &Attempt) -> bool {
-        let Self { argv, env, cwd, memory_mib, cpu_milli, gpu_milli } = self;
-        (argv, env, cwd) == (&attempt.argv, &attempt.env, &attempt.cwd)
+        let Self { argv, env, cwd, memory_mib, cpu_milli, gpu_milli, reuse_key } = self;
+        (argv, cwd, reuse_key.as_deref()) == (&attempt.argv, &attempt.cwd, attempt.reuse_key())
+            && (*env == attempt.env
+                || reuse_key.is_some() && reuse::lasting(env).eq(reuse::lasting(&attempt.env)))
             && (*memory_mib, *cpu_milli) == (attempt.memory_mib, attempt.cpu_milli)
             && *gpu_milli == attempt.training.as_ref().map(|it| it.gpu_milli)
     }
@@ -132,9 +136,11 @@ impl<L> IdlePrograms<L> {
     }
 
     /// Takes the oldest residents until those that compete have one of the `free` slots each.
-    pub(super) fn take_beyond(&mut self, free: usize) -> Vec<L> {
+    pub(super) fn take_beyond(&mut self, free: usize, claimant: Option<&TrainingPart>) -> Vec<L> {
         let next = || {
-            let mut residents = self.programs.iter().filter(|it| it.resident.is_some());
+            let mut residents = self.programs.iter().filter(|it| {
+                it.resident.as_ref().is_some_and(|it| reuse::yields(&it.part, claimant))
+            });
             let at =
                 residents.find_map(|one| self.oldest_beyond(free, |it| it.competes_with(one)))?;
             Some(self.programs.remove(at).supervisor)

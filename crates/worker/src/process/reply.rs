@@ -6,7 +6,7 @@ use ringrift_spec::limits::RESULT_BYTES_MAX;
 use ringrift_wire::exact::ExactJson;
 use serde::Deserialize;
 
-use super::{Ending, object};
+use super::{Ending, bytes, object};
 
 #[derive(Deserialize)]
 struct Line {
@@ -27,6 +27,9 @@ pub(super) fn read(line: &[u8]) -> Ending {
     // The supervisor cuts a long line before its end.
     if line.len() > RESULT_BYTES_MAX && !line.ends_with(b"\n") {
         return Ending::Oversized { line: None };
+    }
+    if bytes::is_reply(line) {
+        return Ending::Oversized { line: Some(line.to_vec()) };
     }
     match object::parse(line) {
         Ok(Line { error: Some(error), retry, result: _ }) => Ending::Failed { error, retry },

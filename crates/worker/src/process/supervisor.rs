@@ -11,6 +11,7 @@ use std::time::Duration;
 use ringrift_embedded::Embedded;
 use ringrift_supervisor::{Inbox, Order, Report, Successor, pack};
 use ringrift_system::clock::since_boot;
+use ringrift_wire::warm::TrainingPart;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
@@ -166,9 +167,10 @@ impl Supervisors {
         }
     }
 
-    /// Ends the idle residents that have no slot any more, since other work leaves only so many free.
-    pub async fn yield_slots(&self, free: usize) {
-        let displaced = self.idle().take_beyond(free);
+    /// Ends the idle residents that have no slot any more, since other work leaves only so many free. That work is
+    /// the `claimant` if it keeps programs too.
+    pub async fn yield_slots(&self, free: usize, claimant: Option<&TrainingPart>) {
+        let displaced = self.idle().take_beyond(free, claimant);
         end_all(displaced).await;
     }
 

@@ -1,5 +1,6 @@
 //! Turns the config of an item into the command, environment and input of an attempt.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,9 @@ use crate::gpus::GpuAccess;
 use crate::note::Note;
 use crate::process::{Attempt, Interruption};
 use crate::{games, secrets, threads};
+
+/// A Job with this variable would like to reply with bytes.
+const BYTES_VARIABLE: &str = "BYTES_OF_RINGRIFT";
 
 impl Runners {
     /// The program of an item, and its standard input. The program is persistent if it has a payload.
@@ -87,6 +91,7 @@ impl Runners {
             token: token.to_owned(),
             work_type: item.work_type.clone(),
             is_of_run: item.run_id.is_some(),
+            run_of_bytes: self.offer_bytes(item, &mut env),
             attempt: item.last_start().saturating_add(1),
             timeout,
             begun: now,
@@ -102,7 +107,6 @@ impl Runners {
             outputs,
         };
         let (memory_mib, cpu_milli) = (item.memory_mib, milli(item.cpu));
-        let is_awaited = reserves(item);
         let user = self.user.as_ref().map(|user| user.numbers.clone());
         let attempt = Attempt {
             argv,
@@ -113,10 +117,22 @@ impl Runners {
             memory_mib,
             cpu_milli,
             user,
-            is_awaited,
+            is_awaited: reserves(item),
             ..self.noted(&note)
         };
         Ok((attempt, note))
+    }
+
+    /// Tells a runner of Python functions that it may reply with bytes. Returns the run in that case.
+    fn offer_bytes(
+        &self,
+        item: &work::WorkItem,
+        env: &mut BTreeMap<String, String>,
+    ) -> Option<String> {
+        // A cluster that sends no `source` would not retain their blobs.
+        let is_possible = item.source.is_some() && self.data.is_some();
+        "accepted".clone_into(env.get_mut(BYTES_VARIABLE).filter(|_| is_possible)?);
+        item.run_id.clone()
     }
 
     fn variables_of_task(

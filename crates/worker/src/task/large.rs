@@ -1,12 +1,14 @@
 //! Stores a result that is too large for the log as a blob. The cluster gets its address and its short fields.
 
 mod json;
+mod packs;
 
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek as _};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
+use ringrift_spec::data::BlobId;
 use ringrift_spec::job::blobs::StoredResult;
 use ringrift_spec::limits::{PAIR_REPORT_BYTES_MAX, RESULT_BYTES_MAX, STORED_RESULT_BYTES_MAX};
 use ringrift_spec::program::work_type::PAIR;
@@ -15,6 +17,8 @@ use ringrift_wire::exact::{ExactJson, Fields};
 use ringrift_wire::pair::WARM_REPORT_FIELD;
 
 use self::json::{CopyError, JsonCopy};
+use self::packs::ByteReply;
+pub(super) use self::packs::ResultPacks;
 use super::TaskContext;
 use crate::games;
 use crate::note::Note;
@@ -46,7 +50,7 @@ pub(super) async fn store(
 }
 
 async fn record(
-    line: Option<Vec<u8>>,
+    mut line: Option<Vec<u8>>,
     result_file: Option<File>,
     note: &Note,
     secrets: Option<&TaskSecrets>,
@@ -60,6 +64,17 @@ async fn record(
         .spool
         .log_path(note.work_id, note.attempt)
         .with_extension(LONG_LINE_EXTENSION);
+    if let Some(run) = &note.run_of_bytes {
+        let path = path.clone();
+        let finding =
+            tokio::task::spawn_blocking(move || (ByteReply::find(&mut line, &path), line));
+        let reply;
+        (reply, line) = finding.await.map_err(io::Error::from)?;
+        if let Some(reply) = reply {
+            let address = context.runners.packs.store(run, reply, context).await?.to_string();
+            return Ok(serde_json::json!({ StoredResult::BYTES_FIELD: address }).into());
+        }
+    }
     let keeps_non_finite = result_file.is_some() || note.training.is_some();
     let copying = tokio::task::spawn_blocking(move || {
         copy(line, result_file, &path, hidden, is_reply, keeps_non_finite)
@@ -122,13 +137,22 @@ async fn upload(
     mut fields: Fields,
     context: TaskContext<'_>,
 ) -> Result<ExactJson, CopyError> {
-    let data = context.runners.data.as_ref().ok_or(CopyError::TooLong(RESULT_BYTES_MAX as u64))?;
-    for blob in data.outputs(vec![file.into()]).await.map_err(io::Error::other)? {
-        context.reporter.retain(blob).await.map_err(io::Error::other)?;
-        let address = StoredResult { blob, at: 0, bytes }.to_string();
-        fields.insert(StoredResult::FIELD.to_owned(), ExactJson::of(&address));
-    }
+    context.runners.data.as_ref().ok_or(CopyError::TooLong(RESULT_BYTES_MAX as u64))?;
+    let address = StoredResult { blob: store_file(file, context).await?, at: 0, bytes };
+    fields.insert(StoredResult::FIELD.to_owned(), ExactJson::of(&address.to_string()));
     Ok(ExactJson::of(&fields))
+}
+
+async fn store_file(file: File, context: TaskContext<'_>) -> io::Result<BlobId> {
+    let data = context.runners.data.as_ref().ok_or(io::ErrorKind::Unsupported)?;
+    let blob = data
+        .outputs(vec![file.into()])
+        .await
+        .map_err(io::Error::other)?
+        .pop()
+        .ok_or(io::ErrorKind::NotFound)?;
+    context.reporter.retain(blob).await.map_err(io::Error::other)?;
+    Ok(blob)
 }
 
 fn unnamed_file(path: &Path) -> io::Result<File> {

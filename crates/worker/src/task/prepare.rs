@@ -1,5 +1,6 @@
 //! Gets all that an attempt needs from its node: data, folder and secrets.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_spec::id::WorkId;
@@ -8,8 +9,8 @@ use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 
 use super::{
-    ItemEnd, Prepared, Runners, TaskContext, directory, give_up, leave_to_others, line, provenance,
-    start_of_reply,
+    ItemEnd, Prepared, Runners, TaskContext, directory, give_up, leave_to_others, line, milli,
+    provenance, start_of_reply,
 };
 use crate::data::{self, InputError, Outputs};
 use crate::lease::Holding;
@@ -76,6 +77,16 @@ pub(crate) async fn prepare(
 }
 
 impl Prepared {
+    /// Records what its program holds if that stays as a resident.
+    pub(crate) fn equip_resident(&mut self, runners: &Runners) {
+        if let Some(resident) = &mut self.attempt.training {
+            resident.gpu_milli = self.item.devices.iter().map(|it| milli(it.part)).sum();
+            resident
+                .pins
+                .push(Arc::new((runners.workspaces.pin(&self.note.workspaces), self.pins.clone())));
+        }
+    }
+
     /// Prepares another task of the same persistent program. The caller has checked that it has no data of its own and reserves
     /// nothing. Such a program has a `cwd`, so no task has a temporary folder.
     pub(crate) fn again_for(
@@ -126,6 +137,9 @@ async fn with_secrets(
                 prepared = Box::pin(directory::enter(prepared, holding, context)).await?;
             }
             provenance::record(&mut prepared, context).await;
+            if let Some(key) = &prepared.item.reuse_key {
+                prepared.attempt.reuse(key);
+            }
             return Ok(prepared);
         }
         Err(fault) => fault,

@@ -1,7 +1,7 @@
 //! Reports this node's environment before its first task of a run, and again if it changes.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::FutureExt as _;
@@ -10,7 +10,7 @@ use ringrift_spec::program::work_type::PAIR;
 use ringrift_wire::provenance::{AttemptNews, Environment};
 
 use super::{Prepared, TaskContext};
-use crate::environment::{self, Interpreters};
+use crate::environment::{Interpreters, RecentGit};
 
 /// A task that starts this long after the last look at the environment causes another one.
 const RECHECK_AFTER: Duration = Duration::from_secs(60);
@@ -36,6 +36,7 @@ type LookKey = (u64, String, Option<String>);
 pub(super) struct EnvironmentReports {
     looks: Mutex<BTreeMap<LookKey, Look>>,
     interpreters: Interpreters,
+    git: Arc<tokio::sync::Mutex<RecentGit>>,
 }
 
 pub(super) async fn record(prepared: &mut Prepared, context: TaskContext<'_>) {
@@ -85,6 +86,8 @@ fn report(
     let (reporter, interpreters) =
         (context.reporter.clone(), context.runners.environments.interpreters.clone());
     let gpus = context.runners.gpu_access.clone();
+    let (recent, reuse_key) =
+        (Arc::clone(&context.runners.environments.git), item.reuse_key.clone());
     let report = async move {
         let python = async {
             if may_use_python {
@@ -93,7 +96,13 @@ fn report(
                 None
             }
         };
-        let git = async { if has_cwd { environment::git_state(&attempt).await } else { None } };
+        let git = async {
+            if has_cwd {
+                RecentGit::state(&recent, &attempt, reuse_key, reporter.now()).await
+            } else {
+                None
+            }
+        };
         let (python, git) = tokio::join!(python, git);
         // A probe that fails on a busy node is no change.
         if accepted.is_some() && python.is_none() && git.is_none() {

@@ -19,6 +19,8 @@ const PLANS_AT_ONCE_MAX: usize = 4;
 /// Changes are collected for this long: a run that gets a thousand results a second is planned a hundred
 /// times a second, not a thousand times.
 const PLAN_INTERVAL: Duration = Duration::from_millis(10);
+/// With fewer active runs, a new one is planned without that wait. Each round looks at all of them.
+const FEW_RUNS: usize = 64;
 
 /// The result of planning a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,6 +55,7 @@ pub(super) async fn step_runs(consensus: &Consensus) {
         let leadership = consensus.leadership();
         while leadership.borrow().is_leader {
             applied.borrow_and_update();
+            let newest = consensus.read(newest_run);
             let due = runs_to_plan(consensus, &mut settled, &mut ended);
             let idle = due.is_empty();
             let planned: Vec<(RunId, Planned)> = futures::stream::iter(due)
@@ -75,13 +78,25 @@ pub(super) async fn step_runs(consensus: &Consensus) {
                     Planned::Stopped => return,
                 }
             }
-            tokio::time::sleep(PLAN_INTERVAL).await;
+            tokio::select! {
+                () = tokio::time::sleep(PLAN_INTERVAL) => {}
+                () = until_submitted(consensus, newest), if settled.len() < FEW_RUNS => {}
+            }
             // While something is unsettled the loop goes on by itself; else a change wakes it.
             if idle && applied.changed().await.is_err() {
                 return;
             }
         }
     }
+}
+
+fn newest_run(machine: &Machine) -> Option<RunId> {
+    machine.runs().next().map(|run| run.id.clone())
+}
+
+async fn until_submitted(consensus: &Consensus, newest: Option<RunId>) {
+    let mut applied = consensus.applied();
+    while consensus.read(newest_run) == newest && applied.changed().await.is_ok() {}
 }
 
 /// The active runs for which something changed since their planner had nothing to do, each with the number of its tasks

@@ -14,18 +14,22 @@ use ringrift_store::{Bucket, Content};
 use ringrift_wire::backup::{BackupError, Reader};
 use ringrift_wire::status::RaftStatus;
 use ringrift_wire::store::StoreStatus;
-use tokio_util::io::StreamReader;
+use tokio::io::AsyncReadExt as _;
+use tokio_util::io::{ReaderStream, StreamReader};
 
 use super::blocks::{BLOCK_BYTES, Blocks, NewBlocks};
 use super::store::Store;
 use super::{Data, DataError, Source};
 use crate::net::gossip::Member;
 
+/// The default of 4 KiB would cost a write to the socket each.
+const PART_BUFFER_BYTES: usize = 256 * 1024;
+
 impl Data {
     /// The checked bytes of a blob, from this node or its holders. It takes no room on this disk.
     pub(crate) async fn pass_through(&self, id: BlobId) -> Result<Content, DataError> {
         if self.0.store.bytes(id).is_some() {
-            return Ok(self.read_here(id));
+            return Ok(self.read_here(id, 0));
         }
         let (holders, _has_room) = self.holders(id).await?;
         let path = format!("/data/{id}/blocks");
@@ -44,12 +48,14 @@ impl Data {
         Ok(numbers.then(one).map_err(io::Error::other).boxed())
     }
 
-    fn read_here(&self, id: BlobId) -> Content {
-        let blocks =
-            futures::stream::try_unfold((self.clone(), 0), move |(data, number)| async move {
+    fn read_here(&self, id: BlobId, first_block: u64) -> Content {
+        let blocks = futures::stream::try_unfold(
+            (self.clone(), first_block),
+            move |(data, number)| async move {
                 let block = data.block(id, number).await.map_err(io::Error::other)?;
                 Ok(block.map(|block| (Bytes::from(block), (data, number + 1))))
-            });
+            },
+        );
         blocks.boxed()
     }
 
@@ -57,7 +63,7 @@ impl Data {
     pub fn content(&self, id: BlobId) -> BoxFuture<'_, Result<Content, DataError>> {
         Box::pin(async move {
             match self.fetch(id).await {
-                Ok(_path) => Ok(self.read_here(id)),
+                Ok(_path) => Ok(self.read_here(id, 0)),
                 Err(DataError::Disk(error)) if error.kind() == io::ErrorKind::StorageFull => {
                     match (self.pass_through(id).await, &self.0.bucket) {
                         (Ok(content), _) => Ok(content),
@@ -70,6 +76,19 @@ impl Data {
                 Err(error) => Err(error),
             }
         })
+    }
+
+    /// At most `length` bytes of [`Self::content`], from `offset` on.
+    pub async fn part(&self, id: BlobId, offset: u64, length: u64) -> Result<Content, DataError> {
+        let whole = self.content(id).await?;
+        let (content, skipped) = match self.0.store.bytes(id) {
+            Some(bytes) if offset >= bytes => return Ok(futures::stream::empty().boxed()),
+            Some(_) => (self.read_here(id, offset / BLOCK_BYTES), offset % BLOCK_BYTES),
+            None => (whole, offset),
+        };
+        let mut reader = StreamReader::new(content);
+        tokio::io::copy_buf(&mut (&mut reader).take(skipped), &mut tokio::io::sink()).await?;
+        Ok(ReaderStream::with_capacity(reader.take(length), PART_BUFFER_BYTES).boxed())
     }
 
     /// The leader, or the only agent that a machine of `--ssh` reaches; `None` if this agent leads.

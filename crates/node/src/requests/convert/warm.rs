@@ -21,6 +21,12 @@ pub(super) fn part(machine: &Machine, item: &Item) -> Option<Box<TrainingPart>> 
     }))
 }
 
+/// A retry gets a new program.
+pub(super) fn reuse_key(machine: &Machine, item: &Item) -> Option<String> {
+    let run = machine.run(&item.origin().filter(|it| it.replay == 0)?.run)?;
+    run.reuse_key().filter(|_| machine.training_of_run(run).is_none())
+}
+
 fn role(run: &Run) -> &'static str {
     match run.spec {
         RunSpec::Job(_) if Stage::Init.is_of(run.id.as_str()) => "init",
