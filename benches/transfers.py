@@ -26,6 +26,8 @@ PROJECT_FILES = 1_000
 FILE_BYTES = 50_000
 ARRAYS = 1_000
 ARRAY_BYTES = {"8 KB": 8_000, "1 MB": 1_000_000}
+DOUBLED_ARRAYS = {"8 KB": 1_000, "1 MB": 200}
+SINGLE_CALLS = 100
 BLOB_MB = 300
 BLOB_NODES = 6
 EDITABLE = {
@@ -84,6 +86,27 @@ def time_arrays(map_over: Callable[[Any, list[Any]], list[float]], scale: float)
     return seconds
 
 
+def time_doubling(
+    map_over: Callable[[Any, list[Any]], list[Any]], caller: Callable[[Any], Callable[[Any], Any]], scale: float
+) -> Seconds:
+    """Arrays in both directions. `caller` turns a function into one that waits for a remote call."""
+    import numpy
+
+    def double(array: Any) -> Any:
+        return array * 2
+
+    chance, seconds = numpy.random.default_rng(1), {}
+    for title, count in DOUBLED_ARRAYS.items():
+        arrays = [chance.random(ARRAY_BYTES[title] // 8) for _ in range(round(count * scale))]
+        begin = time.perf_counter()
+        doubled = map_over(double, arrays)
+        seconds[f"doubled {title}"] = time.perf_counter() - begin
+        assert numpy.array_equal(doubled, [double(array) for array in arrays])
+    call, array = caller(double), chance.random(ARRAY_BYTES["8 KB"] // 8)
+    assert numpy.array_equal(call(array), double(array))
+    return seconds | {"calls": timed(lambda: [call(array) for _ in range(round(SINGLE_CALLS * scale))])}
+
+
 def of_ringrift(directory: Path, scale: float) -> Seconds:
     project = directory / "project"
     write_project(project, scale)
@@ -102,7 +125,16 @@ def of_ringrift(directory: Path, scale: float) -> Seconds:
         for name, text in EDITABLE.items():
             (project / name).write_text(text)
         edits["editable"] = time_edits(project, run, run_everywhere)["edit"]
-        return edits | time_arrays(lambda function, items: list(agents.client.map(function, items)), scale)
+
+        def map_over(function: Any, items: list[Any]) -> list[Any]:
+            return list(agents.client.map(function, items))
+
+        with agents.client.executor() as executor:
+
+            def caller(function: Any) -> Callable[[Any], Any]:
+                return lambda item: executor.submit(function, item).result()
+
+            return edits | time_arrays(map_over, scale) | time_doubling(map_over, caller, scale)
 
 
 def keep_ray_local(home: Path) -> None:
@@ -135,6 +167,10 @@ def of_ray(directory: Path, scale: float) -> Seconds:
         remote = ray.remote(function)
         return ray.get([remote.remote(item) for item in items])
 
+    def caller(function: Any) -> Callable[[Any], Any]:
+        remote = ray.remote(function)
+        return lambda item: ray.get(remote.remote(item))
+
     try:
         for at in range(NODES):
             head = {} if at else {"include_dashboard": False}
@@ -143,7 +179,7 @@ def of_ray(directory: Path, scale: float) -> Seconds:
             cluster.add_node(num_cpus=SLOTS, resources={f"n{at}": 1}, object_store_memory=store, **head)
         edits = time_edits(project, run, run_everywhere)
         ray.init(cluster.address, log_to_driver=False)
-        return edits | time_arrays(map_over, scale)
+        return edits | time_arrays(map_over, scale) | time_doubling(map_over, caller, scale)
     finally:
         ray.shutdown()
         cluster.shutdown()
@@ -190,6 +226,7 @@ def section(turns: int, scale: float = 1.0) -> str:
     ours, rays, blobs = ({key: [turn[key] for turn in system] for key in system[0]} for system in zip(*rounds))
     project = f"First result of a {PROJECT_FILES * FILE_BYTES * scale / 1e6:g} MB project"
     arrays = f"Sums of {round(ARRAYS * scale):,} arrays of"
+    small, large = (f"{round(count * scale):,} arrays of {size}, doubled" for size, count in DOUBLED_ARRAYS.items())
     return f"""## Projects, arrays and blobs
 
 Seconds, as the median and range of {turns} rounds. Here Ray has {NODES} nodes too. The project's time includes \
@@ -203,6 +240,9 @@ RingRift starts Python and imports NumPy in each run.
 {row("The same with `-e .`", ours["editable"], "Ray, which installs nothing", rays["edit"], "at most 0.33")}
 {row(f"{arrays} 8 KB", ours["8 KB"], "Ray", rays["8 KB"], "at most 0.5")}
 {row(f"{arrays} 1 MB", ours["1 MB"], "Ray", rays["1 MB"], "none")}
+{row(small, ours["doubled 8 KB"], "Ray", rays["doubled 8 KB"], "at most 0.5")}
+{row(large, ours["doubled 1 MB"], "Ray", rays["doubled 1 MB"], "at most 2")}
+{row(f"{round(SINGLE_CALLS * scale)} calls, one after another", ours["calls"], "Ray", rays["calls"], "at most 4")}
 {row(f"{round(BLOB_MB * scale)} MB on {BLOB_NODES} nodes", blobs["blob"], "`cp`, `sync`", blobs["cp"], "at most 1.4")}
 
 The peak resident memory of an agent with that blob was {max(blobs["memory"]):.0f} MiB; the aim is under 100.

@@ -31,7 +31,7 @@ def sealed(*parts: Any) -> str:
 
 
 def pack(value: Any) -> Any:
-    return json.loads(b"".join(values.encoded(value, Definitions())))
+    return json.loads(b"".join(values.reply("w1", value, Definitions())))["result"]
 
 
 def unpack(packed: Dict[str, Any]) -> Any:

@@ -43,7 +43,7 @@ class Requests(unittest.TestCase):
         with FakeAgent(lambda _: replies.pop(0)) as agent:
             agents = requests.Agents(agent.address, [], 5)
             self.assertEqual([agents.get("/a") for _ in range(3)], [1, 2, 3])
-            self.assertEqual(agents.post("/a", {}), 4)
+            self.assertEqual(agents._ask(requests.Request("POST", "/a", b"{}", may_repeat=False)).read(), 4)
             with mock.patch("os.getpid", return_value=1):
                 self.assertEqual(agents.get("/a"), 5)
         is_new = [one.port != other.port for one, other in zip(agent.seen, agent.seen[1:])]
@@ -137,9 +137,9 @@ class Requests(unittest.TestCase):
         def answer(seen: Seen) -> Answer:
             if seen.route == "GET /status":
                 return 200, {"peers": {}}
-            if seen.route == "GET /runs/a":
+            if seen.route.partition("?")[0] == "GET /runs/a":
                 done.extend(steps.pop(0))
-                return 200, {"phase": "active", "done": len(done), "failed": 0}
+                return 200, {"phase": "active", "done": len(done), "failed": 0, "total": 2_000}
             query = {name: int(value) for name, value in parse_qsl(seen.route.split("?")[1])}
             page = sorted(index for index in done if index >= query["offset"])[: query["limit"]]
             sent.extend(page)

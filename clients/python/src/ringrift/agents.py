@@ -32,6 +32,8 @@ CONNECT_SECONDS_MAX = 2.0
 """A machine that vanished does not refuse a connection; it stays silent."""
 KEPT_SECONDS_MAX = 5.0
 """A connection serves the next read within this time. Agents close unused ones after 10 s."""
+CONNECTIONS_KEPT = 6
+"""As many as there are parallel fetches of results."""
 TRANSFER_SECONDS_MAX = 600.0
 """An agent is silent while it copies a blob to or from another node."""
 TRANSFER_BLOCK_BYTES = 1 << 20
@@ -147,7 +149,7 @@ class Connection:
         return True
 
     def serves(self, address: str) -> bool:
-        """Whether a read may use it. A forked process must leave it to its parent."""
+        """Whether a request that may be repeated can use it. A forked process must leave it to its parent."""
         return (self.address, self._process) == (address, os.getpid()) and time.monotonic() < self._kept_until
 
 
@@ -180,18 +182,22 @@ class Agents:
             raise invalid("agents", "must have at least one HOST:PORT")
         self._first = 0
         self.is_known_upgraded = False
+        self.wait_seconds_max = (timeout or TRANSFER_SECONDS_MAX) / 2
+        """How long a request may wait for a task. It becomes 0 if the agents are too old for that."""
+        self.confirmed: Dict[str, float] = {}
+        """When the cluster last had each blob of code."""
         # A thread takes the connection out while it uses it.
-        self._kept: Deque[Connection] = collections.deque(maxlen=1)
+        self._kept: Deque[Connection] = collections.deque(maxlen=CONNECTIONS_KEPT)
 
     def __getstate__(self) -> Dict[str, Any]:
         """A copy makes its own connections."""
-        return {**self.__dict__, "_tls": None, "_kept": collections.deque(maxlen=1)}
+        return {**self.__dict__, "_tls": None, "confirmed": {}, "_kept": collections.deque(maxlen=CONNECTIONS_KEPT)}
 
     def __repr__(self) -> str:
         return ", ".join(self._addresses)
 
     def close(self) -> None:
-        """Closes the kept connection."""
+        """Closes the kept connections."""
         self._kept.clear()
 
     def get(self, path: str) -> Any:
@@ -305,7 +311,8 @@ class Agents:
         """Sends a request to one agent and reads the whole reply."""
         was_sent = False
         try:
-            if request.method == "GET" and (reply := self._read_by_kept(address, request)):
+            is_light = request.may_repeat and not request.is_slow and request.session is None
+            if (request.method == "GET" or is_light) and (reply := self._send_by_kept(address, request)):
                 return reply
             connection = Connection(address, self._connect(address))
             was_sent = True
@@ -313,7 +320,7 @@ class Agents:
         except (OSError, http.client.HTTPException) as error:
             raise NoReply(address, error, was_sent) from error
 
-    def _read_by_kept(self, address: str, request: Request) -> Optional[Reply]:
+    def _send_by_kept(self, address: str, request: Request) -> Optional[Reply]:
         """`None` if no connection to this agent is kept, or if it has broken meanwhile."""
         try:
             kept = self._kept.pop()

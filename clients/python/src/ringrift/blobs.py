@@ -27,6 +27,8 @@ TREE_MAGIC = b"\x89ringrift tree "
 RENEWAL_SECONDS = 60
 """A blob that no run names yet is kept for ten minutes after its last use."""
 RENEWED_AT_ONCE_MAX = 1_000
+CONFIRMED_SECONDS = 1.0
+"""Calls that follow each other so quickly ask only once whether the cluster has their code."""
 
 
 class Uploads:
@@ -53,9 +55,18 @@ def missing(agents: Agents, digests: list[str]) -> list[str]:
     return lacking
 
 
+def is_stored(agents: Agents, digest: str) -> bool:
+    now = time.monotonic()
+    if digest not in agents.confirmed or now - agents.confirmed[digest] > CONFIRMED_SECONDS:
+        if missing(agents, [digest]):
+            return False
+        agents.confirmed[digest] = now
+    return True
+
+
 def store_once(agents: Agents, known: dict[Hashable, str], key: Hashable, store: Callable[[], str]) -> str:
     """Calls `store`, unless the cluster still has the blob of an earlier call with this key."""
-    if key not in known or missing(agents, [known[key]]):
+    if key not in known or not is_stored(agents, known[key]):
         known[key] = store()
     return known[key]
 

@@ -7,14 +7,16 @@ import importlib.resources
 import importlib.util
 import io
 import marshal
-import sys
 import zipfile
 from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
 
+from .freshness import module_files
+
 PRECOMPILED = {
     *(f"ringrift/{name}.py" for name in ("__init__", "pickling", "problem", "protocol", "runner", "values")),
     "ringrift/closures.py",
+    "ringrift/freshness.py",
     "ringrift/isolation.py",
     "cloudpickle/cloudpickle.py",
     "cloudpickle/cloudpickle_fast.py",
@@ -66,18 +68,9 @@ def own_files() -> dict[str, bytes]:
     return {**files, "__main__.py": files["ringrift/launcher.py"]}
 
 
-def module_files() -> Iterator[tuple[str, str]]:
-    """The name and the file of each module that this program has imported."""
-    for name, module in sorted(sys.modules.copy().items()):
-        # An attribute lookup would load a lazy module.
-        file = object.__getattribute__(module, "__dict__").get("__file__") if isinstance(module, type(sys)) else None
-        if isinstance(file, str):
-            yield name, file
-
-
 def modules_in(directory: Path) -> Iterator[tuple[str, bytes]]:
     """The sources of the modules that this program has imported from a directory."""
-    for name, file in module_files():
+    for name, file in module_files(str(directory)):
         stem = name.replace(".", "/")
         for relative in (f"{stem}.py", f"{stem}/__init__.py"):
             if file == f"{directory}/{relative}" and Path(directory, relative).is_file():

@@ -269,7 +269,8 @@ class Client:
     def executor(self, max_workers: Optional[int] = None, *, cpus: float = 0.0, **options: Any) -> Executor:
         """A `concurrent.futures.Executor` that runs at most `max_workers` calls at once; by default, all that fit.
 
-        The options are those of `task`. Calls that are submitted together become one run.
+        The options are those of `task`. Calls that are submitted together become one run, and all runs share their
+        workers unless `reuse` is false.
         """
         if cpus:
             options["cpu"] = cpus
@@ -492,8 +493,9 @@ class Client:
 
 def check_options(options: Mapping[str, Any]) -> None:
     """Refuses wrong options of a function before anything is uploaded."""
-    if unknown := sorted(options.keys() - JobOptions.__annotations__.keys()):
-        raise TypeError(f"a task has no option {unknown[0]!r}; it has {', '.join(JobOptions.__annotations__)}")
+    known = [*JobOptions.__annotations__, "reuse"]
+    if unknown := sorted(options.keys() - known):
+        raise TypeError(f"a task has no option {unknown[0]!r}; it has {', '.join(known)}")
     folder_of(options.get("cwd"), options.get("scratch", False), options.get("upload"))
 
 

@@ -3,44 +3,46 @@
 from __future__ import annotations
 
 import concurrent.futures
-import contextlib
+import secrets
 import threading
 import time
-from collections.abc import Iterable
+import weakref
 from concurrent.futures import Future
-from typing import Any, Callable, NamedTuple, TypeVar
+from typing import Any, Callable, TypeVar
 
+from .batch import Batch, Call, Spent, begin, fail, forget
 from .capture import Code
-from .exceptions import causes, task_failure
-from .functions import KNOWN, Calls, Task
-from .items import Pickled
-from .problem import RingRiftError
-from .progress import LOG, Progress
-from .run import POLL_GROWTH, POLL_SECONDS_MAX, POLL_SECONDS_MIN, is_passing
+from .functions import Calls, Task
+from .progress import LOG
+from .run import POLL_SECONDS_MAX, POLL_SECONDS_MIN
 from .runner import apply
-from .wire import RunStatus
 
 Result = TypeVar("Result")
 
 QUIET_SECONDS = 0.01
 GATHER_SECONDS_MAX = 0.5
-"""Calls share a run, and so its processes, if they come within this time and without a pause of `QUIET_SECONDS`."""
+"""Calls share a run if they come within this time and without a pause of `QUIET_SECONDS`."""
 BACKLOGS_MAX = 2
 """While so many runs have tasks that wait for a slot, further calls with the same options gather here."""
+SPARED_RUNS_MAX = 4
+"""Sets of options whose workers stay warm."""
+WAITS_MAX = 32
+"""Each wait for a run takes a thread and a connection. Further runs are polled."""
 PARALLELISM_MAX = 20_000
 """The most that the agents accept for a run."""
 
 
-class Call(NamedTuple):
-    future: Future[Any]
-    item: Pickled
-    options: dict[str, Any]
-    code: Code
-    packages: frozenset[str]
+class Awaited(Future[Any]):
+    """Sets an event when its caller waits for it, and so submits no further call."""
 
-    def joins(self, other: Call) -> bool:
-        """Whether both can be in one run. A node that lacks a package declines the whole run."""
-        return self.code is other.code and self.packages == other.packages
+    def __init__(self, is_awaited: threading.Event) -> None:
+        super().__init__()
+        self._is_awaited = is_awaited
+
+    def result(self, timeout: float | None = None) -> Any:
+        if not self.done():
+            self._is_awaited.set()
+        return super().result(timeout)
 
 
 class Executor(concurrent.futures.Executor):
@@ -57,8 +59,11 @@ class Executor(concurrent.futures.Executor):
             raise ValueError("max_workers must be greater than 0")
         self._start, self._pin_code = start, pin_code
         self._max_workers = max_workers and min(max_workers, PARALLELISM_MAX)
-        self._options = options
-        self._changed = threading.Condition()
+        self._options = {"reuse": secrets.token_hex(), **options}
+        self._lock = threading.RLock()
+        self._has_news, self._is_awaited = threading.Event(), threading.Event()
+        self._spent: list[Spent] = []
+        weakref.finalize(self, forget, self._spent)
         self._waiting: list[Call] = []
         self._capturing = threading.RLock()
         self._codes: list[tuple[dict[str, Any], Code]] = []
@@ -71,7 +76,7 @@ class Executor(concurrent.futures.Executor):
     def submit(self, fn: Callable[..., Result], /, *args: Any, **kwargs: Any) -> Future[Result]:
         """Schedules `fn(*args, **kwargs)` as they are now. The options of a `task` override those of the executor."""
         function, options = (fn.function, fn.options) if isinstance(fn, Task) else (fn, {})
-        future: Future[Result] = Future()
+        future: Future[Result] = Awaited(self._is_awaited)
         self._check_open()
         try:
             options = {**options, **self._pin_code({**self._options, **options})}
@@ -79,12 +84,13 @@ class Executor(concurrent.futures.Executor):
         except Exception as error:
             future.set_exception(error)
             return future
-        with self._changed:
+        with self._lock:
             self._check_open()
             self._unfinished.add(future)
             future.add_done_callback(self._finished)
             self._waiting.append(call)
-            self._changed.notify()
+            self._is_awaited.clear()
+            self._has_news.set()
             if self._thread is None:
                 # As with the standard executors, the program does not exit before its calls have ended.
                 self._thread = threading.Thread(target=self._serve, name="ringrift-executor", daemon=False)
@@ -93,11 +99,14 @@ class Executor(concurrent.futures.Executor):
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Refuses further calls. With `cancel_futures`, it cancels those that are not known to have started."""
-        with self._changed:
+        with self._lock:
             self._is_shut_down = True
             thread, unfinished = self._thread, list(self._unfinished)
         for future in unfinished if cancel_futures else ():
             future.cancel()
+        self._has_news.set()
+        if thread is None:
+            forget(self._spent)
         if wait and thread is not None and thread is not threading.current_thread():
             try:
                 thread.join()
@@ -131,36 +140,40 @@ class Executor(concurrent.futures.Executor):
             return Call(future, pickled, options, code, packages)
 
     def _finished(self, future: Future[Any]) -> None:
-        with self._changed:
+        with self._lock:
             self._unfinished.discard(future)
             if future.cancelled():
-                self._changed.notify()
+                self._has_news.set()
 
     def _serve(self) -> None:
-        """Starts and polls runs until no call is left."""
+        """Starts runs and waits for them until no call is left."""
         batches: list[Batch] = []
-        pause = POLL_SECONDS_MIN
         while True:
+            self._has_news.clear()
             self._drop_cancelled()
             free = self._share_workers(batches)
             started = self._dispatch(self._gather(batches), free) if free != 0 else []
             batches += started
-            settled = sum(batch.poll(self._is_aborted) for batch in batches)
+            for batch in batches[:WAITS_MAX]:
+                batch.watch(self._has_news.set)
+            have_moved = [batch.poll(self._is_aborted, self._spent) for batch in batches]
             self._explain(batches)
             batches = [batch for batch in batches if batch.futures]
-            pause = POLL_SECONDS_MIN if started or settled else min(pause * POLL_GROWTH, POLL_SECONDS_MAX)
-            with self._changed:
-                if not batches and not self._waiting:
+            is_shut_down = self._is_shut_down
+            if is_shut_down and not batches and not self._waiting:
+                forget(self._spent)
+            elif batches or len(self._spent) > SPARED_RUNS_MAX:
+                # Otherwise this would delay the next call of a loop.
+                forget(self._spent, SPARED_RUNS_MAX)
+            with self._lock:
+                if not batches and not self._waiting and is_shut_down == self._is_shut_down:
                     self._thread = None
                     return
-                if not self._waiting:
-                    self._changed.wait(pause)
-                    continue
-            if batches and not started:
-                time.sleep(pause)
+            if batches and not started and not any(have_moved):
+                self._has_news.wait(POLL_SECONDS_MAX if len(batches) <= WAITS_MAX else POLL_SECONDS_MIN)
 
     def _drop_cancelled(self) -> None:
-        with self._changed:
+        with self._lock:
             self._waiting = [call for call in self._waiting if not call.future.cancelled() or begin(call.future)]
 
     def _share_workers(self, batches: list[Batch]) -> int | None:
@@ -178,9 +191,10 @@ class Executor(concurrent.futures.Executor):
         count, deadline = 0, time.monotonic() + GATHER_SECONDS_MAX
         while count != len(self._waiting) and time.monotonic() < deadline:
             count = len(self._waiting)
-            time.sleep(QUIET_SECONDS)
+            if self._is_awaited.wait(QUIET_SECONDS):
+                break
         self._drop_cancelled()
-        with self._capturing, self._changed:
+        with self._capturing, self._lock:
             waiting = self._waiting
             first = next((call for call in waiting if backlogs.count(call.options) < BACKLOGS_MAX), None)
             if first is None:
@@ -213,111 +227,3 @@ class Executor(concurrent.futures.Executor):
             fail((call.future for call in calls), error)
             return []
         return [Batch(started, calls, workers or most, most)]
-
-
-class Batch:
-    """The futures of one run."""
-
-    def __init__(self, calls: Calls[Any], members: list[Call], workers: int, workers_max: int) -> None:
-        self.futures = {index: call.future for index, call in enumerate(members)}
-        self.options = members[0].options
-        self.has_backlog = False
-        self.status: RunStatus | None = None
-        self.view = Progress(is_quiet=True)
-        self.workers = workers
-        self._workers_max = workers_max
-        self._calls = calls
-        self._marks = bytearray(len(members))
-        self._failed = 0
-        self._heard = time.monotonic()
-
-    def widen(self, free: int) -> int:
-        """Takes as many of the free workers as the run can use, and returns their number."""
-        more = min(free, min(len(self.futures), self._workers_max) - self.workers)
-        if more > 0:
-            with contextlib.suppress(RingRiftError):
-                self._calls.run.update(parallelism=self.workers + more)
-                self.workers += more
-                return more
-        return 0
-
-    def poll(self, is_aborted: bool) -> int:
-        """Settles the futures of the calls that have ended, and returns their number."""
-        before, run = len(self.futures), self._calls.run
-        try:
-            self._cancel(is_aborted)
-            self._read()
-        except Exception as error:
-            if not is_passing(error, self._heard):
-                fail(self.futures.values(), error)
-                self.futures.clear()
-        if not self.futures:
-            with contextlib.suppress(RingRiftError):
-                if run.status()["phase"] == "active":
-                    run.cancel()
-                # Otherwise it stays for its logs or files.
-                if not self._failed and not self.options.get("output"):
-                    run.forget()
-        return before - len(self.futures)
-
-    def _cancel(self, is_aborted: bool) -> None:
-        if is_aborted:
-            raise concurrent.futures.CancelledError("the executor was terminated")
-        cancelled = [index for index, future in self.futures.items() if future.cancelled()]
-        # When no future is left, `poll` cancels the run in one request.
-        is_partial = len(cancelled) < len(self.futures)
-        for index in cancelled:
-            if is_partial:
-                self._calls.run._cancel_task(index)
-            begin(self.futures.pop(index))
-
-    def _read(self) -> None:
-        calls = self._calls
-        status = self.status = calls.run.look(self._heard)
-        if status is None or not self.futures:
-            return
-        for index, packed in calls._new_results(self._marks, status, self._marks.count(KNOWN)):
-            if (future := self.futures.pop(index, None)) and begin(future):
-                try:
-                    future.set_result(calls._value(packed))
-                except Exception as error:
-                    future.set_exception(error)
-        is_over = status["phase"] != "active"
-        ended = calls.run.tasks("failed") if status["failed"] != self._failed else []
-        ended += calls.run.tasks("cancelled") if is_over and self.futures else []
-        self._failed = status["failed"]
-        for task in ended:
-            if future := self.futures.pop(task["index"], None):
-                fail([future], original_of(calls._failure(task, status)))
-        if is_over and self.futures:
-            raise RingRiftError("RUN_FAILED", f"{calls.run.run_id} has ended: {status['message']}")
-        for task in calls.run.tasks("running") if status["running"] else ():
-            if (future := self.futures.get(task["index"])) and not begin(future):
-                del self.futures[task["index"]]
-                calls.run._cancel_task(task["index"])
-        self.has_backlog = len(self.futures) > status["running"]
-        self._heard = time.monotonic()
-
-
-def begin(future: Future[Any]) -> bool:
-    """Marks a future as running. If it was cancelled, tells its waiters, which must happen exactly once."""
-    return future.running() or future.set_running_or_notify_cancel()
-
-
-def fail(futures: Iterable[Future[Any]], error: BaseException) -> None:
-    for future in futures:
-        if begin(future):
-            future.set_exception(error)
-
-
-def original_of(failure: RingRiftError) -> BaseException:
-    """The function's own exception. The node's traceback becomes the last of its causes."""
-    if failure.original is None:
-        for kind in (ModuleNotFoundError, ImportError):
-            if f"cannot read the function: {kind.__name__}" in failure.text:
-                return task_failure(failure.text, kind(failure.text))
-        return failure
-    *_, root = causes(failure.original)
-    with contextlib.suppress(AttributeError):
-        root.__cause__ = RingRiftError(failure.code, failure.text)
-    return failure.original

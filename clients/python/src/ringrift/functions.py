@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import functools
+import io
+import itertools
 import time
+from concurrent.futures import Future
 from typing import Any, Callable, Dict, Generic, Iterator, Optional, Tuple, TypeVar, cast, overload
 
 from . import blobs, wire
 from .exceptions import MARK, restore, task_failure
+from .fetching import with_pickles
 from .pauses import finish
 from .pickling import Definitions
 from .problem import RingRiftError
@@ -55,6 +59,8 @@ def task(function: Optional[Callable[..., Any]] = None, /, *, cpus: float = 0.0,
 
     `cpus` is the number of processors that each call reserves. The other options are those of `Client.submit`, such
     as `gpus`, `attempts`, `timeout`, `upload`, `setup` and `output`. Without options, `@ringrift.task` is enough.
+
+    With `reuse=True`, calls may get the workers of an earlier run that had the same options and code.
 
     For `retry_on`, an exception counts as `exit:1`, and `sys.exit(75)` as `exit:75`.
     """
@@ -106,9 +112,11 @@ class Calls(Generic[Result]):
     ) -> Iterator[Tuple[int, Result]]:
         """Looks at the run until `read` has yielded all values. It gets the status and the number of values so far."""
         view, taken, pause, heard = Progress(is_quiet=not progress), 0, POLL_SECONDS_MIN, time.monotonic()
+        status, may_have_more = None, True
         try:
             while taken < self._count:
-                status = self.run.look(heard)
+                status = self.run.look(heard) if may_have_more else self.run._await_task(heard, status, pause)
+                may_have_more = False
                 if status is not None:
                     heard = time.monotonic()
                     view.show(status)
@@ -118,19 +126,21 @@ class Calls(Generic[Result]):
                         taken, pause = taken + 1, POLL_SECONDS_MIN
                         if taken == self._count:
                             return
-                    if taken > before and status["phase"] != "active":
-                        continue
-                time.sleep(pause)
+                    may_have_more = before < taken < status["done"]
+                    if taken == before and (status["done"] > taken or status["phase"] != "active"):
+                        # Thousands of later calls may end while a slow one holds the reader up.
+                        time.sleep(pause)
+                        may_have_more = True
                 pause = min(pause * POLL_GROWTH, POLL_SECONDS_MAX)
         finally:
             view.close()
 
     def _in_order(self, status: RunStatus, at: int) -> Iterator[Tuple[int, Result]]:
         """The values from this index on, up to the first one that is not there yet."""
-        for result in self.run._values_from(at)["results"]:
-            if result["index"] != at:
-                break
-            yield at, self._value(result)
+        page, indexes = self.run._values_from(at)["results"], itertools.count(at)
+        ready = itertools.takewhile(lambda result: result["index"] == next(indexes), page)
+        for fetched in with_pickles(self.run._agents, ready):
+            yield at, self._value(*fetched)
             at += 1
         if status["failed"] or status["phase"] != "active":
             call = self.run.task(at)
@@ -141,13 +151,15 @@ class Calls(Generic[Result]):
                 raise self._failure(call, status)
 
     def _in_any_order(self, marks: bytearray, status: RunStatus, taken: int) -> Iterator[Tuple[int, Result]]:
-        for index, result in self._new_results(marks, status, taken):
-            yield index, self._value(result)
+        for result, pickled in self._new_results(marks, status, taken):
+            yield result["index"], self._value(result, pickled)
         if status["failed"] or status["phase"] != "active":
             if call := self.run.first_task("failed" if status["failed"] else "cancelled"):
                 raise self._failure(call, status)
 
-    def _new_results(self, marks: bytearray, status: RunStatus, taken: int) -> Iterator[Tuple[int, TaskResult]]:
+    def _new_results(
+        self, marks: bytearray, status: RunStatus, taken: int
+    ) -> Iterator[Tuple[TaskResult, Optional[Future[bytes]]]]:
         """The new results. `marks` says for each index whether its value is known.
 
         If 1 to 499 are known, it asks for one result from 0 on, and then for a page from 500 on.
@@ -156,14 +168,16 @@ class Calls(Generic[Result]):
         while at >= 0 and taken < status["done"]:
             end = marks.find(bytes([KNOWN]) * SKIPPED_MIN, at, at + PAGE)
             page = self.run._values_from(at, PAGE if end < 0 else end - at)
-            for result in page["results"]:
-                if marks[result["index"]] == MISSING:
-                    marks[result["index"]] = KNOWN
-                    taken += 1
-                    yield result["index"], result
+            new = [result for result in page["results"] if marks[result["index"]] == MISSING]
+            for result, pickled in with_pickles(self.run._agents, new):
+                marks[result["index"]] = KNOWN
+                taken += 1
+                yield result, pickled
             at = marks.find(MISSING, page.get("next_offset") or self._count)
 
-    def _value(self, result: TaskResult) -> Result:
+    def _value(self, result: TaskResult, pickled: Optional[Future[bytes]]) -> Result:
+        if pickled is not None:
+            return cast(Result, self._definitions.load(io.BytesIO(pickled.result())))
         if blob := result.get("blob"):
             return cast(Result, decoded(blobs.read(self.run._agents, str(blob)), self._definitions))
         return cast(Result, unpack(result["result"] or {}, self._definitions))

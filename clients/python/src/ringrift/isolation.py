@@ -8,6 +8,7 @@ import mmap
 import os
 import pickle
 import types
+import weakref
 from typing import Any, Callable, TypeVar, cast
 
 from . import closures
@@ -99,6 +100,7 @@ class Frozen:
             function, fixed = first.pop() if first else load()
             return function(item, **fixed)
 
+        weakref.finalize(load, os.close, file)
         # A node that lacks a module must notice that before it takes a call.
         first = [load()]
         return call

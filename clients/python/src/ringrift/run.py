@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import html
 import importlib
@@ -13,12 +14,13 @@ from pathlib import Path
 from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Tuple, Union
 from urllib.parse import quote
 
-from . import blobs, staleness
+from . import blobs, fetching, staleness
 from .agents import PASSING_CODES, Agents
 from .pauses import Pausing, finish
 from .problem import RingRiftError
 from .progress import Progress, notice
 from .spec import present
+from .values import PICKLED
 from .views import RunStatusView
 from .wire import LedgerPair, Provenance, ResultPage, Retried, RetryTasks, RunStatus
 from .wire import Task, TaskPage, TaskResult, TaskStatus
@@ -29,6 +31,8 @@ POLL_SECONDS_MIN = 0.02
 POLL_SECONDS_MAX = 0.5
 POLL_GROWTH = 1.5
 """The time between two looks at a run grows, so that a short run is not held up and a long one costs little."""
+FEW_TASKS = 100
+"""While more are unfinished, results gather for a moment between two reads."""
 SILENT_SECONDS_MAX = 60.0
 """Time without a reply after which waiting ends."""
 LOOKS_PER_LEARNING = 20
@@ -95,11 +99,31 @@ class Run:
 
     def look(self, heard: float) -> Optional[RunStatus]:
         """The status, or `None` if the cluster does not reply at the moment. `heard` is when it last replied."""
+        return self._look_by(self.status, heard)
+
+    def _await_task(self, heard: float, known: Optional[RunStatus], seconds: float) -> Optional[RunStatus]:
+        """As `look`, but waits at most so long for the end of a task that `known` does not count."""
+        agents, settled = self._agents, known["done"] + known["failed"] if known else 0
+        if known and known["total"] - settled > FEW_TASKS:
+            time.sleep(POLL_SECONDS_MIN)
+        if wait := min(seconds, agents.wait_seconds_max):
+            try:
+                path = f"{self._path}?wait_seconds={wait:.3f}&settled={settled}"
+                if status := self._look_by(lambda: agents.get(path), heard):
+                    return status
+            except RingRiftError as error:
+                if error.field != "settled" and "`settled`" not in error.text:
+                    raise
+                agents.wait_seconds_max = 0
+        time.sleep(seconds)
+        return self.look(heard)
+
+    def _look_by(self, read: Callable[[], RunStatus], heard: float) -> Optional[RunStatus]:
         if next(self._looks) % LOOKS_PER_LEARNING == 0:
             with contextlib.suppress(RingRiftError):
                 self._agents.learn()
         try:
-            return self.status()
+            return read()
         except RingRiftError as error:
             if not is_passing(error, heard):
                 raise
@@ -155,6 +179,9 @@ class Run:
 
     def _whole(self, entry: Any, parameters: Sequence[str]) -> Any:
         """An entry of a page of results, with the content of its blob if it has one."""
+        if address := fetching.address_of(entry):
+            others = {name: value for name, value in entry["result"].items() if name != fetching.BYTES_FIELD}
+            return {**entry, "result": {PICKLED: base64.b64encode(address.read(self._agents)).decode(), **others}}
         if not entry.get("blob"):
             return entry
         content = json.loads(blobs.read(self._agents, entry["blob"]))

@@ -7,46 +7,122 @@ the function prints goes to the standard error, so that it never looks like a re
 from __future__ import annotations
 
 import functools
+import gc
 import io
+import itertools
 import json
 import os
 import sys
 import traceback
 import types
-from typing import Any, Callable, Dict, Iterable, List, Tuple
+from typing import Any, Callable, Dict, Iterable, Tuple
 
+from .freshness import Freshness, pending_lines
 from .isolation import Frozen
 from .pickling import Definitions, load_function
-from .protocol import DECLINED, SETTINGS_VARIABLE, VERSION, decline, take_streams
-from .values import FIRST_PACK_VARIABLE, PIECES, RETRY_VARIABLE, VARIABLE, encoded, unpack, unsealed
+from .protocol import DECLINED, SETTINGS_VARIABLE, VERSION, take_streams
+from .values import BYTES_VARIABLE, FIRST_PACK_VARIABLE, PIECES, RETRY_VARIABLE, VARIABLE, reply, unpack, unsealed
 
 Call = Callable[[Dict[str, Any]], Any]
+
+FUNCTIONS_KEPT = 4
+"""A loop may alternate between a few functions, but each may hold a model."""
+GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES")
 
 
 class Declined(Exception):
     """This node cannot load a call, and another one may."""
 
 
+class Runner:
+    """Serves one run after the other. It keeps their latest functions, and so the state of their globals."""
+
+    def __init__(self, freshness: Freshness) -> None:
+        self._freshness = freshness
+        self._kept: Dict[str, Tuple[Call, Definitions]] = {}
+
+    def enter(self) -> Callable[[Dict[str, Any]], Iterable[bytes]]:
+        """The function that answers the tasks of the run in the environment."""
+        retry_on = os.environ.pop(RETRY_VARIABLE, "exit").split(",")
+        settings = json.loads(os.environ.pop(SETTINGS_VARIABLE, "{}"))
+        may_be_bytes = os.environ.pop(BYTES_VARIABLE, "") == "accepted"
+        try:
+            call, definitions = self._load(os.environ[VARIABLE])
+        except Exception as error:
+            traceback.print_exc()
+            return functools.partial(failure, error=DECLINED + unreadable(error))
+        if settings.get("scratch"):
+            call = functools.partial(in_scratch, call)
+
+        def answer(task: Dict[str, Any]) -> Iterable[bytes]:
+            try:
+                return reply(task["id"], call(task["payload"]), definitions, may_be_bytes)
+            except Declined as error:
+                return failure(task, error=f"{DECLINED}{error}")
+            except BaseException as error:  # The function may call sys.exit.
+                from .exceptions import report
+
+                sys.stdout.flush()
+                self._freshness.note_error(text := report(error, definitions))
+                # A Python program would exit with this code.
+                code = error.code if isinstance(error, SystemExit) and isinstance(error.code, int) else 1
+                return failure(task, error=text, retry="exit" in retry_on or f"exit:{code}" in retry_on)
+            finally:
+                sys.stdout.flush()
+                sys.stderr.flush()
+
+        return answer
+
+    def _load(self, text: str) -> Tuple[Call, Definitions]:
+        if self._kept and text not in self._kept and any(map(os.environ.get, GPU_VARIABLES)):
+            # A GPU may have room for one model only.
+            self._kept.clear()
+            become_script(Definitions())
+            gc.collect()
+        # A load that fails may have overwritten classes too.
+        kept, self._kept = self._kept, {}
+        call, definitions = kept.pop(text, None) or prepare(text)
+        become_script(definitions)
+        others = (entry for entry in kept.items() if not replaces(definitions, entry[1][1]))
+        self._kept = dict([*others, (text, (call, definitions))][-FUNCTIONS_KEPT:])
+        if len(self._kept) <= len(kept):
+            # Functions and their globals form cycles, which may hold a model.
+            kept.clear()
+            gc.collect()
+        return call, definitions
+
+
 def main() -> None:
     tasks, replies = take_streams()
-    retry_on = os.environ.pop(RETRY_VARIABLE, "exit").split(",")
-    settings = json.loads(os.environ.pop(SETTINGS_VARIABLE, "{}"))
-    sys.path[1:1] = map(os.path.abspath, settings.get("path", ()))
-    try:
-        call, definitions = prepare()
-    except Exception as error:
-        traceback.print_exc()
-        return decline(unreadable(error), tasks, io.TextIOWrapper(replies))
-    if settings.get("scratch"):
-        call = functools.partial(in_scratch, call)
-    attempt = None
-    for line in tasks:
+    sys.path[1:1] = map(os.path.abspath, json.loads(os.environ.get(SETTINGS_VARIABLE, "{}")).get("path", ()))
+    lines, freshness = itertools.chain(pending_lines(), tasks), Freshness()
+    runner = Runner(freshness)
+    answer = attempt = variables = None
+    for line in lines:
         task = json.loads(line)
+        if answer is None or ("env" in task and task["env"] != variables):
+            if answer is not None:
+                freshness.restart_if_stale(line, tasks, replies)
+            answer, variables = None, task.get("env")
+            os.environ.update(variables or {})
+            answer = runner.enter()
         if attempt != task["attempt"]:
             attempt = task["attempt"]
             os.environ["RINGRIFT_ATTEMPT"] = str(attempt)
-        replies.writelines(answer(call, task, definitions, retry_on))
+        replies.writelines(answer(task))
+        if variables:
+            freshness.note_imports()
         replies.flush()
+
+
+def failure(task: Dict[str, Any], **fields: Any) -> Iterable[bytes]:
+    return [json.dumps({"id": task["id"], **fields}).encode(), b"\n"]
+
+
+def replaces(new: Definitions, old: Definitions) -> bool:
+    """Whether `new` is a later version of `old`. Loading a class again also overwrites the one that is there."""
+    shares_class = not {*map(id, new.known)}.isdisjoint(map(id, old.known))
+    return shares_class or names_of_script(new).keys() == names_of_script(old).keys()
 
 
 def unreadable(error: Exception) -> str:
@@ -67,12 +143,10 @@ def opened(text: str) -> Tuple[Any, Definitions]:
     return load_function(io.BytesIO(unsealed(text)))
 
 
-def prepare() -> Tuple[Call, Definitions]:
+def prepare(text: str) -> Tuple[Call, Definitions]:
     """The call of a task."""
-    (function, items, fixed), definitions = opened(os.environ[VARIABLE])
-    # Plain pickle, and so multiprocessing, looks the script's definitions up there.
-    sys.modules["__main__"] = script = types.ModuleType("__main__")
-    vars(script).update(names_of_script(definitions), __spec__=__spec__)
+    (function, items, fixed), definitions = opened(text)
+    become_script(definitions)
     if type(function) is Frozen:
         function = function.open()
 
@@ -88,6 +162,12 @@ def prepare() -> Tuple[Call, Definitions]:
         return event_loop().run_until_complete(value) if isinstance(value, types.CoroutineType) else value
 
     return call, definitions
+
+
+def become_script(definitions: Definitions) -> None:
+    """Plain pickle, and so multiprocessing, looks the script's definitions up in `__main__`."""
+    sys.modules["__main__"] = script = types.ModuleType("__main__")
+    vars(script).update(names_of_script(definitions), __spec__=__spec__)
 
 
 def names_of_script(definitions: Definitions) -> Dict[str, Any]:
@@ -126,25 +206,6 @@ def in_scratch(call: Call, payload: Dict[str, Any]) -> Any:
             return call(payload)
         finally:
             os.chdir("/")
-
-
-def answer(call: Call, task: Dict[str, Any], definitions: Definitions, retry_on: List[str]) -> Iterable[bytes]:
-    """The reply line with the result of a call, or with its error."""
-    try:
-        return [f'{{"id":"{task["id"]}","result":'.encode(), *encoded(call(task["payload"]), definitions), b"}\n"]
-    except Declined as error:
-        return [json.dumps({"id": task["id"], "error": f"{DECLINED}{error}"}).encode(), b"\n"]
-    except BaseException as error:  # The function may call sys.exit.
-        from .exceptions import report
-
-        sys.stdout.flush()
-        # A Python program would exit with this code.
-        code = error.code if isinstance(error, SystemExit) and isinstance(error.code, int) else 1
-        retry = "exit" in retry_on or f"exit:{code}" in retry_on
-        return [json.dumps({"id": task["id"], "error": report(error, definitions), "retry": retry}).encode(), b"\n"]
-    finally:
-        sys.stdout.flush()
-        sys.stderr.flush()
 
 
 def apply(call: Tuple[Callable[..., Any], Tuple[Any, ...], Dict[str, Any]]) -> Any:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import hashlib
 import json
 import os
 import site
@@ -24,7 +25,7 @@ from .problem import invalid
 from .protocol import SETTINGS_VARIABLE, VERSION
 from .snapshots import Snapshot
 from .spec import bounded, failures_of, queue_of
-from .values import RETRY_VARIABLE, VARIABLE, checked_size
+from .values import BYTES_VARIABLE, RETRY_VARIABLE, REUSE_VARIABLE, VARIABLE, checked_size
 
 INLINE_FUNCTION_BYTES_MAX = 8 * 1024
 """A node gets such a function with each claim of tasks."""
@@ -57,9 +58,17 @@ class Shipment:
         items = fingerprint.passing(items) if fingerprint else items
         rows = [] if numbers else rows_of_calls(items, self.definitions, packs)
         pickled = self._function(self._code.function if self._code else self._dump(function, numbers, fixed))
-        command = [*self._runner(options), getattr(function, "__name__", "function")]
+        name = "apply" if options.get("reuse") else getattr(function, "__name__", "function")
+        command = [*self._runner(options), name]
         job = {**options, **self._directory(options), "command": command, "env": environment_of(options)}
         settings = settings_of(options)
+        reuse = job.pop("reuse", False)
+        if self._has_blobs:
+            job["env"][BYTES_VARIABLE] = "wanted"
+        if self._has_blobs and reuse:
+            # Nodes compare the code, the secrets and the resources themselves.
+            shared = repr((reuse, settings, sorted(job["env"].items()))).encode()
+            job["env"][REUSE_VARIABLE] = hashlib.blake2b(shared, digest_size=12).hexdigest()
         if fingerprint:
             context = job, settings, root_of(options), queue_of(options.get("queue"))
             self.fingerprint = settings["fingerprint"] = fingerprint.end((function, numbers, fixed, context))
@@ -95,7 +104,7 @@ class Shipment:
     def _directory(self, options: Mapping[str, Any]) -> dict[str, Any]:
         agents, upload = self._agents, options.get("upload")
         # The cluster forgets a snapshot that no run has used for ten minutes.
-        if isinstance(upload, Snapshot) and not blobs.missing(agents, [upload.digest]):
+        if isinstance(upload, Snapshot) and blobs.is_stored(agents, upload.digest):
             return {"upload": upload.digest}
         if upload is not None:
             return {"upload": blobs.snapshot(agents, upload, options.get("setup"))}

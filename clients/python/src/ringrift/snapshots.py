@@ -12,7 +12,7 @@ from typing import Any
 
 from . import blobs
 from .agents import Agents
-from .bundle import module_files
+from .freshness import module_files, stamp_of
 
 CLOCK_SLACK_NS = 2_000_000_000
 """File systems round their times by up to two seconds."""
@@ -76,11 +76,3 @@ class Project:
         new = {file: stamp_of(file) for file in own if os.path.realpath(file).startswith(self._root + os.sep)}
         self._stamps.update(new)
         return any(stamp[0] > self._taken_ns - CLOCK_SLACK_NS for stamp in new.values())
-
-
-def stamp_of(file: str) -> tuple[int, ...]:
-    try:
-        status = os.stat(file)
-    except OSError:
-        return (0,)
-    return status.st_ctime_ns, status.st_size, status.st_ino

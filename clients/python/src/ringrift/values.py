@@ -9,7 +9,7 @@ import io
 import itertools
 import json
 import zlib
-from typing import Any, Dict, List
+from typing import Any, Dict, Iterable, Iterator, List
 
 from .pickling import Definitions
 from .problem import invalid
@@ -20,6 +20,10 @@ RETRY_VARIABLE = "RETRY_ON_OF_RINGRIFT"
 """The variable by which a runner gets `retry_on`. The agent does not apply that list to an error in a reply."""
 FIRST_PACK_VARIABLE = "ITEMS_OF_RINGRIFT"
 """The variable with the path of the first pack of items."""
+BYTES_VARIABLE = "BYTES_OF_RINGRIFT"
+"""The agent changes its value to `accepted` if a reply may be bytes."""
+REUSE_VARIABLE = "REUSE_OF_RINGRIFT"
+"""Runs with the same value share their workers."""
 PLAIN = "value"
 """The field of a value as JSON, which others can read."""
 PICKLED = "pickled"
@@ -36,6 +40,9 @@ PLAIN_DEPTH_MAX = 90
 """The agents refuse JSON with more than 100 levels."""
 BYTES_MAX = 60 * 1024
 """A value that is longer in both forms has the exact one alone."""
+INLINE_PICKLE_BYTES_MAX = BYTES_MAX // 4 * 3
+"""A longer pickle does not fit into the agents' log as base64."""
+ESCAPED_AT_ONCE_BYTES = 256 * 1024
 DIGITS_EXACT = 15
 """Numbers with so many digits are the same for every reader of JSON."""
 INTEGER_MAX = 2**63 - 1
@@ -43,18 +50,29 @@ INTEGER_MAX = 2**63 - 1
 readable = json.JSONEncoder(allow_nan=False, ensure_ascii=False).encode
 
 
-def encoded(value: Any, definitions: Definitions) -> List[bytes]:
-    """A return value as JSON, in parts that spare a large one further copies."""
+def reply(task: str, value: Any, definitions: Definitions, may_be_bytes: bool = False) -> Iterable[bytes]:
+    """The line with a return value, in parts that spare a large one further copies."""
+    start = f'{{"id":"{task}"'.encode()
     if is_exact(value):
-        return [json.dumps({PLAIN: value}).encode()]
+        return [start, b',"result":', json.dumps({PLAIN: value}).encode(), b"}\n"]
     chunks = definitions.dump_result(value)
-    if checked_size("result", chunks) > BYTES_MAX:
-        return [PICKLED_START, base64.b64encode(b"".join(chunks)), PICKLED_END]
-    return [json.dumps(with_pickle(value, b"".join(chunks))).encode()]
+    if checked_size("result", chunks) <= INLINE_PICKLE_BYTES_MAX:
+        return [start, b',"result":', json.dumps(with_pickle(value, b"".join(chunks))).encode(), b"}\n"]
+    if may_be_bytes:
+        return itertools.chain([start, b"="], escaped(chunks), [b"\n"])
+    return [start, b',"result":', PICKLED_START, base64.b64encode(b"".join(chunks)), PICKLED_END, b"}\n"]
+
+
+def escaped(chunks: List[Any]) -> Iterator[bytes]:
+    """The bytes without line ends, which the agent restores."""
+    for chunk in chunks:
+        for at in range(0, len(chunk), ESCAPED_AT_ONCE_BYTES):
+            block = bytes(chunk[at : at + ESCAPED_AT_ONCE_BYTES])
+            yield block.replace(b"\x1b", b"\x1b[").replace(b"\n", b"\x1bJ").replace(b"\r", b"\x1bM")
 
 
 def decoded(content: bytes, definitions: Definitions) -> Any:
-    """The value of `encoded`."""
+    """The value of a stored result in JSON."""
     if not content.startswith(PICKLED_START):
         return unpack(json.loads(content), definitions)
     start = len(PICKLED_START)

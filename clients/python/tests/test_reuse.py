@@ -1,0 +1,100 @@
+"""Warm workers and results as bytes, against the cluster that the environment names."""
+
+import base64
+import os
+import pickle
+import random
+import sys
+import tempfile
+import unittest
+from concurrent.futures import Future
+from pathlib import Path
+from unittest import mock
+
+import ringrift
+from ringrift import fetching
+
+from .test_executor import wait_until
+
+
+class Reuse(unittest.TestCase):
+    def setUp(self):
+        self.client = ringrift.Client()
+        self.slots = self.client._slots()
+        self.turns = range(self.slots + 3)
+
+    def test_an_executor_keeps_its_workers_until_it_is_shut_down(self):
+        with self.client.executor() as executor:
+            seen = []
+            for _ in self.turns:
+                seen.append(executor.submit(lambda: (os.getpid(), os.environ["RINGRIFT_RUN"])).result())
+                self.assertEqual(executor.submit(bytes, 300_000).result(), bytes(300_000))
+            workers, runs = map(set, zip(*seen))
+            self.assertLessEqual(len(workers), self.slots)
+            self.assertEqual(len(runs), len(seen))
+        for run in runs:
+            self.assertRaises(ringrift.RingRiftError, self.client.run(run).status)
+        wait_until(lambda: not any(Path(f"/proc/{pid}").exists() for pid in workers))
+
+    def test_other_runs_share_workers_only_if_they_ask_and_are_alike(self):
+        def workers(**options):
+            function = ringrift.task(lambda _: os.getpid(), **options)
+            return {pid for _ in self.turns for pid in self.client.map(function, [0])}
+
+        shared = workers(reuse=True)
+        self.assertLessEqual(len(shared), self.slots)
+        self.assertFalse(shared & workers(reuse=True, memory_mib=200))
+        self.assertFalse(shared & workers(reuse=True, env={"MODE": "other"}))
+        self.assertEqual(len(workers() - shared), len(self.turns))
+
+    def test_a_warm_worker_runs_the_functions_of_each_run(self):
+        class Settings:
+            scale = 0
+
+        with self.client.executor() as executor:
+            for scale in [1, 2, 1, 3, 2]:
+                Settings.scale = scale
+                values = executor.map(lambda n, settings=Settings: n * settings.scale, range(200))
+                self.assertEqual(list(values), [n * scale for n in range(200)])
+
+    def test_an_edit_reaches_a_module_that_only_the_worker_has_imported(self):
+        with tempfile.TemporaryDirectory() as directory, mock.patch.object(sys, "path", [*sys.path, directory]):
+            with self.client.executor() as executor:
+                for value in (10**digits for digits in self.turns):
+                    Path(directory, "lazily.py").write_text(f"VALUE = {value}")
+                    self.assertEqual(executor.submit(lambda: __import__("lazily").VALUE).result(), value)
+
+    def test_only_an_error_of_the_gpu_costs_the_state_of_a_worker(self):
+        def fail(text):
+            sys.failures = getattr(sys, "failures", 0) + 1
+            raise RuntimeError(text, sys.failures)
+
+        for text, is_kept in [("pruned", True), ("CUDA error", False)]:
+            with self.client.executor() as executor:
+                counts = [executor.submit(fail, text).exception().args[1] for _ in self.turns]
+            self.assertEqual(max(counts) > 1, is_kept)
+
+
+class Bytes(unittest.TestCase):
+    def test_large_results_are_exact_and_cost_no_worker(self):
+        def noise(size):
+            return os.getpid(), random.Random(size).randbytes(size) + b"\r\n\x1b\x1bJ\n"
+
+        client, sizes = ringrift.Client(), [*range(47_000, 140_000, 1_500), 9_000_000]
+        calls = client.map(noise, sizes)
+        workers, values = zip(*calls)
+        self.assertTrue(list(values) == [noise(size)[1] for size in sizes])
+        self.assertLessEqual(len(set(workers)), client._slots())
+        for size, result in zip(sizes, calls.run.results_from(0)["results"]):
+            self.assertLess(fetching.address_of(result).length, size + 100)
+        row = next(iter(calls.run.results()))
+        self.assertEqual(pickle.loads(base64.b64decode(row["pickled"]))[1], values[0])
+
+    def test_fetches_run_ahead_within_a_bound(self):
+        for length, ahead in [(1 << 20, 6), (30 << 20, 2), (1 << 30, 1)]:
+            results = [{"result": {"ringrift-bytes": f"blake3:ab:0:{length}"}}] * 20
+            with mock.patch.object(fetching, "in_background", return_value=Future()) as started:
+                fetched = fetching.with_pickles(None, results)
+                next(fetched)
+                self.assertEqual(started.call_count, ahead)
+                self.assertEqual(len(list(fetched)), 19)
