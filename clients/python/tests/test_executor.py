@@ -9,6 +9,7 @@ import threading
 import time
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import ringrift
 
@@ -28,6 +29,9 @@ class Executors(unittest.TestCase):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
         self.directory = Path(directory.name)
+        path = mock.patch.dict(os.environ, PATH=f"{Path(os.environ['CLI_UNDER_TEST']).parent}:{os.environ['PATH']}")
+        path.start()
+        self.addCleanup(path.stop)
 
     def test_it_has_the_standard_interface(self) -> None:
         with self.client.executor(env={"WHOSE": "executor"}) as executor:

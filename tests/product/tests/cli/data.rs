@@ -168,7 +168,8 @@ async fn wrong_data_is_refused_with_its_cause() {
             "{command}: {output:?}"
         );
     }
-    assert_eq!(json(&typed(&agent, "data ls --all --json").await)["count"], 0);
+    let stored = json(&typed(&agent, "data ls --all --json").await);
+    assert_eq!(stored["count"], 1, "the failed task's manifest has the link, but not its target");
     assert_eq!(
         text(&typed(&agent, &format!("{put}{of_abc}")).await),
         "blake3:6437b3ac38465133ffb63b75273a8db548c558465d79db03fd359c6cd5bd9d85\n"
@@ -237,5 +238,5 @@ async fn a_directory_reaches_other_nodes_and_comes_back_as_an_output() {
 
     std::fs::write(project.join("new"), "new").unwrap();
     ok(&format!("data put --snapshot {}", project.display())).await;
-    assert_eq!(json(&ok("data ls --json").await)["count"], 6, "a manifest and one part are new");
+    assert_eq!(json(&ok("data ls --json").await)["count"], 7, "a manifest, a part and the times");
 }
