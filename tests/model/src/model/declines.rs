@@ -23,11 +23,12 @@ impl Model {
 
     pub(super) fn fail_declined(&mut self, run: usize) -> Answer {
         let last = self.runs[run].declines.iter().max_by_key(|(at, node, _)| (at, node));
-        let Some(&(_, _, at)) = last else { return INVALID };
+        let Some((_, node, at)) = last.cloned() else { return INVALID };
         if self.rows[at].unfinished() {
             self.stop(at);
             self.rows[at].attempts += 1;
             self.rows[at].past.starts += 1;
+            self.rows[at].past.node = Some(node);
             self.die(at, Cause::Final);
         }
         self.runs[run].version += 1;
