@@ -35,6 +35,8 @@ EDITABLE = {
     "requirements.txt": "-e .\nsix\n",
     "lab.py": "",
 }
+INSTALLER_ENV = {name: value for name, value in os.environ.items() if name.startswith(("SSL_CERT_", "PIP_", "UV_"))}
+"""Tasks do not inherit the settings by which this machine reaches its package index."""
 
 Seconds = dict[str, float]
 
@@ -115,7 +117,7 @@ def of_ringrift(directory: Path, scale: float) -> Seconds:
 
         def run(function: Any, **options: Any) -> str:
             client = ringrift.Client(agents.addresses, token_file=agents.token)
-            return next(iter(client.map(ringrift.task(function, upload=project, **options), [0])))
+            return next(iter(client.map(ringrift.task(function, upload=project, env=INSTALLER_ENV, **options), [0])))
 
         def run_everywhere(function: Any) -> None:
             for at in range(NODES):
