@@ -1,5 +1,6 @@
 //! Compares a run with the files on this machine, before it is repeated or its result is shown again.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -7,7 +8,6 @@ use std::time::Duration;
 
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
-use ringrift_wire::builds::FileDigest;
 use ringrift_wire::provenance::Provenance;
 use ringrift_wire::run::RunStatus;
 
@@ -66,7 +66,7 @@ pub(crate) fn replaced_files(run: &RunStatus) -> Vec<String> {
         Vec::from_iter(run.builds.iter().flat_map(|it| &it.contestants).flat_map(|it| &it.files));
     let submitted = Duration::try_from_secs_f64(run.submitted_at).unwrap_or_default().as_secs();
     let cwd = Path::new(run.cwd.as_deref().unwrap_or("/"));
-    let is_replaced = |FileDigest { name, .. }: &FileDigest| {
+    let is_replaced = |name: &String| {
         let path = locate(name, cwd)?;
         let digest = BlobId(
             blake3::Hasher::new().update_reader(File::open(&path).ok()?).ok()?.finalize().into(),
@@ -86,12 +86,8 @@ pub(crate) fn replaced_files(run: &RunStatus) -> Vec<String> {
         }
         Some(is_new)
     };
-    let mut names = Vec::from_iter(
-        pins.iter().filter(|it| is_replaced(it) == Some(true)).map(|it| it.name.clone()),
-    );
-    names.sort();
-    names.dedup();
-    names
+    let names = BTreeSet::from_iter(pins.iter().map(|it| &it.name));
+    names.into_iter().filter(|it| is_replaced(it) == Some(true)).cloned().collect()
 }
 
 fn locate(name: &str, cwd: &Path) -> Option<PathBuf> {
