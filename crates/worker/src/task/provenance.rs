@@ -19,8 +19,15 @@ const START_DELAY_MAX: Duration = Duration::from_secs(2);
 /// A run without a new task is forgotten after so many such periods, and would be reported again.
 const PERIODS_KEPT: u32 = 3;
 
-/// A report on its way. Its result is a digest of what the cluster has accepted.
-type Report = Shared<BoxFuture<'static, Option<blake3::Hash>>>;
+/// A report on its way. Its result describes what the cluster has accepted.
+type Report = Shared<BoxFuture<'static, Option<AcceptedReport>>>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct AcceptedReport {
+    digest: blake3::Hash,
+    has_python: bool,
+    has_git: bool,
+}
 
 #[derive(Debug, Clone)]
 struct Look {
@@ -73,7 +80,7 @@ fn look(prepared: &Prepared, now: Duration, context: TaskContext<'_>) -> Option<
 
 fn report(
     Prepared { item, attempt, note, .. }: &Prepared,
-    accepted: Option<blake3::Hash>,
+    accepted: Option<AcceptedReport>,
     context: TaskContext<'_>,
 ) -> Report {
     // The packages of a node say nothing about compiled engines.
@@ -104,16 +111,18 @@ fn report(
             }
         };
         let (python, git) = tokio::join!(python, git);
+        let (has_python, has_git) = (python.is_some(), git.is_some());
         // A probe that fails on a busy node is no change.
-        if accepted.is_some() && python.is_none() && git.is_none() {
+        if accepted.is_some_and(|it| it.has_python && !has_python || it.has_git && !has_git) {
             return accepted;
         }
         let gpus = gpus.borrow().clone().unwrap_or_default();
         let environment =
             Environment { gpus: gpus.models, driver: gpus.driver, ..python.unwrap_or_default() };
         let news = AttemptNews::Environment { environment, git };
-        let digest = Some(blake3::hash(&serde_json::to_vec(&news).ok()?));
-        if digest == accepted || reporter.tell(work_id, news).await { digest } else { None }
+        let digest = blake3::hash(&serde_json::to_vec(&news).ok()?);
+        let new = Some(AcceptedReport { digest, has_python, has_git });
+        if new == accepted || reporter.tell(work_id, news).await { new } else { None }
     };
     report.boxed().shared()
 }

@@ -50,7 +50,11 @@ impl Data {
         if let Some((_, status)) = known.as_ref().filter(|(until, _)| self.now() < *until) {
             return Ok(Arc::clone(status));
         }
-        let status = Arc::new(self.ways().own_client.get("/cluster/store?brief=true").await?);
+        let status = match self.ways().own_client.get("/cluster/store?brief=true").await {
+            Ok(status) => Arc::new(status),
+            // During an election, the last word is better than none.
+            Err(error) => Arc::clone(&known.as_ref().ok_or(error)?.1),
+        };
         *known = Some((self.now() + STATUS_TTL, Arc::clone(&status)));
         Ok(status)
     }
@@ -70,10 +74,19 @@ impl Data {
         };
         Box::pin(async move {
             if let Some(upstream) = self.upstream() {
-                let Err(refusal) = self.ask_until_done(&upstream, id, "sync").await else {
+                let mut syncing = Box::pin(self.ask_until_done(&upstream, id, "sync"));
+                let early = tokio::time::timeout(patience, &mut syncing).await;
+                if matches!(early, Ok(Ok(()))) {
                     return Ok(());
+                }
+                let storing = self.copy_to(&Target::Store, id, 1, patience);
+                return match early {
+                    Ok(refused) => storing.await.or(refused),
+                    Err(_slow) => tokio::select! {
+                        Ok(()) = storing => Ok(()),
+                        synced = syncing => synced,
+                    },
                 };
-                return self.copy_to(&Target::Store, id, 1, patience).await.or(Err(refusal));
             }
             let blob = Shortfall { id, holders: [self.node_id().clone()].into(), must_last: true };
             let mut sites =
