@@ -75,7 +75,7 @@ impl Bench {
             begun: since_boot(),
             note: Vec::new(),
             checkpoint: Default::default(),
-            training: None,
+            residency: None,
         }
     }
 

@@ -59,7 +59,7 @@ async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()
         begun: since_boot(),
         note: Vec::new(),
         checkpoint: Default::default(),
-        training: None,
+        residency: None,
     };
     let first = since_boot();
     let times = stream::iter(0..count).map(|number| async move {

@@ -51,7 +51,7 @@ use child::{Child, EarlierSupervisor};
 pub use deadline::Deadline;
 pub use ending::Ending;
 use futures::future::OptionFuture;
-pub use idle::OfTraining;
+pub use idle::Residency;
 pub use interruption::Interruption;
 pub(crate) use interruption::{DISCONNECTED_MAX, EVICTION_GRACE};
 use pod_memory::MemoryWatch;
@@ -128,13 +128,13 @@ pub struct Attempt {
     /// The checkpoint that it starts with, and the way of those that it stores.
     pub checkpoint: CheckpointLink,
     /// `None` outside a Training, unless its Job asks for reuse.
-    pub training: Option<OfTraining>,
+    pub residency: Option<Residency>,
 }
 
 impl Attempt {
     /// Whether it belongs to a Training whose persistent programs stay between its runs.
     pub(crate) fn keeps_programs(&self) -> bool {
-        self.training.as_ref().is_some_and(|it| it.part.programs_key.is_some())
+        self.residency.as_ref().is_some_and(|it| it.part.programs_key.is_some())
     }
 
     /// When its time is over.

@@ -172,7 +172,7 @@ impl Runners {
             begun,
             note: self.for_successor(note),
             checkpoint: process::CheckpointLink::default(),
-            training: note.training.clone().map(|part| process::OfTraining {
+            residency: note.training.clone().map(|part| process::Residency {
                 part: *part,
                 gpu_milli: 0,
                 pins: Vec::new(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ringrift_wire::warm::TrainingPart;
-use ringrift_worker::process::{Attempt, Ending, OfTraining};
+use ringrift_worker::process::{Attempt, Ending, Residency};
 use serde_json::Value;
 
 use super::{Bench, Duration, is_there, to_the_end, wait_until};
@@ -211,7 +211,7 @@ async fn idle_programs_are_few_and_end_with_the_agent() {
 async fn resident(bench: &Bench, role: &str, version: u32) -> i32 {
     let mut task = bench.task("w1", &format!("# {role} {version}{SERVES}"));
     let part = TrainingPart { role: role.to_owned(), programs_key: Some("key".to_owned()) };
-    task.training = Some(OfTraining { part, gpu_milli: 0, pins: Vec::new() });
+    task.residency = Some(Residency { part, gpu_milli: 0, pins: Vec::new() });
     i32::try_from(done(&task).await.as_i64().unwrap()).unwrap()
 }
 
@@ -249,8 +249,8 @@ async fn a_role_with_another_share_of_the_gpu_replaces_the_idle_program() {
     let bench = Bench::new();
     let with_share = |gpu_milli| {
         let part = TrainingPart { role: "play".to_owned(), programs_key: Some("key".to_owned()) };
-        let training = Some(OfTraining { part, gpu_milli, pins: Vec::new() });
-        Attempt { training, ..on_gpu(bench.task("w1", SERVES), "GPU-a") }
+        let residency = Some(Residency { part, gpu_milli, pins: Vec::new() });
+        Attempt { residency, ..on_gpu(bench.task("w1", SERVES), "GPU-a") }
     };
     let player = done(&with_share(250)).await;
     assert_eq!(done(&with_share(250)).await, player);

@@ -193,8 +193,8 @@ impl Underway {
         // The program may have ended before it read the task.
         if matches!(finished.ending, Ending::NotStarted { .. }) {
             // Its line may lack the variables that a program of another Job would need.
-            let training = attempt.training.clone().filter(|_| !attempt.is_reusing());
-            return Box::pin(run(&Attempt { training, ..attempt.clone() }, deadline, stop)).await;
+            let residency = attempt.residency.clone().filter(|_| !attempt.is_reusing());
+            return Box::pin(run(&Attempt { residency, ..attempt.clone() }, deadline, stop)).await;
         }
         finished
     }

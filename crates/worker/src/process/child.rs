@@ -30,7 +30,7 @@ impl Child {
             ending: None,
             captured: Captured::default(),
             is_asked: false,
-            keeps_non_finite: attempt.training.is_some() && !attempt.is_reusing(),
+            keeps_non_finite: attempt.residency.is_some() && !attempt.is_reusing(),
         }
     }
 

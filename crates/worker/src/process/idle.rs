@@ -17,9 +17,9 @@ const RESIDENTS_OF_SLOT_MAX: usize = 4;
 /// By these variables a program sees the GPUs that it has reserved.
 const GPU_VARIABLES: [&str; 2] = [gpus::NVIDIA_VARIABLE, gpus::AMD_VARIABLE];
 
-/// The Training that an attempt belongs to.
+/// The Training, or the Jobs that ask for reuse, whose programs an attempt shares.
 #[derive(Debug, Clone)]
-pub struct OfTraining {
+pub struct Residency {
     /// Its part there.
     pub part: TrainingPart,
     /// Thousandths of a GPU that it reserves. Roles with different shares of one GPU must not share a process.
@@ -48,7 +48,7 @@ impl ProgramKey {
             cwd: attempt.cwd.clone(),
             memory_mib: attempt.memory_mib,
             cpu_milli: attempt.cpu_milli,
-            gpu_milli: attempt.training.as_ref().map(|it| it.gpu_milli),
+            gpu_milli: attempt.residency.as_ref().map(|it| it.gpu_milli),
             reuse_key: attempt.reuse_key().map(str::to_owned),
         }
     }
@@ -59,7 +59,7 @@ impl ProgramKey {
             && (*env == attempt.env
                 || reuse_key.is_some() && reuse::lasting(env).eq(reuse::lasting(&attempt.env)))
             && (*memory_mib, *cpu_milli) == (attempt.memory_mib, attempt.cpu_milli)
-            && *gpu_milli == attempt.training.as_ref().map(|it| it.gpu_milli)
+            && *gpu_milli == attempt.residency.as_ref().map(|it| it.gpu_milli)
     }
 }
 
@@ -74,7 +74,7 @@ struct IdleProgram<L> {
     supervisor: L,
     command: ProgramKey,
     /// As of its last task; `None` unless it is a resident.
-    resident: Option<OfTraining>,
+    resident: Option<Residency>,
 }
 
 impl<L> IdleProgram<L> {
@@ -103,7 +103,7 @@ impl<L> IdlePrograms<L> {
 
     /// Adds the program of an attempt. Returns the one that it displaces.
     pub(super) fn keep(&mut self, attempt: &Attempt, supervisor: L) -> Option<L> {
-        let resident = attempt.training.clone().filter(|_| attempt.keeps_programs());
+        let resident = attempt.residency.clone().filter(|_| attempt.keeps_programs());
         self.programs.push(IdleProgram { supervisor, command: ProgramKey::of(attempt), resident });
         let new = self.programs.last()?;
         let residents_max = self.slots.saturating_mul(RESIDENTS_OF_SLOT_MAX);

@@ -6,7 +6,7 @@ use ringrift_spec::program::process::CLIENTS_VARIABLES;
 use ringrift_wire::exact::ExactJson;
 use ringrift_wire::warm::TrainingPart;
 
-use super::{Attempt, OfTraining};
+use super::{Attempt, Residency};
 
 const ROLE: &str = "reused";
 
@@ -36,7 +36,7 @@ impl Attempt {
             self.env.iter().filter(|(name, _)| is_of_run(name)),
         ));
         self.stdin = [open, b",\"env\":", env.json().as_bytes(), b"}\n"].concat();
-        self.training = Some(OfTraining { part: part(key), gpu_milli: 0, pins: Vec::new() });
+        self.residency = Some(Residency { part: part(key), gpu_milli: 0, pins: Vec::new() });
     }
 
     pub(super) fn is_reusing(&self) -> bool {
@@ -44,6 +44,20 @@ impl Attempt {
     }
 
     pub(super) fn reuse_key(&self) -> Option<&str> {
-        self.training.as_ref().filter(|it| it.part.role == ROLE)?.part.programs_key.as_deref()
+        self.residency.as_ref().filter(|it| it.part.role == ROLE)?.part.programs_key.as_deref()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reused_program_yields_to_all_but_its_own_jobs() {
+        let [own, other] = ["ra.default", "rb.default"].map(part);
+        let player = TrainingPart { role: "play".to_owned(), programs_key: Some("t".to_owned()) };
+        let claimants = [None, Some(&other), Some(&player), Some(&own)];
+        assert_eq!(claimants.map(|it| yields(&own, it)), [true, true, true, false]);
+        assert_eq!(claimants.map(|it| yields(&player, it)), [true, true, false, true]);
     }
 }

@@ -155,6 +155,12 @@ async fn store_file(file: File, context: TaskContext<'_>) -> io::Result<BlobId> 
     Ok(blob)
 }
 
+/// Opens and unlinks the file to which a supervisor has written a long line.
+fn take_spilled(path: &Path) -> io::Result<File> {
+    let file = File::open(path)?;
+    std::fs::remove_file(path).map(|()| file)
+}
+
 fn unnamed_file(path: &Path) -> io::Result<File> {
     let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(path)?;
     std::fs::remove_file(path).map(|()| file)
@@ -169,7 +175,7 @@ fn copy(
     is_reply: bool,
     keeps_non_finite: bool,
 ) -> Result<(File, u64, Fields), CopyError> {
-    let spilled = File::open(path).and_then(|file| std::fs::remove_file(path).map(|()| file));
+    let spilled = take_spilled(path);
     let source: Box<dyn Read> = match (line, result_file.map_or(spilled, Ok)) {
         (Some(line), _) => Box::new(Cursor::new(line)),
         (None, Ok(file)) if file.metadata()?.len() <= STORED_RESULT_BYTES_MAX => Box::new(file),

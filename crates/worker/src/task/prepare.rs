@@ -79,7 +79,7 @@ pub(crate) async fn prepare(
 impl Prepared {
     /// Records what its program holds if that stays as a resident.
     pub(crate) fn equip_resident(&mut self, runners: &Runners) {
-        if let Some(resident) = &mut self.attempt.training {
+        if let Some(resident) = &mut self.attempt.residency {
             resident.gpu_milli = self.item.devices.iter().map(|it| milli(it.part)).sum();
             resident
                 .pins

@@ -1,9 +1,10 @@
-//! Stores results that are bytes. Those that end during an upload share the next blob.
+//! Stores results that are bytes. Those that end in quick succession share a blob.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use ringrift_spec::job::blobs::StoredResult;
 use tokio::sync::{Semaphore, oneshot};
@@ -15,6 +16,9 @@ use crate::task::TaskContext;
 const PACK_BYTES_MAX: u64 = 16 << 20;
 /// With two, one huge result does not hold up the others.
 const UPLOADS_AT_ONCE_MAX: usize = 2;
+/// A result that follows another of its run within `SUCCESSION_MAX` waits this long for more. Its slot is free meanwhile.
+const GATHER_TIME: Duration = Duration::from_millis(30);
+const SUCCESSION_MAX: Duration = Duration::from_millis(100);
 const READ_BYTES: usize = 256 * 1024;
 
 /// A reply, in memory or else in the file of its supervisor.
@@ -41,8 +45,7 @@ impl ByteReply {
     /// Returns its offset and its length in the pack.
     fn append_to(self, pack: &mut File) -> io::Result<(u64, u64)> {
         let at = pack.stream_position()?;
-        let file =
-            File::open(&self.path).and_then(|it| std::fs::remove_file(&self.path).map(|()| it));
+        let file = super::take_spilled(&self.path);
         let written = match self.line {
             Some(line) => bytes::decode(line.as_slice(), pack),
             None => bytes::decode(BufReader::with_capacity(READ_BYTES, file?), pack),
@@ -61,12 +64,18 @@ struct Unpacked {
 #[derive(Debug)]
 pub(crate) struct ResultPacks {
     waiting: Mutex<Vec<Unpacked>>,
+    /// The run and the time of the latest result.
+    latest: Mutex<(String, Duration)>,
     uploads: Semaphore,
 }
 
 impl ResultPacks {
     pub(crate) fn new() -> Self {
-        Self { waiting: Mutex::default(), uploads: Semaphore::new(UPLOADS_AT_ONCE_MAX) }
+        Self {
+            waiting: Mutex::default(),
+            latest: Mutex::default(),
+            uploads: Semaphore::new(UPLOADS_AT_ONCE_MAX),
+        }
     }
 
     /// Only results of one run share a blob, since their readers and their lifetime are the same.
@@ -82,12 +91,24 @@ impl ResultPacks {
             reply,
             address,
         });
+        let turn = async {
+            if self.follows_another(run, context.reporter.now()) {
+                tokio::time::sleep(GATHER_TIME).await;
+            }
+            self.uploads.acquire().await
+        };
         tokio::select! {
             biased;
             by_another = &mut stored => return by_another.map_err(io::Error::other)?,
-            _turn = self.uploads.acquire() => upload(self.take_with(&path), &path, context).await,
+            _turn = turn => upload(self.take_with(&path), &path, context).await,
         }
         stored.await.map_err(io::Error::other)?
+    }
+
+    fn follows_another(&self, run: &str, now: Duration) -> bool {
+        let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
+        let (other, at) = std::mem::replace(&mut *latest, (run.to_owned(), now));
+        other == run && now.saturating_sub(at) < SUCCESSION_MAX
     }
 
     /// The reply with this path if it still waits, and others that fit beside it.
