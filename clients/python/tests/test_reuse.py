@@ -1,6 +1,7 @@
 """Warm workers and results as bytes, against the cluster that the environment names."""
 
 import base64
+import functools
 import os
 import pickle
 import random
@@ -13,6 +14,8 @@ from unittest import mock
 
 import ringrift
 from ringrift import fetching
+from ringrift.isolation import isolated
+from ringrift.pickling import Definitions
 
 from .test_executor import wait_until
 
@@ -57,6 +60,32 @@ class Reuse(unittest.TestCase):
                 values = executor.map(lambda n, settings=Settings: n * settings.scale, range(200))
                 self.assertEqual(list(values), [n * scale for n in range(200)])
 
+    def test_calls_that_are_submitted_together_see_their_own_class_attributes(self):
+        class Settings:
+            pass
+
+        with self.client.executor() as executor:
+            futures = [executor.submit(getattr, Settings, "lr", None)]
+            for Settings.lr in range(3):
+                futures.append(executor.submit(getattr, Settings, "lr", None))
+            self.assertEqual([future.result() for future in futures], [None, 0, 1, 2])
+
+    def test_a_wrapper_has_a_closure_for_each_call(self):
+        seen = []
+
+        @functools.wraps(os.getpid)
+        def count(item):
+            seen.append(item)
+            return len(seen)
+
+        self.assertEqual(set(self.client.map(count, range(50))), {1})
+
+    def test_a_python_without_memfd_create_isolates_calls_too(self):
+        function, _ = isolated(lambda item, seen: seen.append(item) or seen, {"seen": []}, Definitions())
+        with mock.patch.dict(vars(os)):
+            del os.memfd_create
+            self.assertEqual(list(map(function.open(), [1, 2])), [[1], [2]])
+
     def test_an_edit_reaches_a_module_that_only_the_worker_has_imported(self):
         with tempfile.TemporaryDirectory() as directory, mock.patch.object(sys, "path", [*sys.path, directory]):
             with self.client.executor() as executor:
@@ -89,6 +118,23 @@ class Bytes(unittest.TestCase):
             self.assertLess(fetching.address_of(result).length, size + 100)
         row = next(iter(calls.run.results()))
         self.assertEqual(pickle.loads(base64.b64decode(row["pickled"]))[1], values[0])
+
+    def test_results_in_quick_succession_share_blobs(self):
+        calls = ringrift.Client().map(lambda n: bytes([n]) * 50_000, range(200))
+        self.assertTrue(list(calls) == [bytes([n]) * 50_000 for n in range(200)])
+        blobs = {fetching.address_of(result).digest for result in calls.run.results_from(0)["results"]}
+        self.assertLess(len(blobs), 200)
+
+    def test_a_result_outlasts_a_failed_fetch(self):
+        read, errors = fetching.Address.read, [ringrift.RingRiftError("UNREACHABLE", "an agent restarts")]
+
+        def failing_once(*arguments):
+            if errors:
+                raise errors.pop()
+            return read(*arguments)
+
+        with ringrift.Client().executor() as executor, mock.patch.object(fetching.Address, "read", failing_once):
+            self.assertEqual((len(executor.submit(bytes, 300_000).result()), errors), (300_000, []))
 
     def test_fetches_run_ahead_within_a_bound(self):
         for length, ahead in [(1 << 20, 6), (30 << 20, 2), (1 << 30, 1)]:

@@ -184,6 +184,7 @@ class Agents:
         self.is_known_upgraded = False
         self.wait_seconds_max = (timeout or TRANSFER_SECONDS_MAX) / 2
         """How long a request may wait for a task. It becomes 0 if the agents are too old for that."""
+        self.looks = 0
         self.confirmed: Dict[str, float] = {}
         """When the cluster last had each blob of code."""
         # A thread takes the connection out while it uses it.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import io
 import json
@@ -15,7 +14,7 @@ from . import blobs
 from .pickling import Definitions, Pickler, dump_flat, load_function
 from .problem import RingRiftError, invalid
 from .protocol import SETTINGS_VARIABLE, VERSION
-from .run import Run
+from .run import Run, is_outage
 from .values import VARIABLE, unsealed
 
 SKELETONS = ("_make_skeleton_class", "_make_skeleton_enum")
@@ -89,9 +88,13 @@ def submitted(run: Run) -> tuple[str | None, dict[str, Any]]:
 
 
 def check_same(run: Run, fingerprint: str | None) -> None:
-    with contextlib.suppress(RingRiftError):
+    try:
         if fingerprint and fingerprint == submitted(run)[1].get("fingerprint"):
             return
+    except RingRiftError as error:
+        # An older cluster has no record.
+        if is_outage(error):
+            raise
     remedy = f"read its values with `client.calls({run.run_id!r})`, or choose another run_id"
     text = f"run {run.run_id} exists with other code, items or options; {remedy}"
     raise RingRiftError("RUN_CONFLICT", text, "run_id")

@@ -10,19 +10,19 @@ import types
 from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple
 
+from . import closures
 from .items import SHARED_BYTES_MIN, Hashed, Pickled
 from .pickling import DEFINITION_TYPES, Definitions, Pickler
 from .runner import apply
 from .values import checked_size
 
 WATCHED_BYTES_MAX = 16 * 1024
-"""A smaller global is compared at each `submit`. Of a larger one, only a new assignment is noticed."""
+"""A smaller value is compared at each `submit`. Of a larger one, only a new assignment is noticed."""
 EVERYWHERE = {"builtins", "cloudpickle", "ringrift", *getattr(sys, "stdlib_module_names", ())}
 
 
-class Global(NamedTuple):
-    namespace: dict[str, Any]
-    name: str
+class Watched(NamedTuple):
+    read: Callable[[], Any]
     value: Any
     content: bytes | None
 
@@ -36,7 +36,7 @@ class Code:
         self.function = self._pickler.written.copy()
         """As from `Definitions.dump_function`, for all calls so far."""
         self._count = 0
-        self._globals: dict[tuple[int, str], Global] = {}
+        self._watched: dict[tuple[int, Any], Watched] = {}
         self._large: dict[bytes, Hashed] = {}
 
     def capture(self, call: Any) -> tuple[Pickled, frozenset[str]]:
@@ -52,9 +52,9 @@ class Code:
         return Pickled([self._copy(chunk) for chunk in chunks]), packages
 
     def is_current(self) -> bool:
-        """Whether the globals of its functions still have the values that were pickled."""
-        for namespace, name, value, content in self._globals.values():
-            now = namespace.get(name)
+        """Whether its functions and classes still see the values that were pickled."""
+        for read, value, content in self._watched.values():
+            now = read()
             if (now is not value) if content is None else (self._content_of(now) != content):
                 return False
         return True
@@ -69,10 +69,9 @@ class Code:
         return self._large[digest]
 
     def _watch(self, definition: Any) -> None:
-        for name in global_names(definition.__code__) if type(definition) is types.FunctionType else ():
-            namespace = definition.__globals__
-            if name in namespace and (key := (id(namespace), name)) not in self._globals:
-                self._globals[key] = Global(namespace, name, namespace[name], self._content_of(namespace[name]))
+        for owner, name, read in variables_of(definition):
+            if (key := (id(owner), name)) not in self._watched:
+                self._watched[key] = Watched(read, read(), self._content_of(read()))
 
     def _content_of(self, value: Any) -> bytes | None:
         if isinstance(value, (*DEFINITION_TYPES, types.ModuleType)):
@@ -102,6 +101,27 @@ class Bounded(Pickler):
             written.append(chunk)
 
         return write
+
+
+def variables_of(definition: Any) -> Iterator[tuple[Any, Any, Callable[[], Any]]]:
+    """The owner, the name and a reader of each value that is pickled with a function or a class."""
+    if isinstance(definition, type):
+        yield definition, None, functools.partial(attributes_of, definition)
+        for name in attributes_of(definition):
+            yield definition, name, functools.partial(vars(definition).get, name)
+    elif type(definition) is types.FunctionType:
+        namespace = definition.__globals__
+        for name in global_names(definition.__code__) & namespace.keys():
+            yield namespace, name, functools.partial(namespace.get, name)
+        for name in ("__defaults__", "__kwdefaults__"):
+            if getattr(definition, name):
+                yield definition, name, functools.partial(getattr, definition, name)
+        for at in closures.values_of(definition)[0]:
+            yield definition, at, functools.partial(lambda at: closures.values_of(definition)[0].get(at), at)
+
+
+def attributes_of(definition: type) -> list[str]:
+    return [name for name in vars(definition) if not name.startswith("__")]
 
 
 @functools.lru_cache(maxsize=4096)

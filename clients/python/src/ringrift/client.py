@@ -277,7 +277,7 @@ class Client:
         check_options(options)
         if "run_id" in options or "output" in options:
             raise invalid("options", "of an executor must have neither run_id nor output, since it has many runs; use map")
-        return Executor(self._call, max_workers, options, Snapshots(self._agents).pin)
+        return Executor(self._call, max_workers, options, Snapshots(self._agents))
 
     def register_joblib(self, **options: Any) -> None:
         """Makes this cluster the joblib backend `ringrift`, with the options of `task`.

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
+import sys
 import types
 from typing import Any
 
@@ -12,6 +14,11 @@ Values = tuple[dict[int, Any], dict[str, Any]]
 
 def is_local(definition: Any) -> bool:
     """Whether it is a lambda, or a function that another one has defined."""
+    if type(definition) is types.FunctionType and hasattr(definition, "__wrapped__"):
+        # A wrapper has the name of its function. It is local unless that name leads to it.
+        named = getattr(sys.modules.get(definition.__module__), definition.__qualname__, None)
+        if named is not None and inspect.unwrap(named, stop=lambda inner: inner is definition) is not definition:
+            return True
     return not isinstance(definition, type) and "<" in getattr(definition, "__qualname__", "<")
 
 

@@ -16,6 +16,7 @@ from .functions import Calls, Task
 from .progress import LOG
 from .run import POLL_SECONDS_MAX, POLL_SECONDS_MIN
 from .runner import apply
+from .snapshots import Snapshots
 
 Result = TypeVar("Result")
 
@@ -53,11 +54,11 @@ class Executor(concurrent.futures.Executor):
         start: Callable[[Task[Any], list[Any], dict[str, Any], Code], Calls[Any]],
         max_workers: int | None,
         options: dict[str, Any],
-        pin_code: Callable[[dict[str, Any]], dict[str, Any]] = lambda _: {},
+        snapshots: Snapshots | None = None,
     ) -> None:
         if max_workers is not None and max_workers < 1:
             raise ValueError("max_workers must be greater than 0")
-        self._start, self._pin_code = start, pin_code
+        self._start, self._snapshots = start, snapshots
         self._max_workers = max_workers and min(max_workers, PARALLELISM_MAX)
         self._options = {"reuse": secrets.token_hex(), **options}
         self._lock = threading.RLock()
@@ -79,7 +80,9 @@ class Executor(concurrent.futures.Executor):
         future: Future[Result] = Awaited(self._is_awaited)
         self._check_open()
         try:
-            options = {**options, **self._pin_code({**self._options, **options})}
+            if self._snapshots:
+                self._renew_snapshots()
+                options = {**options, **self._snapshots.pin({**self._options, **options})}
             call = self._capture(future, (function, args, kwargs), options)
         except Exception as error:
             future.set_exception(error)
@@ -151,6 +154,7 @@ class Executor(concurrent.futures.Executor):
         while True:
             self._has_news.clear()
             self._drop_cancelled()
+            self._renew_snapshots()
             free = self._share_workers(batches)
             started = self._dispatch(self._gather(batches), free) if free != 0 else []
             batches += started
@@ -171,6 +175,10 @@ class Executor(concurrent.futures.Executor):
                     return
             if batches and not started and not any(have_moved):
                 self._has_news.wait(POLL_SECONDS_MAX if len(batches) <= WAITS_MAX else POLL_SECONDS_MIN)
+
+    def _renew_snapshots(self) -> None:
+        if self._snapshots:
+            self._snapshots.renew(call.options for call in self._waiting)
 
     def _drop_cancelled(self) -> None:
         with self._lock:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+import tempfile
 import time
 from typing import IO
 
@@ -46,13 +47,22 @@ class Freshness:
         """The agent sends one task at a time, so no input but `line` is lost."""
         if not self._is_spoilt and all(stamp_of(file) == stamp for file, stamp in self._stamps.items()):
             return
-        with open(os.memfd_create("ringrift-task", 0), "w", encoding="utf-8") as pending:
+        with open(anonymous_file(), "w", encoding="utf-8") as pending:
+            os.set_inheritable(pending.fileno(), True)
             pending.write(line)
             pending.seek(0)
             os.dup2(tasks.fileno(), 0)
             os.dup2(replies.fileno(), 1)
             os.chdir(self._cwd)
             os.execve(sys.executable, self._argv, {**self._env, PENDING_VARIABLE: str(pending.fileno())})
+
+
+def anonymous_file() -> int:
+    """The descriptor of a new file without a name. Pythons that are built for an old glibc lack `memfd_create`."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create("ringrift")
+    with tempfile.TemporaryFile() as file:
+        return os.dup(file.fileno())
 
 
 def pending_lines() -> list[str]:

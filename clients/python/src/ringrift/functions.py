@@ -16,7 +16,7 @@ from .pauses import finish
 from .pickling import Definitions
 from .problem import RingRiftError
 from .progress import Progress
-from .run import PAGE, POLL_GROWTH, POLL_SECONDS_MAX, POLL_SECONDS_MIN, Outcome, Run
+from .run import PAGE, POLL_GROWTH, POLL_SECONDS_MAX, POLL_SECONDS_MIN, Outcome, Run, is_outage
 from .values import decoded, unpack
 from .wire import RunStatus, TaskResult
 
@@ -170,6 +170,8 @@ class Calls(Generic[Result]):
             page = self.run._values_from(at, PAGE if end < 0 else end - at)
             new = [result for result in page["results"] if marks[result["index"]] == MISSING]
             for result, pickled in with_pickles(self.run._agents, new):
+                if pickled and (error := pickled.exception()) and is_outage(error):
+                    raise error
                 marks[result["index"]] = KNOWN
                 taken += 1
                 yield result, pickled

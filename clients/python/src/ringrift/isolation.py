@@ -12,6 +12,7 @@ import weakref
 from typing import Any, Callable, TypeVar, cast
 
 from . import closures
+from .freshness import anonymous_file
 from .pickling import CACHED_FUNCTION, NUMBER_TYPES, Definitions, Pickler, Shared, Unpickler
 
 Value = TypeVar("Value")
@@ -83,7 +84,7 @@ class Frozen:
 
     def open(self) -> Callable[[Any], Any]:
         """On a node: the function of one item. Large buffers are copied on write."""
-        file, size, spans = os.memfd_create("ringrift-arguments"), 0, []
+        file, size, spans = anonymous_file(), 0, []
         with open(file, "wb", closefd=False) as memory:
             while self._buffers:
                 start = memory.seek(size + -size % ALIGNMENT)

@@ -36,7 +36,7 @@ FEW_TASKS = 100
 SILENT_SECONDS_MAX = 60.0
 """Time without a reply after which waiting ends."""
 LOOKS_PER_LEARNING = 20
-"""Looks at a run after which the client asks for the addresses of other agents again."""
+"""Looks at runs after which the client asks for the addresses of other agents again."""
 FAILURES_NAMED_MAX = 5
 """Failed tasks that an error names."""
 SHOWN_MAX = 20
@@ -53,7 +53,6 @@ class Run:
     def __init__(self, agents: Agents, run_id: str) -> None:
         self._agents = agents
         self._path = f"/runs/{quote(run_id, safe='')}"
-        self._looks = itertools.count()
         self.run_id = run_id
 
     def __repr__(self) -> str:
@@ -119,7 +118,8 @@ class Run:
         return self.look(heard)
 
     def _look_by(self, read: Callable[[], RunStatus], heard: float) -> Optional[RunStatus]:
-        if next(self._looks) % LOOKS_PER_LEARNING == 0:
+        self._agents.looks += 1
+        if self._agents.looks % LOOKS_PER_LEARNING == 1:
             with contextlib.suppress(RingRiftError):
                 self._agents.learn()
         try:
@@ -374,8 +374,11 @@ class Results:
 
 def is_passing(error: Exception, heard: float) -> bool:
     """Whether waiting goes on after this error. `heard` is when the cluster last replied."""
-    is_silent = isinstance(error, RingRiftError) and (error.code in PASSING_CODES or error.code == "UNREACHABLE")
-    return is_silent and time.monotonic() - heard <= SILENT_SECONDS_MAX
+    return is_outage(error) and time.monotonic() - heard <= SILENT_SECONDS_MAX
+
+
+def is_outage(error: BaseException) -> bool:
+    return isinstance(error, RingRiftError) and (error.code in PASSING_CODES or error.code == "UNREACHABLE")
 
 
 def pair_row(pair: LedgerPair) -> Dict[str, Any]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import functools
 import hashlib
 import json
 import os
@@ -22,6 +23,7 @@ from .isolation import isolated
 from .items import Packs, rows_of_calls
 from .pickling import Definitions
 from .problem import invalid
+from .progress import LOG
 from .protocol import SETTINGS_VARIABLE, VERSION
 from .snapshots import Snapshot
 from .spec import bounded, failures_of, queue_of
@@ -83,7 +85,10 @@ class Shipment:
 
     def _function(self, chunks: list[Any]) -> str:
         if checked_size("function", chunks) > INLINE_FUNCTION_BYTES_MAX and self._has_blobs:
-            return REFERENCE + self._uploads.put(chunks)
+            # A loop of single calls has the same globals again and again.
+            content = b"".join(chunks)
+            key, store = hashlib.sha256(content).digest(), functools.partial(self._uploads.put, [content])
+            return REFERENCE + blobs.store_once(self._agents, self._bundles, key, store)
         text = sealed(chunks)
         if len(text) > OLD_FUNCTION_BYTES_MAX:
             limit = f"at most {OLD_FUNCTION_BYTES_MAX} are allowed until all agents are upgraded"
@@ -107,7 +112,10 @@ class Shipment:
         if isinstance(upload, Snapshot) and blobs.is_stored(agents, upload.digest):
             return {"upload": upload.digest}
         if upload is not None:
-            return {"upload": blobs.snapshot(agents, upload, options.get("setup"))}
+            digest = blobs.snapshot(agents, upload, options.get("setup"))
+            if isinstance(upload, Snapshot) and digest != upload.digest:
+                LOG.warning("the upload of %s has expired, so waiting calls run its present files", upload.directory)
+            return {"upload": digest}
         if not options.get("scratch"):
             return {}
         if options.get("output"):

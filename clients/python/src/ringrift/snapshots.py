@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from . import blobs
 from .agents import Agents
 from .freshness import module_files, stamp_of
+from .problem import RingRiftError
 
 CLOCK_SLACK_NS = 2_000_000_000
 """File systems round their times by up to two seconds."""
@@ -36,6 +38,7 @@ class Snapshots:
         self._agents = agents
         self._lock = threading.Lock()
         self._projects: dict[str, Project] = {}
+        self._renewed = time.monotonic()
 
     def pin(self, options: Mapping[str, Any]) -> dict[str, Snapshot]:
         """The option that makes a call run the code as it is now."""
@@ -47,11 +50,22 @@ class Snapshots:
                 self._projects[path] = Project(os.path.realpath(path) if path else path)
             return {"upload": self._projects[path].current(self._agents, options.get("setup"))}
 
+    def renew(self, waiting: Iterable[Mapping[str, Any]]) -> None:
+        """Keeps its own snapshots and those in these options from expiring, and forgets those that have."""
+        if time.monotonic() - self._renewed < blobs.RENEWAL_SECONDS:
+            return
+        with self._lock, contextlib.suppress(RingRiftError):
+            self._renewed, projects = time.monotonic(), self._projects.items()
+            uploads = [*(options.get("upload") for options in waiting), *(project.snapshot for _, project in projects)]
+            digests = {upload.digest for upload in uploads if isinstance(upload, Snapshot)}
+            gone = blobs.missing(self._agents, sorted(digests)) if digests else []
+            self._projects = {path: it for path, it in projects if it.snapshot and it.snapshot.digest not in gone}
+
 
 class Project:
     def __init__(self, root: str) -> None:
         self._root = root
-        self._snapshot: Snapshot | None = None
+        self.snapshot: Snapshot | None = None
         self._taken_ns = self._module_count = 0
         self._seen: set[str] = set()
         self._stamps: dict[str, tuple[int, ...]] = {}
@@ -59,11 +73,11 @@ class Project:
     def current(self, agents: Agents, setup: str | None) -> Snapshot:
         has_new_module = self._watch_new_modules()
         stamps = {file: stamp_of(file) for file in self._stamps}
-        if self._snapshot is None or has_new_module or stamps != self._stamps:
+        if self.snapshot is None or has_new_module or stamps != self._stamps:
             # After a failed upload, the next call must try again.
-            self._snapshot, self._stamps, self._taken_ns = None, stamps, time.time_ns()
-            self._snapshot = Snapshot(self._root, blobs.snapshot(agents, self._root, setup))
-        return self._snapshot
+            self.snapshot, self._stamps, self._taken_ns = None, stamps, time.time_ns()
+            self.snapshot = Snapshot(self._root, blobs.snapshot(agents, self._root, setup))
+        return self.snapshot
 
     def _watch_new_modules(self) -> bool:
         """Returns whether one of them may have been written since the snapshot."""
