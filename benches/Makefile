@@ -12,7 +12,7 @@ bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part,
 	@RINGRIFT_PEERS_DIR=$$(benches/queue/build-peers) $(RELEASE)/ringrift-bench $(BENCH)
 	@$(if $(BENCH),,$(RELEASE)/ringrift-bench --docs docs)
 
-bench-tasks: wheel ## programs, functions and transfers beside HyperQueue, Ray and GNU parallel, then their page
+bench-tasks: wheel ## programs, functions and transfers beside HyperQueue, Ray, GNU parallel and the last release, then their page
 	@tests/scripts/packages python3-venv parallel
 	packaging/build-static $(MACHINE) --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
 	@tests/scripts/programs/run $(TARGET)/wheel benches/peers.py docs/benchmarks/tasks.md $(STATIC)/examples/programs

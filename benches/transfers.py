@@ -6,17 +6,20 @@ Run alone, it prints its section. The programs are those in RINGRIFT_PROGRAMS, o
 from __future__ import annotations
 
 import argparse
+import functools
 import multiprocessing
 import os
 import random
 import re
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from typing import Any, Callable
+from unittest import mock
 
 from nodes import NODES, SLOTS, Agents
 
@@ -28,6 +31,8 @@ ARRAYS = 1_000
 ARRAY_BYTES = {"8 KB": 8_000, "1 MB": 1_000_000}
 DOUBLED_ARRAYS = {"8 KB": 1_000, "1 MB": 200}
 SINGLE_CALLS = 100
+RELEASE_ROUNDS = 2
+"""One round of the last release takes over a minute."""
 BLOB_MB = 300
 BLOB_NODES = 6
 EDITABLE = {
@@ -128,15 +133,35 @@ def of_ringrift(directory: Path, scale: float) -> Seconds:
             (project / name).write_text(text)
         edits["editable"] = time_edits(project, run, run_everywhere)["edit"]
 
-        def map_over(function: Any, items: list[Any]) -> list[Any]:
-            return list(agents.client.map(function, items))
+        return edits | time_arrays(mapper(agents), scale) | doubling_on(agents, scale)
 
-        with agents.client.executor() as executor:
 
-            def caller(function: Any) -> Callable[[Any], Any]:
-                return lambda item: executor.submit(function, item).result()
+def mapper(agents: Agents) -> Callable[[Any, list[Any]], list[Any]]:
+    return lambda function, items: list(agents.client.map(function, items))
 
-            return edits | time_arrays(map_over, scale) | time_doubling(map_over, caller, scale)
+
+def doubling_on(agents: Agents, scale: float) -> Seconds:
+    with agents.client.executor() as executor:
+
+        def caller(function: Any) -> Callable[[Any], Any]:
+            return lambda item: executor.submit(function, item).result()
+
+        return time_doubling(mapper(agents), caller, scale)
+
+
+def of_release(programs: str, directory: Path, scale: float) -> Seconds:
+    assert ringrift.__file__.startswith(programs)
+    os.environ["RINGRIFT_PROGRAMS"] = programs
+    with Agents(directory) as agents:
+        return doubling_on(agents, scale)
+
+
+def time_release(scale: float) -> Seconds:
+    """The last release, with its own client. A spawned process inherits the module path."""
+    script = Path(__file__).parent.parent / "tests/scripts/build-previous"
+    programs = subprocess.check_output([script, "--static"], text=True).strip()
+    with mock.patch.object(sys, "path", [f"{programs}/python", *sys.path]):
+        return alone(functools.partial(of_release, programs), scale)
 
 
 def keep_ray_local(home: Path) -> None:
@@ -226,12 +251,18 @@ def section(turns: int, scale: float = 1.0) -> str:
     """Measures the systems in turns, and returns Markdown."""
     rounds = [[alone(measure, scale) for measure in (of_ringrift, of_ray, of_blob)] for _ in range(turns)]
     ours, rays, blobs = ({key: [turn[key] for turn in system] for key in system[0]} for system in zip(*rounds))
+    released = [time_release(scale) for _ in range(min(turns, RELEASE_ROUNDS))]
+
+    def beside_release(key: str, aim: str) -> str:
+        return row("The same", ours[key], "the last release", [turn[key] for turn in released], aim)
+
     project = f"First result of a {PROJECT_FILES * FILE_BYTES * scale / 1e6:g} MB project"
     arrays = f"Sums of {round(ARRAYS * scale):,} arrays of"
     small, large = (f"{round(count * scale):,} arrays of {size}, doubled" for size, count in DOUBLED_ARRAYS.items())
     return f"""## Projects, arrays and blobs
 
-Seconds, as the median and range of {turns} rounds. Here Ray has {NODES} nodes too. The project's time includes \
+Seconds, as the median and range of {turns} rounds ({len(released)} for the last release). \
+Here Ray has {NODES} nodes too. The project's time includes \
 connecting a new client, which is when Ray uploads its `working_dir`. For the arrays, Ray reuses warm workers, while \
 RingRift starts Python and imports NumPy in each run.
 
@@ -243,8 +274,11 @@ RingRift starts Python and imports NumPy in each run.
 {row(f"{arrays} 8 KB", ours["8 KB"], "Ray", rays["8 KB"], "at most 0.5")}
 {row(f"{arrays} 1 MB", ours["1 MB"], "Ray", rays["1 MB"], "none")}
 {row(small, ours["doubled 8 KB"], "Ray", rays["doubled 8 KB"], "at most 0.5")}
+{beside_release("doubled 8 KB", "none")}
 {row(large, ours["doubled 1 MB"], "Ray", rays["doubled 1 MB"], "at most 2")}
+{beside_release("doubled 1 MB", "at most 0.2")}
 {row(f"{round(SINGLE_CALLS * scale)} calls, one after another", ours["calls"], "Ray", rays["calls"], "at most 4")}
+{beside_release("calls", "at most 0.1")}
 {row(f"{round(BLOB_MB * scale)} MB on {BLOB_NODES} nodes", blobs["blob"], "`cp`, `sync`", blobs["cp"], "at most 1.4")}
 
 The peak resident memory of an agent with that blob was {max(blobs["memory"]):.0f} MiB; the aim is under 100.
