@@ -123,7 +123,7 @@ class Bytes(unittest.TestCase):
         calls = ringrift.Client().map(lambda n: bytes([n]) * 50_000, range(200))
         self.assertTrue(list(calls) == [bytes([n]) * 50_000 for n in range(200)])
         blobs = {fetching.address_of(result).digest for result in calls.run.results_from(0)["results"]}
-        self.assertLess(len(blobs), 200)
+        self.assertLess(len(blobs), 150)
 
     def test_a_result_outlasts_a_failed_fetch(self):
         read, errors = fetching.Address.read, [ringrift.RingRiftError("UNREACHABLE", "an agent restarts")]
@@ -138,9 +138,21 @@ class Bytes(unittest.TestCase):
 
     def test_fetches_run_ahead_within_a_bound(self):
         for length, ahead in [(1 << 20, 6), (30 << 20, 2), (1 << 30, 1)]:
-            results = [{"result": {"ringrift-bytes": f"blake3:ab:0:{length}"}}] * 20
+            results = [{"result": {"ringrift-bytes": f"blake3:{at}:0:{length}"}} for at in range(20)]
             with mock.patch.object(fetching, "in_background", return_value=Future()) as started:
                 fetched = fetching.with_pickles(None, results)
                 next(fetched)
                 self.assertEqual(started.call_count, ahead)
                 self.assertEqual(len(list(fetched)), 19)
+
+    def test_results_of_one_blob_take_one_request(self):
+        results = [{"result": {"ringrift-bytes": f"blake3:{it}"}} for it in ("a:5:2", "b:0:1", "a:1:3", "a:5:2")]
+        asked = []
+
+        def read(address, _agents):
+            asked.append(address)
+            return b"0123456789"[address.offset :][: address.length]
+
+        with mock.patch.object(fetching.Address, "read", read):
+            pickles = [pickled.result() for _, pickled in fetching.with_pickles(None, results)]
+        self.assertEqual((pickles, len(asked)), ([b"56", b"0", b"123", b"56"], 2))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import collections
 import functools
 import io
+import itertools
 import threading
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Future
@@ -47,20 +48,45 @@ def address_of(result: TaskResult) -> Address | None:
 
 def with_pickles(agents: Agents, results: Iterable[TaskResult]) -> Iterator[tuple[TaskResult, Future[bytes] | None]]:
     """Each result in order, with its pickle if that is in a blob."""
-    ahead: collections.deque[tuple[TaskResult, Future[bytes] | None]] = collections.deque()
-    lengths: collections.deque[int] = collections.deque()
-    for result in results:
-        address = address_of(result)
-        if not address and not ahead:
-            yield result, None
-            continue
-        lengths.append(address.length if address else 0)
-        while ahead and (len(lengths) > CONNECTIONS_KEPT or sum(lengths) > AHEAD_BYTES_MAX):
-            lengths.popleft()
-            yield ahead.popleft()
-        ahead.append((result, in_background(functools.partial(address.read, agents)) if address else None))
-    while ahead:
-        yield ahead.popleft()
+    unread = [(result, address_of(result)) for result in results]
+    unasked = collections.deque(address for _, address in unread if address)
+    ahead: dict[Address, collections.deque[Future[bytes]]] = collections.defaultdict(collections.deque)
+    requests: list[Future[None]] = []
+    room = AHEAD_BYTES_MAX
+    for result, address in unread:
+        requests = [request for request in requests if not request.done()]
+        while unasked and ((address and not ahead[address]) or len(requests) < CONNECTIONS_KEPT):
+            group = neighbors(unasked)
+            size = sum(member.length for member in group)
+            if size > room and (not address or ahead[address]):
+                break
+            room -= size
+            parts = [(member, Future[bytes]()) for member in group]
+            for member, future in parts:
+                unasked.remove(member)
+                ahead[member].append(future)
+            requests.append(in_background(functools.partial(read_together, agents, parts)))
+        yield result, ahead[address].popleft() if address else None
+        room += address.length if address else 0
+
+
+def neighbors(unasked: collections.deque[Address]) -> list[Address]:
+    """The first address, and those of its blob that are due soon. An agent checks whole blocks for each request."""
+    ends = itertools.accumulate(address.length for address in unasked)
+    soon = (address for address, end in zip(unasked, ends) if end <= AHEAD_BYTES_MAX)
+    return [address for address in soon if address.digest == unasked[0].digest] or [unasked[0]]
+
+
+def read_together(agents: Agents, parts: list[tuple[Address, Future[bytes]]]) -> None:
+    start, end = min(it.offset for it, _ in parts), max(it.offset + it.length for it, _ in parts)
+    try:
+        content = Address(parts[0][0].digest, start, end - start).read(agents)
+    except Exception as error:
+        for _, future in parts:
+            future.set_exception(error)
+        return
+    for address, future in parts:
+        future.set_result(content[address.offset - start : address.offset - start + address.length])
 
 
 def in_background(work: Callable[[], Value]) -> Future[Value]:

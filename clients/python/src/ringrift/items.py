@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import json
 from collections.abc import Iterable
+from concurrent.futures import Future
 from typing import Any
 
 from .blobs import REFERENCE, Uploads
+from .fetching import in_background
 from .pickling import Definitions
 from .values import FIRST_PACK_VARIABLE, PIECES, PLAIN, checked_size, is_exact, with_pickle
 
@@ -15,6 +18,8 @@ PACK_BYTES = 16 << 20
 """A pack is closed at this size. Tasks whose rows name a pack are not batched, so the first one goes to all nodes."""
 PACKED_BYTES_MIN = 1024
 """From this size on, the first pack is faster than base64 in a row."""
+FEW_BYTES = 32 * 1024
+"""Up to this total, rows are faster than the upload of a pack."""
 ROW_ITEM_BYTES_MAX = 128 * 1024
 ROW_ITEMS_BYTES_MAX = 256 << 20
 """Both leave room for the escaping of JSON within the limits of a table."""
@@ -43,10 +48,10 @@ class Hashed(bytes):
 
 
 class Packs:
-    """Uploads each pack when it is full."""
+    """Uploads each pack when it is full, while the next one fills."""
 
     def __init__(self, uploads: Uploads) -> None:
-        self.references: list[str] = []
+        self.digests: list[Future[str]] = []
         self.env: dict[str, str] = {}
         self._uploads = uploads
         self._open: list[bytes] = []
@@ -57,7 +62,7 @@ class Packs:
         """Stores the pickle of one item."""
         pieces, used = [], set[int]()
         for chunk in chunks:
-            piece = fresh = (len(self.references), self._size, len(chunk))
+            piece = fresh = (len(self.digests), self._size, len(chunk))
             if len(chunk) >= SHARED_BYTES_MIN and len(used) < PACKS_OF_ITEM_MAX:
                 digest = chunk.digest if type(chunk) is Hashed else hashlib.sha256(chunk).digest()
                 piece = self._shared.setdefault(digest, fresh)
@@ -74,17 +79,22 @@ class Packs:
     def close(self) -> None:
         """Uploads the open pack."""
         if self._open:
-            self.references.append(REFERENCE + self._uploads.put(self._open))
-            if len(self.references) == 1 and self._size <= 2 * PACK_BYTES:
-                self.env[FIRST_PACK_VARIABLE] = self.references[0]
+            if self.digests:
+                self.digests[-1].result()
+            self.digests.append(in_background(functools.partial(self._uploads.put, self._open)))
+            if len(self.digests) == 1 and self._size <= 2 * PACK_BYTES:
+                self.env[FIRST_PACK_VARIABLE] = self._reference(0)
             self._open, self._size = [], 0
+
+    def _reference(self, number: int) -> str:
+        return REFERENCE + self.digests[number].result()
 
     def row(self, pieces: list[Piece]) -> dict[str, str]:
         """The row of a stored item. Each piece names the column with its pack; none stands for the first pack."""
         numbers = sorted({number for number, _, _ in pieces if number or not self.env})
         columns = {number: f"pack{at}" for at, number in enumerate(numbers)}
         item = compact({PIECES: [(columns.get(number), *place) for number, *place in pieces]})
-        return {"item": item, **{column: self.references[number] for number, column in columns.items()}}
+        return {"item": item, **{column: self._reference(number) for number, column in columns.items()}}
 
 
 def rows_of_calls(items: Iterable[Any], definitions: Definitions, packs: Packs | None) -> list[dict[str, str]]:
@@ -98,7 +108,7 @@ def rows_of_calls(items: Iterable[Any], definitions: Definitions, packs: Packs |
         if not text or (packs and len(text) > most):
             chunks = item.chunks if type(item) is Pickled else definitions.dump_item(item)
             size = checked_size(f"item {index}", chunks)
-            if packs and (size > most or (size >= PACKED_BYTES_MIN and not packs.references)):
+            if packs and (size > most or (size >= PACKED_BYTES_MIN and not packs.digests and in_rows + size > FEW_BYTES)):
                 text, packed[index] = "", packs.add(chunks)
             else:
                 text = compact(with_pickle(item, b"".join(chunks)))
