@@ -28,11 +28,22 @@ pub(crate) struct LongLine {
     pub(crate) has_replied: bool,
 }
 
+const fn is_end(byte: &u8) -> bool {
+    matches!(byte, b'\n' | b'\r')
+}
+
+/// Splits after each line end. Most chunks of a large result have none, and `contains` finds that out much faster.
+pub(crate) fn lines(chunk: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let has_end = chunk.contains(&b'\n') || chunk.contains(&b'\r');
+    let (split, whole) = chunk.split_at(if has_end { chunk.len() } else { 0 });
+    split.split_inclusive(is_end).chain(Some(whole).filter(|it| !it.is_empty()))
+}
+
 impl LongLine {
     /// Takes the next chunk, and returns at most two changes.
     pub(crate) fn push(&mut self, chunk: &[u8]) -> Vec<Spill> {
-        let (mut changes, is_end) = (Vec::new(), |byte: &u8| matches!(byte, b'\n' | b'\r'));
-        for part in chunk.split_inclusive(is_end) {
+        let mut changes = Vec::new();
+        for part in lines(chunk) {
             if self.first.is_none() {
                 if self.has_replied {
                     break;

@@ -25,7 +25,7 @@ impl Replies {
     /// Takes the next bytes. Adds what is no reply to `output`, and returns the reply when it is whole.
     pub(crate) fn find(&mut self, bytes: &[u8], output: &mut Vec<u8>) -> Option<Vec<u8>> {
         let mut reply = None;
-        for part in bytes.split_inclusive(|byte| matches!(byte, b'\n' | b'\r')) {
+        for part in crate::long_line::lines(bytes) {
             let is_end = part.ends_with(b"\n");
             // A reply may follow the carriage return of a progress bar.
             let goes_on = !is_end && !part.ends_with(b"\r");

@@ -209,9 +209,9 @@ class Agents:
         """Reads text."""
         return self.get_bytes(path).decode("utf-8", "replace")
 
-    def get_bytes(self, path: str) -> bytes:
+    def get_bytes(self, path: str, is_slow: bool = False) -> bytes:
         """Reads bytes."""
-        return self._ask(Request("GET", path)).content()
+        return self._ask(Request("GET", path, is_slow=is_slow)).content()
 
     def post(self, path: str, body: object, is_slow: bool = False) -> Any:
         """Sends a request that is as good twice as once."""

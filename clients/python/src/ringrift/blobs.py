@@ -41,12 +41,13 @@ class Uploads:
 
     def put(self, chunks: Iterable[Any]) -> str:
         """Stores the buffers as one blob, and returns its digest."""
-        self._digests.append(self.agents.upload("/data", io.BytesIO(b"".join(chunks)))["digest"])
+        digest: str = self.agents.upload("/data", io.BytesIO(b"".join(chunks)))["digest"]
+        self._digests.append(digest)
         if time.monotonic() - self._renewed > RENEWAL_SECONDS:
             self._renewed = time.monotonic()
             for at in range(0, len(self._digests), RENEWED_AT_ONCE_MAX):
                 missing(self.agents, self._digests[at : at + RENEWED_AT_ONCE_MAX])
-        return self._digests[-1]
+        return digest
 
 
 def missing(agents: Agents, digests: list[str]) -> list[str]:

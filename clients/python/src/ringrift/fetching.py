@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import collections
 import functools
-import io
 import itertools
 import threading
 from collections.abc import Iterable, Iterator
@@ -31,11 +30,10 @@ class Address(NamedTuple):
     length: int
 
     def read(self, agents: Agents) -> bytes:
-        file = io.BytesIO()
-        agents.download(f"/data/{blobs.checked(self.digest)}/content?offset={self.offset}&length={self.length}", file)
-        if file.tell() != self.length:
-            raise RingRiftError("TRANSFER_FAILED", f"got {file.tell()} of {self.length} bytes from {self.digest}")
-        return file.getvalue()
+        path = f"/data/{blobs.checked(self.digest)}/content?offset={self.offset}&length={self.length}"
+        if len(content := agents.get_bytes(path, is_slow=True)) != self.length:
+            raise RingRiftError("TRANSFER_FAILED", f"got {len(content)} of {self.length} bytes from {self.digest}")
+        return content
 
 
 def address_of(result: TaskResult) -> Address | None:

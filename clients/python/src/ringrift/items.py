@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import hashlib
+import io
 import json
 from collections.abc import Iterable
 from concurrent.futures import Future
@@ -25,6 +26,9 @@ ROW_ITEMS_BYTES_MAX = 256 << 20
 """Both leave room for the escaping of JSON within the limits of a table."""
 SHARED_BYTES_MIN = 64 * 1024
 """Pickle writes such a buffer as a chunk of its own, so that items with the same array can share one copy."""
+SAMPLE_BYTES = 256
+UPLOADS_AT_ONCE = 2
+"""One travels while the agents write the other to their disks."""
 PACKS_OF_ITEM_MAX = 8
 """Bounds what a node fetches for one item."""
 
@@ -54,37 +58,45 @@ class Packs:
         self.digests: list[Future[str]] = []
         self.env: dict[str, str] = {}
         self._uploads = uploads
-        self._open: list[bytes] = []
-        self._size = 0
+        self._open = io.BytesIO()
+        self._samples: set[int] = set()
         self._shared: dict[bytes, Piece] = {}
 
     def add(self, chunks: list[Any]) -> list[Piece]:
         """Stores the pickle of one item."""
         pieces, used = [], set[int]()
         for chunk in chunks:
-            piece = fresh = (len(self.digests), self._size, len(chunk))
-            if len(chunk) >= SHARED_BYTES_MIN and len(used) < PACKS_OF_ITEM_MAX:
+            piece = fresh = (len(self.digests), self._open.tell(), len(chunk))
+            if len(chunk) >= SHARED_BYTES_MIN and len(used) < PACKS_OF_ITEM_MAX and self._may_repeat(chunk):
                 digest = chunk.digest if type(chunk) is Hashed else hashlib.sha256(chunk).digest()
                 piece = self._shared.setdefault(digest, fresh)
             if piece is fresh:
-                # A generator may reuse the buffer for its next item.
-                self._open.append(bytes(chunk))
-                self._size += len(chunk)
+                self._open.write(chunk)
             pieces.append(piece)
             used.add(piece[0])
-        if self._size >= PACK_BYTES:
+        if self._open.tell() >= PACK_BYTES:
             self.close()
         return pieces
 
+    def _may_repeat(self, chunk: Any) -> bool:
+        """Hashing takes as long as uploading. So after the first pack, a buffer is shared from its second use on."""
+        sample = hash(bytes(chunk[:: len(chunk) // SAMPLE_BYTES | 1]))
+        is_known = sample in self._samples
+        self._samples.add(sample)
+        return is_known or not self.digests or type(chunk) is Hashed
+
     def close(self) -> None:
         """Uploads the open pack."""
-        if self._open:
-            if self.digests:
+        if content := self._open.getvalue():
+            if len(self.digests) >= UPLOADS_AT_ONCE:
+                self.digests[-UPLOADS_AT_ONCE].result()
+            self.digests.append(in_background(functools.partial(self._uploads.put, [content])))
+            # The memory of a huge item must be free before the next one is read.
+            if len(content) > 2 * PACK_BYTES:
                 self.digests[-1].result()
-            self.digests.append(in_background(functools.partial(self._uploads.put, self._open)))
-            if len(self.digests) == 1 and self._size <= 2 * PACK_BYTES:
+            elif len(self.digests) == 1:
                 self.env[FIRST_PACK_VARIABLE] = self._reference(0)
-            self._open, self._size = [], 0
+            self._open = io.BytesIO()
 
     def _reference(self, number: int) -> str:
         return REFERENCE + self.digests[number].result()
@@ -108,7 +120,8 @@ def rows_of_calls(items: Iterable[Any], definitions: Definitions, packs: Packs |
         if not text or (packs and len(text) > most):
             chunks = item.chunks if type(item) is Pickled else definitions.dump_item(item)
             size = checked_size(f"item {index}", chunks)
-            if packs and (size > most or (size >= PACKED_BYTES_MIN and not packs.digests and in_rows + size > FEW_BYTES)):
+            is_slow_in_row = size >= PACKED_BYTES_MIN and in_rows + size > FEW_BYTES
+            if packs and (size > most or (is_slow_in_row and not packs.digests)):
                 text, packed[index] = "", packs.add(chunks)
             else:
                 text = compact(with_pickle(item, b"".join(chunks)))

@@ -327,7 +327,7 @@ impl Data {
         );
         for number in 0..=BLOB_BYTES_MAX / BLOCK_BYTES {
             // A buffer that grows would read a file in many small parts, each on another thread.
-            let mut block = Vec::with_capacity(usize::try_from(BLOCK_BYTES).unwrap_or(0));
+            let mut block = Vec::with_capacity(blocks::BLOCK_LENGTH);
             let partial = Arc::clone(partial);
             tokio::time::timeout(
                 BLOCK_TIMEOUT,

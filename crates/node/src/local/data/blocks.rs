@@ -10,7 +10,8 @@ use blake3::hazmat::{
 use ringrift_core::data::BlobId;
 
 /// A power of two, as the tree needs. One block is one request, and stays in memory until it is checked.
-pub(super) const BLOCK_BYTES: u64 = 4 << 20;
+pub(super) const BLOCK_LENGTH: usize = 4 << 20;
+pub(super) const BLOCK_BYTES: u64 = BLOCK_LENGTH as u64;
 /// A tebibyte. Its list of hashes has 8 MiB.
 pub(super) const BLOB_BYTES_MAX: u64 = 1 << 40;
 

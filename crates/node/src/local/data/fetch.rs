@@ -25,7 +25,7 @@ use ringrift_worker::{Input, InputError, TaskData};
 use tokio::time::timeout;
 use tokio_util::io::StreamReader;
 
-use super::blocks::Blocks;
+use super::blocks::{BLOCK_LENGTH, Blocks};
 use super::store::Store;
 use super::{
     AT_ONCE_MAX, Data, DataError, SYNC_ROUNDS_MAX, SYNC_WAIT, Source, Ways, insist, trees,
@@ -65,8 +65,12 @@ impl Data {
     async fn ask(&self, member: &Member, method: Method, path: &str) -> Result<Bytes, String> {
         let exchange = async {
             let ((status, mut pieces), mut body) =
-                (self.call(member, method, path).await?, Vec::new());
+                (self.call(member, method, path).await?, Vec::<u8>::new());
             while let Some(piece) = timeout(CALL_TIMEOUT, pieces.try_next()).await?? {
+                // A longer reply is a block. Growing by steps would copy it again and again, into fresh pages.
+                if (1..BLOCK_LENGTH).contains(&body.capacity()) {
+                    body.reserve_exact(BLOCK_LENGTH - body.len());
+                }
                 body.extend_from_slice(&piece);
                 if body.len() > REPLY_BYTES_MAX {
                     return Err(CallError::from("the reply is too long"));

@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
-use std::io::{self, Read as _};
+use std::io::{self, Read as _, Seek as _};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -243,9 +243,12 @@ impl Partial {
     }
 }
 
-fn read_block(file: &File, blocks: &Blocks, number: u64) -> io::Result<Vec<u8>> {
-    let mut block = vec![0; usize::try_from(blocks.length(number)).map_err(io::Error::other)?];
-    file.read_exact_at(&mut block, number.saturating_mul(BLOCK_BYTES))?;
+fn read_block(mut file: &File, blocks: &Blocks, number: u64) -> io::Result<Vec<u8>> {
+    // For a zeroed buffer, the allocator would take fresh pages each time.
+    let mut block =
+        Vec::with_capacity(usize::try_from(blocks.length(number)).map_err(io::Error::other)?);
+    file.seek(io::SeekFrom::Start(number.saturating_mul(BLOCK_BYTES)))?;
+    file.take(blocks.length(number)).read_to_end(&mut block)?;
     if blocks.has(number, &block) { Ok(block) } else { Err(damaged()) }
 }
 
