@@ -92,6 +92,14 @@ spec:
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
+              candidate:
+                description: >-
+                  The digest of an outside model. It is tested once, in place of the next model
+                  that would be trained.
+                maxLength: 71
+                nullable: true
+                pattern: ^blake3:[0-9a-f]{64}$
+                type: string
               clusterName:
                 default: default
                 description: "The installation of RingRift that serves the object: the value `clusterName` of its chart."
@@ -111,6 +119,13 @@ spec:
                   is rated.
                 nullable: true
                 properties:
+                  batchPairs:
+                    description: The game runner gets up to this many pairs in one task.
+                    format: int32
+                    maximum: 512
+                    minimum: 1
+                    nullable: true
+                    type: integer
                   command:
                     description: |-
                       The arguments of each contestant. The argument `{model}` becomes the file of its model; by default
@@ -535,6 +550,15 @@ spec:
                       rule: "!has(self.runner) || !has(self.book) && (!has(self.openings) || size(self.openings) == 0)"
                     - message: workingDir must be left out with upload, and setup without it
                       rule: "has(self.upload) ? !has(self.workingDir) : !has(self.setup)"
+                  taskTimeoutSeconds:
+                    description: >-
+                      Seconds that one pair or batch may take. By default that follows from the
+                      limits in `play`.
+                    format: int32
+                    maximum: 2678400
+                    minimum: 1
+                    nullable: true
+                    type: integer
                   test:
                     default:
                       elo0: 0
@@ -777,6 +801,29 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  fork:
+                    description: >-
+                      Begins with the games of another Training, and without `command` and `model`
+                      also with its model.
+                    nullable: true
+                    properties:
+                      generation:
+                        description: >-
+                          The last generation whose games are taken, and the model. By default all games,
+                          and the champion.
+                        format: int32
+                        maximum: 10000
+                        minimum: 0
+                        nullable: true
+                        type: integer
+                      training:
+                        description: Its `status.runId`.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - training
+                    type: object
                   games:
                     description: The digests of existing shards, with which the replay buffer begins.
                     items:
@@ -808,7 +855,7 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - message: exactly one of command, model must be set
-                  rule: has(self.command) != has(self.model)
+                  rule: "has(self.command) ? !has(self.model) : has(self.model) || has(self.fork)"
               lag:
                 description: |-
                   In lockstep: the generations that are played while an older one is trained and evaluated; 1 by
@@ -818,10 +865,54 @@ spec:
                 minimum: 0
                 nullable: true
                 type: integer
+              league:
+                description: The opponents in self-play. By default the champion plays itself.
+                nullable: true
+                properties:
+                  baselines:
+                    additionalProperties:
+                      format: int32
+                      minimum: 0
+                      type: integer
+                    description: The shares of some of `rating.baselines`, by name.
+                    maxProperties: 16
+                    type: object
+                  champion:
+                    description: The share of the champion itself; 50 by default.
+                    format: int32
+                    minimum: 0
+                    nullable: true
+                    type: integer
+                  earlier:
+                    description: The share of all earlier champions together; 50 by default.
+                    format: int32
+                    minimum: 0
+                    nullable: true
+                    type: integer
+                  prioritized:
+                    description: Shifts all shares but the champion's towards the opponents that it loses to.
+                    nullable: true
+                    type: boolean
+                  size:
+                    description: The number of earlier champions; 8 by default.
+                    format: int32
+                    maximum: 64
+                    minimum: 1
+                    nullable: true
+                    type: integer
+                type: object
               learning:
                 description: How much it trains, and from which model.
                 nullable: true
                 properties:
+                  onDivergence:
+                    description: "After a `loss` that is not finite: `Pause` (the default), `Rollback` to the champion, or `Continue`."
+                    enum:
+                    - Pause
+                    - Rollback
+                    - Continue
+                    nullable: true
+                    type: string
                   restartAfter:
                     description: |-
                       After this many candidates have failed in a row, the trainer continues from the champion; 3 by

@@ -2,6 +2,7 @@
 
 mod assignment;
 mod compare;
+mod curves;
 mod metrics;
 mod python;
 mod source;
@@ -9,14 +10,14 @@ mod start;
 mod update;
 mod view;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use ringrift_client::Client;
 use ringrift_core::id::RunId;
 use ringrift_wire::training::{
     NewChampion, StartTraining, TrainingAction, TrainingList, TrainingPhase, TrainingSpec,
-    TrainingStatus, TrainingSummary,
+    TrainingStatus, TrainingSummary, TrainingUpdate,
 };
 
 use super::wait::EXIT_RUN_FAILED;
@@ -32,7 +33,7 @@ const WATCHED: usize = 80;
 pub(crate) enum Training {
     /// Call each function of a Python file once, on this machine and without an agent.
     Try(Box<python::TryFlags>),
-    /// Start a Training from a file.
+    /// Start a Training from a file, or as a fork of another one.
     Start {
         #[command(flatten)]
         new: Box<start::NewTraining>,
@@ -62,16 +63,27 @@ pub(crate) enum Training {
         #[arg(long, value_name = "NUMBER")]
         revision: Option<u32>,
     },
-    /// Continue from an earlier model, which becomes the champion. All games stay.
+    /// Continue from an earlier model, which becomes the champion. All games stay, except those of diverged models.
     Retrain {
         /// The Training.
         id: RunId,
         /// The model, such as `g7`.
         #[arg(long, value_name = "MODEL", value_parser = generation)]
         from: u32,
+        /// Also drop the games of all newer models.
+        #[arg(long)]
+        drop_games: bool,
         /// The reason, for the history.
         #[arg(long)]
         reason: Option<String>,
+    },
+    /// Enter an outside model as a candidate, in place of the next one that would be trained.
+    Enter {
+        /// The Training.
+        id: RunId,
+        /// A file, a directory or a digest.
+        #[arg(value_name = "PATH")]
+        model: PathBuf,
     },
     /// List the Trainings.
     Ls,
@@ -84,7 +96,7 @@ pub(crate) enum Training {
         #[arg(long, value_name = "COUNT", default_value_t = 20)]
         last: usize,
     },
-    /// Print a line for each generation until the Training is complete.
+    /// Print a line for each generation until the Training is complete. The exit status is 4 if it diverges.
     Watch {
         /// The Training.
         id: RunId,
@@ -237,9 +249,10 @@ pub(crate) async fn run(
             return print(json, &rest, |_| output::line(&format!("{id} is deleted")));
         }
         Training::Forget { id } => return Err(Failure::failed(format!("{id} stays"))),
-        Training::Retrain { id, from, reason } => {
-            (id, TrainingAction::Retrain { model: from, reason })
+        Training::Retrain { id, from, reason, drop_games } => {
+            (id, TrainingAction::Retrain { model: from, reason, drop_games })
         }
+        Training::Enter { id, model } => (id.clone(), entry(client, &id, &model).await?),
         Training::Drop { id, model } => (id, TrainingAction::Drop { model }),
         Training::Pause { id } => (id, TrainingAction::Pause {}),
         Training::Resume { id, generations } => (id, TrainingAction::Resume { generations }),
@@ -252,6 +265,19 @@ pub(crate) async fn run(
         }
     };
     print(json, &order(client, &id, &action).await?, view::summary)
+}
+
+async fn entry(client: &Client, id: &RunId, model: &Path) -> Result<TrainingAction, Failure> {
+    let generations = status(client, id, usize::MAX).await?.generations;
+    let digest = start::put(client, model).await?.to_string();
+    if let Some(known) = generations.iter().find(|it| it.model.as_ref() == Some(&digest)) {
+        return Err(Failure::failed(format!(
+            "{id} has this model already, as g{}",
+            known.generation
+        )));
+    }
+    let patch = Some(serde_json::json!({ "candidate": digest }));
+    Ok(TrainingAction::Update(Box::new(TrainingUpdate { patch, ..TrainingUpdate::default() })))
 }
 
 async fn order(
@@ -292,9 +318,12 @@ async fn watch(client: &Client, id: &RunId, json: bool) -> Result<ExitCode, Fail
         if !json {
             lines.print(&status);
         }
-        (status.summary.phase == TrainingPhase::Complete).then_some(status)
+        (status.summary.phase == TrainingPhase::Complete || status.summary.diverged.is_some())
+            .then_some(status)
     });
-    print(json, &ended.await?, view::heading)
+    let status = ended.await?;
+    print(json, &status, view::heading)?;
+    Ok(ExitCode::from(status.summary.diverged.map_or(0, |_| EXIT_RUN_FAILED)))
 }
 
 async fn show_model(

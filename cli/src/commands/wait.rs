@@ -24,7 +24,10 @@ pub(crate) async fn run(client: &Client, run_id: &str, json: bool) -> Result<Exi
         crosstable::show(client, &status).await;
         games::tell_a_fault(client, &status).await;
     }
-    let sentence = format!("run {} {}: {}", status.run_id, status.phase, status.message);
+    // Only a diverged Training ends the wait while it is active.
+    let phase =
+        if status.phase == Phase::Active { "stopped".to_owned() } else { status.phase.to_string() };
+    let sentence = format!("run {} {phase}: {}", status.run_id, status.message);
     if !status.kind.has_games() && status.total == 1 {
         output::note(&sentence);
     } else {

@@ -28,7 +28,7 @@ pub(crate) struct ProgramFlags {
     /// Send a snapshot of this directory, and run the programs in it on any node. It holds what git
     /// would, unless `.ringriftignore` says otherwise. The digest of an earlier snapshot works too.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["cwd", "scratch"])]
-    pub(super) upload: Option<PathBuf>,
+    pub(crate) upload: Option<PathBuf>,
     /// Shell command that prepares the uploaded directory once on each node, such as `make -j`.
     /// `ringrift-env` also follows `environment.yml`, `setup.py` and `.python-version`
     /// [default: build a virtual environment if the directory has Python requirements].

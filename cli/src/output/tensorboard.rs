@@ -35,12 +35,12 @@ impl EventFile {
     /// Appends the scalars of one step. `at` is in Unix seconds.
     pub(crate) fn append<'a>(
         &mut self,
-        step: u32,
+        step: u64,
         at: f64,
         scalars: impl Iterator<Item = (&'a str, f64)>,
     ) -> io::Result<()> {
         let summary = Vec::from_iter(scalars.flat_map(|(tag, value)| scalar(tag, value)));
-        let fields = [vec![EVENT_STEP], varint(step.into()), nested(EVENT_SUMMARY, &summary)];
+        let fields = [vec![EVENT_STEP], varint(step), nested(EVENT_SUMMARY, &summary)];
         self.0.write_all(&record(at, &fields.concat()))
     }
 }

@@ -94,6 +94,10 @@ async fn follow(client: &Client, run_id: &str, quiet: bool) -> Result<RunStatus,
                 if !quiet && !status.kind.has_games() && status.total == 1 {
                     view.print(&output.look(&client).await);
                 }
+                if status.kind == RunKind::Training && status.results.contains_key("diverged") {
+                    view.close();
+                    return Ok(status);
+                }
                 if status.phase != Phase::Active {
                     view.close();
                     status.warnings.iter().for_each(|it| output::note(&format!("{run_id}: {it}")));

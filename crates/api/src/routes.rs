@@ -19,9 +19,9 @@ use crate::compat::{
 use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
-    access, admin, artifacts, backup, claims, cluster, data, elo, events, games, gossip, health,
-    locks, logs, members, metrics, modes, notify, optimizations, pools, provenance, queue, raft,
-    relay, reports, runs, sessions, stream, swim, tasks, tenancy, trainings, uploads, work,
+    access, admin, artifacts, backup, claims, cluster, curves, data, elo, events, games, gossip,
+    health, locks, logs, members, metrics, modes, notify, optimizations, pools, provenance, queue,
+    raft, relay, reports, runs, sessions, stream, swim, tasks, tenancy, trainings, uploads, work,
 };
 
 type Methods = UtoipaMethodRouter<AppState>;
@@ -207,6 +207,7 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(trainings::order)))
         .routes(t.leader(routes!(trainings::spec)))
         .routes(t.leader(routes!(trainings::metrics)))
+        .routes(t.leader(routes!(curves::show)))
         .routes(t.leader(routes!(trainings::play_match)))
         .routes(t.leader(routes!(optimizations::start, optimizations::list)))
         .routes(t.leader(routes!(optimizations::show, optimizations::forget)))
@@ -309,6 +310,7 @@ fn files_of_attempts(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(logs::usage)))
         .routes(t.local(routes!(logs::here)))
         .routes(t.local(routes!(logs::usage_here)))
+        .routes(t.local(routes!(logs::curves_here)))
 }
 
 /// Runs as jobs, tournaments and quick evaluations.

@@ -7,6 +7,7 @@ pub(crate) mod backup;
 pub(crate) mod books;
 pub(crate) mod claims;
 pub(crate) mod cluster;
+pub(crate) mod curves;
 pub(crate) mod data;
 pub(crate) mod elo;
 pub(crate) mod events;

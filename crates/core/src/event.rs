@@ -421,6 +421,7 @@ impl Event {
                 TrainingNews::Rated { .. } => EventKind::EloUpdated,
                 TrainingNews::Found(Finding::Pace { .. }) => EventKind::EloVelocityChanged,
                 TrainingNews::Found(Finding::Plateau { .. }) => EventKind::PlateauDetected,
+                TrainingNews::Found(Finding::Diverged { .. }) => EventKind::TrainingDiverged,
                 TrainingNews::Found(Finding::Boost { .. }) => EventKind::ExplorationBoost,
                 TrainingNews::Found(Finding::Drift(_) | Finding::WrongNode { .. }) => {
                     EventKind::QualityDegraded

@@ -35,10 +35,20 @@ use crate::command::{Command, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS};
 use crate::limits;
 use crate::run::trial::Trial;
 use crate::run::{Advance, Run, RunSpec};
+use crate::time::Span;
 
 /// Pairs of a prefix that are tested again with every step until a step is made only to remember
 /// that they were: without it, a window as large as the run would make planning quadratic.
 const UNREMEMBERED_MAX: u64 = 64;
+
+/// The time of one attempt of a run's items, with the time that they need to end.
+pub(crate) fn item_timeout(spec: &RunSpec, matchup: u16) -> Span {
+    match spec {
+        RunSpec::Job(job) => job::attempt_timeout(job),
+        RunSpec::Gauntlet(it) => pairs::attempt_timeout(&it.play, spec.contestants(matchup)),
+        RunSpec::Tournament(it) => pairs::attempt_timeout(&it.play, spec.contestants(matchup)),
+    }
+}
 
 /// Returns the command for the next step of a run, in a cluster with this format. See [`plan`].
 #[must_use]

@@ -4,6 +4,8 @@
 //! newest games, and writes the model g7. The gauntlet `hex.g7.gate` tests g7 against the champion. If it passes, it is the
 //! champion from that log entry on. [`crate::plan::training`] decides these steps.
 
+mod divergence;
+mod league;
 mod metrics;
 mod ratings;
 mod reactions;
@@ -18,6 +20,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+pub use league::{League, Opponent};
 pub use metrics::Metrics;
 pub use ratings::ChampionRatings;
 pub use reactions::{
@@ -25,10 +28,11 @@ pub use reactions::{
 };
 pub(crate) use reactions::{UNCHANGED, decimal};
 pub use revisions::{Revision, SpecUpdate, StageRevisions};
+pub(crate) use revisions::{job_of, timeout_of};
 pub use ringrift_spec::training::children::Stage;
 pub use ringrift_spec::training::gate::{Baseline, GateMode, GateSpec, MODEL};
 pub use ringrift_spec::training::stored::{
-    ImportedGames, Initial, Order, TrainingSpec, Trigger, WindowSpec,
+    ForkPoint, ImportedGames, Initial, OnDivergence, Order, TrainingSpec, Trigger, WindowSpec,
 };
 use ringrift_stats::Pentanomial;
 use serde::{Deserialize, Serialize};
@@ -81,6 +85,9 @@ pub struct Training {
     /// The last spec that was given as a whole, if orders have changed it since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub declared: Option<Arc<TrainingSpec>>,
+    /// Whether it began in a format whose default is [`OnDivergence::Pause`].
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub pauses_by_default: bool,
 }
 
 /// Whether a Training goes on.
@@ -134,6 +141,12 @@ pub struct Generation {
     /// Whether its model was left out of the rating, so that the matches could catch up.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_unrated: bool,
+    /// Whether `retrain` has discarded its model, with the games that it played.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_abandoned: bool,
+    /// In a league: the opponents of its player in the order of the shards, each with its number of shards.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub opponents: Vec<(Opponent, u32)>,
 }
 
 /// The games of a generation.
@@ -160,6 +173,18 @@ pub struct Played {
     /// Whether a shard reported no positions.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub lacks_positions: bool,
+    /// The games and the positions of each shard; empty if they are not known.
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    pub sizes: Arc<[[u32; 2]]>,
+}
+
+impl Played {
+    /// The games and the positions of a shard, or else their means.
+    pub(crate) fn size_of(&self, shard: usize) -> [u32; 2] {
+        let mean =
+            |sum: u64| u32::try_from(sum / self.shards.len().max(1) as u64).unwrap_or(u32::MAX);
+        self.sizes.get(shard).copied().unwrap_or([self.games, self.positions].map(mean))
+    }
 }
 
 /// The inputs of a training.
@@ -193,6 +218,23 @@ pub struct Model {
     /// The state of its trainer, which only the next trainer reads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<BlobId>,
+    /// The numbers that its trainer logged, by step.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub curves: Option<BlobId>,
+}
+
+impl Model {
+    /// One that was not trained here.
+    pub(crate) const fn given(digest: BlobId) -> Self {
+        Self {
+            digest,
+            loss_ppm: None,
+            holdout_loss_ppm: None,
+            cost: Span(0),
+            state: None,
+            curves: None,
+        }
+    }
 }
 
 /// The test of a candidate.
@@ -290,7 +332,7 @@ pub enum TrainingChange {
     Discard,
     /// Replaces the spec from the next generation on, and tries failed runs again.
     Update(Box<SpecUpdate>),
-    /// Makes a model the champion and the parent of the next one. All games stay.
+    /// Makes a model the champion and the parent of the next one. The games of diverged models leave the window.
     Retrain {
         /// The model.
         model: u32,
@@ -298,6 +340,9 @@ pub enum TrainingChange {
         reason: String,
         /// The person.
         by: Option<CallerName>,
+        /// Whether the games of all newer models do.
+        #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+        drops_games: bool,
     },
 }
 
@@ -312,11 +357,11 @@ pub enum TrainingStep {
     /// Runs the failed tasks of a Job again.
     Retry(Stage),
     /// All shards are there.
-    Close(Played),
+    Close(Box<Played>),
     /// Shards were played again, with these digests, by index.
     Replayed(Vec<(u32, BlobId)>),
     /// The model is there.
-    Trained(Model),
+    Trained(Box<Model>),
     /// The gate has a verdict.
     Judged(GateResult),
     /// The candidate gets no verdict: a person has promoted or dropped it, or it is lost.
@@ -350,6 +395,13 @@ pub enum TrainingStep {
     Unrated,
     /// Drops the run of a stage. That stage and all later ones that have not begun get the newest revision.
     Revise(Stage),
+    /// The candidate is dropped, since its loss is not finite.
+    Diverged {
+        /// Whether the Training pauses.
+        pauses: bool,
+    },
+    /// The generation is played against these opponents.
+    Matched(Vec<(Opponent, u32)>),
 }
 
 impl TrainingChange {
@@ -369,6 +421,13 @@ impl Generation {
         self.baselines
             .iter()
             .filter_map(|(name, pairs)| Some((name.clone(), Pentanomial::from(*pairs).score()?)))
+    }
+
+    /// The same against each older champion that it has met.
+    pub fn scores_against_champions(&self) -> impl Iterator<Item = (String, f64)> {
+        self.meetings.iter().filter_map(|(older, pairs)| {
+            Some((alloc::format!("g{older}"), Pentanomial::from(*pairs).score()?))
+        })
     }
 
     /// The loss and the holdout loss that its trainer reported, plain or in millionths.

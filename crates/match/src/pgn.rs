@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
+pub use ringrift_wire::pair::hash_of;
 use ringrift_wire::pair::{Ending, Limit};
 use ringrift_wire::rules::Variant;
 
@@ -173,14 +174,6 @@ fn time_control(limit: Limit) -> String {
 #[must_use]
 pub fn moves_hash(game: &Game) -> String {
     format!("{:016x}", hash_of(&game.to_string()))
-}
-
-/// FNV-1a (64 bits) of the moves of any game.
-#[must_use]
-pub fn hash_of(moves: &str) -> u64 {
-    moves
-        .bytes()
-        .fold(0xCBF2_9CE4_8422_2325_u64, |h, b| (h ^ u64::from(b)).wrapping_mul(0x0100_0000_01B3))
 }
 
 fn tag(text: &mut String, name: &str, value: &str) {

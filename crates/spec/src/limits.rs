@@ -290,6 +290,18 @@ pub const GENERATIONS_MAX: u32 = 10_000;
 pub const OUTPUTS_MAX: u32 = 50_000;
 /// Shards of older generations in a window, for the same reason.
 pub const WINDOW_SHARDS_MAX: usize = 50_000;
+/// Pairs of one task of a Training's matches. Their scores must fit into one result.
+pub const BATCH_PAIRS_MAX: u32 = 512;
+/// Diverged models that a Training drops by itself before it pauses. More of them have a lasting cause.
+pub const DIVERGENCES_MAX: usize = 5;
+/// Curves of one training step, so that they fit into about a megabyte.
+pub const CURVES_MAX: usize = 64;
+/// Points of such a curve: about one for each pixel. Neighboring steps are averaged.
+pub const CURVE_POINTS_MAX: usize = 512;
+/// The end of a trainer's file of curves that is read, again for each viewer.
+pub const CURVES_FILE_BYTES_MAX: u64 = 8 * 1024 * 1024;
+/// The newest generations whose curves are kept.
+pub const CURVES_GENERATIONS_MAX: usize = 256;
 /// Generations that may be played beyond the last verdict. More would fill the disks with games of an old champion.
 pub const GENERATIONS_AHEAD_MAX: u32 = 64;
 /// A Training keeps the runs of so many generations, for their output and their games. It keeps as many models that were

@@ -1,5 +1,6 @@
 //! Contestants, and how they play their games.
 
+pub mod batch;
 pub mod book;
 pub mod http;
 pub mod manifest;

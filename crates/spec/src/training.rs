@@ -3,6 +3,7 @@
 pub mod children;
 pub mod gate;
 pub mod http;
+pub mod league;
 pub mod manifest;
 pub mod reactions;
 pub mod stored;

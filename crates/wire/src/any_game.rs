@@ -2,6 +2,7 @@
 //!
 //! The runner is a persistent program. The `payload` of each task is a [`RunnerPair`], and its `result` a [`RunnerReport`].
 
+pub use ringrift_spec::play::batch::GameFault;
 pub use ringrift_spec::play::http::{GameRunner, OPENINGS_DEFAULT};
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +34,21 @@ pub struct RunnerPair {
     /// Whether the runner should write its dialogue with the contestants to standard error.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub log_dialogue: bool,
+    /// With `gate.batch_pairs`: all pairs of this task. The result then has their reports as the list `pairs`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub batch: Vec<BatchPair>,
+}
+
+/// The fields of a [`RunnerPair`] that differ within a batch.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BatchPair {
+    /// Index of the pair in its match-up.
+    pub index: u32,
+    /// Number of its opening.
+    pub opening: u64,
+    /// Its seats, if the run has `players`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seats: Option<[Vec<u8>; 2]>,
 }
 
 /// The result of a pair. Further fields are kept with the games, and mean nothing to the cluster.
@@ -59,20 +75,6 @@ pub struct RunnerGame {
     /// The whole game as SGF.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sgf: Option<String>,
-}
-
-/// A fault of a contestant, which is its loss.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum GameFault {
-    /// It played a move that is not legal.
-    IllegalMove,
-    /// It exceeded its time.
-    TimeLoss,
-    /// Its process ended.
-    Crash,
-    /// It did not reply.
-    Hang,
 }
 
 impl RunnerReport {

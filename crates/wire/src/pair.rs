@@ -252,3 +252,11 @@ const fn plies_max() -> u16 {
 const fn reply_timeout_ms() -> u64 {
     10_000
 }
+
+/// FNV-1a (64 bits) of the moves of any game.
+#[must_use]
+pub fn hash_of(moves: &str) -> u64 {
+    moves
+        .bytes()
+        .fold(0xCBF2_9CE4_8422_2325_u64, |h, b| (h ^ u64::from(b)).wrapping_mul(0x0100_0000_01B3))
+}

@@ -1,5 +1,6 @@
 //! Trainings: their state, and the orders of people. `docs/guides/training.md` explains them.
 
+mod curves;
 mod metrics;
 mod revisions;
 pub mod views;
@@ -7,7 +8,7 @@ pub mod views;
 use std::collections::BTreeMap;
 
 pub use ringrift_spec::training::http::{
-    Gate, GateMode, GenerationSize, InitialModel, Learning, PaceSpec, PlateauSpec, Program,
+    Fork, Gate, GateMode, GenerationSize, InitialModel, Learning, PaceSpec, PlateauSpec, Program,
     RatingBaseline, RatingSpec, React, RollbackSpec, TrainingOrder, TrainingSpec, When, Window,
 };
 use ringrift_spec::words;
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
+pub use self::curves::{Curve, Curves, CurvesQuery, StepCurves};
 pub use self::metrics::{Metric, MetricsPage, MetricsQuery, MetricsRow};
 pub use self::revisions::{
     FieldChange, RevisionStatus, SpecQuery, StageRevisions, TrainingUpdate, merge_diff, merge_patch,
@@ -68,7 +70,7 @@ words! {
         Rejected = "rejected",
         /// The pairs ran out before the test of its model had decided.
         Inconclusive = "inconclusive",
-        /// A rollback took it out, or its model was lost or dropped before the verdict.
+        /// A rollback took it out, or its model diverged, or was lost or dropped before the verdict.
         Dropped = "dropped",
     }
 }
@@ -125,6 +127,9 @@ pub struct TrainingSummary {
     /// The newest revision of its spec. It starts with 0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub revision: u32,
+    /// The diverged model for which it has paused itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diverged: Option<u32>,
 }
 
 /// Reply of `GET /trainings`.
@@ -201,7 +206,7 @@ pub struct GenerationStatus {
     pub games: u64,
     /// The positions in them.
     pub positions: u64,
-    /// Whether a rollback has taken its games out of the replay buffer.
+    /// Whether a rollback or `retrain` has taken its games out of the replay buffer.
     pub excluded: bool,
     /// The seconds of its tasks of play and training together.
     pub task_seconds: f64,
@@ -235,6 +240,12 @@ pub struct GenerationStatus {
     /// Its model's share of the points against each baseline, from 0 to 1.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub scores: BTreeMap<String, f64>,
+    /// The same against earlier champions, by names such as `g7`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub meetings: BTreeMap<String, f64>,
+    /// In a league: its shards against each opponent.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub opponents: BTreeMap<String, u32>,
 }
 
 /// The test of a candidate.
@@ -289,13 +300,16 @@ pub enum TrainingAction {
     Rollback(NewChampion),
     /// Changes the spec from the next generation on, and retries failed runs with it.
     Update(Box<TrainingUpdate>),
-    /// Makes a model the champion, and lets the trainer continue from it with all games. Adds a generation if none is left.
+    /// Makes a model the champion, and lets the trainer continue from it with all games but those of diverged models. Adds a generation if none is left.
     Retrain {
         /// The model.
         model: u32,
         /// The reason, for the history.
         #[serde(default)]
         reason: Option<String>,
+        /// Also drops the games of all newer models.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        drop_games: bool,
     },
     /// Ends the test of a candidate without a verdict. The trainer continues from the champion.
     Drop {

@@ -12,6 +12,7 @@ mod claimed;
 mod completions;
 mod config;
 mod congestion;
+pub mod curves;
 mod data;
 mod digests;
 mod environment;

@@ -56,6 +56,9 @@ pub(super) struct Note {
     /// The seats that its game runner was told.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) seats: Option<[Vec<u8>; 2]>,
+    /// The same for each pair, if it plays a batch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) batch: Vec<Option<[Vec<u8>; 2]>>,
 }
 
 #[cfg(test)]
@@ -84,6 +87,7 @@ mod tests {
             workspaces: Vec::new(),
             training: None,
             seats: None,
+            batch: Vec::new(),
             retry_on: BTreeSet::new(),
         };
         assert_eq!(serde_json::from_str::<Note>(text).unwrap(), note);

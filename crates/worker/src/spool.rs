@@ -198,6 +198,22 @@ impl Spool {
     }
 }
 
+/// The [`Spool::output_directory`] of an item that runs on this node.
+pub(super) async fn find_outputs(root: &Path, work_id: WorkId) -> io::Result<PathBuf> {
+    let (mut entries, start) =
+        (tokio::fs::read_dir(root.join("attempts")).await?, format!("{work_id}@"));
+    while let Some(entry) = entries.next_entry().await? {
+        if entry
+            .file_name()
+            .to_str()
+            .is_some_and(|it| it.starts_with(&start) && it.ends_with("+out"))
+        {
+            return Ok(entry.path());
+        }
+    }
+    Err(io::ErrorKind::NotFound.into())
+}
+
 fn kept(root: &Path) -> io::Result<Vec<Kept>> {
     let mut results = Vec::new();
     for entry in std::fs::read_dir(root)?.take(ENTRIES_MAX) {

@@ -8,6 +8,7 @@ mod directory;
 mod large;
 mod log_copies;
 mod missing;
+mod pair_batch;
 mod prepare;
 mod provenance;
 mod result;

@@ -278,7 +278,7 @@ fn kind(path: &str, field: &str) -> Option<&'static str> {
         "address" | "http_address" | "leader_address" | "raft_address" | "swim_address"
         | "swim_seeds" => "address",
         "last_heartbeat" | "last_seen" => "time",
-        "at" if path.ends_with("/metrics") => "time",
+        "at" if path.ends_with("/metrics") || path.contains("/curves") => "time",
         "round" if path.starts_with("/work") => "time",
         "bind_port" | "port" => "port",
         "certificates" => "certificate",

@@ -52,7 +52,10 @@ async fn status_with(agent: &Running, field: &str, text: &str) -> Value {
 async fn an_update_shows_in_the_metrics_the_history_and_the_spec() {
     let agent = start("--slots 2").await;
     let settings = json!({ "loss": -0.25, "note": "ringrift-output:a {ringrift_seed}" });
-    begin(&agent, &spec(&json!({ "seed_bits": 32, "settings": settings }))).await.ok();
+    let learning = json!({ "on_divergence": "continue" });
+    begin(&agent, &spec(&json!({ "seed_bits": 32, "settings": settings, "learning": learning })))
+        .await
+        .ok();
     let status = status_with(&agent, "phase", "complete").await;
     assert_eq!(
         (&status["generations"][1]["loss"], &status["warnings"]),
@@ -90,6 +93,25 @@ async fn an_update_shows_in_the_metrics_the_history_and_the_spec() {
     assert!(values["play/seed"].as_f64().unwrap() <= f64::from(u32::MAX));
     assert_eq!(agent.get("/trainings/t/spec?revision=0").await.ok()["settings"]["loss"], -0.25);
     assert_eq!(agent.get("/trainings/t/spec?revision=2").await.status, 400);
+    agent.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shell_script_has_opponents_the_details_of_its_window_and_curves() {
+    let agent = start("--slots 2").await;
+    let fields = json!({
+        "generations": 2, "league": { "champion": 0 },
+        "play": program(r#"test -f $RINGRIFT_OPPONENT; echo "{\"positions\": 1$RINGRIFT_SHARD, \"$RINGRIFT_OPPONENT_NAME\": 1}""#),
+        "train": program("cat $RINGRIFT_WINDOW_INFO >>$RINGRIFT_CURVES"),
+    });
+    begin(&agent, &spec(&fields)).await.ok();
+    let last = &status_with(&agent, "phase", "complete").await["generations"][2];
+    assert_eq!(
+        json!([last["player"], last["opponents"], last["metrics"]]),
+        json!([1, { "g0": 2 }, { "play/g0": 1.0 }])
+    );
+    let curve = json!({ "steps": [1, 2, 3, 4], "values": [10.0, 11.0, 10.0, 11.0] });
+    assert_eq!(agent.get("/trainings/t/curves").await.ok()["curves"]["positions"], curve);
     agent.stop().await;
 }
 

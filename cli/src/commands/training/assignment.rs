@@ -1,7 +1,7 @@
 //! Turns `lr=0.003` and `train.resources.gpus=1` into a merge patch. A typing error in a name or a
 //! number is refused, since the programs would ignore it or fail a generation later.
 
-use ringrift_wire::training::TrainingSpec;
+use ringrift_wire::training::{TrainingSpec, merge_patch};
 use serde::Deserialize as _;
 use serde_json::{Number, Value, json};
 
@@ -9,6 +9,24 @@ use serde_json::{Number, Value, json};
 const SIZES: [&str; 2] = ["games", "games_per_shard"];
 /// The objects of a spec whose values are always text.
 const TEXTS: [&str; 3] = ["env", "labels", "options"];
+
+pub(super) fn apply(
+    assignments: &[(String, String)],
+    spec: &TrainingSpec,
+) -> Result<TrainingSpec, String> {
+    let (mut patch, mut whole) = (json!({}), json!(spec));
+    add_to(&mut patch, assignments, spec)?;
+    // A limit has exactly one field.
+    if let Some((old, new)) = whole
+        .pointer_mut("/gate/limit")
+        .and_then(Value::as_object_mut)
+        .zip(patch.pointer("/gate/limit"))
+    {
+        old.retain(|kind, _| new.get(kind).is_some());
+    }
+    merge_patch(&mut whole, &patch);
+    serde_path_to_error::deserialize(whole).map_err(|error| error.to_string())
+}
 
 pub(super) fn add_to(
     patch: &mut Value,

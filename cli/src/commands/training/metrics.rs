@@ -9,6 +9,7 @@ use ringrift_core::id::RunId;
 use ringrift_wire::spreadsheet;
 use ringrift_wire::training::{Metric, MetricsPage, MetricsRow, TrainingPhase, TrainingStatus};
 
+use super::curves::CurveExport;
 use super::{path, status, view};
 use crate::output::follow::Follower;
 use crate::output::tensorboard::EventFile;
@@ -17,6 +18,8 @@ use crate::patience::may_pass;
 
 /// Room for a number such as `-1.234e-10`.
 const COLUMN_CHARS_MIN: usize = 10;
+/// The trainer's node reads its whole file for each request, so it gets one in two seconds.
+const LOOKS_PER_CURVES: u32 = 5;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct MetricsFlags {
@@ -25,7 +28,7 @@ pub(crate) struct MetricsFlags {
     /// Print CSV with all digits. It cannot follow, because later generations may add columns.
     #[arg(long, conflicts_with_all = ["tensorboard", "follow"])]
     csv: bool,
-    /// Write an event file for `tensorboard --logdir DIR` into `DIR/ID`.
+    /// Write an event file for `tensorboard --logdir DIR` into `DIR/ID`, with the trainer's curves as `step/NAME`.
     #[arg(long, value_name = "DIR")]
     tensorboard: Option<PathBuf>,
     /// Continue with each new generation until the Training is complete.
@@ -38,7 +41,7 @@ enum RowSink {
     /// With the columns of the last header.
     Table(Option<BTreeSet<String>>),
     JsonLines,
-    Events(EventFile),
+    Events(EventFile, CurveExport),
 }
 
 pub(super) async fn run(
@@ -59,7 +62,7 @@ pub(super) async fn run(
             let started_at = status(client, id, 0).await?.summary.started_at;
             let file = EventFile::create(&directory, started_at).map_err(unwritten)?;
             output::line(&directory.display().to_string());
-            RowSink::Events(file)
+            RowSink::Events(file, CurveExport::default())
         }
         None if json => RowSink::JsonLines,
         None => RowSink::Table(None),
@@ -72,6 +75,7 @@ pub(super) async fn run(
             output::note(&format!("{id} has no metrics yet"));
         }
         sink.write(&rows)?;
+        sink.write_curves(client, id).await?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -94,9 +98,12 @@ async fn fetch(client: &Client, id: &RunId, from: u32) -> Result<Vec<MetricsRow>
 async fn stream(client: &Client, id: &RunId, sink: &mut RowSink) -> Result<(), Failure> {
     let mut from = 0;
     let mut follower = Follower::new(client, path(id, 0), view::concerns);
-    loop {
+    for look in (0..LOOKS_PER_CURVES).cycle() {
         let TrainingStatus { summary, .. } = follower.next().await?;
         let is_complete = summary.phase == TrainingPhase::Complete;
+        if look == 0 || is_complete {
+            sink.write_curves(client, id).await?;
+        }
         if summary.settled < from && !is_complete {
             continue;
         }
@@ -108,19 +115,33 @@ async fn stream(client: &Client, id: &RunId, sink: &mut RowSink) -> Result<(), F
         sink.write(&rows)?;
         from = rows.last().map_or(from, |it| it.generation + 1);
         if is_complete {
-            return Ok(());
+            break;
         }
     }
+    Ok(())
 }
 
 impl RowSink {
+    async fn write_curves(&mut self, client: &Client, id: &RunId) -> Result<(), Failure> {
+        let Self::Events(file, export) = self else { return Ok(()) };
+        loop {
+            let step = match export.fetch(client, id).await {
+                Err(error) if may_pass(&error) => None,
+                step => step?,
+            };
+            if !step.map_or(Ok(false), |it| export.write(&it, file)).map_err(unwritten)? {
+                return Ok(());
+            }
+        }
+    }
+
     fn write(&mut self, rows: &[MetricsRow]) -> Result<(), Failure> {
         match self {
             _ if rows.is_empty() => Ok(()),
             Self::JsonLines => rows.iter().try_for_each(output::json_line),
-            Self::Events(file) => rows.iter().try_for_each(|row| {
+            Self::Events(file, _) => rows.iter().try_for_each(|row| {
                 let scalars = row.values.iter().map(|(name, it)| (name.as_str(), it.0));
-                file.append(row.generation, row.at, scalars).map_err(unwritten)
+                file.append(row.generation.into(), row.at, scalars).map_err(unwritten)
             }),
             Self::Table(printed) => {
                 let mut names = names(rows);

@@ -16,6 +16,9 @@ use crate::transfer;
 const BUNDLE: &str = "\"{bundle}\"";
 /// The launcher's option with the interpreter of this machine.
 const INTERPRETER: &str = "--python";
+/// The directory to upload, and the program that lists its files. An older package would refuse a flag.
+const UPLOAD_VARIABLE: &str = "UPLOAD_OF_RINGRIFT";
+const CLI_VARIABLE: &str = "CLI_OF_RINGRIFT";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TryFlags {
@@ -30,6 +33,12 @@ pub(crate) struct TryFlags {
     /// Existing shards for the trainer.
     #[arg(long, value_name = "PATH", num_args = 1..)]
     games: Vec<PathBuf>,
+    /// The directory that `start` would upload [default: that of the file].
+    #[arg(long, value_name = "DIR")]
+    upload: Option<PathBuf>,
+    /// Run in that directory itself, instead of a copy of the files that an upload has.
+    #[arg(long)]
+    in_place: bool,
     #[command(flatten)]
     activated: Activated,
 }
@@ -39,11 +48,12 @@ pub(super) fn is_python(path: &Path) -> bool {
 }
 
 pub(super) fn try_file(flags: TryFlags) -> Result<ExitCode, Failure> {
-    let TryFlags { file, settings, model, games, activated } = flags;
+    let TryFlags { file, settings, model, games, upload, in_place, activated } = flags;
     if !is_python(&file) {
         return Err(file::unreadable(&file, "`training try` takes a Python file, such as loop.py"));
     }
-    let mut command = launcher("try", &file, &activated)?;
+    let mut command = launcher("try", &file, upload.as_deref(), &activated)?;
+    command.envs(std::env::current_exe().ok().filter(|_| !in_place).map(|own| (CLI_VARIABLE, own)));
     command.args(settings);
     let paths =
         model.iter().map(|it| ("--model", it)).chain(games.iter().map(|it| ("--games", it)));
@@ -61,12 +71,13 @@ pub(super) fn try_file(flags: TryFlags) -> Result<ExitCode, Failure> {
 pub(super) async fn read(
     client: &Client,
     path: &Path,
+    upload: Option<&Path>,
     activated: &Activated,
 ) -> Result<StartTraining, Failure> {
     let failed = |error| Failure::failed(format!("cannot use a temporary file: {error}"));
     let directory = tempfile::tempdir().map_err(failed)?;
     let bundle = directory.path().join("ringrift.pyz");
-    let mut command = launcher("spec", path, activated)?;
+    let mut command = launcher("spec", path, upload, activated)?;
     command.arg("--bundle").arg(&bundle).stderr(Stdio::inherit());
     let printed = command.output().map_err(|error| not_started(&error))?;
     if !printed.status.success() {
@@ -87,6 +98,13 @@ pub(super) fn file_of(spec: &TrainingSpec) -> Option<PathBuf> {
     arguments.map(PathBuf::from).find(|it| is_python(it))
 }
 
+/// The directory to upload with a new version of a spec's file, if that lies in a subdirectory of it.
+pub(super) fn root_of(spec: &TrainingSpec, file: &Path) -> Option<PathBuf> {
+    let (inner, file) = (file_of(spec)?, file.canonicalize().ok()?);
+    let depth = Some(inner.components().count()).filter(|it| *it > 1 && file.ends_with(&inner))?;
+    file.ancestors().nth(depth).map(Path::to_owned)
+}
+
 /// Lets all programs use the Python of their image.
 pub(super) fn forget_interpreter(spec: &mut TrainingSpec) {
     let programs = spec.initial.program.iter_mut().chain([&mut spec.play, &mut spec.train]);
@@ -100,7 +118,12 @@ pub(super) fn forget_interpreter(spec: &mut TrainingSpec) {
 
 /// Uses the first Python that has the package: that on `PATH`, or the one that pipx has installed
 /// beside this program.
-fn launcher(verb: &str, path: &Path, activated: &Activated) -> Result<Command, Failure> {
+fn launcher(
+    verb: &str,
+    path: &Path,
+    upload: Option<&Path>,
+    activated: &Activated,
+) -> Result<Command, Failure> {
     path.metadata().map_err(|error| file::unreadable(path, &error.to_string()))?;
     let beside = std::env::current_exe().ok().map(|own| own.with_file_name("python3"));
     let has_package = |python: &PathBuf| {
@@ -115,6 +138,7 @@ fn launcher(verb: &str, path: &Path, activated: &Activated) -> Result<Command, F
     })?;
     let mut command = Command::new(python);
     command.args(["-m", "ringrift.loop", verb]).arg(path);
+    command.envs(upload.map(|directory| (UPLOAD_VARIABLE, directory)));
     Ok(command)
 }
 

@@ -38,9 +38,24 @@ pub(super) struct TrainingFile {
 }
 
 impl SpecFlags {
-    pub(super) async fn read(&self, client: &Client, path: &Path) -> Result<TrainingFile, Failure> {
+    /// `root` is the directory of a Python file's earlier upload.
+    pub(super) async fn read(
+        &self,
+        client: &Client,
+        path: &Path,
+        root: Option<&Path>,
+    ) -> Result<TrainingFile, Failure> {
         let (mut start, spelling) = if python::is_python(path) {
-            (python::read(client, path, &self.activated).await?, Spelling::default())
+            (
+                python::read(
+                    client,
+                    path,
+                    self.program.upload.as_deref().or(root),
+                    &self.activated,
+                )
+                .await?,
+                Spelling::default(),
+            )
         } else {
             file::body(path, |training_id, queue, spec| match spec {
                 RunSpec::Training(spec) => Some(StartTraining { training_id, queue, spec: *spec }),

@@ -10,13 +10,15 @@ use ringrift_core::data::BlobId;
 use ringrift_core::id::RunId;
 use ringrift_wire::manifest;
 use ringrift_wire::training::{
-    TrainingAction, TrainingSpec, TrainingSummary, TrainingUpdate, merge_diff,
+    Fork, InitialModel, StartTraining, TrainingAction, TrainingSpec, TrainingSummary,
+    TrainingUpdate, merge_diff,
 };
 use serde_json::json;
 
 use super::source::{SpecFlags, TrainingFile};
-use super::{order, python, status, view, watch};
+use super::{assignment, generation, order, python, spec, status, view, watch};
 use crate::input::file;
+use crate::input::program::key_value;
 use crate::output::{self, Failure, print};
 use crate::transfer;
 
@@ -27,8 +29,11 @@ const RENEWAL_PERIOD: Duration = Duration::from_secs(60);
 pub(crate) struct NewTraining {
     /// Python file with a `ringrift.Training`, whose directory is uploaded. Or a YAML or JSON file
     /// with a resource `Training` or the body of `POST /trainings`; `-` reads standard input.
-    #[arg(value_name = "FILE", required_unless_present = "file", conflicts_with = "file")]
+    #[arg(value_name = "FILE", required_unless_present_any = ["file", "fork"])]
     path: Option<PathBuf>,
+    /// Values that override those of the file, as for `update`.
+    #[arg(value_name = "NAME=VALUE", value_parser = key_value)]
+    assignments: Vec<(String, String)>,
     /// The same file as an option.
     #[arg(short, long)]
     file: Option<PathBuf>,
@@ -48,17 +53,78 @@ pub(crate) struct NewTraining {
     /// The positions in all of --games [default: each shard counts like one of the first generation].
     #[arg(long, value_name = "COUNT", requires = "games")]
     positions: Option<u64>,
+    /// Begin with the model and the games of this Training, and without a file also with its spec.
+    #[arg(long, value_name = "TRAINING", conflicts_with = "games")]
+    fork: Option<RunId>,
+    /// The generation to fork, such as `g7` [default: the champion, with all games].
+    #[arg(long, value_name = "MODEL", value_parser = generation, requires = "fork")]
+    from: Option<u32>,
+    /// Let the initial program of the fork write a new model, such as a larger network.
+    #[arg(long, requires = "fork", conflicts_with = "model")]
+    init: bool,
     #[command(flatten)]
     flags: SpecFlags,
 }
 
 impl NewTraining {
-    fn path(&self) -> &Path {
-        self.path.as_deref().or(self.file.as_deref()).unwrap_or(Path::new("-"))
+    /// The first argument is an assignment if an option has named the spec.
+    fn first_assignment(&self) -> Option<(String, String)> {
+        let path = self
+            .path
+            .as_ref()
+            .filter(|it| self.file.is_some() || self.fork.is_some() && !it.exists())?;
+        key_value(path.to_str()?).ok()
+    }
+
+    fn path(&self) -> Option<&Path> {
+        self.file.as_deref().or(self.path.as_deref().filter(|_| self.first_assignment().is_none()))
+    }
+
+    /// The file, or else the spec of the forked Training.
+    async fn source(&self, client: &Client) -> Result<TrainingFile, Failure> {
+        if self.file.is_some() && self.path.is_some() && self.first_assignment().is_none() {
+            return Err(Failure::usage(
+                "name the file once: as an argument, or with --file".to_owned(),
+            ));
+        }
+        let (None, Some(forked)) = (self.path(), &self.fork) else {
+            return self.flags.read(client, self.path().unwrap_or(Path::new("-")), None).await;
+        };
+        let TrainingSummary { training_id, queue, .. } = status(client, forked, 0).await?.summary;
+        let mut spec = TrainingSpec { candidate: None, ..spec(client, forked, None).await? };
+        self.flags.apply(client, &mut spec, Path::new("")).await?;
+        Ok(TrainingFile {
+            declared: spec.clone(),
+            start: StartTraining { training_id, queue, spec },
+            spelling: Default::default(),
+        })
+    }
+
+    fn fork_into(&self, initial: &mut InitialModel, id: &str) -> Result<(), Failure> {
+        let Some(training) = self.fork.as_ref().map(RunId::to_string) else { return Ok(()) };
+        if training == id {
+            return Err(Failure::usage(format!("a fork of {id} needs its own name; pass --id")));
+        }
+        if self.init && initial.program.is_none() {
+            return Err(Failure::usage(
+                "--init needs a file with @loop.init or initial.program".to_owned(),
+            ));
+        }
+        let (program, fork) = (
+            initial.program.take_if(|_| self.init),
+            Some(Fork { training, generation: self.from }),
+        );
+        *initial = InitialModel { program, fork, ..InitialModel::default() };
+        Ok(())
     }
 
     async fn read(&self, client: &Client) -> Result<TrainingFile, Failure> {
-        let mut read = self.flags.read(client, self.path()).await?;
+        let mut read = self.source(client).await?;
+        let assignments = [self.first_assignment().as_slice(), &self.assignments].concat();
+        if !assignments.is_empty() {
+            read.start.spec =
+                assignment::apply(&assignments, &read.start.spec).map_err(Failure::usage)?;
+        }
         if let Some(id) = &self.id {
             read.start.training_id = id.to_string();
         }
@@ -67,6 +133,7 @@ impl NewTraining {
         let mut games = import(client, &paths, &read.start.spec).await?;
         let model = games.pop_if(|_| self.model.is_some());
         for initial in [&mut read.start.spec.initial, &mut read.declared.initial] {
+            self.fork_into(initial, &read.start.training_id)?;
             if model.is_some() {
                 (initial.program, initial.model) = (None, model.clone());
             }
@@ -75,7 +142,8 @@ impl NewTraining {
             }
             if initial.program.is_none()
                 && initial.model.is_none()
-                && python::is_python(self.path())
+                && initial.fork.is_none()
+                && self.path().is_some_and(python::is_python)
             {
                 let text =
                     "there is no first model; add a function with @loop.init, or pass --model";
@@ -113,7 +181,7 @@ async fn import(
     }
 }
 
-async fn put(client: &Client, path: &Path) -> Result<BlobId, Failure> {
+pub(super) async fn put(client: &Client, path: &Path) -> Result<BlobId, Failure> {
     if let Ok(digest) = path.to_string_lossy().parse() {
         return Ok(digest);
     }
@@ -178,7 +246,7 @@ pub(super) async fn manifest(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let mut start = new.read(client).await?.start;
-    if python::is_python(new.path()) {
+    if python::file_of(&start.spec).is_some() {
         python::forget_interpreter(&mut start.spec);
     }
     let mut object = manifest::training_object(&start.training_id, &start.queue, start.spec)

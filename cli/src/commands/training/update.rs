@@ -42,7 +42,8 @@ pub(super) async fn run(
     let file = if code { Some(code_of(&id, &current)?) } else { file };
     let (mut flagged, mut declared) = (current.clone(), None);
     if let Some(path) = &file {
-        let TrainingFile { start, declared: of_file, .. } = flags.read(client, path).await?;
+        let TrainingFile { start, declared: of_file, .. } =
+            flags.read(client, path, python::root_of(&current, path).as_deref()).await?;
         (flagged, declared) = (start.spec, Some(of_file));
         if current.upload.is_none() {
             flags.activate(&mut flagged);

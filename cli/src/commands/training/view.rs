@@ -81,6 +81,17 @@ pub(super) fn updated(status: &TrainingStatus, before: u32) {
     let TrainingSummary { training_id: id, generations_max, phase, .. } = &status.summary;
     let new = || status.revisions.iter().filter(|it| it.revision > before);
     new().for_each(revision);
+    let is_timeout = |it: &RevisionStatus| {
+        it.fields.iter().any(|it| {
+            ["play", "train", "gate"]
+                .contains(&it.path.strip_suffix(".timeout_seconds").unwrap_or(""))
+        })
+    };
+    if new().any(is_timeout) {
+        output::line(
+            "a shorter timeout applies to running tasks, and a longer one from their next attempt",
+        );
+    }
     match new().next_back() {
         None => output::line(&format!("{id} has no new revision; any failed runs are retried")),
         Some(it) if it.generation > *generations_max => output::note(&format!(
@@ -142,6 +153,17 @@ pub(super) fn show(status: &TrainingStatus) {
     }
     for run in &status.runs {
         output::line(&format!("  {}: {}", run.run_id, run.message));
+    }
+    if let Some(it) = status.generations.iter().rfind(|it| !it.opponents.is_empty()) {
+        let shards = Vec::from_iter(
+            it.opponents.iter().map(|(name, shards)| format!("{shards} against {name}")),
+        );
+        output::line(&format!(
+            "  shards that g{} plays for g{}: {}",
+            it.player,
+            it.generation,
+            shards.join(", ")
+        ));
     }
     status.why.iter().for_each(|sentence| output::line(&format!("  {sentence}")));
     if let judged @ 1.. = status.last_judged().count() {

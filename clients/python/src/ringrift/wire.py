@@ -632,6 +632,7 @@ class _Gate(TypedDict):
 
 class Gate(_Gate, total=False):
     argv: List[str]
+    batch_pairs: Optional[int]
     env: Dict[str, str]
     labels: Dict[str, str]
     mode: GateMode
@@ -639,6 +640,7 @@ class Gate(_Gate, total=False):
     play: Play
     resources: Resources
     stop: Stop
+    timeout_seconds: Optional[int]
 
 
 class _GenerationSize(TypedDict):
@@ -647,6 +649,14 @@ class _GenerationSize(TypedDict):
 
 class GenerationSize(_GenerationSize, total=False):
     games_per_shard: Optional[int]
+
+
+class _Fork(TypedDict):
+    training: str
+
+
+class Fork(_Fork, total=False):
+    generation: Optional[int]
 
 
 class _Program(TypedDict):
@@ -665,13 +675,26 @@ class Program(_Program, total=False):
 
 
 class InitialModel(TypedDict, total=False):
+    fork: Optional[Fork]
     games: List[str]
     model: Optional[str]
     positions: Optional[int]
     program: Optional[Program]
 
 
+class League(TypedDict, total=False):
+    baselines: Dict[str, int]
+    champion: int
+    earlier: int
+    prioritized: bool
+    size: int
+
+
+OnDivergence = Literal["pause", "rollback", "continue"]
+
+
 class Learning(TypedDict, total=False):
+    on_divergence: Optional[OnDivergence]
     restart_after: int
     reuse_milli: int
 
@@ -738,11 +761,13 @@ class _TrainingSpec(TypedDict):
 
 
 class TrainingSpec(_TrainingSpec, total=False):
+    candidate: Optional[str]
     cwd: Optional[str]
     gate: Optional[Gate]
     generations: int
     grace_seconds: Optional[int]
     lag: Optional[int]
+    league: Optional[League]
     learning: Learning
     on_disconnect: Optional[Disconnect]
     order: TrainingOrder

@@ -7,12 +7,12 @@ use std::io::{self, SeekFrom};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{FromRef, Path, State};
 use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::{Json, Router};
 use futures::StreamExt as _;
 use ringrift_core::command::Refusal;
 use ringrift_core::id::{NodeId, WorkId};
@@ -20,7 +20,9 @@ use ringrift_core::queue::pool;
 use ringrift_node::requests::convert;
 use ringrift_node::requests::failure::Failure;
 use ringrift_wire::problem::{Code, Problem};
+use ringrift_wire::training::{Curve, Curves};
 use ringrift_wire::work::{AttemptUsage, LogsQuery, OutputStream, UsageQuery};
+use ringrift_worker::curves;
 use ringrift_worker::logs::{self, Record};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
@@ -216,6 +218,19 @@ pub(crate) async fn usage_here(
     kept(spool, convert::id("work_id", &work_id)?, query, Record::Usage).await
 }
 
+/// The curves of a trainer that runs on this agent.
+#[utoipa::path(
+    get, path = "/spool/{work_id}/curves", operation_id = "spool_curves", tag = "work",
+    params(("work_id" = String, Path, description = "The item.")),
+    responses((status = 200, body = std::collections::BTreeMap<String, Curve>), (status = "default", body = Problem))
+)]
+pub(crate) async fn curves_here(
+    State(Spool(spool)): State<Spool>,
+    Path(work_id): Path<String>,
+) -> Result<Json<Curves>, Failure> {
+    Ok(Json(curves::of_running(&spool, convert::id("work_id", &work_id)?).await))
+}
+
 /// The folder with the files of attempts on this node.
 #[derive(Clone)]
 pub(crate) struct Spool(PathBuf);
@@ -231,6 +246,7 @@ pub(crate) fn of_runner(spool: PathBuf) -> Router {
     Router::new()
         .route("/health", get(async || ()))
         .route("/spool/{work_id}", get(here))
+        .route("/spool/{work_id}/curves", get(curves_here))
         .route("/spool/{work_id}/usage", get(usage_here))
         .with_state(Spool(spool))
 }

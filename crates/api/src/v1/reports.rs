@@ -26,10 +26,10 @@ use ringrift_wire::optimization::OptimizationStatus;
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::run::{LedgerPair, RunKind, RunStatus};
 use ringrift_wire::task::Task;
-use ringrift_wire::training::TrainingStatus;
+use ringrift_wire::training::{StepCurves, TrainingStatus};
 
 use self::jobs::JobCopy;
-use super::{optimizations, runs, tasks, trainings};
+use super::{curves, optimizations, runs, tasks, trainings};
 use crate::AppState;
 use crate::middleware::body::UrlQuery;
 use crate::middleware::reply::Answer;
@@ -41,7 +41,7 @@ const ROWS_SHOWN: usize = 10;
 pub(crate) enum RunView {
     Job(RunStatus, JobParts),
     Games(RunStatus, MatchupPath, Option<Question>, Lineup, Vec<LedgerPair>),
-    Training(RunStatus, Box<TrainingStatus>, Vec<String>),
+    Training(RunStatus, Box<TrainingStatus>, Vec<String>, StepCurves),
     Optimization(RunStatus, Box<OptimizationStatus>),
 }
 
@@ -90,7 +90,8 @@ impl RunView {
                     machine.trainings().get(&id).into_iter().flat_map(|it| machine.runs_of(it));
                 Vec::from_iter(runs.map(|run| run.id.to_string()))
             })?;
-            return Ok(Self::Training(status, Box::new(training), kept));
+            let steps = curves::of_training(app, &id, None).await?;
+            return Ok(Self::Training(status, Box::new(training), kept, steps));
         }
         let Some(run) = run else {
             return Ok(Self::Optimization(status, Box::new(optimizations::status(requests, &id)?)));
@@ -125,7 +126,9 @@ impl RunView {
                 gauntlet::page(run, path, *question, lineup, last, made)
             }
             Self::Games(run, _, _, lineup, last) => tournament::page(run, lineup, last, made),
-            Self::Training(run, status, kept) => training::page(status, run, kept, made),
+            Self::Training(run, status, kept, steps) => {
+                training::page(status, run, kept, steps, made)
+            }
             Self::Optimization(run, status) => optimization::page(status, run, made),
         }
     }
@@ -134,7 +137,7 @@ impl RunView {
         match self {
             Self::Job(..) | Self::Optimization(..) => Vec::new(),
             Self::Games(run, path, ..) => gauntlet::charts(run, path),
-            Self::Training(_, status, _) => training::charts(status),
+            Self::Training(_, status, ..) => training::charts(status),
         }
     }
 

@@ -27,7 +27,7 @@ use crate::middleware::reply::Answer;
 /// Generations of one page of metrics.
 pub(crate) const METRICS_PAGE_MAX: usize = 1_000;
 
-fn find(machine: &Machine, id: &RunId) -> Result<Arc<Training>, Failure> {
+pub(super) fn find(machine: &Machine, id: &RunId) -> Result<Arc<Training>, Failure> {
     let unknown = || {
         Failure::problem(
             Code::RunUnknown,
@@ -111,7 +111,7 @@ pub(crate) async fn status(
         );
         Ok::<_, Failure>((
             machine.ask_planner(&training, now, |planner| planner.why()),
-            machine.training_warnings(&training),
+            machine.training_warnings(&training, now),
             runs,
             training,
         ))

@@ -29,11 +29,11 @@ use ringrift_core::queue::resources::{Capacity, Demand, Gpu, ReportedBy};
 use ringrift_core::queue::tenant::QueueSettings;
 use ringrift_core::run::change::RunChange;
 use ringrift_core::run::{
-    Braces, Contestant, Ending, GameResult, GauntletSpec, Hypotheses, JobSpec, Limit, Openings,
-    Parameters, Play, RunSpec, Score, Sprt, SprtModel, Stop, Task, TournamentSpec,
+    Braces, Ending, GameResult, GauntletSpec, Hypotheses, JobSpec, Limit, Openings, Parameters,
+    Play, RunSpec, Score, Sprt, SprtModel, Stop, Task, TournamentSpec,
 };
 use ringrift_core::time::{Moment, Span};
-use tournament::tournament;
+use tournament::{contestant, tournament};
 
 const LEASE: Span = Span(60_000);
 
@@ -471,11 +471,6 @@ fn game(score: Score) -> GameResult {
     GameResult { score: Ok(score), ending: Ending::Checkmate, plies: 80, moves_hash: 12_345 }
 }
 
-fn contestant(name: &str, limit: Limit) -> Contestant {
-    let options = [("Hash".to_owned(), "16".to_owned())].into();
-    Contestant { name: name.to_owned(), argv: vec!["own".to_owned()], options, limit }
-}
-
 fn play(openings: Openings) -> Play {
     Play {
         seed: 7,
@@ -495,6 +490,8 @@ fn play(openings: Openings) -> Play {
         runner: Vec::new(),
         players: None,
         counts_repeats_once: false,
+        batch: None,
+        timeout: None,
     }
 }
 

@@ -302,9 +302,13 @@ fn of_training(change: &TrainingChange) -> u16 {
             since(FORMAT_WITH_REACTIONS, owner.is_some()).max(spec.format())
         }
         TrainingChange::Step { version: _, generation: _, step } => of_training_step(step),
-        TrainingChange::Update(update) => update.spec.format().max(FORMAT_10),
-        TrainingChange::Discard | TrainingChange::Retrain { model: _, reason: _, by: _ } => {
-            FORMAT_10
+        TrainingChange::Update(update) => {
+            newest(update.declared.iter().chain([&update.spec]).map(|it| it.format()))
+                .max(FORMAT_10)
+        }
+        TrainingChange::Discard => FORMAT_10,
+        TrainingChange::Retrain { model: _, reason: _, by: _, drops_games } => {
+            since(FORMAT_11, *drops_games).max(FORMAT_10)
         }
         TrainingChange::Pause
         | TrainingChange::Resume { generations: _ }
@@ -317,6 +321,7 @@ fn of_training(change: &TrainingChange) -> u16 {
 /// A step needs no format for what the spec of its Training has brought, such as reactions.
 fn of_training_step(step: &TrainingStep) -> u16 {
     match step {
+        TrainingStep::Diverged { pauses: _ } | TrainingStep::Matched(_) => FORMAT_11,
         TrainingStep::Measured(_, _)
         | TrainingStep::Ungated
         | TrainingStep::Scored(_, _)

@@ -258,6 +258,9 @@ kinds! {
     QualityDegraded = "quality_degraded", Warning, ["QUALITY_DEGRADED"], "a generation or the shards of one node are outliers",
         "{training_id}: {message}",
         { training_id: Text, generation: Number, message: Text, signal: MaybeText, node_id: MaybeText, replaced: Number }
+    TrainingDiverged = "training_diverged", Warning, [], "the loss of a model is not finite, so it is dropped",
+        "{training_id}: {message}",
+        { training_id: Text, generation: Number, message: Text, champion: Number }
     OptimizationStarted = "optimization_started", Info, [], "an Optimization was started",
         "{optimization_id} has started",
         { optimization_id: Text }

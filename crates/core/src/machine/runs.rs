@@ -1,6 +1,7 @@
 //! Runs: submission, planner steps, the ledger, the end.
 
-pub(super) mod changes;
+pub(super) mod batches;
+mod changes;
 mod children;
 mod copies;
 mod declines;
@@ -369,6 +370,16 @@ impl Machine {
             let error = fault.map(|fault| clip(&format!("on {}: {fault}", lease.node)));
             run.fallen.extend(error.map(|error| Fallen { origin, error }));
             return run.end_trial();
+        }
+        if run.spec.play().is_some_and(|play| play.batch.is_some()) {
+            if self.credit_batch(id, &origin, &lease.node, &result.text).is_none() {
+                self.fail_part(
+                    id,
+                    None,
+                    clip(&format!("on {}: the result lacks pairs of its batch", lease.node)),
+                );
+            }
+            return;
         }
         let Some(pairs) = run.ledger.pairs.get_mut(usize::from(origin.matchup)) else {
             return self.credit_task(id, &origin.run, lease.started, &result.text);

@@ -1,6 +1,8 @@
 //! Trainings: their start, the steps of their planner, and the orders of people.
 
+mod forks;
 mod orders;
+mod repairs;
 mod steps;
 mod updates;
 mod warnings;
@@ -13,7 +15,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::{Machine, invalid};
-use crate::command::{Command, FORMAT_10, FORMAT_WITH_TRAINING_FIXES, Refusal, Reply};
+use crate::command::{Command, FORMAT_10, FORMAT_11, FORMAT_WITH_TRAINING_FIXES, Refusal, Reply};
 use crate::data::{BlobId, DataChange, DataWord};
 use crate::event::{Event, TrainingNews};
 use crate::id::{NodeId, Owner, QueueName, RunId};
@@ -25,8 +27,8 @@ use crate::queue::work_type::TRAINING;
 use crate::run::{Run, RunSpec};
 use crate::time::Moment;
 use crate::training::{
-    ByHand, Generation, Played, Stage, Training, TrainingChange, TrainingSpec, TrainingState,
-    preferences, training_priority,
+    ByHand, Generation, Stage, Training, TrainingChange, TrainingSpec, TrainingState, preferences,
+    training_priority,
 };
 use crate::{limits, preference};
 
@@ -63,6 +65,7 @@ impl Machine {
             has_errors: &|run| {
                 self.failing_attempt(run).is_some() || self.declines_in_words(&run.id).is_some()
             },
+            is_failing: &|run| self.is_failing(training, run, now),
             catalog: &self.facts.catalog,
             trainers: &|needs, shards| self.trainers(needs, shards),
             format: self.facts.format,
@@ -193,12 +196,13 @@ impl Machine {
                 self.set_training_state(id, TrainingState::Running)?;
             }
             TrainingChange::Update(update) => self.update_training(id, update)?,
-            TrainingChange::Retrain { model, reason, by } => {
+            TrainingChange::Retrain { model, reason, by, drops_games } => {
                 let (reason, by) = (reason.clone(), by.clone());
                 self.retrain(
                     id,
                     *model,
                     ByHand { is_rollback: false, reason, by, is_retrain: true },
+                    *drops_games,
                 )?;
             }
             TrainingChange::Crown { champion, model, by_hand } => {
@@ -262,15 +266,12 @@ impl Machine {
             ));
         }
         self.check_room(queue, 0)?;
-        let imported =
-            spec.imported.iter().flat_map(|it| it.shards.iter().copied().map(DataWord::Input));
+        let first = self.first_generation(queue, spec)?;
+        let shards = first.played.iter().flat_map(|it| it.shards.iter().copied());
+        let model = first.model.into_iter().flat_map(|it| [Some(it.digest), it.state]).flatten();
+        let imported = shards.chain(model).map(DataWord::Input);
         let words = spec.data_words_by(self.placement(Some(id), self.facts.now));
         self.use_data(words.map(|words| words.into_iter().chain(imported).collect()))?;
-        let played = spec.imported.as_ref().map(|it| Played {
-            positions: it.positions.unwrap_or(0),
-            shards: Arc::clone(&it.shards),
-            ..Played::default()
-        });
         let training = Training {
             id: id.clone(),
             queue: queue.clone(),
@@ -279,7 +280,7 @@ impl Machine {
             started: self.facts.now,
             state: TrainingState::Running,
             resumed: Moment(0),
-            generations: vec![Generation { played, ..Generation::default() }],
+            generations: vec![first],
             settled: 0,
             reigns: Vec::new(),
             children: BTreeMap::new(),
@@ -287,6 +288,7 @@ impl Machine {
             paused_for: None,
             revisions: Vec::new(),
             declared: None,
+            pauses_by_default: self.facts.format >= FORMAT_11,
         };
         self.facts.trainings.insert(id.clone(), Arc::new(training));
         self.tell_news(id, 0, TrainingNews::State(TrainingState::Running));

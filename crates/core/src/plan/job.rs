@@ -70,11 +70,15 @@ fn outcome(run: &Run, spec: &JobSpec) -> Option<RunOutcome> {
     Some(RunOutcome::Failed { reason: "TasksFailed".to_string(), message })
 }
 
-fn task(run: &Run, spec: &JobSpec, index: u32, replay: u16) -> NewItem {
-    let origin = Origin { run: run.id.clone(), matchup: 0, index, replay };
+pub(super) fn attempt_timeout(spec: &JobSpec) -> Span {
     let with_grace = process::with_time_to_end(spec.attempt_timeout)
         .0
         .saturating_add(spec.task.grace.unwrap_or_default().0);
+    Span(with_grace).min(crate::limits::ATTEMPT_TIMEOUT_MAX)
+}
+
+fn task(run: &Run, spec: &JobSpec, index: u32, replay: u16) -> NewItem {
+    let origin = Origin { run: run.id.clone(), matchup: 0, index, replay };
     NewItem {
         key: Some(key(run, &origin)),
         queue: run.queue.clone(),
@@ -83,7 +87,7 @@ fn task(run: &Run, spec: &JobSpec, index: u32, replay: u16) -> NewItem {
         payload: Payload::OfRun(origin),
         needs: spec.needs.clone(),
         attempts_max: spec.attempts_max,
-        attempt_timeout: Span(with_grace).min(crate::limits::ATTEMPT_TIMEOUT_MAX),
+        attempt_timeout: attempt_timeout(spec),
         pending_timeout: None,
         total_timeout: spec.task_deadline,
         delay: Span(0),

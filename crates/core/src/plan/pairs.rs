@@ -17,8 +17,8 @@ use ringrift_spec::play::stored::{clock_time, game_time};
 use super::job::key;
 use crate::limits;
 use crate::queue::item::{NewItem, Origin, Payload};
-use crate::queue::work_type;
-use crate::run::{Advance, Play, Run, RunOutcome, copies, trial};
+use crate::queue::{process, work_type};
+use crate::run::{Advance, Contestant, Play, Run, RunOutcome, copies, trial};
 use crate::time::Span;
 
 /// Number of windows that a match-up may be ahead of its first missing pair. While that pair is slow, other
@@ -183,7 +183,7 @@ impl<'a> Step<'a> {
     /// Adds new pairs, index by index for all undecided match-ups, so that they advance together. A
     /// match-up never has more outstanding pairs than its window, nor more pairs than its maximum.
     pub(super) fn fill_windows(&mut self) {
-        let window = self.play.window.max(1);
+        let window = self.play.window.max(1).saturating_mul(self.play.batch.unwrap_or(1));
         let mut open: Vec<(usize, u32)> = (0..self.advance.plan.next.len())
             .filter(|matchup| self.is_open(*matchup))
             .map(|matchup| {
@@ -221,15 +221,13 @@ impl<'a> Step<'a> {
             return;
         };
         let index = *next;
-        *next = index.saturating_add(1);
+        *next = self.run.spec.batch_at(index).end;
         let origin = Origin { run: self.run.id.clone(), matchup: number, index, replay: 0 };
         self.advance.enqueue.push(self.item(origin));
     }
 
     fn item(&self, origin: Origin) -> NewItem {
-        let clocks = self.run.spec.contestants(origin.matchup).map_or(Span(0), |both| {
-            clock_time(both.map(|it| it.limit), self.play.plies_max, &self.play.rules)
-        });
+        let attempt_timeout = super::item_timeout(&self.run.spec, origin.matchup);
         NewItem {
             key: Some(key(self.run, &origin)),
             queue: self.run.queue.clone(),
@@ -243,7 +241,7 @@ impl<'a> Step<'a> {
             } else {
                 limits::PAIR_ATTEMPTS_MAX
             },
-            attempt_timeout: attempt_timeout(self.play, clocks),
+            attempt_timeout,
             pending_timeout: None,
             total_timeout: None,
             delay: Span(0),
@@ -293,9 +291,15 @@ fn cause(error: &str) -> &str {
 
 /// Time limit of one attempt. It is longer than the game runner needs with its own deadlines, so that the
 /// runner can report which engine was at fault. If the limit is exceeded, the runner itself hangs.
-fn attempt_timeout(play: &Play, clocks: Span) -> Span {
+pub(super) fn attempt_timeout(play: &Play, contestants: Option<[&Contestant; 2]>) -> Span {
+    if let Some(timeout) = play.timeout {
+        return process::with_time_to_end(timeout).min(limits::ATTEMPT_TIMEOUT_MAX);
+    }
+    let clocks = contestants
+        .map_or(Span(0), |both| clock_time(both.map(|it| it.limit), play.plies_max, &play.rules));
     let games =
         game_time(play.plies_max, play.reply_timeout).0.saturating_add(clocks.0).saturating_mul(2);
+    let games = games.saturating_mul(play.batch.unwrap_or(1).into());
     // Two starts, four new games and twelve restarts of killed engines make about a hundred questions, each
     // with its own reply timeout.
     let questions = play.reply_timeout.0.max(limits::HANDSHAKE_TIMEOUT_MIN.0).saturating_mul(100);

@@ -7,6 +7,7 @@
 
 mod check;
 mod fields;
+mod league;
 mod matches;
 mod repair;
 mod results;
@@ -28,7 +29,7 @@ use crate::preference;
 use crate::queue::item::Needs;
 use crate::run::JobSpec;
 use crate::run::{Run, RunSpec};
-use crate::time::{Moment, Span};
+use crate::time::Moment;
 use crate::training::{
     Generation, Initial, Model, Order, Stage, Training, TrainingChange, TrainingState,
     TrainingStep, decimal,
@@ -46,6 +47,8 @@ pub struct Planner<'a> {
     pub is_held: &'a dyn Fn(&Run) -> bool,
     /// Whether an attempt of a run has failed, or a node could not set it up.
     pub has_errors: &'a dyn Fn(&Run) -> bool,
+    /// Whether the program of a run has failed or hangs.
+    pub is_failing: &'a dyn Fn(&Run) -> bool,
     /// The blobs.
     pub catalog: &'a Catalog,
     /// The preferences of a training that has these needs and reads these shards.
@@ -59,7 +62,7 @@ pub struct Planner<'a> {
 pub enum Move {
     /// It proposes this change.
     Propose(TrainingChange),
-    /// It stores the manifest on two nodes, and only then proposes [`Syllabus::change`].
+    /// It stores the manifest and its details on two nodes, and only then proposes [`Syllabus::change`].
     Store(Syllabus),
 }
 
@@ -120,10 +123,15 @@ impl Planner<'_> {
 
     fn paused_for(&self) -> Option<String> {
         let Training { id, paused_for, .. } = self.training;
-        Some(format!(
-            "it has paused itself: {}. It goes on after `ringrift training resume {id}`",
-            paused_for.as_ref()?
-        ))
+        let finding = paused_for.as_ref()?;
+        Some(match self.training.diverged() {
+            Some(_) => {
+                format!("it has paused itself: {finding}. To go on, {}", self.training.cure())
+            }
+            None => format!(
+                "it has paused itself: {finding}. It goes on after `ringrift training resume {id}`"
+            ),
+        })
     }
 
     fn propose(&self, generation: u32, step: TrainingStep) -> Move {
@@ -145,12 +153,14 @@ impl Planner<'_> {
         }
         let is_review_due = self.is_review_due();
         rulings.extend((!is_review_due).then(|| self.candidate()).flatten());
+        let meetings = self.meetings();
         let open = training.numbered().filter(|(number, it)| *number > 0 && it.played.is_none());
-        rulings.extend(open.map(|(number, _)| {
-            self.close(number).map_or_else(|ruling| ruling, |step| Ruling::Record(number, step))
+        rulings.extend(open.map(|(number, it)| {
+            self.matchmaking(number, it, &meetings).unwrap_or_else(|| {
+                self.close(number).map_or_else(|ruling| ruling, |step| Ruling::Record(number, step))
+            })
         }));
         rulings.extend(self.open());
-        let meetings = self.meetings();
         // It comes after all generations that may be opened, so a rollback drops the same ones on any machines.
         rulings.extend(is_review_due.then(|| self.review(&meetings)));
         // A meeting that fails may do so again and again, and no model depends on it.
@@ -165,6 +175,11 @@ impl Planner<'_> {
     /// Whether a model has no holder, or is no longer kept.
     fn is_lost(&self, model: u32) -> bool {
         self.training.digest(model).is_some_and(|digest| !self.has_blob(&digest))
+    }
+
+    /// Whether the games of a generation can be played again.
+    fn has_players(&self, generation: &Generation) -> bool {
+        generation.players().all(|model| !self.is_lost(model))
     }
 
     fn has_blob(&self, blob: &BlobId) -> bool {
@@ -184,23 +199,21 @@ impl Planner<'_> {
     /// Leads to the model of [`Stage::Init`] or [`Stage::Train`].
     fn model(&self, number: u32, stage: Stage) -> Ruling {
         let has_state = stage == Stage::Train && self.training.spec_of(stage, number).has_state;
-        self.of_run(number, stage, |run| results::trained(run, has_state, self.room_for_metrics()))
+        self.of_run(number, stage, |run| {
+            results::trained(run, has_state, self.room_for_metrics(), self.format)
+        })
     }
 
     fn first_model(&self) -> Ruling {
-        match self.training.spec.initial {
-            Initial::Model(digest) => {
-                let model = Model {
-                    digest,
-                    loss_ppm: None,
-                    holdout_loss_ppm: None,
-                    cost: Span(0),
-                    state: None,
-                };
-                Ruling::Record(0, TrainingStep::Trained(model))
-            }
-            Initial::Program(_) => self.model(0, Stage::Init),
-        }
+        let given = match self.training.spec.initial {
+            Initial::Model(digest) => Some(Model::given(digest)),
+            Initial::Forked => self.training.generation(0).and_then(|it| it.model),
+            Initial::Program(_) => None,
+        };
+        given.map_or_else(
+            || self.model(0, Stage::Init),
+            |model| Ruling::Record(0, TrainingStep::Trained(model.into())),
+        )
     }
 
     /// Begins the run of a stage, waits for it, tries it again, or records its result.
@@ -307,7 +320,8 @@ impl Planner<'_> {
             Order::Lockstep(_) => closed.take(1).last(),
             Order::Free(_) => closed.last(),
         };
-        let Some((number, generation)) = unsettled().find(|(_, it)| it.lesson.is_some()).or(newest)
+        let Some((number, generation)) =
+            unsettled().find(|(_, it)| it.lesson.is_some() || it.model.is_some()).or(newest)
         else {
             return self.missing_shards(settled + 1);
         };
@@ -315,8 +329,16 @@ impl Planner<'_> {
         if champion == number || self.is_lost(number) {
             return Some(Ruling::Record(number, TrainingStep::Skip));
         }
+        if let Some(step) = self.training.divergence_step(generation) {
+            return Some(Ruling::Record(number, step));
+        }
         if generation.model.is_some() {
             return Some(self.verdict(number, champion));
+        }
+        if generation.lesson.is_none()
+            && let Some(digest) = self.training.entrant()
+        {
+            return Some(Ruling::Go(number, TrainingStep::Trained(Model::given(digest).into())));
         }
         if let (Order::Free(trigger), None) = (spec.order, generation.lesson) {
             let games =
@@ -351,7 +373,7 @@ impl Planner<'_> {
         let may_have_some = generation.wants_replay
             || !self.catalog.lost().is_empty()
                 && !generation.is_excluded
-                && !self.is_lost(generation.player);
+                && self.has_players(generation);
         let shards = generation
             .played
             .iter()
@@ -381,7 +403,7 @@ impl Planner<'_> {
             (Stage::Init, Initial::Program(program)) => {
                 preferring(spec.job(program, (stage, 0), 0..1, &[]), Vec::new())
             }
-            (Stage::Init, Initial::Model(_)) => return None,
+            (Stage::Init, Initial::Model(_) | Initial::Forked) => return None,
             (Stage::Play, _) => self.play_job((stage, number), 0..spec.shards(), Vec::new())?,
             (Stage::Check(round), _) => self.check_job(number, round)?,
             (Stage::Replay, _) if self.to_replay(generation).next().is_none() => {
@@ -414,7 +436,9 @@ impl Planner<'_> {
             variables.push(("EXPLORATION_FACTOR", decimal(review.exploration_milli)));
             variables.push(("SEARCH_FACTOR", decimal(review.search_milli)));
         }
-        Some(preferring(spec.job(&spec.play, (stage, number), shards, &variables), preferences))
+        let mut job = spec.job(&spec.play, (stage, number), shards, &variables);
+        self.add_opponents(&mut job, self.training.generation(number)?)?;
+        Some(preferring(job, preferences))
     }
 }
 

@@ -122,11 +122,27 @@ impl Games {
     pub(crate) fn add(&mut self, matchup: u16, index: u32, item: WorkId, result: &str) {
         let report = KeptReport::of(result);
         let bytes = u32::try_from(report.bytes()).unwrap_or(u32::MAX);
+        self.unpacked.insert(self.count, (item, report));
+        self.append(matchup, index, bytes);
+    }
+
+    /// Adds the reports in a blob, by index and length. A run that has such packs has no other reports.
+    pub(crate) fn add_pack(
+        &mut self,
+        matchup: u16,
+        blob: BlobId,
+        reports: impl Iterator<Item = (u32, u32)>,
+    ) {
+        Arc::make_mut(&mut self.packs).insert(self.bytes, blob);
+        reports.for_each(|(index, bytes)| self.append(matchup, index, bytes));
+        self.packed_bytes = self.bytes;
+    }
+
+    fn append(&mut self, matchup: u16, index: u32, bytes: u32) {
         let page = self.extents.entry(matchup).or_default().entry(index / PAGE_PAIRS).or_default();
         let (page, slot) = (Arc::make_mut(page), (index % PAGE_PAIRS) as usize);
         page.resize(page.len().max(slot + 1), Extent::default());
         page[slot] = Extent { at: self.bytes, bytes, number: self.count };
-        self.unpacked.insert(self.count, (item, report));
         self.count += 1;
         self.bytes += u64::from(bytes);
     }

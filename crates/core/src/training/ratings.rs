@@ -7,6 +7,7 @@ use core::ops::RangeInclusive;
 
 use ringrift_stats::rating::{Meeting, Pool, Results};
 
+use super::league::newest_before;
 use super::{DAY, Stage, Training};
 use crate::time::Moment;
 
@@ -144,7 +145,7 @@ impl Training {
     pub(super) fn rated_champions(&self) -> Vec<u32> {
         let mut seen = BTreeSet::new();
         let is_rated = |model: u32| {
-            self.generation(model).is_some_and(|it| !it.is_unrated)
+            self.generation(model).is_some_and(|it| !it.is_unrated && !it.is_abandoned)
                 && (model == 0 || self.spec_of(Stage::Gate, model).gate.is_some())
         };
         self.reigns
@@ -162,6 +163,7 @@ impl Training {
         }
         let (champions, names, mut due) =
             (self.rated_champions(), self.baseline_names(), Vec::new());
+        let members = self.spec.league.as_ref().map(|_| self.league_members()).unwrap_or_default();
         for (at, &model) in champions.iter().enumerate() {
             let Some(generation) = self.generation(model) else { continue };
             let own = self.spec_of(Stage::Gate, model);
@@ -169,8 +171,12 @@ impl Training {
                 .rating_back
                 .iter()
                 .filter_map(|back| champions.get(at.checked_sub(*back as usize)?));
-            let unmet = older.filter(|older| !generation.meetings.contains_key(older));
-            due.extend(unmet.map(|older| (model, Stage::Rate(*older))));
+            let league = own.league.iter().filter(|it| it.prioritized);
+            let of_league = league.flat_map(|it| newest_before(&members, model, it));
+            let further = of_league.filter(|member| !older.clone().any(|it| it == member));
+            let all = older.clone().copied().chain(further);
+            let unmet = all.filter(|older| !generation.meetings.contains_key(older));
+            due.extend(unmet.map(|older| (model, Stage::Rate(older))));
             for (stage, name) in (0..).map(Stage::Baseline).zip(&names) {
                 // A new baseline plays the present champion at once, and no earlier one.
                 let is_wanted = || {

@@ -173,6 +173,15 @@ pub enum Finding {
         /// The shards that others have replaced.
         replaced: u32,
     },
+    /// The loss of a model is not finite, so it is dropped.
+    Diverged {
+        /// The model.
+        model: u32,
+        /// The newest champion that has not diverged.
+        champion: u32,
+        /// Whether the Training pauses.
+        pauses: bool,
+    },
 }
 
 impl fmt::Display for Finding {
@@ -195,6 +204,14 @@ impl fmt::Display for Finding {
             }
             Self::Boost { milli } => {
                 write!(f, "the factor on exploration rises to {}", decimal(*milli))
+            }
+            Self::Diverged { model, champion, pauses } => {
+                let next = if *pauses {
+                    "the last good generation is"
+                } else {
+                    "the trainer goes on from"
+                };
+                write!(f, "g{model} has diverged and is dropped; {next} g{champion}")
             }
             Self::Drift(signal) => {
                 write!(f, "{} differs much from the generations before", signal.words()[1])

@@ -2,7 +2,8 @@
 
 use alloc::collections::BTreeSet;
 
-use super::{GateMode, Stage, Training};
+use super::league::newest_before;
+use super::{GateMode, Generation, Stage, Training};
 use crate::data::BlobId;
 use crate::limits;
 
@@ -24,7 +25,9 @@ impl Training {
         let archived = self.archived_models().filter_map(|model| self.generation(model)?.model);
         let proven = self.reigns.iter().map(|it| it.model).filter(|it| !self.is_routine(*it));
         let words = self.specs().flat_map(|spec| spec.data_words()).flatten();
+        let newest = self.generations.iter().rev().take(limits::CURVES_GENERATIONS_MAX);
         manifests
+            .chain(newest.filter_map(|it| it.model?.curves))
             .chain(imported.flat_map(|it| it.shards.iter().copied()))
             .chain(archived.flat_map(|model| [Some(model.digest), model.state]).flatten())
             .chain(proven.chain(self.playing_models()).filter_map(|model| self.digest(model)))
@@ -54,13 +57,21 @@ impl Training {
             .generations
             .iter()
             .filter(|it| it.played.as_ref().is_none_or(|played| !played.shards.is_empty()));
-        let mut models = BTreeSet::from_iter(in_window.map(|it| it.player));
+        let unplayed = self.generations.iter().skip(1).filter(|it| it.played.is_none());
+        let mut models = BTreeSet::from_iter(unplayed.map(|it| it.player));
         for reign in self.reigns.iter().rev() {
             models.insert(reign.model);
             if reign.plays_from <= self.next_generation() {
                 break;
             }
         }
+        if let Some(league) = &self.spec.league {
+            let members = self.league_members();
+            let earlier =
+                models.clone().into_iter().flat_map(|it| newest_before(&members, it, league));
+            models.extend(earlier);
+        }
+        models.extend(in_window.flat_map(Generation::players));
         let back = self.spec.rating_back.last().map_or(0, |back| *back as usize);
         models.extend(self.rated_champions().into_iter().rev().take(back));
         for (model, stage) in self.due_matches() {

@@ -5,14 +5,17 @@
 
 use alloc::collections::BTreeSet;
 use alloc::format;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Order, Stage, Training, TrainingSpec};
+use super::{Initial, Order, Stage, Training, TrainingSpec};
 use crate::check::{Checked, refuse_if, within};
+use crate::data::BlobId;
 use crate::id::CallerName;
 use crate::limits;
-use crate::time::Moment;
+use crate::run::{JobSpec, Run, RunSpec};
+use crate::time::{Moment, Span};
 
 /// An update that has changed the spec.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,6 +103,56 @@ impl Training {
         }
     }
 
+    /// The spec that made the run of a stage, if the newest revision would make another one.
+    pub(crate) fn outdated_spec(
+        &self,
+        stage: Stage,
+        number: u32,
+        run: &Run,
+    ) -> Option<&TrainingSpec> {
+        let old = if stage.is_rating() {
+            &self.revisions.iter().find(|it| it.at > run.submitted)?.replaced
+        } else {
+            self.spec_of(stage, number)
+        };
+        let differs = match stage {
+            Stage::Replay => false,
+            // A repair plays all shards again, so it needs a change that the players see.
+            Stage::Play | Stage::Check(_) => !self.plays_like(old, timeout_of(run)),
+            _ => !core::ptr::eq(old, &self.spec),
+        };
+        differs.then_some(old)
+    }
+
+    /// Whether the newest revision plays like an older one whose run has this timeout.
+    pub(crate) fn plays_like(&self, old: &TrainingSpec, timeout: Option<Span>) -> bool {
+        let attempt_timeout = timeout.unwrap_or(old.play.attempt_timeout);
+        let [before, now] = [old, &self.spec]
+            .map(|it| (&it.settings, it.games, it.games_per_shard, it.seed_bits, &it.league));
+        before == now && JobSpec { attempt_timeout, ..old.play.clone() } == self.spec.play
+    }
+
+    /// Whether the newest revision runs a stage with other code than `old`.
+    pub(crate) fn has_new_code(&self, stage: Stage, old: &TrainingSpec) -> bool {
+        let [before, now] = [old, &self.spec].map(|spec| match job_of(spec, stage) {
+            Some(JobSpec { task, .. }) => Some((&task.argv, &task.env, &task.workspace)),
+            None => {
+                spec.gate.as_ref().map(|it| (&it.play.runner, &it.play.env, &it.play.workspace))
+            }
+        });
+        before != now
+    }
+
+    /// The oldest outside model that has not been a candidate yet. A revision without one withdraws those before it.
+    pub(crate) fn entrant(&self) -> Option<BlobId> {
+        let mut given =
+            Vec::from_iter((0..=self.revision()).rev().map_while(|it| self.spec_at(it).candidate));
+        given.dedup();
+        given.into_iter().rfind(|digest| {
+            self.generations.iter().all(|it| it.model.is_none_or(|model| model.digest != *digest))
+        })
+    }
+
     /// The pools of the newest revision and of the generations under way.
     pub(crate) fn pools(&self) -> impl Iterator<Item = &str> {
         let open = self.generations.iter().skip(self.settled as usize + 1);
@@ -120,6 +173,9 @@ impl Training {
             let [plays, trains, tests] =
                 [Stage::Play, Stage::Train, Stage::Gate].map(|it| self.has_run(it, number));
             let Some(it) = self.generation_mut(number) else { continue };
+            if !plays && it.played.is_none() {
+                it.opponents.clear();
+            }
             for (revision, has_begun) in [
                 (&mut it.revisions.play, plays || it.played.is_some()),
                 (&mut it.revisions.train, trains || it.model.is_some()),
@@ -166,5 +222,25 @@ impl Training {
             )
         })?;
         self.check_last_generation(new.generations)
+    }
+}
+
+/// The program of a stage; `None` for a match.
+pub(crate) fn job_of(spec: &TrainingSpec, stage: Stage) -> Option<&JobSpec> {
+    match (stage, &spec.initial) {
+        (Stage::Init, Initial::Program(program)) => Some(program),
+        (Stage::Play | Stage::Replay | Stage::Check(_), _) => Some(&spec.play),
+        (Stage::Train, _) => Some(&spec.train),
+        (Stage::Init | Stage::Gate | Stage::Rate(_) | Stage::Redo(_) | Stage::Baseline(_), _) => {
+            None
+        }
+    }
+}
+
+/// The timeout that a person has set for the tasks of a run.
+pub(crate) fn timeout_of(run: &Run) -> Option<Span> {
+    match &run.spec {
+        RunSpec::Job(job) => Some(job.attempt_timeout),
+        matches => matches.play()?.timeout,
     }
 }

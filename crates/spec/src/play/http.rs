@@ -300,6 +300,8 @@ pub(crate) fn play_of(
         runner: runner.map(|runner| runner.argv).unwrap_or_default(),
         players,
         counts_repeats_once: false,
+        batch: None,
+        timeout: None,
     })
 }
 

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine_options::EngineOptions;
 use crate::format::{
-    FORMAT_10, FORMAT_WITH_ANY_GAME, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS, OPTIONS_OF_FORMAT_9_MAX,
-    newest, since,
+    FORMAT_10, FORMAT_11, FORMAT_WITH_ANY_GAME, FORMAT_WITH_POOLS, FORMAT_WITH_TASKS,
+    OPTIONS_OF_FORMAT_9_MAX, newest, since,
 };
 use crate::limits;
 use crate::play::book::StoredBook;
@@ -145,6 +145,12 @@ pub struct Play {
     /// Whether pairs with the moves of an earlier pair are left out, instead of failing the run.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub counts_repeats_once: bool,
+    /// Pairs of one task of the runner. `window` then counts tasks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch: Option<u32>,
+    /// The time of one task; `None` if it follows from the limits of the games.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<Span>,
 }
 
 /// The openings of a run. No two of them are the same position.
@@ -244,6 +250,8 @@ impl Play {
             runner,
             players,
             counts_repeats_once,
+            batch,
+            timeout,
         } = self;
         newest([
             rules.format(),
@@ -259,6 +267,7 @@ impl Play {
             since(FORMAT_WITH_ANY_GAME, !runner.is_empty()),
             since(FORMAT_10, !unpinned.is_empty() || !env.is_empty() || !labels.is_empty()),
             since(FORMAT_10, players.is_some() || *counts_repeats_once),
+            since(FORMAT_11, batch.is_some() || timeout.is_some()),
         ])
     }
 }

@@ -81,6 +81,16 @@ impl RunSpec {
         self.program().workspace.cwd.as_ref()
     }
 
+    /// The pairs of the item that begins with this one.
+    #[must_use]
+    pub fn batch_at(&self, first: u32) -> std::ops::Range<u32> {
+        let more = self
+            .play()
+            .and_then(|play| play.batch)
+            .map_or(1, |batch| batch.min(self.pairs_max().saturating_sub(first)).max(1));
+        first..first.saturating_add(more)
+    }
+
     /// The needs of each of its items.
     #[must_use]
     pub fn needs(&self) -> Needs {

@@ -157,6 +157,8 @@ fn play(play: &Play) -> Checked {
         runner: argv,
         players,
         counts_repeats_once: _,
+        batch: _,
+        timeout: _,
     } = play;
     book(openings)?;
     runner(argv, openings)?;

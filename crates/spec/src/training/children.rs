@@ -14,6 +14,9 @@ use crate::run::stored::RunSpec;
 use crate::tournament::stored::TournamentSpec;
 use crate::training::stored::{SEED_BITS_MAX, TrainingSpec};
 
+/// The field of a trainer's result with the digest of its curves.
+pub const CURVES_FIELD: &str = "ringrift-curves";
+
 /// One run of a generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {

@@ -3,17 +3,21 @@
 use ringrift_stats::{Pentanomial, Status, Test};
 use serde::{Deserialize, Serialize};
 
-use crate::check::{Checked, at_most, quoted, refuse_if};
+use crate::check::{Checked, at_most, quoted, refuse_if, within};
 use crate::data::{BlobId, DataWord};
 use crate::engine_options::EngineOptions;
 use crate::gauntlet::stored::Stop;
+use crate::limits;
 use crate::play::stored::{Contestant, Limit, Play};
 use crate::run::validate::pair;
+use crate::time::Span;
 
 /// The word in the arguments or options of the gate's contestant that stands for the file of a model.
 pub const MODEL: &str = "{model}";
 /// Each baseline costs a run for each champion.
 const BASELINES_MAX: usize = 16;
+/// Each batch leaves a blob with its games.
+const BATCHES_MAX: u32 = 10_000;
 
 /// How models play each other, and the test of a candidate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,6 +123,20 @@ impl GateSpec {
             *(if passes(middle) { &mut enough } else { &mut few }) = middle;
         }
         Some(enough)
+    }
+
+    /// Checks the size and the timeout of its tasks.
+    pub(crate) fn validate_tasks(&self, rating_pairs: u32) -> Checked {
+        if let Some(Span(millis)) = self.play.timeout {
+            let most = limits::ATTEMPT_TIMEOUT_MAX.0 / 1_000;
+            within("gate.timeout_seconds", millis / 1_000, 1..=most)?;
+        }
+        let Some(batch) = self.play.batch else { return Ok(()) };
+        refuse_if(self.play.runner.is_empty(), "gate.batch_pairs", || {
+            "needs gate.play.runner: engines play one game at a time".into()
+        })?;
+        let least = self.stop.pairs_max.max(rating_pairs).div_ceil(BATCHES_MAX);
+        within("gate.batch_pairs", batch, least..=limits::BATCH_PAIRS_MAX)
     }
 
     /// Checks what a gauntlet's own check does not cover.

@@ -15,11 +15,12 @@ use crate::play::http::{Limit, Play};
 use crate::program::process::OnDisconnect;
 use crate::resources::http::Resources;
 use crate::training::gate::MODEL;
+pub use crate::training::league::League;
 pub use crate::training::reactions::{
     PaceRule as PaceSpec, PlateauRule as PlateauSpec, Reactions as React,
     RollbackRule as RollbackSpec,
 };
-pub use crate::training::stored::WindowSpec as Window;
+pub use crate::training::stored::{OnDivergence, WindowSpec as Window};
 use crate::{limits, texts};
 
 /// The loop of play, training and judging.
@@ -93,6 +94,12 @@ pub struct TrainingSpec {
     /// Its reactions to its own results. By default it has none.
     #[serde(default, skip_serializing_if = "React::is_empty")]
     pub react: React,
+    /// The opponents in self-play. By default the champion plays itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub league: Option<League>,
+    /// The digest of an outside model. It is tested once, in place of the next model that would be trained.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub candidate: Option<String>,
 }
 
 impl TrainingSpec {
@@ -131,7 +138,7 @@ impl Default for When {
     }
 }
 
-/// The first model, from either `program` or `model`, and existing games.
+/// The first model, from `program`, `model` or else `fork`, and existing games.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InitialModel {
@@ -147,6 +154,20 @@ pub struct InitialModel {
     /// The positions of all those shards. By default each counts like a shard of generation 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub positions: Option<u64>,
+    /// Begins with the games of another Training, instead of `games`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fork: Option<Fork>,
+}
+
+/// A generation of another Training in the same queue.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Fork {
+    /// Its id.
+    pub training: String,
+    /// The last generation whose games are taken, and the model. By default all games, and the champion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generation: Option<u32>,
 }
 
 /// The size of a generation.
@@ -201,11 +222,14 @@ pub struct Learning {
     /// The trainer continues from its last model. After this many have failed in a row, it continues from the
     /// champion.
     pub restart_after: u32,
+    /// The default is `pause`, and `continue` for a Training that began before format 11.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_divergence: Option<OnDivergence>,
 }
 
 impl Default for Learning {
     fn default() -> Self {
-        Self { reuse_milli: 4_000, restart_after: 3 }
+        Self { reuse_milli: 4_000, restart_after: 3, on_divergence: None }
     }
 }
 
@@ -241,6 +265,12 @@ pub struct Gate {
     /// Resources that each pair reserves on its node.
     #[serde(default)]
     pub resources: Resources,
+    /// The game runner gets up to this many pairs in one task, at most 512.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch_pairs: Option<u32>,
+    /// Seconds that one pair or batch may take. By default that follows from the limits in `play`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout_seconds: Option<u64>,
 }
 
 /// The candidates that become champion.

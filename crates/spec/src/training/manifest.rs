@@ -102,6 +102,13 @@ pub struct TrainingSpec {
     /// Automatic reactions to the Training's results; none by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub react: Option<React>,
+    /// The opponents in self-play. By default the champion plays itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub league: Option<League>,
+    /// The digest of an outside model. It is tested once, in place of the next model that would be trained.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))]
+    pub candidate: Option<String>,
     /// How tasks are interrupted.
     #[serde(flatten)]
     pub interruption: Interruption,
@@ -146,7 +153,7 @@ pub struct When {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
-#[schemars(transform = Rule::new("has(self.command) != has(self.model)").message("exactly one of command, model must be set"))]
+#[schemars(transform = Rule::new("has(self.command) ? !has(self.model) : has(self.model) || has(self.fork)").message("exactly one of command, model must be set"))]
 pub struct Initial {
     /// The program that writes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -176,6 +183,49 @@ pub struct Initial {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = POSITIONS_MAX))]
     pub positions: Option<u64>,
+    /// Begins with the games of another Training, and without `command` and `model` also with its model.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fork: Option<Fork>,
+}
+
+/// A generation of another Training in the same queue.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Fork {
+    /// Its `status.runId`.
+    #[schemars(length(min = 1, max = 253))]
+    pub training: String,
+    /// The last generation whose games are taken, and the model. By default all games, and the champion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 10_000))]
+    pub generation: Option<u32>,
+}
+
+/// The opponents of the champion in self-play. Each shard has one. Shares count relative to their sum.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct League {
+    /// The share of the champion itself; 50 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub champion: Option<u32>,
+    /// The share of all earlier champions together; 50 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub earlier: Option<u32>,
+    /// The shares of some of `rating.baselines`, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = 16))]
+    pub baselines: BTreeMap<String, u32>,
+    /// The number of earlier champions; 8 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 64))]
+    pub size: Option<u32>,
+    /// Shifts all shares but the champion's towards the opponents that it loses to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prioritized: Option<bool>,
 }
 
 /// The size of a generation.
@@ -272,6 +322,19 @@ pub struct Learning {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub restart_after: Option<u32>,
+    /// After a `loss` that is not finite: `Pause` (the default), `Rollback` to the champion, or `Continue`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(transform = without_null)]
+    pub on_divergence: Option<OnDivergence>,
+}
+
+/// The response to a diverged model.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[expect(missing_docs, reason = "a doc comment would split the schema's enum in a oneOf")]
+pub enum OnDivergence {
+    Pause,
+    Rollback,
+    Continue,
 }
 
 /// The test of a candidate: a gauntlet against the champion.
@@ -312,6 +375,14 @@ pub struct Gate {
     #[serde(default)]
     #[schemars(transform = Rule::new("double(self.elo0) < double(self.elo1)").message("elo0 must be less than elo1"))]
     pub test: Test,
+    /// The game runner gets up to this many pairs in one task.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 512))]
+    pub batch_pairs: Option<u32>,
+    /// Seconds that one pair or batch may take. By default that follows from the limits in `play`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 2_678_400))]
+    pub task_timeout_seconds: Option<u32>,
 }
 
 /// The candidates that become champion.

@@ -9,8 +9,9 @@ use utoipa::ToSchema;
 use crate::check::{Checked, SpecError, at_most, refuse_if, within};
 use crate::data::placement::Placement;
 use crate::data::{BlobId, DataWord};
-use crate::format::{FORMAT_10, FORMAT_WITH_TRAINING, newest, since};
+use crate::format::{FORMAT_10, FORMAT_11, FORMAT_WITH_TRAINING, newest, since};
 use crate::gauntlet::stored::GauntletSpec;
+use crate::id::RunId;
 use crate::job::stored::JobSpec;
 use crate::limits;
 use crate::play::stored::Contestant;
@@ -18,6 +19,7 @@ use crate::resources::pool;
 use crate::run::stored::RunSpec;
 use crate::time::Span;
 use crate::training::gate::{Baseline, GateMode, GateSpec};
+use crate::training::league::League;
 use crate::training::reactions::Reactions;
 
 /// Bits of a seed by default, so that it fits a signed number too.
@@ -80,6 +82,40 @@ pub struct TrainingSpec {
     /// The games that it begins with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub imported: Option<ImportedGames>,
+    /// The Training whose games it begins with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fork: Option<ForkPoint>,
+    /// The opponents in self-play; `None` if the champion plays alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub league: Option<League>,
+    /// `None` for the default of the format in which the Training began.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on_divergence: Option<OnDivergence>,
+    /// An outside model that takes the place of one trained candidate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub candidate: Option<BlobId>,
+}
+
+/// A generation of another Training.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ForkPoint {
+    /// That Training.
+    pub training: RunId,
+    /// `None` for its champion and all its games.
+    pub generation: Option<u32>,
+}
+
+/// The response to a trainer whose `loss` is not finite.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum OnDivergence {
+    /// Drops the model, and pauses.
+    Pause,
+    /// Drops the model, and goes on from the champion. The sixth time, it pauses.
+    Rollback,
+    /// Warns, and treats the model like any other.
+    Continue,
 }
 
 /// Existing games. They are those of generation 0.
@@ -151,6 +187,8 @@ pub enum Initial {
     Program(Box<JobSpec>),
     /// It is there.
     Model(BlobId),
+    /// It is that of the [`ForkPoint`].
+    Forked,
 }
 
 /// The newest generations, until they have enough positions. That number grows with the power 2/3 of all positions.
@@ -220,7 +258,7 @@ impl TrainingSpec {
     fn jobs(&self) -> impl Iterator<Item = (&'static str, &JobSpec)> {
         let initial = match &self.initial {
             Initial::Program(program) => Some(("initial.program", &**program)),
-            Initial::Model(_) => None,
+            Initial::Model(_) | Initial::Forked => None,
         };
         initial.into_iter().chain([("play", &self.play), ("train", &self.train)])
     }
@@ -258,7 +296,7 @@ impl TrainingSpec {
 
     /// The same under one rule for their placement.
     pub fn data_words_by(&self, placement: Placement) -> Result<BTreeSet<DataWord>, String> {
-        let mut words = BTreeSet::new();
+        let mut words = BTreeSet::from_iter(self.candidate.map(DataWord::Input));
         if let Initial::Model(model) = self.initial {
             words.insert(DataWord::Input(model));
         }
@@ -269,6 +307,7 @@ impl TrainingSpec {
     }
 
     fn validate_matches(&self) -> Checked {
+        self.league.iter().try_for_each(|league| league.validate(self))?;
         refuse_if(
             self.react.plateau.is_some() && self.gate_mode() == GateMode::None,
             "react.plateau",
@@ -287,6 +326,7 @@ impl TrainingSpec {
             return self.react.validate(false);
         };
         gate.validate(&self.baselines)?;
+        gate.validate_tasks(self.rating_pairs)?;
         let openings = u32::try_from(gate.play.openings.available()).unwrap_or(u32::MAX);
         within("rating.pairs", self.rating_pairs, 1..=limits::RUN_ITEMS_MAX.min(openings))?;
         at_most("rating.back", "numbers", self.rating_back.len(), OPPONENTS_MAX)?;
@@ -386,6 +426,10 @@ impl TrainingSpec {
             scales_shards,
             baselines,
             imported,
+            fork,
+            league,
+            on_divergence,
+            candidate,
         } = self;
         let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
             GateMode::Better => FORMAT_WITH_TRAINING,
@@ -408,6 +452,8 @@ impl TrainingSpec {
             since(FORMAT_10, !settings.is_empty() || seed_bits.is_some() || *has_state),
             since(FORMAT_10, *scales_shards || !games.is_multiple_of(*games_per_shard)),
             since(FORMAT_10, self.jobs().any(|(_, job)| job.task.persistent)),
+            since(FORMAT_11, fork.is_some() || league.is_some()),
+            since(FORMAT_11, on_divergence.is_some() || candidate.is_some()),
         ])
     }
 }

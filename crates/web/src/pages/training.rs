@@ -1,11 +1,13 @@
 //! The pages of Trainings: whether the model gets stronger, and what the loop does now.
 
+mod crosstable;
 mod curves;
 
 use ringrift_core::training::Stage;
 use ringrift_wire::run::RunStatus;
 use ringrift_wire::training::{
-    GenerationState, GenerationStatus, ReignStatus, RevisionStatus, TrainingStatus, TrainingSummary,
+    GenerationState, GenerationStatus, ReignStatus, RevisionStatus, StepCurves, TrainingStatus,
+    TrainingSummary,
 };
 
 use super::action::Action;
@@ -70,7 +72,13 @@ pub fn list(trainings: &[TrainingSummary], made: Made) -> Page {
 
 /// The page of one Training. `run` is the same Training as a run, and `kept` has the ids of its runs that still exist.
 #[must_use]
-pub fn page(status: &TrainingStatus, run: &RunStatus, kept: &[String], made: Made) -> Page {
+pub fn page(
+    status: &TrainingStatus,
+    run: &RunStatus,
+    kept: &[String],
+    newest: &StepCurves,
+    made: Made,
+) -> Page {
     let TrainingSummary { phase, settled, generations_max, games, champion, .. } = &status.summary;
     let rating = status
         .generations
@@ -120,6 +128,8 @@ pub fn page(status: &TrainingStatus, run: &RunStatus, kept: &[String], made: Mad
     )
     .with(curves::scores(status).into_iter().map(Part::Chart))
     .with(metrics(status))
+    .with(within_step(newest))
+    .with(crosstable::parts(status))
     .with(changes(status, made))
     .with(generations(status, kept))
     .with(champions(status, made))
@@ -160,6 +170,13 @@ fn metrics(status: &TrainingStatus) -> Vec<Part> {
     charts.truncate(METRICS_DRAWN);
     let command = format!("ringrift training metrics {} --csv", status.summary.training_id);
     [Part::Charts(charts)].into_iter().chain(Part::command(&text, command)).collect()
+}
+
+fn within_step(newest: &StepCurves) -> Vec<Part> {
+    let charts = Vec::from_iter(curves::by_step(newest).take(METRICS_DRAWN));
+    let remark = if newest.is_final { "by step" } else { "by step, so far" };
+    let heading = Part::heading(&format!("The training of g{}", newest.generation), remark);
+    if charts.is_empty() { Vec::new() } else { vec![heading, Part::Charts(charts)] }
 }
 
 fn changes(status: &TrainingStatus, made: Made) -> Vec<Part> {

@@ -100,6 +100,24 @@ fn training_with(fields: Value) -> ringrift_wire::training::TrainingStatus {
 }
 
 #[test]
+fn the_crosstable_shows_a_loss_to_a_much_older_champion() {
+    let generations = (20..40).map(|number| {
+        let meetings = json!({ format!("g{}", number - 1): 0.75, "g1": 0.9, "g2": 0.25 });
+        with(
+            generation(number),
+            json!({ "state": "retired", "rating": [0, 10], "meetings": meetings }),
+        )
+    });
+    let status = training_with(json!({ "generations": Vec::from_iter(generations) }));
+    let page = sound(
+        &training::page(&status, &run_of("training", json!({})), &[], &Default::default(), MADE),
+        MADE,
+    );
+    assert_says(&page, &[">g2</th>", ">g38</th>"]);
+    assert!(!page.contains(">g1</th>"), "{page}");
+}
+
+#[test]
 fn each_metric_has_a_plot_with_its_gaps_and_the_changes() {
     let values = [json!(-0.25), json!("Infinity"), json!(0.5), json!(0.25)];
     let generations = (1..).zip(values).map(|(number, value)| {
@@ -112,7 +130,10 @@ fn each_metric_has_a_plot_with_its_gaps_and_the_changes() {
         "generations": Vec::from_iter(generations), "warnings": ["no role asks for a GPU"],
         "revisions": [{ "revision": 1, "generation": 3, "at": NOW, "fields": fields }],
     }));
-    let page = sound(&training::page(&status, &run_of("training", json!({})), &[], MADE), MADE);
+    let page = sound(
+        &training::page(&status, &run_of("training", json!({})), &[], &Default::default(), MADE),
+        MADE,
+    );
     assert_says(
         &page,
         &["0.25 in g4; not finite in 1 generation", ">Infinity</text>", ">−0.2</text>"],
@@ -125,7 +146,10 @@ fn each_metric_has_a_plot_with_its_gaps_and_the_changes() {
 fn a_generation_has_its_digest_and_links_to_kept_runs() {
     let status = training_with(json!({ "generations": [generation(11), generation(12)] }));
     let run = run_of("training", json!({ "run_id": "hex" }));
-    let page = sound(&training::page(&status, &run, &["hex.g12.gate".to_owned()], MADE), MADE);
+    let page = sound(
+        &training::page(&status, &run, &["hex.g12.gate".to_owned()], &Default::default(), MADE),
+        MADE,
+    );
     assert_says(&page, &["/ui/runs?q=hex.g12.", ">g11 <small>01234567<", "blake3:abcdefabcdef"]);
 }
 

@@ -177,6 +177,7 @@ pub const ROUTES: &[Route] = &[
     route("POST", "/sessions", &[Sessions], Harmless),
     settling("DELETE", "/sessions/{id}", &[Sessions], Harmless),
     route("GET", "/spool/{work_id}", &[Operate], Harmless),
+    route("GET", "/spool/{work_id}/curves", &[Operate], Harmless),
     route("GET", "/spool/{work_id}/usage", &[Operate], Harmless),
     route("GET", "/status", &[Open], Harmless),
     // A busy agent must still show that it is alive.
@@ -202,6 +203,7 @@ pub const ROUTES: &[Route] = &[
     route("POST", "/trainings", &[Submit], Harmless),
     route("DELETE", "/trainings/{training_id}", &[Submit], InSession),
     route("GET", "/trainings/{training_id}", &[View], Harmless),
+    route("GET", "/trainings/{training_id}/curves", &[View], Harmless),
     route("POST", "/trainings/{training_id}/match", &[Submit], Harmless),
     route("GET", "/trainings/{training_id}/metrics", &[View], Harmless),
     route("POST", "/trainings/{training_id}/orders", &[Submit], InSession),

@@ -10,7 +10,7 @@ use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 
 use super::prepare::process_spec;
-use super::{Runners, line, milli, reserves, result, returns, start_of_reply};
+use super::{Runners, line, milli, pair_batch, reserves, result, returns, start_of_reply};
 use crate::data::Outputs;
 use crate::gpus::GpuAccess;
 use crate::note::Note;
@@ -104,6 +104,7 @@ impl Runners {
             workspaces: Vec::new(),
             training: item.training.clone(),
             seats: returns::seats(item),
+            batch: pair_batch::seats(item),
             outputs,
         };
         let (memory_mib, cpu_milli) = (item.memory_mib, milli(item.cpu));

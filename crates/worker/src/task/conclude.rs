@@ -1,10 +1,16 @@
 //! Turns the end of an attempt into a report to the cluster.
 
+use std::time::Duration;
+
 use ringrift_spec::id::WorkId;
+use ringrift_spec::limits::RESULT_BYTES_MAX;
 use ringrift_spec::program::failure::is_retried;
+use ringrift_spec::training::children::CURVES_FIELD;
+use ringrift_wire::exact::ExactJson;
 
 use super::{ItemEnd, TaskContext, builds, give_up, large, log_copies};
 use crate::completions::Haste;
+use crate::curves;
 use crate::data::Outputs;
 use crate::lease::{Cause, Holding};
 use crate::pins::WatchedFiles;
@@ -14,6 +20,8 @@ use crate::{games, logs};
 
 /// The game runner's exit code for a pair that it cannot understand.
 const PAIR_SPEC_REFUSED: i32 = 2;
+/// The result of a trainer waits no longer for its curves.
+const CURVES_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Marks the output, and reports how the attempt ended.
 pub(super) async fn conclude(
@@ -59,7 +67,10 @@ pub(super) async fn conclude(
     let result = match (result, &outputs) {
         (Ok(result), Some(outputs)) => {
             let store = || outputs.store(context.runners.data.as_deref(), result.clone());
-            context.reporter.despite_outage(work_id, holding, store).await
+            match context.reporter.despite_outage(work_id, holding, store).await {
+                Ok(result) => Ok(Box::pin(with_curves(result, outputs, attempt, context)).await),
+                fault => fault,
+            }
         }
         (result, _) => result,
     };
@@ -87,6 +98,28 @@ pub(super) async fn conclude(
     }
     context.runners.clear(outputs).await;
     ItemEnd::Settled
+}
+
+/// Adds the digest of a trainer's curves. A model is never lost for their sake.
+async fn with_curves(
+    result: ExactJson,
+    outputs: &Outputs,
+    attempt: &Attempt,
+    context: TaskContext<'_>,
+) -> ExactJson {
+    let added = async {
+        attempt.residency.as_ref()?;
+        let curves = curves::read(&outputs.folder).await.ok().filter(|it| !it.is_empty())?;
+        let file =
+            large::file_with(serde_json::to_string(&curves).ok()?, &attempt.log).await.ok()?;
+        let mut fields = result.fields();
+        fields.insert(
+            CURVES_FIELD.to_owned(),
+            ExactJson::of(&large::store_file(file, context).await.ok()?),
+        );
+        Some(ExactJson::of(&fields)).filter(|it| it.json().len() <= RESULT_BYTES_MAX)
+    };
+    tokio::time::timeout(CURVES_WAIT_MAX, added).await.ok().flatten().unwrap_or(result)
 }
 
 /// Stores the files of a failed attempt, and clears its directories. `report` waits for the files while the attempt has time.

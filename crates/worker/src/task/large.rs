@@ -26,6 +26,8 @@ use crate::process::{Ending, Finished};
 use crate::secrets::TaskSecrets;
 
 const _: () = assert!(LONG_LINE_BYTES_MAX == STORED_RESULT_BYTES_MAX);
+/// A batch is checked in memory, so it has room for only so many reports of the greatest length.
+const LONGEST_REPORTS_OF_BATCH: usize = 8;
 
 /// Replaces [`Ending::Oversized`] with the final ending. `secrets` is `None` if they are no longer known.
 /// A `result_file` takes the place of the line.
@@ -85,17 +87,19 @@ async fn record(
         return Err(CopyError::TooLong(RESULT_BYTES_MAX as u64));
     }
     if note.work_type == PAIR {
-        let reading = tokio::task::spawn_blocking(move || read_report(file, bytes, is_reply));
+        let most =
+            PAIR_REPORT_BYTES_MAX * note.batch.len().clamp(1, LONGEST_REPORTS_OF_BATCH) as u64;
+        if bytes > most {
+            return Err(CopyError::TooLong(most));
+        }
+        let reading = tokio::task::spawn_blocking(move || read_report(file, is_reply));
         return reading.await.map_err(io::Error::from)?;
     }
     upload((file, bytes), fields, context).await
 }
 
 /// The report on a pair, as if a persistent runner had replied with it. It is checked before [`fit_pair`] stores it.
-fn read_report(file: File, bytes: u64, is_reply: bool) -> Result<ExactJson, CopyError> {
-    if bytes > PAIR_REPORT_BYTES_MAX {
-        return Err(CopyError::TooLong(PAIR_REPORT_BYTES_MAX));
-    }
+fn read_report(file: File, is_reply: bool) -> Result<ExactJson, CopyError> {
     let report: ExactJson = io::read_to_string(file)?.parse().map_err(io::Error::other)?;
     Ok(match is_reply {
         true => report,
@@ -116,19 +120,23 @@ pub(super) async fn fit_pair(
     if bytes > PAIR_REPORT_BYTES_MAX {
         return Err(CopyError::TooLong(PAIR_REPORT_BYTES_MAX).to_string());
     }
-    let (fields, path) = (games::summary(&result)?, log.with_extension(LONG_LINE_EXTENSION));
-    let writing = tokio::task::spawn_blocking(move || {
-        let file = unnamed_file(&path)?;
-        file.write_all_at(result.json().as_bytes(), 0).map(|()| file)
-    });
-    let stored = async {
-        let file = writing.await.map_err(io::Error::from)??;
-        upload((file, bytes), fields, context).await
-    };
+    let fields = games::summary(&result)?;
+    let stored =
+        async { upload((file_with(result.to_string(), log).await?, bytes), fields, context).await };
     match Box::pin(stored).await.map_err(|error| error.to_string())? {
         short if short.json().len() <= RESULT_BYTES_MAX => Ok(short),
         _ => Err(format!("the moves of the pair are longer than {RESULT_BYTES_MAX} bytes")),
     }
+}
+
+/// A file without a name, on the disk of an attempt's log.
+pub(super) async fn file_with(text: String, log: &Path) -> io::Result<File> {
+    let path = log.with_extension(LONG_LINE_EXTENSION);
+    let writing = tokio::task::spawn_blocking(move || {
+        let file = unnamed_file(&path)?;
+        file.write_all_at(text.as_bytes(), 0).map(|()| file)
+    });
+    writing.await?
 }
 
 /// Stores a file as a blob, and returns the fields with its address.
@@ -143,7 +151,7 @@ async fn upload(
     Ok(ExactJson::of(&fields))
 }
 
-async fn store_file(file: File, context: TaskContext<'_>) -> io::Result<BlobId> {
+pub(super) async fn store_file(file: File, context: TaskContext<'_>) -> io::Result<BlobId> {
     let data = context.runners.data.as_ref().ok_or(io::ErrorKind::Unsupported)?;
     let blob = data
         .outputs(vec![file.into()])

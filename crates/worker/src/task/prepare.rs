@@ -47,6 +47,7 @@ pub(crate) async fn prepare(
     let (fault, retry) = match filled {
         // The time of the attempt begins when its inputs are there.
         Ok((outputs, pins)) => {
+            outputs.iter().for_each(|it| crate::curves::offer(&mut item, &it.folder));
             let prepared = with_secrets(
                 work_id,
                 (item, outputs.clone()),

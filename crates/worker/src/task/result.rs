@@ -8,7 +8,7 @@ use ringrift_spec::program::work_type::{PAIR, PROCESS};
 use ringrift_wire::exact::ExactJson;
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 
-use super::{Runners, TaskContext, large, returns};
+use super::{Runners, TaskContext, large, pair_batch, returns};
 use crate::data;
 use crate::note::Note;
 use crate::process::{Ending, Finished, object};
@@ -59,7 +59,9 @@ pub(super) async fn read(
     if path.is_some() && finished.ending == (Ending::Exited { code: 0 }) {
         finished.ending = invalid("it has a syntax error");
     }
-    if let Ending::Done { result } = &mut finished.ending
+    if !note.batch.is_empty() {
+        Box::pin(pair_batch::store(finished, note, secrets, context)).await;
+    } else if let Ending::Done { result } = &mut finished.ending
         && note.work_type == PAIR
         && let Err(error) = returns::add_scores(result, note.seats.as_ref())
     {

@@ -1,12 +1,12 @@
 //! The life cycle of Trainings and Optimizations, without their runs, models and blobs.
 //!
-//! Neither modelled nor issued: of a Training `Crown`, `Replay`, `Update`, `Retrain`, and all steps but `Open`, `Rated`
-//! and `End`; of an Optimization the step `Submit`. The model panics on them.
+//! Neither modelled nor issued: of a Training `Crown`, `Replay`, `Update`, `Retrain`, and all steps but `Open`, `Rated`,
+//! `Matched`, `Diverged` and `End`; of an Optimization the step `Submit`. The model panics on them.
 
 use ringrift_core::event::{Event, TrainingNews};
 use ringrift_core::id::{QueueName, RunId};
 use ringrift_core::optimization::{OptimizationChange, OptimizationSpec, OptimizationStep};
-use ringrift_core::training::{TrainingChange, TrainingSpec, TrainingState, TrainingStep};
+use ringrift_core::training::{Finding, TrainingChange, TrainingSpec, TrainingState, TrainingStep};
 
 use super::{Answer, INVALID, Model};
 
@@ -30,6 +30,7 @@ pub(crate) struct Loop {
     pub(crate) generations: u32,
     /// The last generation, if a person has changed it.
     pub(crate) last: Option<u32>,
+    settled: u32,
 }
 
 impl Loop {
@@ -45,7 +46,8 @@ impl Loop {
         let old = (self.is_paused, self.is_complete);
         self.is_paused = state == TrainingState::Paused;
         self.is_complete = state == TrainingState::Complete;
-        (old != (self.is_paused, self.is_complete)).then_some((0, TrainingNews::State(state)))
+        (old != (self.is_paused, self.is_complete))
+            .then_some((self.settled, TrainingNews::State(state)))
     }
 }
 
@@ -95,6 +97,7 @@ impl Model {
             (_, None) => return Answer::Refused("UnknownRun"),
             (_, Some(row)) => row,
         };
+        let mut found = None;
         let news = match *change {
             T::Forget => return self.forget_loop(id),
             T::Pause => row.enter(TrainingState::Paused),
@@ -113,16 +116,23 @@ impl Model {
                 row.generations += 1;
                 None
             }
+            T::Step { generation, .. } if generation > row.generations => return INVALID,
             T::Step { step: TrainingStep::Rated(against, pairs), generation, .. } => {
-                if generation > row.generations {
-                    return INVALID;
-                }
                 Some((generation, TrainingNews::Rated { against, pairs }))
+            }
+            T::Step { step: TrainingStep::Matched(_), .. } => None,
+            T::Step { step: TrainingStep::Diverged { pauses }, generation: model, .. } => {
+                row.settled = model;
+                found = Some((
+                    model,
+                    TrainingNews::Found(Finding::Diverged { model, champion: 0, pauses }),
+                ));
+                if pauses && !row.is_complete { row.enter(TrainingState::Paused) } else { None }
             }
             _ => panic!("the model lacks {change:?}"),
         };
         row.version += 1;
-        if let Some((generation, news)) = news {
+        for (generation, news) in found.into_iter().chain(news) {
             self.tell(Event::OfTraining { training: id.clone(), generation, news });
         }
         Answer::Done

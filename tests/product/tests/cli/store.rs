@@ -265,14 +265,18 @@ async fn a_backup_file_has_named_blobs_and_models_and_counts_the_rest() {
     old.last_model("heap").await;
     let file = dir.path().join("backup").display().to_string();
     let taken = json(&typed(&old.http, &format!("cluster backup {file} --json")).await);
-    assert_eq!([&taken["left_out"], &taken["missing"]], [4, 0], "two shards a generation");
+    assert_eq!(
+        [&taken["left_out"], &taken["missing"]],
+        [6, 0],
+        "two shards and their details, twice"
+    );
     old.vanish().await;
 
     let restored =
         json(&restore(&["--node-id", "new", "--from", &file], &dir.path().join("new")).await);
     assert_eq!(
         restored["blobs"],
-        json!({ "restored": taken["blobs"], "in_store": 0, "absent": 4 })
+        json!({ "restored": taken["blobs"], "in_store": 0, "absent": 6 })
     );
     let new = StoreNode::start(dir.path(), "new", "", "").await;
     new.has_samples(&samples).await;

@@ -1,10 +1,15 @@
 //! A tournament with all rules of engine tests.
 
 use ringrift_core::run::rules::{DrawRule, ResignRule, Rules, Variant};
-use ringrift_core::run::{Limit, Openings, Play, RunSpec, TournamentSpec};
+use ringrift_core::run::{Contestant, Limit, Openings, Play, RunSpec, TournamentSpec};
 use ringrift_core::time::Span;
 
-use super::{contestant, play};
+use super::play;
+
+pub(super) fn contestant(name: &str, limit: Limit) -> Contestant {
+    let options = [("Hash".to_owned(), "16".to_owned())].into();
+    Contestant { name: name.to_owned(), argv: vec!["own".to_owned()], options, limit }
+}
 
 pub(super) fn tournament() -> RunSpec {
     let limit = Limit::MoveTime(Span(100));

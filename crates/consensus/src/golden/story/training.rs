@@ -5,9 +5,9 @@ use ringrift_core::data::{BlobId, DataChange};
 use ringrift_core::run::{RunSpec, Verdict};
 use ringrift_core::time::{Moment, Span};
 use ringrift_core::training::{
-    Baseline, ByHand, GateMode, GateResult, GateSpec, ImportedGames, Initial, Lesson, Metrics,
-    Model, Order, Played, SpecUpdate, Stage, TrainingChange, TrainingSpec, TrainingStep,
-    WindowSpec,
+    Baseline, ByHand, ForkPoint, GateMode, GateResult, GateSpec, ImportedGames, Initial, Lesson,
+    Metrics, Model, OnDivergence, Opponent, Order, Played, SpecUpdate, Stage, TrainingChange,
+    TrainingSpec, TrainingStep, WindowSpec,
 };
 
 use super::{Story, gauntlet, job, name};
@@ -47,6 +47,10 @@ fn start() -> TrainingChange {
         scales_shards: false,
         baselines: Vec::new(),
         imported: None,
+        fork: None,
+        league: None,
+        on_divergence: None,
+        candidate: None,
     };
     TrainingChange::Start { queue: Default::default(), spec: Box::new(spec), owner: None }
 }
@@ -93,24 +97,25 @@ impl Story {
             holdout_loss_ppm: None,
             cost: Span(7),
             state: None,
+            curves: None,
         };
         let lesson =
             Lesson { parent: 0, oldest: 1, positions: 90, manifest: blob(3), begun: Moment(5) };
         let steps = [
-            TrainingStep::Trained(model(0)),
+            TrainingStep::Trained(model(0).into()),
             TrainingStep::Open(0),
             TrainingStep::Submit(Stage::Play, Box::new(job()), None),
             TrainingStep::Retry(Stage::Play),
-            TrainingStep::Close(Played {
+            TrainingStep::Close(Box::new(Played {
                 games: 20,
                 positions: 90,
                 cost: Span(3),
                 shards: [blob(1), blob(2)].into(),
                 ..Played::default()
-            }),
+            })),
             TrainingStep::Replayed(vec![(1, blob(4))]),
             TrainingStep::Submit(Stage::Train, Box::new(job()), Some(lesson)),
-            TrainingStep::Trained(model(4)),
+            TrainingStep::Trained(model(4).into()),
             TrainingStep::Judged(GateResult {
                 against: 0,
                 verdict: Verdict::Promote,
@@ -162,6 +167,7 @@ impl Story {
             holdout_loss_ppm: None,
             cost: Span(7),
             state: Some(blob(3)),
+            curves: None,
         };
         let steps = [
             TrainingStep::Revise(Stage::Baseline(0)),
@@ -173,6 +179,46 @@ impl Story {
         for (version, step) in (1..).zip(steps) {
             self.steer("zero", TrainingChange::Step { version, generation: 0, step });
         }
-        self.steer("zero", TrainingChange::Retrain { model: 0, reason: String::new(), by: None });
+        self.steer(
+            "zero",
+            TrainingChange::Retrain {
+                model: 0,
+                reason: String::new(),
+                by: None,
+                drops_games: false,
+            },
+        );
+        self.forked_training();
+    }
+
+    /// All its commands need format 11.
+    fn forked_training(&mut self) {
+        let TrainingChange::Start { queue, mut spec, owner } = start() else { panic!("a start") };
+        (spec.initial, spec.fork) = (
+            Initial::Forked,
+            Some(ForkPoint { training: "zero".parse().unwrap(), generation: Some(0) }),
+        );
+        (spec.league, spec.on_divergence, spec.candidate) =
+            (Some(Default::default()), Some(OnDivergence::Rollback), Some(blob(3)));
+        let play = &mut spec.gate.as_mut().unwrap().play;
+        (play.batch, play.timeout) = (Some(8), Some(Span(9_000)));
+        self.steer("fork", TrainingChange::Start { queue, spec, owner });
+        let opponents = vec![(Opponent::Model(0), 1), (Opponent::Baseline("mcts".to_owned()), 1)];
+        for (version, step) in (0..).zip([
+            TrainingStep::Open(0),
+            TrainingStep::Matched(opponents),
+            TrainingStep::Diverged { pauses: true },
+        ]) {
+            self.steer("fork", TrainingChange::Step { version, generation: 1, step });
+        }
+        self.steer(
+            "fork",
+            TrainingChange::Retrain {
+                model: 0,
+                reason: String::new(),
+                by: None,
+                drops_games: true,
+            },
+        );
     }
 }

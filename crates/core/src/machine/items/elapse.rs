@@ -19,6 +19,13 @@ use crate::machine::{Grants, Machine};
 use crate::queue::item::{Cause, Item, Lease, State};
 use crate::time::{Moment, Span};
 
+const TOOK_TOO_LONG: &str = "took longer than";
+
+/// Whether the leader ended the last attempt at its timeout. That costs a task no attempt.
+pub(in crate::machine) fn has_timed_out(item: &Item) -> bool {
+    item.last_error.as_ref().is_some_and(|error| error.contains(TOOK_TOO_LONG))
+}
+
 impl Machine {
     /// Handles everything that is due, oldest first, up to a limit for each kind. Returns the number of
     /// ended leases.
@@ -110,7 +117,7 @@ impl Machine {
         let ran_out =
             lease.due(timeout) <= self.facts.now && started.after(timeout) <= lease.deadline;
         let error = if ran_out {
-            format!("attempt {} took longer than {timeout} on node {}", item.attempts, lease.node)
+            format!("attempt {} {TOOK_TOO_LONG} {timeout} on node {}", item.attempts, lease.node)
         } else if lease.deadline <= self.facts.now {
             let Lease { node, deadline, .. } = lease;
             let silence = self.facts.now.since(*deadline);

@@ -44,6 +44,7 @@ impl Machine {
                 run.spec.matchups() as u64 * (u64::from(run.spec.parallelism()) + OF_MATCHUP_MAX);
             self.facts.format >= FORMAT_WITH_REACTIONS
                 && (1..=u64::from(limits::RUN_OUTSTANDING_MAX) / 2).contains(&items)
+                && run.spec.play().is_some_and(|play| play.batch.is_none())
                 && nodes.get(&run.spec.pool()) >= Some(&2)
                 && self.copies_of(&run.id).is_none_or(|copies| copies.other == 0)
                 && self.run_waits(&run.id).is_none()
@@ -65,6 +66,12 @@ impl Machine {
 
     /// The time after which a pair is slow. It includes a hang in both games, since a copy must not excuse a contestant's fault.
     fn patience(&self, run: &Run) -> Option<Span> {
+        let slow = self.usual_time_of_pair(run, TIMED_MIN)?.0.saturating_mul(SLOW_FACTOR);
+        Some(Span(slow.saturating_add(2 * run.spec.play()?.reply_timeout.0)))
+    }
+
+    /// The median time of the newest pairs, with their wait for a slot; `None` for fewer than `least`.
+    pub(in crate::machine) fn usual_time_of_pair(&self, run: &Run, least: usize) -> Option<Span> {
         let newest = run.ledger.pairs.iter().flat_map(|pairs| {
             let indexes = (0..pairs.last_key().map_or(0, |last| last + 1)).rev().take(TIMED_MAX);
             indexes.filter_map(|index| pairs.get(&index))
@@ -72,13 +79,7 @@ impl Machine {
         let time = |pair: &crate::run::Pair| Some(pair.at.since(self.item(pair.work_id)?.created));
         let mut times: Vec<Span> = newest.take(TIMED_MAX).filter_map(time).collect();
         times.sort_unstable();
-        let median = times.get(times.len() / 2).filter(|_| times.len() >= TIMED_MIN)?;
-        Some(Span(
-            median
-                .0
-                .saturating_mul(SLOW_FACTOR)
-                .saturating_add(2 * run.spec.play()?.reply_timeout.0),
-        ))
+        times.get(times.len() / 2).copied().filter(|_| times.len() >= least)
     }
 
     fn items_of(&self, run: &RunId, matchup: u16) -> impl Iterator<Item = (&Item, &Origin)> {

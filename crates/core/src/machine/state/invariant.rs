@@ -405,7 +405,9 @@ impl Machine {
             || format!("{id}: {} fallen of {}", run.fallen.len(), run.failures_count),
         );
         let mut brought = BTreeSet::new();
-        for (_, pair) in run.ledger.pairs.iter().flat_map(|pairs| pairs.iter()) {
+        let batch = run.spec.play().and_then(|play| play.batch).unwrap_or(1);
+        let pairs = run.ledger.pairs.iter().flat_map(|pairs| pairs.iter());
+        for (_, pair) in pairs.filter(|(index, _)| index.is_multiple_of(batch)) {
             findings.expect(brought.insert(pair.work_id), "an item brings one pair", || {
                 format!("{id}: {} twice", pair.work_id)
             });

@@ -1,8 +1,13 @@
 //! Whole Trainings in a seeded world. Its programs are hashes of their inputs, and tasks end in any order.
 
+mod batches;
 mod data;
 mod deletion;
+mod divergence;
+mod forks;
 mod gates;
+mod hangs;
+mod league;
 mod orders;
 mod programs;
 mod reactions;
@@ -68,6 +73,10 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         scales_shards: false,
         baselines: Vec::new(),
         imported: None,
+        fork: None,
+        league: None,
+        on_divergence: None,
+        candidate: None,
     }
 }
 
@@ -82,6 +91,8 @@ struct Loop {
     chance: Chance,
     held: Vec<(WorkId, Token)>,
     manifests: BTreeMap<BlobId, String>,
+    /// Of the last window.
+    details: String,
     /// The candidates that lose all games. The others win all.
     weak: BTreeSet<u32>,
     /// Task 0 of the runs with this ending fails.
@@ -117,6 +128,7 @@ impl Loop {
             chance: Chance::new(seed),
             held,
             manifests,
+            details: String::new(),
             weak,
             broken: "none",
             noise: 0,
@@ -178,7 +190,9 @@ impl Loop {
                 Some(Move::Store(syllabus)) => {
                     let manifest = self.hold(hash(&syllabus.manifest));
                     self.manifests.insert(manifest, syllabus.manifest.clone());
-                    syllabus.change(self.training(), manifest).unwrap()
+                    let details = self.hold(hash(&syllabus.details));
+                    self.details.clone_from(&syllabus.details);
+                    syllabus.change(self.training(), [manifest, details]).unwrap()
                 }
             };
         self.change(change.clone()).unwrap();
@@ -310,7 +324,7 @@ impl Loop {
     }
 
     fn warnings(&self) -> String {
-        self.bench.machine.training_warnings(self.training()).join("\n")
+        self.bench.machine.training_warnings(self.training(), Moment(self.bench.now)).join("\n")
     }
 
     fn generations_in_manifest(&self, model: u32) -> BTreeSet<&str> {

@@ -1,15 +1,16 @@
 //! Replays, promotions, retrainings and rollbacks that a person asks for. The planner's own rollbacks take the same way.
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec;
 
-use crate::command::{FORMAT_WITH_TRAINING_FIXES, Refusal};
+use crate::command::{FORMAT_11, FORMAT_WITH_TRAINING_FIXES, Refusal};
 use crate::data::BlobId;
 use crate::id::RunId;
 use crate::limits;
 use crate::machine::{Machine, invalid};
-use crate::training::{ByHand, Stage, Training, TrainingState};
+use crate::training::{ByHand, Generation, Stage, Training, TrainingState};
 
 impl Machine {
     pub(super) fn ask_for_replay(&mut self, id: &RunId, number: u32) -> Result<(), Refusal> {
@@ -56,6 +57,15 @@ impl Machine {
             }
             _ if model == champion && !by_hand.is_retrain => {
                 Err(invalid("model", format!("g{model} is the champion already")))
+            }
+            _ if training
+                .generation(model)
+                .is_some_and(|it| it.paused_for_divergence().is_some()) =>
+            {
+                Err(invalid(
+                    "model",
+                    format!("g{model} has diverged; take g{}", training.last_good()),
+                ))
             }
             _ if by_hand.is_rollback && model > champion => {
                 Err(invalid("model", format!("must be older than the champion g{champion}")))
@@ -115,6 +125,7 @@ impl Machine {
         id: &RunId,
         model: u32,
         by_hand: ByHand,
+        drops_games: bool,
     ) -> Result<(), Refusal> {
         let training = self.training(id)?;
         let next = training.candidate().unwrap_or(training.settled) + 1;
@@ -123,6 +134,9 @@ impl Machine {
         }
         let (champion, last) = (training.champion().unwrap_or(0), training.spec.generations);
         self.crown_by_hand(id, [champion, model], &by_hand)?;
+        if self.facts.format >= FORMAT_11 {
+            self.abandon_models(id, model, drops_games)?;
+        }
         // A model that has diverged may never finish its games.
         for number in next..self.training(id)?.next_generation() {
             let generation = self.generation(id, number)?;
@@ -134,6 +148,41 @@ impl Machine {
         }
         self.training(id)?.revise_from(next);
         self.set_last_generation(id, last.max(next))?;
+        if self.training(id)?.diverged().is_some() {
+            return self.set_training_state(id, TrainingState::Running);
+        }
         self.reopen_training(id)
+    }
+
+    /// Takes diverged models out of the window and the rating matches, and with `all_newer` all that came after `kept`.
+    fn abandon_models(&mut self, id: &RunId, kept: u32, all_newer: bool) -> Result<(), Refusal> {
+        let training = self.training(id)?;
+        let is_meant = |(number, it): &(u32, &Generation)| {
+            *number != kept
+                && (it.has_diverged() || all_newer && *number > kept && it.model.is_some())
+        };
+        let models =
+            BTreeSet::from_iter(training.numbered().filter(is_meant).map(|(number, _)| number));
+        let mut dropped = training.due_matches();
+        dropped.retain(|(model, stage)| {
+            models.contains(model) || stage.older().is_some_and(|it| models.contains(&it))
+        });
+        for (number, generation) in (0..).zip(&mut training.generations).skip(1) {
+            generation.is_abandoned =
+                number != kept && (generation.is_abandoned || models.contains(&number));
+            if !models.contains(&generation.player) {
+                continue;
+            }
+            if number <= training.settled {
+                generation.is_excluded = true;
+            } else {
+                // It is played again, so the next window is not empty.
+                *generation = Generation { player: generation.player, ..Generation::default() };
+                dropped.push((number, Stage::Replay));
+            }
+        }
+        dropped
+            .into_iter()
+            .try_for_each(|(number, stage)| self.drop_stage(id, stage.run(id, number)))
     }
 }

@@ -12,7 +12,7 @@ use crate::limits;
 use crate::machine::{Machine, invalid};
 use crate::run::{RunSpec, Verdict};
 use crate::training::{
-    ByHand, Findings, GateResult, Generation, Lesson, Model, Order, Played, Reign, Stage,
+    ByHand, Finding, Findings, GateResult, Generation, Lesson, Model, Order, Played, Reign, Stage,
     StageRevisions, Training, TrainingState, TrainingStep,
 };
 
@@ -54,7 +54,7 @@ impl Machine {
                 self.crown_by_hand(id, [champion, *model], &order)?;
             }
             TrainingStep::Replayed(shards) => self.take_replay(id, number, shards)?,
-            TrainingStep::Trained(model) => self.take_model(id, number, *model)?,
+            TrainingStep::Trained(model) => self.take_model(id, number, **model)?,
             TrainingStep::Measured(model, metrics) => {
                 self.generation(id, number)?.metrics = metrics.clone();
                 self.take_model(id, number, **model)?;
@@ -77,9 +77,22 @@ impl Machine {
                 self.generation(id, number)?.baselines.insert(baseline.clone(), *pairs);
             }
             TrainingStep::Unrated => self.generation(id, number)?.is_unrated = true,
+            TrainingStep::Diverged { pauses } => self.drop_diverged(id, number, *pauses)?,
+            TrainingStep::Matched(drawn) => {
+                self.generation(id, number)?.opponents.clone_from(drawn)
+            }
             TrainingStep::End => self.set_training_state(id, TrainingState::Complete)?,
         }
         Ok(())
+    }
+
+    fn drop_diverged(&mut self, id: &RunId, model: u32, pauses: bool) -> Result<(), Refusal> {
+        self.generation(id, model)?;
+        self.drop_stage(id, Stage::Gate.run(id, model))?;
+        self.settle_generation(id, model)?;
+        let champion = self.training(id)?.last_good();
+        let all = [Finding::Diverged { model, champion, pauses }].into();
+        self.take_findings(id, model, &Findings { all, pauses })
     }
 
     fn open_generation(&mut self, id: &RunId, player: u32) -> Result<(), Refusal> {
@@ -92,7 +105,7 @@ impl Machine {
     fn take_model(&mut self, id: &RunId, number: u32, model: Model) -> Result<(), Refusal> {
         self.generation(id, number)?.model = Some(model);
         self.tell_news(id, number, TrainingNews::Trained(model.digest));
-        if number == 0 { self.crown(id, 0, 0, None) } else { Ok(()) }
+        if number == 0 { self.crown(id, 0, 0, None) } else { self.make_room_for_entrant(id) }
     }
 
     fn close_generation(
@@ -156,11 +169,12 @@ impl Machine {
                 .filter_map(|(_, it)| it.played.as_mut())
                 .filter(|played| !played.shards.is_empty())
             {
-                played.shards = Arc::default();
+                (played.shards, played.sizes) = Default::default();
             }
             self.generation(id, number)?.lesson = Some(lesson);
             self.tell_news(id, number, TrainingNews::Began(lesson.manifest));
         }
+        self.apply_timeouts(id);
         Ok(())
     }
 
@@ -242,7 +256,7 @@ impl Machine {
         let after = training
             .numbered()
             .rev()
-            .find(|(_, it)| it.lesson.is_some())
+            .find(|(_, it)| it.lesson.is_some() || it.model.is_some())
             .map_or(0, |(number, _)| number);
         let news = match (training.digest(model), &by_hand) {
             (Some(digest), Some(ByHand { is_rollback: true, .. })) => {

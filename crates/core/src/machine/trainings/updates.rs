@@ -8,6 +8,7 @@ use crate::check::SpecError;
 use crate::command::{FORMAT_10, Refusal};
 use crate::event::TrainingNews;
 use crate::id::RunId;
+use crate::limits;
 use crate::machine::{Machine, invalid};
 use crate::training::{Revision, SpecUpdate, Stage, TrainingSpec, TrainingState};
 
@@ -42,13 +43,47 @@ impl Machine {
             let replaced = core::mem::replace(&mut training.spec, spec.clone());
             training.revisions.push(Arc::new(Revision { replaced, at: now, by: by.clone() }));
             let (next, revision) = (training.next_generation(), training.revision());
-            let has_work =
-                training.settled < spec.generations || !training.due_matches().is_empty();
             let news = TrainingNews::Updated(revision, training.state);
             self.tell_news(id, next, news);
+            self.apply_timeouts(id);
+            self.repair_runs(id)?;
+            self.make_room_for_entrant(id)?;
+            self.revise_after_divergence(id)?;
+            let training = self.training(id)?;
+            let has_work =
+                training.settled < training.spec.generations || !training.due_matches().is_empty();
             if has_work {
                 self.reopen_training(id)?;
             }
+        }
+        Ok(())
+    }
+
+    /// The next trainer gets the cure, also in a generation that is open already. An object has no other way to resume.
+    fn revise_after_divergence(&mut self, id: &RunId) -> Result<(), Refusal> {
+        let training = self.training(id)?;
+        if training
+            .generation(training.settled)
+            .is_some_and(|it| it.paused_for_divergence().is_some())
+        {
+            training.revise_from(training.settled + 1);
+        }
+        if training.owner.is_some() && training.diverged().is_some() {
+            self.set_training_state(id, TrainingState::Running)?;
+        }
+        Ok(())
+    }
+
+    /// An outside model needs a generation whose training has not begun.
+    pub(super) fn make_room_for_entrant(&mut self, id: &RunId) -> Result<(), Refusal> {
+        let training = self.training(id)?;
+        let last = training.spec.generations;
+        let is_used = training.settled >= last
+            || training
+                .generation(last)
+                .is_some_and(|it| it.lesson.is_some() || it.model.is_some());
+        if is_used && last < limits::GENERATIONS_MAX && training.entrant().is_some() {
+            self.set_last_generation(id, last + 1)?;
         }
         Ok(())
     }

@@ -1,23 +1,25 @@
 //! Signs that a Training does not do what its owner expects, although it goes on.
 
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+use super::repairs::STRAGGLER_FACTOR;
 use crate::limits;
 use crate::machine::Machine;
 use crate::queue::pool;
 use crate::run::Run;
 use crate::run::tasks::in_one_line;
-use crate::training::Training;
+use crate::time::Moment;
+use crate::training::{Finding, Stage, Training};
 
-/// Items of a run that are searched for an error. The oldest ones are tried first.
-const ITEMS_SEARCHED_MAX: usize = 256;
+/// So many equal pairs are hardly chance between models of a similar strength.
+const EQUAL_PAIRS_MIN: usize = 10;
 
 impl Machine {
     /// One sentence for each such sign.
     #[must_use]
-    pub fn training_warnings(&self, training: &Training) -> Vec<String> {
+    pub fn training_warnings(&self, training: &Training, now: Moment) -> Vec<String> {
         let active = self.runs_of(training).filter(|run| run.ended.is_none());
         let own = [
             impassable_gate(training),
@@ -25,11 +27,49 @@ impl Machine {
             missing_positions(training),
             missing_metrics(training),
             divergence(training),
+            empty_fork(training),
+            self.equal_pairs(training),
         ];
-        own.into_iter()
-            .flatten()
-            .chain(active.filter_map(|run| self.failing_attempt(run)))
-            .collect()
+        let of_runs =
+            active.flat_map(|run| [self.failing_attempt(run), self.hang(training, run, now)]);
+        own.into_iter().chain(of_runs).flatten().collect()
+    }
+
+    /// It has no times, since watchers print each new text.
+    fn hang(&self, training: &Training, run: &Run, now: Moment) -> Option<String> {
+        let item = self.straggler(training, run, now)?;
+        let (index, node, id) = (item.origin()?.index, item.last_node.as_ref()?, &training.id);
+        let (task, role) = match run.spec.play() {
+            Some(_) => (format!("pair {index} of {} ({})", run.id, item.id), "gate"),
+            None if Stage::Train.is_of(run.id.as_str()) => (run.id.to_string(), "train"),
+            None => (format!("{}/{index}", run.id), "play"),
+        };
+        Some(format!(
+            "{task} on {node} takes over {STRAGGLER_FACTOR} times the usual time; if it hangs, end it with `ringrift training update {id} {role}.timeout_seconds=N`, and add --code or --upload to send a fix"
+        ))
+    }
+
+    /// Looks at the newest gate, or else the newest match of two champions. Pairs with moves count once, so they do no harm.
+    fn equal_pairs(&self, training: &Training) -> Option<String> {
+        let recent = training.numbered().rev().take(limits::GENERATIONS_RECENT as usize);
+        let mut runs = recent.filter_map(|(number, it)| {
+            let stage = it.gate.map(|_| Stage::Gate).or(it
+                .meetings
+                .keys()
+                .last()
+                .copied()
+                .map(Stage::Rate))?;
+            self.run(&stage.run(&training.id, number)?)
+        });
+        let run = runs.next()?;
+        let pairs = run.ledger.pairs.first().filter(|it| it.len() >= EQUAL_PAIRS_MIN)?;
+        let first = pairs.iter().next()?.1.games;
+        let are_equal = first.iter().all(|game| game.plies == 0)
+            && pairs.iter().all(|(_, it)| it.games == first);
+        are_equal.then(|| format!(
+            "all {} pairs of {} have the same result, and may be one pair repeated; let the games depend on their seed, and report their moves",
+            pairs.len(), run.id
+        ))
     }
 
     fn unused_gpus(&self, Training { spec, .. }: &Training) -> Option<String> {
@@ -49,10 +89,7 @@ impl Machine {
     }
 
     pub(super) fn failing_attempt(&self, run: &Run) -> Option<String> {
-        let items = self.index.runs.get(&run.id).into_iter().flat_map(|it| &it.outstanding);
-        let retried = items
-            .take(ITEMS_SEARCHED_MAX)
-            .find_map(|(_, id)| self.item(*id)?.last_error.as_deref());
+        let retried = self.oldest_items(run).find_map(|item| item.last_error.as_deref());
         let error =
             retried.or_else(|| run.ledger.tasks.failed.values().next().map(|end| &*end.text))?;
         Some(format!("an attempt of {} failed: {}", run.id, in_one_line(error)))
@@ -84,8 +121,37 @@ fn missing_metrics(training: &Training) -> Option<String> {
 
 fn divergence(training: &Training) -> Option<String> {
     let (number, it) = training.numbered().rev().find(|(_, it)| it.model.is_some())?;
-    let (name, value) = it.metrics.iter().find(|(_, value)| !value.is_finite())?;
-    Some(format!(
-        "the trainer of g{number} reported {value} as {name:?}; if it has diverged, go back with `ringrift training retrain`"
-    ))
+    if let Some(count) =
+        it.metrics.get("loss_overflows").filter(|count| *count > 0.0 && !it.has_diverged())
+    {
+        return Some(format!(
+            "the loss of g{number} was not finite in {count} of its steps, and has recovered"
+        ));
+    }
+    // A pause has its own sentence.
+    let (name, value) = it
+        .metrics
+        .iter()
+        .find(|(_, value)| !value.is_finite())
+        .filter(|_| training.diverged().is_none())?;
+    let advice = match it.findings.iter().find(|it| matches!(it, Finding::Diverged { .. })) {
+        Some(finding) => finding.to_string(),
+        None if it.has_diverged() => training.cure(),
+        None => "if it has diverged, go back with `ringrift training retrain --drop-games`".into(),
+    };
+    Some(format!("the trainer of g{number} reported {value} as {name:?}; {advice}"))
+}
+
+fn empty_fork(training: &Training) -> Option<String> {
+    let fork = training
+        .spec
+        .fork
+        .as_ref()
+        .filter(|it| it.generation != Some(0) && training.settled == 0)?;
+    training.generation(0)?.played.is_none().then(|| {
+        format!(
+            "it begins without games: the replay buffer of {} has none up to that generation",
+            fork.training
+        )
+    })
 }

@@ -13,10 +13,11 @@ use ringrift_stats::outlier::stands_out;
 
 use super::results::{self, Printed, Shards};
 use super::{Planner, Ruling};
+use crate::command::FORMAT_11;
 use crate::id::NodeId;
 use crate::preference;
 use crate::run::RunSpec;
-use crate::training::{Finding, Findings, Signal, Stage, TrainingSpec, TrainingStep};
+use crate::training::{Finding, Findings, Played, Signal, Stage, TrainingSpec, TrainingStep};
 
 /// Fewer shards of other nodes do not show what is usual.
 const OTHERS_MIN: usize = 8;
@@ -63,11 +64,7 @@ impl Planner<'_> {
         let spec = self.training.spec_of(Stage::Play, number);
         let mut shards = self.result(number, Stage::Play, results::shards)?;
         let Some(Doubt { node, signal, sample: _ }) = self.doubt(number, &shards) else {
-            return Ok(TrainingStep::Close(results::played(
-                shards.values(),
-                spec,
-                self.room_for_metrics(),
-            )));
+            return Ok(TrainingStep::Close(self.played(&shards, spec).into()));
         };
         let second = self.replays(number, SAMPLE, &node)?;
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
@@ -99,11 +96,16 @@ impl Planner<'_> {
             }
         }
         Ok(TrainingStep::Checked {
-            played: results::played(shards.values(), spec, self.room_for_metrics()).into(),
+            played: self.played(&shards, spec).into(),
             same,
             other,
             findings,
         })
+    }
+
+    fn played(&self, shards: &Shards, spec: &TrainingSpec) -> Played {
+        let played = results::played(shards.values(), spec, self.room_for_metrics());
+        if self.format >= FORMAT_11 { played } else { Played { sizes: [].into(), ..played } }
     }
 
     /// The results of one round. If the other nodes were busy for long, the doubted one has played some, and those show nothing.
@@ -134,6 +136,7 @@ impl Planner<'_> {
     }
 
     fn doubt(&self, number: u32, shards: &Shards) -> Option<Doubt> {
+        self.training.generation(number).filter(|it| self.has_players(it))?;
         let spec = self.training.spec_of(Stage::Play, number);
         let suspect = spec.react.quality.then(|| Self::suspect(spec, shards)).flatten();
         suspect.or_else(|| self.audited(number, shards).filter(|_| players(shards) > 1))

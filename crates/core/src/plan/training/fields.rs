@@ -76,7 +76,7 @@ impl ResultFields {
     }
 }
 
-/// The mean of each number over the results that have it, for at most `room` names.
+/// The mean of each number over the results that have it, for at most `room` names. A divergence always has room.
 pub(super) fn means<'a>(
     results: impl Iterator<Item = &'a ResultFields>,
     except: &[&str],
@@ -92,7 +92,7 @@ pub(super) fn means<'a>(
                 *count += 1.0;
                 // A running mean keeps equal numbers exact, but would turn two infinities into NaN.
                 *mean += if mean.is_finite() { (number - *mean) / *count } else { number };
-            } else if means.len() < room {
+            } else if means.len() < room || name == "loss" && !number.is_finite() {
                 means.insert(name, (number, 1.0));
             } else {
                 is_partial = true;

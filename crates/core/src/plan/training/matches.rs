@@ -38,7 +38,9 @@ impl Planner<'_> {
         due.retain(|(model, stage)| {
             !self.is_lost(*model) && stage.older().is_none_or(|it| !self.is_lost(it))
         });
-        if let Some(model) = self.overdue(&due) {
+        if !self.waits_for_scores(&self.training.spec)
+            && let Some(model) = self.overdue(&due)
+        {
             return [(model, Ruling::Record(model, TrainingStep::Unrated))].into();
         }
         let rule = |(model, stage): (u32, Stage)| {

@@ -4,7 +4,10 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use ringrift_spec::training::children::CURVES_FIELD;
+
 use super::fields::{self, ResultFields};
+use crate::command::FORMAT_11;
 use crate::data::BlobId;
 use crate::id::NodeId;
 use crate::run::report::{self, Judgement, RunItems};
@@ -71,6 +74,7 @@ pub(super) fn played<'a>(
         positions: shards.clone().map(|shard| u64::from(positions(shard))).sum(),
         cost: Span(shards.clone().map(|shard| shard.took.0).fold(0, u64::saturating_add)),
         shards: shards.clone().map(|shard| shard.output).collect(),
+        sizes: shards.clone().map(|shard| [games(shard), positions(shard)]).collect(),
         first_wins: sum("first_wins"),
         repeats: sum("repeats"),
         metrics: room.map(|room| fields::means(reported(), &COUNTS, room)).unwrap_or_default(),
@@ -95,17 +99,23 @@ pub(super) fn replayed(run: &Run) -> Option<Vec<(u32, BlobId)>> {
 
 /// The step that records a model. `room` is that for metrics; `None` leaves them out.
 #[expect(clippy::cast_possible_truncation, reason = "a loss beyond the range becomes its end")]
-pub(super) fn trained(run: &Run, has_state: bool, room: Option<usize>) -> Option<TrainingStep> {
+pub(super) fn trained(
+    run: &Run,
+    has_state: bool,
+    room: Option<usize>,
+    format: u16,
+) -> Option<TrainingStep> {
     let (_, Printed { output, took: cost, fields, .. }) = tasks(run)?.pop_first()?;
     let [loss_ppm, holdout_loss_ppm] =
         ["loss_ppm", "holdout_loss_ppm"].map(|name| fields.finite(name).map(|loss| loss as u64));
     let state = if has_state { Some(fields.blob(STATE)?) } else { None };
-    let model = Model { digest: output, loss_ppm, holdout_loss_ppm, cost, state };
+    let curves = fields.blob(CURVES_FIELD).filter(|_| format >= FORMAT_11);
+    let model = Model { digest: output, loss_ppm, holdout_loss_ppm, cost, state, curves };
     Some(match room {
         Some(room) => {
             TrainingStep::Measured(model.into(), fields::means([&fields].into_iter(), &[], room))
         }
-        None => TrainingStep::Trained(model),
+        None => TrainingStep::Trained(model.into()),
     })
 }
 

@@ -49,7 +49,7 @@ impl Planner<'_> {
     }
 
     /// Whether a meeting has failed. A failed one may never succeed. One that lacks room will begin later.
-    const fn has_failed(&self, meeting: &Ruling) -> bool {
+    pub(super) const fn has_failed(&self, meeting: &Ruling) -> bool {
         matches!(meeting, Ruling::Stuck(_)) && self.runs.refusal.is_none()
     }
 

@@ -9,13 +9,18 @@ use super::{Planner, results};
 use crate::data::{BlobId, DataWord};
 use crate::limits;
 use crate::time::Moment;
-use crate::training::{Lesson, Stage, Training, TrainingChange, TrainingStep, UNCHANGED, decimal};
+use crate::training::{
+    Generation, Initial, Lesson, Played, Stage, Training, TrainingChange, TrainingStep, UNCHANGED,
+    decimal,
+};
 
 /// A training whose manifest has no digest yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Syllabus {
     /// A line for each shard of the window, oldest first: digest, generation, index, and the model that played it.
     pub manifest: String,
+    /// A line of JSON for each of these shards, for the trainer.
+    pub details: String,
     generation: u32,
     parent: u32,
     oldest: u32,
@@ -28,13 +33,18 @@ pub struct Syllabus {
 }
 
 impl Syllabus {
-    /// The step that records the lesson and submits its Job.
+    /// The step that records the lesson and submits its Job, from the digests of the two texts.
     #[must_use]
-    pub fn change(&self, training: &Training, manifest: BlobId) -> Option<TrainingChange> {
+    pub fn change(
+        &self,
+        training: &Training,
+        [manifest, details]: [BlobId; 2],
+    ) -> Option<TrainingChange> {
         let Self { generation, parent, oldest, positions, begun, samples, .. } = *self;
         let mut variables = Vec::from([
             ("MODEL", DataWord::Input(training.digest(parent)?).to_string()),
             ("WINDOW", DataWord::List(manifest).to_string()),
+            ("WINDOW_INFO", DataWord::Input(details).to_string()),
             ("SAMPLES", samples.to_string()),
         ]);
         let spec = training.spec_of(Stage::Train, generation);
@@ -61,13 +71,13 @@ impl Planner<'_> {
     /// The window and the parent of a model; `None` while a lost shard of the window is played again.
     pub(super) fn syllabus(&self, number: u32) -> Option<Syllabus> {
         let spec = self.training.spec_of(Stage::Train, number);
-        let first_new = first_unlearnt(self.training.settled);
+        let first_new = first_unlearnt(self.training.learnt());
         let games = || {
             let usable = self
                 .training
                 .numbered()
                 .filter(|(it, generation)| *it <= number && !generation.is_excluded);
-            usable.filter_map(|(number, it)| Some((number, it.player, it.played.as_ref()?)))
+            usable.filter_map(|(number, it)| Some((number, it, it.played.as_ref()?)))
         };
         let since = |first: u32| {
             games()
@@ -84,23 +94,13 @@ impl Planner<'_> {
                 (positions, oldest) = (positions.saturating_add(played.positions), older);
             }
         }
-        let mut manifest = String::new();
-        for (generation, player, played) in games().filter(|(it, ..)| *it >= oldest) {
-            for (index, shard) in played.shards.iter().enumerate() {
-                if !self.catalog.lost().contains(shard) {
-                    manifest.push_str(&format!("{shard} g{generation} {index} g{player}\n"));
-                } else if generation > 0
-                    && !self.is_lost(player)
-                    && !self.is_beyond_replay(generation)
-                {
-                    return None;
-                }
-            }
-        }
+        let [manifest, details] = self.list(games().filter(|(it, ..)| *it >= oldest))?;
         let pace =
             spec.react.pace.map_or(UNCHANGED, |_| self.training.last_review().1.pace.reuse_milli());
         let reuse = u64::from(spec.reuse_milli) * u64::from(pace);
-        let new = since(self.retrained().map_or(first_new, |it| first_unlearnt(it).max(oldest)));
+        let first = self.retrained().map_or(first_new, first_unlearnt).max(oldest);
+        // A forked model has learnt the games that came with it.
+        let new = since(first.max((spec.initial == Initial::Forked).into()));
         let samples = new.saturating_mul(reuse / u64::from(UNCHANGED)).div_ceil(UNCHANGED.into());
         let parent = self.parent(spec.restart_after)?;
         Some(Syllabus {
@@ -109,6 +109,7 @@ impl Planner<'_> {
                 &Vec::from_iter(BlobId::all_in(&manifest)),
             ),
             manifest,
+            details,
             generation: number,
             parent,
             state: self.training.generation(parent)?.model?.state.filter(|it| self.has_blob(it)),
@@ -117,6 +118,37 @@ impl Planner<'_> {
             begun: self.runs.now,
             samples,
         })
+    }
+
+    /// The manifest and the details of a window; `None` while a lost shard is played again.
+    fn list<'a>(
+        &self,
+        window: impl Iterator<Item = (u32, &'a Generation, &'a Played)>,
+    ) -> Option<[String; 2]> {
+        let (mut manifest, mut details) = (String::new(), String::new());
+        for (number, generation, played) in window {
+            let player = format!("g{}", generation.player);
+            for (index, shard) in (0..).zip(played.shards.iter()) {
+                if !self.catalog.lost().contains(shard) {
+                    manifest.push_str(&format!("{shard} g{number} {index} {player}\n"));
+                    let opponent = generation.opponent_of(index).map(|it| it.to_string());
+                    let both = [&player, opponent.as_ref().unwrap_or(&player)];
+                    let players =
+                        serde_json::to_string(if number > 0 { &both[..] } else { &[] }).ok()?;
+                    let [games, positions] = played.size_of(index as usize);
+                    details.push_str(&format!(
+                        r#"{{"generation":{number},"index":{index},"players":{players},"games":{games},"positions":{positions}}}"#
+                    ));
+                    details.push('\n');
+                } else if number > 0
+                    && self.has_players(generation)
+                    && !self.is_beyond_replay(number)
+                {
+                    return None;
+                }
+            }
+        }
+        Some([manifest, details])
     }
 
     /// The model of a `retrain`, until another one has been trained.
@@ -131,10 +163,9 @@ impl Planner<'_> {
     /// after some failures in a row, after a dropped candidate, and after a person has named the champion.
     fn parent(&self, restart_after: u32) -> Option<u32> {
         let reign = self.training.reigns.last()?;
-        let failed = self
-            .training
-            .numbered()
-            .filter(|(number, it)| *number > reign.after && it.model.is_some());
+        let failed = self.training.numbered().filter(|(number, it)| {
+            *number > reign.after && it.model.is_some() && it.lesson.is_some()
+        });
         let (count, last) =
             failed.fold((0_u32, reign.model), |(count, _), (number, _)| (count + 1, number));
         let is_usable = self.training.generation(last)?.gate.is_some() && !self.is_lost(last);

@@ -103,11 +103,12 @@ async fn of_training(
         None => return Ok(None),
         Some((Move::Propose(change), _)) => change,
         Some((Move::Store(syllabus), training)) => {
-            let manifest = data
-                .store(syllabus.manifest.as_bytes(), Source::Manifest)
+            let [manifest, details] = [&syllabus.manifest, &syllabus.details]
+                .map(|text| data.store(text.as_bytes(), Source::Manifest));
+            let blobs = futures::future::try_join(manifest, details)
                 .await
                 .map_err(|error| error.to_string())?;
-            syllabus.change(&training, manifest).ok_or("the parent has no model")?
+            syllabus.change(&training, blobs.into()).ok_or("the parent has no model")?
         }
     };
     Ok(Some(Command::ChangeTraining { training: id.clone(), change }))

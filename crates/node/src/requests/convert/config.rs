@@ -10,7 +10,7 @@ use ringrift_core::queue::item::{Item, Origin, Payload};
 use ringrift_core::queue::work_type::{PAIR, PROCESS};
 use ringrift_core::queue::workspace::Workspace;
 use ringrift_core::run::{Contestant, JobSpec, Parameters, Play, Run, RunSpec, Task, opening};
-use ringrift_wire::any_game::RunnerPair;
+use ringrift_wire::any_game::{BatchPair, RunnerPair};
 use ringrift_wire::exact::{ExactJson, Fields};
 use ringrift_wire::pair::{BookEntry, PairSpec};
 use ringrift_wire::process::ProcessSpec;
@@ -205,18 +205,21 @@ fn for_own_runner(run: &Run, origin: &Origin) -> Option<ProcessSpec> {
     let play = run.spec.play()?;
     let both = run.spec.contestants(origin.matchup)?;
     let are_maps = both.iter().all(|one| one.options.is_map());
+    let member = |index| {
+        let number = run.spec.opening_of(origin.matchup, index);
+        let opening = opening::place(play.seed, number, play.openings.available());
+        BatchPair { index, opening, seats: play.seats(number) }
+    };
+    let BatchPair { index, opening, seats } = member(origin.index);
     let pair = RunnerPair {
-        index: origin.index,
-        opening: opening::place(
-            play.seed,
-            run.spec.opening_of(origin.matchup, origin.index),
-            play.openings.available(),
-        ),
+        index,
+        opening,
+        batch: play.batch.map_or_else(Vec::new, |_| run.spec.batch_at(index).map(member).collect()),
         contestants: both
             .map(|one| Contestant { options: one.options.to_map(), ..one.clone() }.into()),
         ordered_options: (!are_maps).then(|| both.map(|one| one.options.clone())),
         log_dialogue: play.rules.log_dialogue,
-        seats: play.seats(run.spec.opening_of(origin.matchup, origin.index)),
+        seats,
         plies_max: play.plies_max,
         reply_timeout_ms: play.reply_timeout.0,
         time_margin_ms: play.time_margin.0,
@@ -243,6 +246,8 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         runner: _,
         players: _,
         counts_repeats_once: _,
+        batch: _,
+        timeout: _,
     } = play;
     PairSpec {
         contestants: contestants.map(|one| one.clone().into()),

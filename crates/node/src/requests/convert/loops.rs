@@ -146,7 +146,9 @@ fn of_training(machine: &Machine, it: &Training, why: Option<&String>) -> RunSta
         )),
         why.cloned(),
     ];
-    let results = [("champion", champion), ("digest", summary.champion_digest)];
+    let diverged = summary.diverged.map(|model| format!("g{model}"));
+    let results =
+        [("champion", champion), ("digest", summary.champion_digest), ("diverged", diverged)];
     RunStatus {
         pool: it.spec.pools().next().map(str::to_owned),
         phase: if it.state == TrainingState::Complete { Phase::Succeeded } else { Phase::Active },

@@ -55,9 +55,9 @@ pub fn change(
             ));
         }
         TrainingAction::Update(update) => return revisions::update(training, *update, by),
-        TrainingAction::Retrain { model, reason } => {
+        TrainingAction::Retrain { model, reason, drop_games } => {
             let reason = reason.map(checked_reason).transpose()?.unwrap_or_default();
-            return Ok(TrainingChange::Retrain { model, reason, by });
+            return Ok(TrainingChange::Retrain { model, reason, by, drops_games: drop_games });
         }
         TrainingAction::Promote(new) => (false, new),
         TrainingAction::Rollback(new) => (true, new),
@@ -98,6 +98,7 @@ pub fn summary(training: &Training) -> wire::TrainingSummary {
             .sum(),
         champion,
         revision: training.revision(),
+        diverged: training.diverged(),
         champion_digest: champion.and_then(|model| training.digest(model)).map(String::from),
     }
 }
@@ -194,6 +195,8 @@ fn generation(
         metrics: _,
         baselines: _,
         is_unrated: _,
+        is_abandoned: _,
+        opponents,
     } = generation;
     let [loss, holdout_loss] = generation.losses().map(|it| it.filter(|loss| loss.is_finite()));
     let costs: [Option<Span>; 2] = [played.as_ref().map(|it| it.cost), model.map(|it| it.cost)];
@@ -217,6 +220,8 @@ fn generation(
         revisions: stage_revisions(*revisions),
         metrics: metrics::reported(generation),
         scores: generation.scores().collect(),
+        meetings: generation.scores_against_champions().collect(),
+        opponents: opponents.iter().map(|(it, shards)| (it.to_string(), *shards)).collect(),
         gate: gate.map(gate_status),
         rating,
         findings: findings.iter().map(ToString::to_string).collect(),
@@ -293,6 +298,7 @@ fn of_finding(finding: &Finding) -> Value {
         Finding::Plateau { remedy, elo_upper } => {
             json!({ "remedy": remedy.words()[0], "elo_upper": elo_upper })
         }
+        Finding::Diverged { champion, model: _, pauses: _ } => json!({ "champion": champion }),
         Finding::Boost { milli } => json!({ "factor_milli": milli }),
         Finding::Drift(signal) => {
             json!({ "signal": signal.words()[0], "node_id": null, "replaced": 0 })

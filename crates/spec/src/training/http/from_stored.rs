@@ -25,7 +25,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
     let TrainingSpec {
         seed,
         order,
-        initial: ref first,
+        initial: _,
         ref play,
         games,
         games_per_shard,
@@ -44,6 +44,10 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         scales_shards,
         ref baselines,
         imported: _,
+        fork: _,
+        ref league,
+        on_divergence,
+        candidate,
     } = *spec;
     let (shared, priority) = (&play.task, play.priority);
     let Workspace { cwd, upload, setup, output } = shared.workspace.clone();
@@ -66,7 +70,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         on_disconnect: (shared.on_disconnect == OnDisconnect::Continue)
             .then_some(OnDisconnect::Continue),
         grace_seconds: shared.grace.map(whole_seconds),
-        initial: initial(first),
+        initial: initial(spec),
         generation: http::GenerationSize {
             games,
             games_per_shard: (!scales_shards).then_some(games_per_shard),
@@ -74,7 +78,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         play: program(play),
         window,
         train: http::Program { state: has_state, ..program(train) },
-        learning: http::Learning { reuse_milli, restart_after },
+        learning: http::Learning { reuse_milli, restart_after, on_divergence },
         gate: test.clone().map(|it| gate(it, play)),
         rating: http::RatingSpec {
             pairs: rating_pairs,
@@ -82,6 +86,8 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
             baselines: baselines.collect(),
         },
         react,
+        league: league.clone(),
+        candidate: candidate.map(String::from),
     }
 }
 
@@ -91,12 +97,17 @@ pub fn settings(spec: &TrainingSpec) -> BTreeMap<String, Value> {
 }
 
 /// The first model, without imported games.
-pub fn initial(initial: &Initial) -> http::InitialModel {
-    let (program, model) = match initial {
+pub fn initial(spec: &TrainingSpec) -> http::InitialModel {
+    let (program, model) = match &spec.initial {
         Initial::Program(job) => (Some(program(job)), None),
         Initial::Model(digest) => (None, Some(digest.to_string())),
+        Initial::Forked => (None, None),
     };
-    http::InitialModel { program, model, games: Vec::new(), positions: None }
+    let fork = spec
+        .fork
+        .as_ref()
+        .map(|it| http::Fork { training: it.training.to_string(), generation: it.generation });
+    http::InitialModel { program, model, games: Vec::new(), positions: None, fork }
 }
 
 /// The order, the lag and the conditions.
@@ -171,6 +182,8 @@ fn gate(GateSpec { contestant, mut play, stop, mode }: GateSpec, players: &JobSp
         options,
         limit,
         resources: resources(&play.demand),
+        batch_pairs: play.batch,
+        timeout_seconds: play.timeout.map(whole_seconds),
         play: rules_of_play(play, players.priority),
         stop: stopping_rule(stop),
     }
@@ -195,6 +208,8 @@ fn rules_of_play(play: Play, priority: u8) -> play::http::Play {
         runner,
         players,
         counts_repeats_once: _,
+        batch: _,
+        timeout: _,
     } = play;
     let Workspace { cwd, upload, setup, output } = workspace;
     let mut given = play::http::Play {

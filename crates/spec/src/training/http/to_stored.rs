@@ -14,11 +14,11 @@ use crate::job::stored::JobSpec;
 use crate::parsers::Parsers;
 use crate::play::http::play_of;
 use crate::resources::http::demand;
-use crate::time::span;
+use crate::time::{Span, span};
 use crate::training::gate::{Baseline, GateMode, GateSpec};
 use crate::training::http;
 use crate::training::http::TrainingOrder;
-use crate::training::stored::{ImportedGames, Initial, Order, TrainingSpec, Trigger};
+use crate::training::stored::{ForkPoint, ImportedGames, Initial, Order, TrainingSpec, Trigger};
 use crate::{job, limits, play};
 
 /// Shards of a generation by default: enough to keep many slots busy, and few enough that their overhead is small.
@@ -51,19 +51,15 @@ pub fn spec(
         play,
         window,
         train,
-        learning: http::Learning { reuse_milli, restart_after },
+        learning: http::Learning { reuse_milli, restart_after, on_divergence },
         gate,
         rating: http::RatingSpec { pairs, back, baselines },
         react,
+        league,
+        candidate,
     } = given.clone();
     let [usual, urgent] = priorities(&given);
-    let job = |field: &str, program: &http::Program, priority| {
-        if program.state && field != "train" {
-            return Err(SpecError::new(format!("{field}.state"), "is for train only"));
-        }
-        job_of(parsers, program.clone(), &given, priority)
-            .map_err(|it| it.rename(|inner| as_given(&format!("{field}.{inner}"))))
-    };
+    let job = |field, program: &_, priority| role(parsers, field, program, &given, priority);
     let gate = gate.map(|gate| gate_of(parsers, id, gate, &given, urgent)).transpose();
     let spec = TrainingSpec {
         seed,
@@ -87,8 +83,27 @@ pub fn spec(
         baselines: baselines.into_iter().map(baseline).collect(),
         generations,
         react,
+        fork: fork_point(&initial)?,
+        league,
+        on_divergence,
+        candidate: candidate.map(|it| digest("candidate", &it)).transpose()?,
     };
     spec.validate().map(|()| spec).map_err(|error| error.rename(as_given))
+}
+
+/// The program in a field.
+fn role(
+    parsers: Parsers,
+    field: &str,
+    program: &http::Program,
+    training: &http::TrainingSpec,
+    priority: u8,
+) -> Result<JobSpec, SpecError> {
+    if program.state && field != "train" {
+        return Err(SpecError::new(format!("{field}.state"), "is for train only"));
+    }
+    job_of(parsers, program.clone(), training, priority)
+        .map_err(|it| it.rename(|inner| as_given(&format!("{field}.{inner}"))))
 }
 
 /// Of the players, and of the trainer and the gate. Players wait for those, so they go first.
@@ -103,14 +118,26 @@ fn settings_text(settings: &BTreeMap<String, Value>) -> Result<String, SpecError
 }
 
 fn first_model(
-    http::InitialModel { program, model, games: _, positions: _ }: &http::InitialModel,
+    http::InitialModel { program, model, games: _, positions: _, fork }: &http::InitialModel,
     job: impl FnOnce(&http::Program) -> Result<JobSpec, SpecError>,
 ) -> Result<Initial, SpecError> {
     match (program, model) {
         (Some(program), None) => Ok(Initial::Program(Box::new(job(program)?))),
         (None, Some(model)) => Ok(Initial::Model(digest("initial.model", model)?)),
+        (None, None) if fork.is_some() => Ok(Initial::Forked),
         _ => Err(SpecError::new("initial", "must have either program or model")),
     }
+}
+
+fn fork_point(initial: &http::InitialModel) -> Result<Option<ForkPoint>, SpecError> {
+    let Some(http::Fork { training, generation }) = &initial.fork else { return Ok(None) };
+    if !initial.games.is_empty() {
+        return Err(SpecError::new("initial.games", "must be left out with initial.fork"));
+    }
+    let training = training.parse().map_err(|_error| {
+        SpecError::new("initial.fork.training", "must be the id of a Training")
+    })?;
+    Ok(Some(ForkPoint { training, generation: *generation }))
 }
 
 fn digest(field: &str, text: &str) -> Result<BlobId, SpecError> {
@@ -149,7 +176,19 @@ fn gate_of(
     training: &http::TrainingSpec,
     priority: u8,
 ) -> Result<GateSpec, SpecError> {
-    let http::Gate { mode, env, labels, argv, options, limit, mut play, stop, resources } = gate;
+    let http::Gate {
+        mode,
+        env,
+        labels,
+        argv,
+        options,
+        limit,
+        mut play,
+        stop,
+        resources,
+        batch_pairs,
+        timeout_seconds,
+    } = gate;
     play.env.extend(env);
     play.labels.extend(labels);
     if play.seed.is_some() {
@@ -165,6 +204,7 @@ fn gate_of(
     let stop = stop_of(stop, &play);
     let mut play = play_of(parsers, play::http::Play { priority, ..play }, id, demand(resources)?)?;
     play.reserve_threads(options.threads());
+    (play.batch, play.timeout) = (batch_pairs, timeout_seconds.map(Span::seconds));
     Ok(GateSpec {
         contestant: play::http::Contestant { name: "model".to_owned(), argv, options, limit }
             .into(),

@@ -1,8 +1,8 @@
 //! Converts the HTTP form of a Training to its manifest. The caller checks that no field was lost.
 
 use super::{
-    Gate, GateMode, Generation, Initial, Learning, Order, Pace, Plateau, Program, Rating,
-    RatingBaseline, React, Rollback, Trainer, TrainingSpec, When, Window,
+    Fork, Gate, GateMode, Generation, Initial, League, Learning, OnDivergence, Order, Pace,
+    Plateau, Program, Rating, RatingBaseline, React, Rollback, Trainer, TrainingSpec, When, Window,
 };
 use crate::control::Control;
 use crate::manifest::number::{Amount, saturated};
@@ -37,6 +37,8 @@ impl TrainingSpec {
             gate,
             rating,
             react,
+            league,
+            candidate,
         } = spec;
         Self {
             seed: Some(seed),
@@ -65,6 +67,8 @@ impl TrainingSpec {
             gate: gate.map(Gate::from),
             rating: Some(rating.into()),
             react: Some(react.into()),
+            league: league.map(League::from),
+            candidate,
             interruption: Interruption::new(on_disconnect, grace_seconds),
             delete_champion: None,
             control,
@@ -80,11 +84,14 @@ impl From<http::When> for When {
 }
 
 impl From<http::InitialModel> for Initial {
-    fn from(http::InitialModel { program, model, games, positions }: http::InitialModel) -> Self {
+    fn from(
+        http::InitialModel { program, model, games, positions, fork }: http::InitialModel,
+    ) -> Self {
         let program =
             program.map(Program::from).map(|it| (Some(it.command), it.env, it.persistent));
         let (command, env, persistent) = program.unwrap_or_default();
-        Self { command, env, persistent, model, games, positions }
+        let fork = fork.map(|http::Fork { training, generation }| Fork { training, generation });
+        Self { command, env, persistent, model, games, positions, fork }
     }
 }
 
@@ -119,15 +126,39 @@ impl From<http::Window> for Window {
 }
 
 impl From<http::Learning> for Learning {
-    fn from(http::Learning { reuse_milli, restart_after }: http::Learning) -> Self {
-        Self { reuse_milli: Some(reuse_milli), restart_after: Some(restart_after) }
+    fn from(http::Learning { reuse_milli, restart_after, on_divergence }: http::Learning) -> Self {
+        let on_divergence = on_divergence.map(|it| match it {
+            http::OnDivergence::Pause => OnDivergence::Pause,
+            http::OnDivergence::Rollback => OnDivergence::Rollback,
+            http::OnDivergence::Continue => OnDivergence::Continue,
+        });
+        Self { reuse_milli: Some(reuse_milli), restart_after: Some(restart_after), on_divergence }
+    }
+}
+
+impl From<http::League> for League {
+    fn from(league: http::League) -> Self {
+        let http::League { champion, earlier, baselines, size, prioritized } = league;
+        let [champion, earlier, size] = [champion, earlier, size].map(Some);
+        Self { champion, earlier, baselines, size, prioritized: Some(prioritized) }
     }
 }
 
 impl From<http::Gate> for Gate {
     fn from(gate: http::Gate) -> Self {
-        let http::Gate { mode, env: _, labels: _, argv, options, limit, play, stop, resources: _ } =
-            gate;
+        let http::Gate {
+            mode,
+            env: _,
+            labels: _,
+            argv,
+            options,
+            limit,
+            play,
+            stop,
+            resources: _,
+            batch_pairs,
+            timeout_seconds,
+        } = gate;
         let (options, ordered_options) = split_options(&options);
         Self {
             mode: Some(match mode {
@@ -142,6 +173,8 @@ impl From<http::Gate> for Gate {
             parallelism: Some(play.window),
             play: play.into(),
             test: stop.into(),
+            batch_pairs,
+            task_timeout_seconds: timeout_seconds.map(saturated),
         }
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    Gate, GateMode, Generation, Initial, Learning, Order, Pace, Plateau, Program, Rating,
-    RatingBaseline, React, Rollback, Trainer, TrainingSpec, When, Window,
+    Fork, Gate, GateMode, Generation, Initial, League, Learning, OnDivergence, Order, Pace,
+    Plateau, Program, Rating, RatingBaseline, React, Rollback, Trainer, TrainingSpec, When, Window,
 };
 use crate::manifest::{Converted, ManifestError, Target, convert_list, inside};
 use crate::play::manifest::rules::join_options;
@@ -35,6 +35,8 @@ impl TrainingSpec {
             gate,
             rating,
             react,
+            league,
+            candidate,
             interruption,
             delete_champion,
             control,
@@ -73,6 +75,8 @@ impl TrainingSpec {
             gate: gate.transpose().map_err(inside("gate"))?,
             rating: rating.map(Rating::into_http).transpose()?.unwrap_or_default(),
             react: react.map(React::into_http).unwrap_or_default(),
+            league: league.map(League::into_http),
+            candidate,
         })
     }
 }
@@ -91,7 +95,7 @@ impl When {
 
 impl Initial {
     fn into_http(self, resources: Resources) -> Converted<http::InitialModel> {
-        let Self { command, env, persistent, model, games, positions } = self;
+        let Self { command, env, persistent, model, games, positions, fork } = self;
         if command.is_none() && (!env.is_empty() || persistent.is_some()) {
             return Err(ManifestError::missing("command"));
         }
@@ -104,7 +108,8 @@ impl Initial {
             task_timeout_seconds: None,
         });
         let program = program.map(|it| it.into_http(resources)).transpose()?;
-        Ok(http::InitialModel { program, model, games, positions })
+        let fork = fork.map(|Fork { training, generation }| http::Fork { training, generation });
+        Ok(http::InitialModel { program, model, games, positions, fork })
     }
 }
 
@@ -149,18 +154,48 @@ impl Window {
 
 impl Learning {
     fn into_http(self) -> http::Learning {
-        let Self { reuse_milli, restart_after } = self;
+        let Self { reuse_milli, restart_after, on_divergence } = self;
         let default = http::Learning::default();
         http::Learning {
             reuse_milli: reuse_milli.unwrap_or(default.reuse_milli),
             restart_after: restart_after.unwrap_or(default.restart_after),
+            on_divergence: on_divergence.map(|it| match it {
+                OnDivergence::Pause => http::OnDivergence::Pause,
+                OnDivergence::Rollback => http::OnDivergence::Rollback,
+                OnDivergence::Continue => http::OnDivergence::Continue,
+            }),
+        }
+    }
+}
+
+impl League {
+    fn into_http(self) -> http::League {
+        let Self { champion, earlier, baselines, size, prioritized } = self;
+        let default = http::League::default();
+        http::League {
+            champion: champion.unwrap_or(default.champion),
+            earlier: earlier.unwrap_or(default.earlier),
+            baselines,
+            size: size.unwrap_or(default.size),
+            prioritized: prioritized.unwrap_or(default.prioritized),
         }
     }
 }
 
 impl Gate {
     fn into_http(self, priority: u8, resources: Resources) -> Converted<http::Gate> {
-        let Self { mode, command, options, ordered_options, limit, play, parallelism, test } = self;
+        let Self {
+            mode,
+            command,
+            options,
+            ordered_options,
+            limit,
+            play,
+            parallelism,
+            test,
+            batch_pairs,
+            task_timeout_seconds,
+        } = self;
         let parallelism = parallelism.unwrap_or_else(play::parallelism);
         Ok(http::Gate {
             mode: match mode {
@@ -175,6 +210,8 @@ impl Gate {
             limit: limit.into_http()?,
             play: play.into_http(parallelism, priority).map_err(inside("play"))?,
             stop: test.into_http().map_err(inside("test"))?,
+            batch_pairs,
+            timeout_seconds: task_timeout_seconds.map(u64::from),
             resources,
         })
     }

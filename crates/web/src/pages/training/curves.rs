@@ -1,10 +1,10 @@
-//! The metrics of a Training and its scores against baselines, by generation.
+//! The metrics of a Training and its scores against baselines, by generation or by step.
 
 use std::collections::BTreeMap;
 
-use ringrift_wire::training::{Metric, TrainingStatus};
+use ringrift_wire::training::{Metric, StepCurves, TrainingStatus};
 
-use crate::figures::{amount, rounded};
+use crate::figures::{amount, count, rounded};
 use crate::parts::chart::{Chart, Pen};
 
 /// The share of the width that the label of a mark needs.
@@ -56,7 +56,35 @@ pub(super) fn metrics(status: &TrainingStatus) -> Vec<Chart> {
 }
 
 fn metric(status: &TrainingStatus, name: &str, points: &[[f64; 2]]) -> Option<Chart> {
-    let [generation, last] = *points.last()?;
+    let place = format!("in g{}", points.last()?[0]);
+    let mut chart = line_chart([name, name, "generation"], &place, across(status), points)?;
+    mark_changes(&mut chart, status);
+    Some(chart)
+}
+
+/// One chart for each number that a trainer has logged more than once.
+pub(super) fn by_step(step: &StepCurves) -> impl Iterator<Item = Chart> {
+    step.curves.iter().filter_map(|(name, curve)| {
+        let [first, .., last] = *curve.steps.as_slice() else { return None };
+        let points = Vec::from_iter(curve.points().map(|(at, value)| [at as f64, value]));
+        let across = [first as f64, first as f64 + 1.03 * last.saturating_sub(first).max(1) as f64];
+        line_chart(
+            [&format!("step/{name}"), name, "step"],
+            &format!("at step {}", count(last)),
+            across,
+            &points,
+        )
+    })
+}
+
+/// `words` are its name, its title and the unit of `across`. `place` is that of the last point.
+fn line_chart(
+    words: [&str; 3],
+    place: &str,
+    across: [f64; 2],
+    points: &[[f64; 2]],
+) -> Option<Chart> {
+    let [_, last] = *points.last()?;
     let (finite, faults): (Vec<[f64; 2]>, Vec<[f64; 2]>) =
         points.iter().partition(|[_, value]| value.is_finite());
     let values = || finite.iter().map(|[_, value]| value.clamp(-VALUE_MAX, VALUE_MAX));
@@ -65,12 +93,12 @@ fn metric(status: &TrainingStatus, name: &str, points: &[[f64; 2]]) -> Option<Ch
     // The labels of a nearly constant curve would need too many digits.
     let room = (0.1 * (high - low)).max(0.01 * high.abs());
     let room = if room > 1.0 / VALUE_MAX { room } else { 1.0 };
-    let mut remark = format!("{} in g{generation}", number(last));
+    let mut remark = format!("{} {place}", number(last));
     if !faults.is_empty() {
-        remark += &format!("; not finite in {}", amount(faults.len() as u64, "generation"));
+        remark += &format!("; not finite in {}", amount(faults.len() as u64, words[2]));
     }
-    let ends = [across(status), [low - room, high + room]];
-    let mut chart = Chart::of_fractions([name, name, "generation"], remark.clone(), remark, ends);
+    let ends = [across, [low - room, high + room]];
+    let mut chart = Chart::of_fractions(words, remark.clone(), remark, ends);
     draw(&mut chart, points);
     let edge = |value: f64| if value < 0.0 { low - room } else { high + room };
     faults.iter().for_each(|[at, value]| chart.draw(Pen::Faults, [[*at, edge(*value)]]));
@@ -78,7 +106,6 @@ fn metric(status: &TrainingStatus, name: &str, points: &[[f64; 2]]) -> Option<Ch
         let down = if *value < 0.0 { -10 } else { 20 };
         chart.write([*at, edge(*value)], [0, down], "say mid", number(*value));
     }
-    mark_changes(&mut chart, status);
     Some(chart)
 }
 

@@ -96,7 +96,7 @@ impl Dice<'_> {
         let known = self.state.model.loops.iter().filter(|it| it.is(&training));
         let version = self.mostly(known.map(|it| it.version), 0);
         let step = |step| TrainingChange::Step { version, generation: self.below(2), step };
-        let change = match self.below(10) {
+        let change = match self.below(13) {
             0 => TrainingChange::Pause,
             1 => TrainingChange::Resume { generations: self.maybe(self.below(3)) },
             2 => TrainingChange::Forget,
@@ -104,6 +104,8 @@ impl Dice<'_> {
             4 | 5 => step(TrainingStep::Open(0)),
             6 => step(TrainingStep::Rated(0, [1; 5])),
             7 => step(TrainingStep::End),
+            8 => step(TrainingStep::Matched(Vec::new())),
+            9 => step(TrainingStep::Diverged { pauses: self.of(&[true, false]) }),
             _ => {
                 let RunSpec::Job(job) = job() else { panic!("a Job") };
                 let spec = from_value(json!({

@@ -255,6 +255,8 @@ impl OldPlay {
             runner: Vec::new(),
             players: None,
             counts_repeats_once: false,
+            batch: None,
+            timeout: None,
         }
     }
 }

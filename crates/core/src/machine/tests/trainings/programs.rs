@@ -83,3 +83,23 @@ fn too_many_numbers_and_a_missing_count_give_warnings() {
     let warnings = world.warnings();
     assert!(warnings.contains("g1 were not kept") && warnings.contains("g1 reported no positions"));
 }
+
+#[test]
+fn reused_programs_wait_a_quarter_of_an_hour_for_the_next_job() {
+    let (mut bench, RunSpec::Job(mut job)) = (Bench::default(), job()) else { panic!("a Job") };
+    job.task.persistent = true;
+    job.task.env.insert(crate::queue::process::REUSE_VARIABLE.into(), "k".into());
+    bench.apply(Command::RaiseFormat { format: FORMAT }).unwrap();
+    bench
+        .apply(Command::SubmitRun {
+            run: id(),
+            queue: QueueName::default(),
+            spec: RunSpec::Job(job),
+        })
+        .unwrap();
+    bench.apply(Command::CancelRun { run: id() }).unwrap();
+    let is_needed = |minutes: u64| {
+        bench.machine.needs_programs("rk.default", Moment(bench.now + minutes * 60_000))
+    };
+    assert_eq!([14, 16].map(is_needed), [true, false]);
+}

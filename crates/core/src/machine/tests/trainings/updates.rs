@@ -103,7 +103,12 @@ fn retraining_goes_on_from_an_older_model_with_its_state_and_all_games() {
             Loop::new(TrainingSpec { window, has_state: true, ..spec(Order::Lockstep(0), 4) }, 7);
         world.until(|it| it.children.contains_key(&stage.parse().unwrap()));
         world
-            .change(TrainingChange::Retrain { model: 1, reason: String::new(), by: None })
+            .change(TrainingChange::Retrain {
+                model: 1,
+                reason: String::new(),
+                by: None,
+                drops_games: false,
+            })
             .unwrap();
         let training = world.rest();
         assert_eq!((training.state, training.champion()), (TrainingState::Complete, Some(next)));

@@ -82,13 +82,14 @@ fn initial(training: &Training, new: wire::InitialModel) -> Result<wire::Initial
     for (field, differs) in [
         ("initial.model", new.model.is_some() && new.model != first.model),
         ("initial.games", !new.games.is_empty() && new.games != first.games),
+        ("initial.fork", new.fork.is_some() && new.fork != first.fork),
         ("initial.positions", new.positions.is_some() && new.positions != first.positions),
     ] {
         if differs {
             return Err(Failure::invalid(field, "cannot be changed; start another Training"));
         }
     }
-    let mut initial = from_stored::initial(&training.spec.initial);
+    let mut initial = from_stored::initial(&training.spec);
     if training.champion().is_none() && initial.program.is_some() && new.program.is_some() {
         initial.program = new.program;
     }
