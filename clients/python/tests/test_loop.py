@@ -8,12 +8,13 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import numpy as np
 
 import ringrift
 from ringrift import bundle
-from ringrift.loop import metrics
+from ringrift.loop import curves, metrics, saved
 
 from .fake_agent import FakeAgent
 
@@ -132,6 +133,30 @@ class Program(WithFile):
         self.assertEqual((ended.returncode, os.listdir(self.file.parent)), (0, ["loop.py"]))
         self.assertIn("rl is none of lr", self.call("try", "rl=0.25").stderr)
 
+    def test_a_trial_has_large_seeds_and_each_functions_own_environment(self):
+        self.edit(
+            ("HEAP = 20", "HEAP, MODE = 20, os.environ.get('MODE')"),
+            ("@loop.play", "@loop.play(env={'MODE': 'fast'})"),
+            ('{"positions"', '{"fast": MODE == "fast", "large": step.seed >= 2**31, "positions"'),
+            ('{"parts"', '{"leaked": "MODE" in os.environ, "parts"'),
+        )
+        self.assertRegex(self.call("try").stdout, "(?s)fast=1  large=1.*leaked=0")
+
+    def test_a_trial_warns_of_equal_pairs(self):
+        self.assertNotIn("are equal", self.call("try").stderr)
+        self.edit(("seat == winner", "seat"))
+        self.assertIn("all 8 pairs of g1 against g0 are equal", self.call("try").stderr)
+
+    def test_a_dataclass_arrives_in_its_own_type(self):
+        fields = "[('lr', float), ('crash', int), ('layers', tuple)]"
+        self.edit(
+            ('{"lr": 0.1, "crash": None}', f"__import__('dataclasses').make_dataclass('C', {fields})(0.1, None, (8,))"),
+            ('settings["lr"]', "settings.lr"),
+            ('settings["crash"]', "settings.crash"),
+            ('{"parts"', '{"same": step.settings.layers == (8,), "parts"'),
+        )
+        self.assertRegex(self.call("try", "lr=0.25").stdout, "same=1 .*lr=0.25")
+
     def test_usual_mistakes_are_explained(self):
         for old, new, message in [
             ("@loop.train", "", "with @loop.train"),
@@ -140,6 +165,9 @@ class Program(WithFile):
             ("@loop.play", "@loop.play(gpu=1)", "no option 'gpu'; it has cpu, gpus"),
             ("play(model, step)", "play(step)", "must be a function of (model, step) (loop.py, line"),
             ("games=40", "players=9", "players must be 2 to 8"),
+            ("@loop.match", "@loop.match(batch=3)", "batch must be an even number"),
+            ("games=40", "league=True", "league must be a dict"),
+            ('{"lr": 0.1, "crash": None}', "print", "settings must be a dict or an instance of a dataclass"),
             ("games=40", "gate=True", '"not worse" or "better"'),
             ('["random"]', '"random"', "must be a list of names"),
             ('"lr": 0.1', '"lr": print', "spec.settings.lr must be a finite number"),
@@ -183,3 +211,36 @@ class Numbers(unittest.TestCase):
                     parts.append(part)
             self.assertEqual(sum(part.samples for part in parts), samples)
             self.assertEqual(len({part.seed for part in parts if part.seed < 2**32}), count)
+
+    def test_only_a_last_loss_that_is_not_finite_is_a_divergence(self):
+        for losses, expected in [([2, math.inf, 4], 3), ([2, 4, math.inf], math.inf)]:
+            step = ringrift.Step("train")
+            for loss in losses:
+                step.log(loss=loss)
+            self.assertEqual(metrics.result_of("train", step._log, None), {"loss": expected, "loss_overflows": 1})
+
+    def test_checkpoints_take_a_small_part_of_a_step(self):
+        for part_seconds, saving_seconds, expected in [(1, 0, []), (10, 1, [3, 6, 9]), (10, 3, [3, 9])]:
+            clock, stored = [], []
+
+            def store(checkpoint, clock=clock, stored=stored, seconds=saving_seconds):
+                clock.append(seconds)
+                stored.append(checkpoint.parts)
+
+            with tempfile.TemporaryDirectory() as out, mock.patch.object(saved, "store", store):
+                with mock.patch("ringrift.loop.step.time", mock.Mock(monotonic=lambda clock=clock: sum(clock))):
+                    for _ in ringrift.Step("train", seed=1, samples=10, out=Path(out), state=None).parts():
+                        Path(out, "model").touch()
+                        clock.append(part_seconds)
+            self.assertEqual(stored, expected)
+
+    def test_the_file_of_the_curves_stays_small_and_spans_all_steps(self):
+        with tempfile.TemporaryDirectory() as directory, mock.patch.object(curves, "FILE_BYTES_MAX", 20_000):
+            step = ringrift.Step("train")
+            step._curves = Path(directory, "curves")
+            for number in range(1, 5_001):
+                step.log(loss=number)
+            self.assertLessEqual(len(text := step._curves.read_text()), 20_000)
+        points = [json.loads(line) for line in text.splitlines()]
+        self.assertTrue(all(point["loss"] == point["step"] for point in points))
+        self.assertEqual({int(point["step"] - 1) // 100 for point in points}, set(range(50)))

@@ -12,6 +12,7 @@ from unittest import mock
 import ringrift
 from ringrift.spec import fresh_id
 
+from .test_executor import wait_until
 from .test_loop import WithFile
 
 SECONDS_MAX = 180
@@ -29,6 +30,83 @@ class Trainings(WithFile):
         training = self.client.train(self.file, training_id=fresh_id("heap"), settings=settings, **initial)
         self.assertEqual(training.wait(timeout=SECONDS_MAX)["phase"], "complete")
         return training
+
+    def type(self, *words, cwd=None):
+        command = ["ringrift", *words]
+        return subprocess.run(command, cwd=cwd or self.directory, capture_output=True, text=True, timeout=SECONDS_MAX)
+
+    def test_a_divergence_ends_each_wait_and_retraining_goes_on(self):
+        self.edit(('{"parts"', '{"loss": float("nan" if step.settings["lr"] > 1 else 1), "parts"'))
+        training = self.client.training(name := fresh_id("heap"))
+        for command in (["training", "start", self.file, "lr=1.5", "--id", name, "--wait"], ["wait", name]):
+            ended = self.type(*command)
+            self.assertIn(f"retrain {name} --from g0", ended.stdout + ended.stderr)
+            self.assertEqual(ended.returncode, 4)
+        with self.assertLogs("ringrift") as logs:
+            self.assertEqual(training.wait(timeout=SECONDS_MAX)["diverged"], 1)
+        self.assertIn("g1 has diverged", logs.output[-1])
+        training.update(lr=0.1)
+        training.retrain(0)
+        self.assertEqual(training.wait(timeout=SECONDS_MAX)["champion"], 2)
+
+    def test_a_file_in_a_subdirectory_has_its_project_but_no_ignored_files(self):
+        self.edit(("import ctypes", "import ctypes, rules"), ("generations=2", "generations=1"))
+        (self.directory / "rules.py").touch()
+        self.assertRegex(self.type("training", "try", "project/loop.py").stderr, "(?s)--upload .*No module named")
+        self.assertEqual(self.type("training", "try", "project/loop.py", "--upload=.").returncode, 0)
+        training = self.finished({}, upload=self.directory)
+        self.type("training", "update", training.training_id, "--code", "generations=2").check_returncode()
+        training.update(code=self.file)
+        self.assertEqual(training.wait(timeout=SECONDS_MAX)["champion"], 2)
+        (self.directory / ".ringriftignore").write_text("rules.py")
+        self.assertIn("No module named", self.type("training", "try", "project/loop.py", "--upload=.").stderr)
+
+    def test_batches_give_the_games_and_the_verdict_of_single_calls(self):
+        def gate(*edits):
+            self.edit(("games=40", "games=40, players=3, gate='better'"), *edits)
+            training = self.finished({"generations": 1, "gate.stop.pairs_max": 45})
+            verdict = training.status()["generations"][1]["gate"]
+            pairs = self.client._agents.get(f"/runs/{training.training_id}.g1.gate/games")["pairs"]
+            return verdict, [pair["report"]["games"] for pair in pairs[: verdict["pairs"]]]
+
+        body = "return [random.seed(seed) or match(seats, step) for seats, seed in zip(games, step.seeds)]"
+        self.assertEqual(gate(), gate(("@loop.match", f"@loop.match(batch=14)\ndef many(games, step): {body}")))
+
+    def test_a_league_is_replayed_and_forked(self):
+        league = "games_per_shard=10, league={'champion': 1, 'earlier': 2, 'baselines': {'random': 1}}"
+        seen = '**{"-".join(it.players): it.games for it in step.window}'
+        self.edit(
+            ("games_per_shard=20", league + ", spec={'lag': 0}"),
+            ("[model] * loop.players", "[model, step.opponent]"),
+            ('{"parts"', f'{{{seen}, "all": sum(it.positions for it in step.window) / len(rows), "parts"'),
+        )
+        training = self.finished({})
+        last, name = training.status()["generations"][2], training.training_id
+        self.assertEqual(last["opponents"], {"g1": 1, "g0": 2, "random": 1})
+        self.assertEqual([last["metrics"][it] for it in ("g1-g0", "g1-random", "all")], [10, 10, 1])
+        self.assertIn("4 of 4 shards", self.type("training", "replay", name, "g2").stdout)
+
+        fork = training.fork(fresh_id("fork"), 1, settings={"lr": 0.5, "generations": 1})
+        metrics = fork.wait(timeout=SECONDS_MAX)["generations"][1]["metrics"]
+        self.assertEqual((fork.model(0), metrics["lr"], metrics["parts"]), (training.model(1), 0.5, 6))
+        new = fresh_id("new")
+        self.type("training", "start", f"--fork={name}", f"--id={new}", "--init", "generations=1", "--wait")
+        self.assertEqual(len(self.type("training", "model", new, "--shards").stdout.splitlines()), 12)
+        training.enter(fork.model())
+        self.assertEqual(training.wait(timeout=SECONDS_MAX)["champion_digest"], fork.model())
+
+    def test_curves_appear_while_the_trainer_runs_and_stay(self):
+        go = self.directory / "go"
+        wait = f"    while not os.path.exists({str(go)!r}): __import__('time').sleep(0.05)\n"
+        self.edit(('    return {"parts"', f'{wait}    step.log(end=1)\n    return {{"parts"'))
+        training = self.client.train(self.file, training_id=fresh_id("heap"))
+        wait_until(lambda: "gain" in training.curves())
+        self.assertIn("by step, so far", self.client.run(training.training_id).report())
+        go.touch()
+        status = training.wait(timeout=SECONDS_MAX)
+        self.assertEqual(training.curves(1)["end"], {4 * status["generations"][1]["positions"]: 1})
+        self.type("training", "metrics", training.training_id, "--tensorboard=logs").check_returncode()
+        self.assertEqual(next(self.directory.glob("logs/*/events*")).read_bytes().count(b"step/end"), 2)
 
     def test_settings_and_code_change_and_the_metrics_stay(self):
         training = self.finished({"generations": 1})

@@ -138,8 +138,9 @@ def main() -> None:
         os.environ["RINGRIFT_AGENTS"] = ",".join(agents.addresses)
         say("three agents run, each in a directory of its own")
         os.chdir(shutil.copytree(EXAMPLE, Path(directory, "project")))
-        if given.short:
-            Path("loop.py").write_text(Path("loop.py").read_text() + SHORT)
+        # A step takes only a second here, and the kill needs a checkpoint.
+        text = Path("loop.py").read_text().replace("step.parts()", "step.parts(seconds=0)")
+        Path("loop.py").write_text(text + (SHORT if given.short else ""))
         type_command("training", "try", "loop.py")
         type_command("training", "start", "loop.py")
         plot(*train(agents, agents.client.training("hex").status()["generations_max"]), given.picture)

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from .isolation import shared
     from .loop.definition import Training
     from .loop.step import Part, Step
+    from .loop.window import Shard
     from .notify import send_webhook_notification
     from .problem import RingRiftError
     from .run import Outcome, Results, Run
@@ -62,6 +63,7 @@ __all__ = [
     "Results",
     "RingRiftError",
     "Run",
+    "Shard",
     "Step",
     "Training",
     "TrainingRun",

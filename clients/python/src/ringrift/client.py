@@ -444,6 +444,7 @@ class Client:
         settings: Optional[Mapping[str, Any]] = None,
         model: Union[str, os.PathLike[str], None] = None,
         games: Iterable[Union[str, os.PathLike[str]]] = (),
+        upload: Union[str, os.PathLike[str], None] = None,
     ) -> TrainingRun:
         """Uploads the directory of a `Training` or of its file, and starts it. A repeat only returns that Training.
 
@@ -451,18 +452,16 @@ class Client:
 
         - `training_id`: replaces its name; `settings`: changes, as for `TrainingRun.update`.
         - `model`: the path or digest of the first model; `games`: those of existing shards.
+        - `upload`: the project's directory, if the file lies in a subdirectory of it.
         """
         if isinstance(games, (int, str, os.PathLike)):
             raise invalid("games", 'must be a list of shards; the size of a generation is settings={"games": N}')
-        request = submission.uploaded(self._agents, loop)
+        request = submission.uploaded(self._agents, loop, upload)
         training = self.training(training_id or request["training_id"])
         declared = request["spec"]
         patch = patch_of(declared, settings or {})
         request.update(training_id=training.training_id, spec=merged(declared, patch))
-        started = submission.start(self._agents, request, model, games)
-        if patch and not started.get("revision") and not started["settled"]:
-            # Tells the agents which values are not the file's, so that an update from the file keeps them.
-            training._order("update", spec={**declared, "initial": training.spec()["initial"]}, patch=patch)
+        training._declare(submission.start(self._agents, request, model, games), declared, patch)
         return training
 
     def training(self, training_id: str) -> TrainingRun:

@@ -153,6 +153,8 @@ class AsyncTrainingRun(Threaded[TrainingRun]):
     download = in_thread(TrainingRun.download)
     update = in_thread(TrainingRun.update)
     retrain = in_thread(TrainingRun.retrain)
+    enter = in_thread(TrainingRun.enter)
+    curves = in_thread(TrainingRun.curves)
     pause = in_thread(TrainingRun.pause)
     resume = in_thread(TrainingRun.resume)
     wait = pausing(TrainingRun._waiting)
@@ -160,6 +162,10 @@ class AsyncTrainingRun(Threaded[TrainingRun]):
     def metrics(self) -> AsyncResults:
         """The numbers of each generation."""
         return AsyncResults(self._inner.metrics())
+
+    async def fork(self, training_id: str, generation: Union[int, str, None] = None, **options: Any) -> AsyncTrainingRun:
+        """As `TrainingRun.fork`."""
+        return AsyncTrainingRun(await asyncio.to_thread(self._inner.fork, training_id, generation, **options))
 
 
 class AsyncClient(Threaded[Client]):

@@ -88,6 +88,9 @@ class Run:
             if status is not None:
                 heard = now
                 view.show(status)
+                is_diverged = status.get("kind") == "training" and "diverged" in status.get("results", ())
+                if is_diverged:
+                    raise RingRiftError("RUN_FAILED", f"{self.run_id}: {status['message']}")
                 if status["phase"] != "active":
                     return status
             if timeout is not None and now - began >= timeout:

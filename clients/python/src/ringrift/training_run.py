@@ -16,7 +16,7 @@ from .agents import Agents
 from .loop.changes import patch_of
 from .loop.definition import Training
 from .loop.request import as_json, merged
-from .loop.submission import uploaded
+from .loop.submission import root_of, uploaded
 from .pauses import Pausing, finish
 from .problem import RingRiftError, invalid
 from .progress import LOG
@@ -61,6 +61,12 @@ class TrainingRun:
 
         return Results(rows)
 
+    def curves(self, generation: int | str | None = None) -> dict[str, dict[int, float]]:
+        """For each name that a trainer has logged, its values by step. By default the newest, which may still run."""
+        query = "" if generation is None else f"?generation={number_of(generation)}"
+        curves = self._agents.get(f"{self._path}/curves{query}")["curves"]
+        return {name: dict(zip(curve["steps"], map(float, curve["values"]))) for name, curve in curves.items()}
+
     def model(self, generation: int | str | None = None) -> str:
         """The digest of a model, by default the champion."""
         status = self.status()
@@ -89,7 +95,7 @@ class TrainingRun:
         spec. `code` is the Training's file, whose directory is uploaded again. Values that were edited in it apply
         too, and earlier updates of other values stay.
         """
-        declared = None if code is None else uploaded(self._agents, code)["spec"]
+        declared = None if code is None else uploaded(self._agents, code, root_of(self.spec(), code))["spec"]
         patch = as_json(patch or {}, "patch")
         known = merged(merged(self.spec(), declared or {}), patch)
         if declared and "upload" in declared:
@@ -98,9 +104,44 @@ class TrainingRun:
         summary = self._order("update", spec=declared, patch=merged(patch, patch_of(known, changes)))
         return int(summary.get("revision", 0))
 
-    def retrain(self, generation: int | str, reason: str | None = None) -> None:
-        """Continues from an earlier model, and keeps all games."""
-        self._order("retrain", model=number_of(generation), reason=reason)
+    def retrain(self, generation: int | str, reason: str | None = None, *, drop_games: bool = False) -> None:
+        """Continues from an earlier model, without the games of diverged ones. `drop_games`: of all newer ones."""
+        self._order("retrain", model=number_of(generation), reason=reason, drop_games=drop_games or None)
+
+    def enter(self, model: str | os.PathLike[str]) -> None:
+        """Enters an outside model, by its path or digest, in place of the next candidate that would be trained."""
+        blobs.run_cli(self._agents, "training", "enter", "--", self.training_id, os.fspath(model))
+
+    def fork(
+        self,
+        training_id: str,
+        generation: int | str | None = None,
+        *,
+        code: Training | str | os.PathLike[str] | None = None,
+        init: bool = False,
+        settings: Mapping[str, Any] | None = None,
+    ) -> TrainingRun:
+        """Starts a Training with the model and the games of a generation, by default the champion and all games.
+
+        It has the same spec, or that of the file `code`, with `settings` as for `update`. With `init`, the function
+        `init` writes its first model.
+        """
+        spec: dict[str, Any] = {**self.spec(), "candidate": None}
+        if code is not None:
+            spec = uploaded(self._agents, code, root_of(spec, code))["spec"]
+        if init and "program" not in spec["initial"]:
+            raise invalid("init", "needs a file with @loop.init as `code`")
+        fork = {"training": self.training_id, "generation": None if generation is None else number_of(generation)}
+        spec["initial"] = {"fork": fork, "program": spec["initial"]["program"] if init else None}
+        patch, forked = patch_of(spec, settings or {}), TrainingRun(self._agents, training_id)
+        request = {"training_id": training_id, "queue": self.status()["queue"], "spec": merged(spec, patch)}
+        forked._declare(self._agents.post("/trainings", request), spec, patch)
+        return forked
+
+    def _declare(self, started: Mapping[str, Any], spec: Mapping[str, Any], patch: Mapping[str, Any]) -> None:
+        """Tells the agents which values are not the file's, so that an update from the file keeps them."""
+        if patch and not started.get("revision") and not started["settled"]:
+            self._order("update", spec={**spec, "initial": self.spec()["initial"]}, patch=patch)
 
     def pause(self) -> None:
         """Starts no new tasks. Running ones continue."""
@@ -118,7 +159,7 @@ class TrainingRun:
     ) -> dict[str, Any]:
         """Waits until it is paused, or complete and rated, or has settled `generation`. Returns its status.
 
-        It logs the Training's warnings, and with `progress` prints a line for each generation. After `timeout`
+        It logs warnings and a divergence, and with `progress` prints a line for each generation. After `timeout`
         seconds it raises an error with the code `RUN_ACTIVE`. The Training goes on then, and also after Ctrl-C.
         """
         return finish(self._waiting(progress, timeout, generation=generation))
@@ -165,6 +206,8 @@ class Notices:
         elif self._busy_at is not None and time.monotonic() - self._busy_at > STALLED_SECONDS:
             self._busy_at = None
             warnings += status["why"]
+        if "diverged" in status:
+            warnings += status["why"][:1]
         for text in warnings:
             LOG.warning("%s: %s", name, text)
         if self._shows_progress and settled != self._settled:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import io
 import json
-import os
 import sys
 import tempfile
 from pathlib import Path
@@ -13,7 +12,7 @@ from typing import Any
 
 from ..protocol import take_streams
 from . import source
-from .request import request_of
+from .local import Reported
 from .serving import report, serve
 from .trial import Trial
 
@@ -47,7 +46,7 @@ def print_spec(file: Path, bundle: Path | None) -> None:
 
     _, output = take_streams()
     with output:
-        output.write(f"{json.dumps(request_of(source.read(file), bundle is not None), indent=2)}\n".encode())
+        output.write(f"{json.dumps(source.read_request(file, bundle is not None), indent=2)}\n".encode())
     if bundle:
         bundle.write_bytes(build_for_training())
 
@@ -60,11 +59,12 @@ def main() -> None:
     try:
         if given.command == "serve":
             return serve(given.file)
-        os.chdir(given.file.parent)
         if given.command == "spec":
             return print_spec(given.file, given.bundle)
         with tempfile.TemporaryDirectory(prefix="ringrift-") as directory:
-            Trial(source.read(given.file), dict(given.changes), Path(directory)).run(given.model, given.games)
+            Trial(given.file, dict(given.changes), Path(directory)).run(given.model, given.games)
+    except Reported:
+        sys.exit(1)
     except (Exception, SystemExit) as error:
         report(error)
         sys.exit(1)

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Callable, TypeVar, overload
 
 from ..problem import invalid
+from .settings import is_record
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
@@ -20,11 +21,13 @@ PARAMETERS = {
     "match": ("seats", "step"),
 }
 RESOURCES = ("cpu", "gpus", "memory_mib", "gpu_memory_mib", "disk_free_mib", "stay_seconds")
-MATCH_OPTIONS = (*RESOURCES, "env", "labels")
-JOB_OPTIONS = (*MATCH_OPTIONS, "attempts", "timeout", "parallelism")
+MATCH_OPTIONS = (*RESOURCES, "env", "labels", "timeout", "batch")
+JOB_OPTIONS = (*RESOURCES, "env", "labels", "attempts", "timeout", "parallelism")
 OPTIONS = {"init": JOB_OPTIONS, "load": ("keep",), "play": JOB_OPTIONS, "train": JOB_OPTIONS, "match": MATCH_OPTIONS}
 GATE_MODES = {None: "none", "none": "none", "not worse": "not_worse", "not_worse": "not_worse", "better": "better"}
 PLAYERS = range(2, 9)
+BATCH_GAMES = range(2, 1025, 2)
+ON_DIVERGENCE = (None, "pause", "rollback", "continue")
 
 
 class Role:
@@ -46,6 +49,8 @@ class Role:
             raise invalid(self.name, f"has no option {unknown[0]!r}; it has {', '.join(OPTIONS[self.name])}")
         if "keep" in options:
             check_count("keep", options["keep"])
+        if options.get("batch") is not None and options["batch"] not in BATCH_GAMES:
+            raise invalid("batch", f"must be an even number of games up to {BATCH_GAMES[-1]}, not {options['batch']!r}")
 
         def register(function: Function) -> Function:
             self._check(function)
@@ -72,8 +77,10 @@ class Training:
     - `games`: the games of a generation; `games_per_shard`: those of one call of `play`, by default a hundredth.
     - `players`: the seats of a game, 2 to 8.
     - `baselines`: names of fixed opponents. `match` gets such a name in place of a model.
-    - `settings`: JSON values that the functions read from `step.settings`, and that can change while it runs.
+    - `settings`: a dict or a dataclass of JSON values. The functions get it as `step.settings`, with any updates.
     - `gate`: `"not worse"` or `"better"` tests each model against the champion. By default each one is promoted.
+    - `league`: shares of the opponents in `play`, such as `{"champion": 30, "earlier": 70, "prioritized": True}`.
+    - `on_divergence`: after a `loss` that is not finite, `"pause"` (the default), `"rollback"` or `"continue"`.
     - `generations`: the last generation, by default 10,000.
     - `env`: environment variables of all functions.
     - `spec`: any other fields of a Training's spec, such as `{"rating": {"pairs": 50}}`.
@@ -87,8 +94,10 @@ class Training:
         games_per_shard: int | None = None,
         players: int = 2,
         baselines: Sequence[str] = (),
-        settings: Mapping[str, Any] | None = None,
+        settings: Any = None,
         gate: str | None = None,
+        league: Mapping[str, Any] | None = None,
+        on_divergence: str | None = None,
         generations: int | None = None,
         seed: int = 0,
         queue: str = "default",
@@ -100,8 +109,13 @@ class Training:
         self.games_per_shard = games_per_shard
         self.players = players
         self.baselines = baselines
-        self.settings = dict(settings or {})
+        try:
+            self.settings: Any = settings if is_record(settings) else dict(settings or {})
+        except (TypeError, ValueError):
+            raise invalid("settings", f"must be a dict or an instance of a dataclass, not {settings!r:.200}") from None
         self.gate = gate
+        self.league = league
+        self.on_divergence = on_divergence
         self.generations = generations
         self.seed = seed
         self.queue = queue
@@ -128,9 +142,13 @@ def check(loop: Training) -> None:
         raise invalid("gate", f'must be None, "not worse" or "better", not {loop.gate!r}')
     if isinstance(loop.baselines, str) or not all(isinstance(name, str) for name in loop.baselines):
         raise invalid("baselines", f'must be a list of names, such as ["mcts"], not {loop.baselines!r}')
+    if loop.on_divergence not in ON_DIVERGENCE:
+        raise invalid("on_divergence", f'must be "pause", "rollback" or "continue", not {loop.on_divergence!r}')
+    if not isinstance(loop.league, (Mapping, type(None))):
+        raise invalid("league", f'must be a dict, such as {{"champion": 50, "earlier": 50}}, not {loop.league!r}')
     function_of(loop.play)
     function_of(loop.train)
-    if loop.baselines or GATE_MODES[loop.gate] != "none":
+    if loop.baselines or GATE_MODES[loop.gate] != "none" or (loop.league or {}).get("prioritized"):
         function_of(loop.match)
     if loop.match.function and loop.players not in PLAYERS:
         raise invalid("players", f"must be {PLAYERS[0]} to {PLAYERS[-1]}, not {loop.players!r}")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -12,6 +13,10 @@ METRICS_MAX = 256
 COUNTS = ("games", "positions", "first_wins", "repeats")
 RESERVED = ("output", "outputs", "state")
 """The agent adds the digests of files under these names."""
+OVERFLOWS = "loss_overflows"
+"""The number of logged losses that were not finite. The agents warn of them."""
+LAST_LOSS = "\0loss"
+"""A log has this entry while its last loss is not finite."""
 
 Log = dict[str, tuple[float, int]]
 """For each name, its mean or sum, and the number of values in it."""
@@ -21,7 +26,7 @@ def add(log: Log, values: Mapping[str, Any]) -> None:
     for name, value in flattened(values):
         if name in RESERVED:
             raise invalid("metrics", f"must not be named {name!r}, which is reserved")
-        if name not in log and len(log) == METRICS_MAX:
+        if name not in log and len(log) >= METRICS_MAX + len(log.keys() & {OVERFLOWS, LAST_LOSS}):
             raise invalid("metrics", f"are limited to {METRICS_MAX}, and {name!r} is one more; report an array's mean")
         old, count = log.get(name, (0.0, 0))
         if name in COUNTS:
@@ -31,8 +36,27 @@ def add(log: Log, values: Mapping[str, Any]) -> None:
         log[name] = value, count + 1
 
 
+def add_of_trainer(log: Log, values: Mapping[str, float]) -> None:
+    """Mixed precision overflows at times, so a loss that is not finite counts only if it is the last one."""
+    if "loss" in values:
+        log.pop(LAST_LOSS, None)
+        if not math.isfinite(values["loss"]):
+            log[LAST_LOSS], log[OVERFLOWS] = (values["loss"], 1), (log.get(OVERFLOWS, (0.0, 1))[0] + 1, 1)
+            values = {name: value for name, value in values.items() if name != "loss"}
+    add(log, values)
+
+
+def steps_in(log: Log) -> int:
+    """How often the most frequent name was logged."""
+    losses = log.get("loss", (0, 0))[1] + int(log.get(OVERFLOWS, (0, 0))[0])
+    return max(losses, *(count for _, count in log.values()))
+
+
 def result_of(role: str, log: Log, returned: object) -> dict[str, float]:
     """A returned number replaces the logged ones of its name."""
+    if LAST_LOSS in log:
+        log = dict(log)
+        log["loss"] = log.pop(LAST_LOSS)
     if returned is not None:
         if not isinstance(returned, Mapping):
             kind = type(returned).__name__

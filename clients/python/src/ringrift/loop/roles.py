@@ -15,7 +15,9 @@ from ..problem import invalid
 from . import metrics, saved
 from .definition import Role, Training, function_of
 from .request import as_json
+from .settings import plain, typed_like
 from .step import Step, seed_libraries
+from .window import read_window
 
 Payload = Mapping[str, Any]
 
@@ -35,7 +37,7 @@ class Roles:
     def run(self, payload: Payload) -> dict[str, Any]:
         """The result of a task. Its inputs show the role, also where the contract does not name it."""
         if "contestants" in payload:
-            return self._pair(payload)
+            return self._match(payload)
         if "window" in payload:
             return self._train(payload)
         if "model" in payload:
@@ -59,9 +61,9 @@ class Roles:
             raise invalid("load", "must return the model, but returned None")
         return model
 
-    def _settings(self, payload: Payload) -> dict[str, Any]:
+    def _settings(self, payload: Payload) -> Any:
         given = payload.get("settings") or os.environ.get("RINGRIFT_SETTINGS") or "{}"
-        return {**as_json(self._loop.settings, "settings"), **json.loads(given)}
+        return typed_like(self._loop.settings, {**as_json(plain(self._loop.settings), "settings"), **json.loads(given)})
 
     def _fields(self, payload: Payload, *factors: str) -> dict[str, Any]:
         return {
@@ -74,15 +76,19 @@ class Roles:
 
     def _play(self, payload: Payload) -> dict[str, Any]:
         fields = self._fields(payload, "exploration_factor", "search_factor")
+        model, word = self.model(payload["model"]), payload.get("opponent")
+        fields["opponent"] = self._side(word, is_in_training=True) if word else model
+        fields["opponent_name"] = payload.get("opponent_name")
         step = Step("play", games=int(payload["games"]), shard=int(payload["shard"]), **fields)
-        return {"games": step.games, **produce(self._loop.play, step, self.model(payload["model"]))}
+        return {"games": step.games, **produce(self._loop.play, step, model)}
 
     def _train(self, payload: Payload) -> dict[str, Any]:
         fields, resumed = self._fields(payload, "rate_factor"), saved.latest()
-        window = [Path(line) for line in Path(payload["window"]).read_text().splitlines()]
+        window = read_window(payload["window"], payload.get("window_info"))
         with tempfile.TemporaryDirectory(prefix="ringrift-") as scratch:
             model, state = Path(payload["model"]), Path(payload.get("state_out") or Path(scratch, "state"))
             step = Step("train", resumed, window=window, samples=int(payload["samples"]), state=state, **fields)
+            step._curves = Path(payload["curves"]) if "curves" in payload else None
             state.mkdir(parents=True, exist_ok=True)
             if resumed:
                 print(f"resuming generation {step.generation} after part {resumed.parts}", file=sys.stderr)
@@ -91,26 +97,40 @@ class Roles:
                 saved.copy(resumed.model, model)
                 saved.copy(resumed.model, step.out)
                 saved.copy(resumed.state, state)
+                saved.copy_curves(resumed.curves, step._curves)
             elif "state" in payload:
                 saved.copy(Path(payload["state"]), state)
             # The trainer changes its model, so it must not get the one that the players share.
             return produce(self._loop.train, step, self._load(model))
 
-    def _pair(self, payload: Payload) -> dict[str, Any]:
-        match, players = function_of(self._loop.match), self._loop.players
-        seatings, contestants = payload.get("seats") or TWO_SEATS, payload["contestants"]
-        if len(seatings[0]) != players:
-            raise invalid("players", f"is {players} in the file, but {len(seatings[0])} here; use --players {players}")
-        sides = [self._side(one["argv"][0], is_in_training="role" in payload) for one in contestants]
-        games = []
-        for seats in seatings:
-            seated = [contestants[side] for side in seats]
-            step = Step("match", seed=payload["opening"] % SEEDS, settings=self._settings(payload), contestants=seated)
-            seed_libraries(step.seed)
-            games.append(game_of(match([sides[side] for side in seats], step), players))
-            if step._log:
-                games[-1]["metrics"] = metrics.result_of("match", step._log, None)
-        return {"games": games}
+    def _match(self, payload: Payload) -> dict[str, Any]:
+        pairs, players = payload.get("batch") or [payload], self._loop.players
+        sides = [seats for pair in pairs for seats in pair.get("seats") or TWO_SEATS]
+        seeds = [pair["opening"] % SEEDS for pair in pairs for _ in TWO_SEATS]
+        if len(sides[0]) != players:
+            raise invalid("players", f"is {players} in the file, but {len(sides[0])} here; use --players {players}")
+        models = [self._side(one["argv"][0], is_in_training="role" in payload) for one in payload["contestants"]]
+        seats, contestants = ([[two[at] for at in game] for game in sides] for two in (models, payload["contestants"]))
+        if self._loop.match.options.get("batch"):
+            games = self._games(payload, seats, seeds[0], contestants, seeds=seeds, models=models, sides=sides)
+        else:
+            games = [self._games(payload, *game)[0] for game in zip(seats, seeds, contestants)]
+        reports = [{"games": games[at : at + 2]} for at in range(0, len(games), 2)]
+        return {"pairs": reports} if "batch" in payload else reports[0]
+
+    def _games(self, payload: Payload, seats: Any, seed: int, contestants: Any, **batch: Any) -> list[dict[str, Any]]:
+        """One call of `match`."""
+        step = Step("match", seed=seed, settings=self._settings(payload), contestants=contestants, **batch)
+        seed_libraries(seed)
+        returned = function_of(self._loop.match)(seats, step)
+        # Each element of an array on a GPU would be fetched alone.
+        returned = returned.tolist() if batch and hasattr(returned, "tolist") else returned
+        if batch and not (isinstance(returned, (list, tuple)) and len(returned) == len(step.seeds)):
+            raise invalid("match", f"must return a result for each of {len(step.seeds)} games, not {returned!r:.200}")
+        games = [game_of(one, self._loop.players) for one in (returned if batch else [returned])]
+        if step._log:
+            games[0]["metrics"] = metrics.result_of("match", step._log, None)
+        return games
 
     def _side(self, word: str, is_in_training: bool) -> Any:
         """A model, or the name of a baseline. An update may add a baseline that the file does not list."""

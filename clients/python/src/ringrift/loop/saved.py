@@ -22,6 +22,7 @@ class Saved(NamedTuple):
     model: Path
     state: Path
     log: Log
+    curves: Path | None
 
 
 def latest() -> Saved | None:
@@ -30,7 +31,7 @@ def latest() -> Saved | None:
     if not found:
         return None
     parts, path = max(found.items())
-    return Saved(parts, path / "model", path / "state", json.loads((path / "log.json").read_text()))
+    return Saved(parts, path / "model", path / "state", json.loads((path / "log.json").read_text()), path / "curves")
 
 
 def store(saved: Saved) -> None:
@@ -42,6 +43,7 @@ def store(saved: Saved) -> None:
     copy(saved.model, new / "model")
     copy(saved.state, new / "state")
     (new / "log.json").write_text(json.dumps(saved.log))
+    copy_curves(saved.curves, new / "curves")
     new.rename(Path(root, f"part-{saved.parts}"))
     for path in older:
         shutil.rmtree(path)
@@ -54,6 +56,11 @@ def copy(source: Path, target: Path) -> None:
     for path in (target, *target.rglob("*")):
         if not path.is_symlink():
             path.chmod(path.stat().st_mode | 0o200)
+
+
+def copy_curves(source: Path | None, target: Path | None) -> None:
+    if source and target and source.exists():
+        shutil.copyfile(source, target)
 
 
 def files_in(directory: Path) -> list[Path]:

@@ -5,17 +5,22 @@ from __future__ import annotations
 import os
 import random
 import sys
+import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ..problem import invalid
-from . import metrics, saved
+from . import curves, metrics, saved
 from .definition import check_count
+from .window import Shard
 
 UNWRITTEN = 1_000_000_000
 """The modification time that a model's files get before a part. The clock is too coarse to show a quick write."""
+CHECKPOINT_SECONDS_MIN = 30.0
+CHECKPOINT_SHARE_MAX = 0.05
+"""Of a step's time. A large model is thus stored less often."""
 
 
 @dataclass(frozen=True)
@@ -32,31 +37,40 @@ class Step:
 
     - All functions have `seed`, which is below 2**32, and `settings`.
     - `init`, `play` and `train` have `generation`, and save their files in the directory `out`.
-    - `play` has `games`, `shard`, `exploration_factor` and `search_factor`.
-    - `train` has `window` (the directories of recent shards, oldest first), `samples` and `rate_factor`. Its
+    - `play` has `games`, `shard`, `exploration_factor` and `search_factor`. Its `opponent` is the champion
+      itself, or in a league maybe another model or the name of a baseline; `opponent_name` is `None` without a league.
+    - `train` has `window` (each recent `Shard`, oldest first), `samples` and `rate_factor`. Its
       directory `state` begins as the parent model's trainer left it.
-    - `match` has `contestants`: the `name`, `options` and `limit` of each seat.
+    - `match` has `contestants`: the `name`, `options` and `limit` of each seat. With `batch`, there is such a list for
+      each game, and `seeds` has the games' seeds. Seat `s` of game `g` holds `models[sides[g][s]]`.
     """
 
     seed: int
-    settings: dict[str, Any]
+    settings: Any
     generation: int
     out: Path
     games: int
     shard: int
     exploration_factor: float
     search_factor: float
-    window: list[Path]
+    opponent: Any
+    opponent_name: str | None
+    window: list[Shard]
     samples: int
     rate_factor: float
     state: Path
-    contestants: list[dict[str, Any]]
+    contestants: list[Any]
+    seeds: list[int]
+    models: list[Any]
+    sides: list[list[int]]
 
     def __init__(self, role: str, resumed: saved.Saved | None = None, **fields: Any) -> None:
         vars(self).update(fields)
         self._role, self._resumed = role, resumed
         self._log: metrics.Log = {}
         self._parts = 0
+        self._curves: Path | None = None
+        self._saved_at, self._saving_seconds = time.monotonic(), 0.0
 
     if not TYPE_CHECKING:
 
@@ -67,15 +81,20 @@ class Step:
     def log(self, values: Mapping[str, Any] | None = None, /, **named: Any) -> None:
         """Reports numbers, also those of NumPy and PyTorch. Several of one name become their mean.
 
-        The counts `games`, `positions`, `first_wins` and `repeats` are summed.
+        The counts `games`, `positions`, `first_wins` and `repeats` are summed. In `train`, each call also adds a
+        point to the live curves, at the number `step` if you log one.
         """
         if values is not None and not isinstance(values, Mapping):
             raise invalid("step.log", f"needs names, as in step.log(loss=0.5), but got a {type(values).__name__}")
-        metrics.add(self._log, {**(values or {}), **named})
+        numbers = dict(metrics.flattened({**(values or {}), **named}))
+        (metrics.add_of_trainer if self._role == "train" else metrics.add)(self._log, numbers)
+        if self._curves and numbers:
+            curves.append(self._curves, {"step": metrics.steps_in(self._log), **numbers})
 
-    def parts(self, count: int = 10) -> Iterator[Part]:
-        """Divides a training step. After each part that wrote to `out`, it stores `out`, `state` and the log.
+    def parts(self, count: int = 10, *, seconds: float | None = None) -> Iterator[Part]:
+        """Divides a training step. After a part that wrote to `out`, it may store `out`, `state` and the log.
 
+        Checkpoints are at least `seconds` apart. By default that is 30, or more if they would take 5 % of the time.
         A later attempt gets that model and state, and skips the finished parts. There are at most `samples` parts.
         """
         if self._role != "train":
@@ -94,16 +113,22 @@ class Step:
             yield Part(index, seed, (self.samples + index) // count)
             # Skipping a part whose model was not saved would lose what it has learned.
             if any(file.lstat().st_mtime != UNWRITTEN for file in saved.files_in(self.out)):
-                self._checkpoint()
+                self._checkpoint(seconds)
                 is_resumable = True
         if not is_resumable:
             print("warning: no part saved the model in step.out, so this step cannot resume", file=sys.stderr)
 
-    def _checkpoint(self) -> None:
+    def _checkpoint(self, seconds: float | None) -> None:
+        if seconds is None:
+            seconds = max(CHECKPOINT_SECONDS_MIN, self._saving_seconds / CHECKPOINT_SHARE_MAX)
+        if (began := time.monotonic()) < self._saved_at + seconds:
+            return
         try:
-            saved.store(saved.Saved(self._parts, self.out, self.state, self._log))
+            saved.store(saved.Saved(self._parts, self.out, self.state, self._log, self._curves))
         except OSError as error:
             print(f"warning: part {self._parts} has no checkpoint: {error}", file=sys.stderr)
+        self._saved_at = time.monotonic()
+        self._saving_seconds = self._saved_at - began
 
 
 def seed_libraries(seed: int) -> None:

@@ -16,11 +16,13 @@ from ..agents import Agents, encode
 from ..blobs import AnyPath
 from ..problem import invalid
 from .definition import Training
-from .request import BUNDLE, request_of
+from .request import BUNDLE, UPLOAD_VARIABLE, request_of
 from .source import IS_IMPORTING
 
 
-def uploaded(agents: Agents, loop: Training | AnyPath | Mapping[str, Any]) -> dict[str, Any]:
+def uploaded(
+    agents: Agents, loop: Training | AnyPath | Mapping[str, Any], upload: AnyPath | None = None
+) -> dict[str, Any]:
     """The body of `POST /trainings`, with digests for its directory and for this package."""
     if IS_IMPORTING.get():
         raise invalid("loop", 'would be sent again by each node that imports it; use `if __name__ == "__main__":`')
@@ -29,21 +31,30 @@ def uploaded(agents: Agents, loop: Training | AnyPath | Mapping[str, Any]) -> di
             raise invalid("loop", "must have the keys training_id and spec")
         text = encode(loop)
     else:
-        text = encode(request_of(loop, is_bundled=True)) if isinstance(loop, Training) else request_in(loop)
+        root = None if upload is None else Path(upload).absolute()
+        text = encode(request_of(loop, True, root)) if isinstance(loop, Training) else request_in(loop, root)
         digest = blobs.Uploads(agents).put([bundle.build_for_training()])
         text = text.replace(encode(BUNDLE), encode(blobs.REFERENCE + digest))
     request: dict[str, Any] = json.loads(text)
-    if directory := request["spec"].get("upload"):
+    if directory := upload or request["spec"].get("upload"):
         request["spec"]["upload"] = blobs.snapshot(agents, directory, request["spec"].get("setup"))
     return request
 
 
-def request_in(file: AnyPath) -> bytes:
+def root_of(spec: Mapping[str, Any], loop: Training | AnyPath) -> Path | None:
+    """The directory to upload with a new version of a spec's file, if that lies in a subdirectory of it."""
+    file = loop.file if isinstance(loop, Training) else Path(loop).absolute()
+    inner = next((Path(word).parts for word in spec["play"]["argv"] if word.endswith(".py")), ())
+    return file.parents[len(inner) - 1] if file and len(inner) > 1 and file.parts[-len(inner) :] == inner else None
+
+
+def request_in(file: AnyPath, upload: Path | None) -> bytes:
     """Another process imports the file, since this one would keep the first version of its modules."""
     with tempfile.NamedTemporaryFile() as application:
         Path(application.name).write_bytes(bundle.build_for_training())
         command = [sys.executable, application.name, "spec", os.path.abspath(file), "--bundle", os.devnull]
-        ended = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+        env = {**os.environ, UPLOAD_VARIABLE: str(upload or "")}
+        ended = subprocess.run(command, env=env, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     if ended.returncode != 0:
         raise invalid("loop", f"{file} cannot be read:\n{ended.stderr.decode(errors='replace').strip()}")
     return ended.stdout

@@ -1,9 +1,12 @@
-"""Calls each function of a Training on this machine, with the payloads that an agent would send."""
+"""Calls each function of a Training on this machine, with the files, variables and payloads that a node would have."""
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
+import shutil
+import subprocess
 import sys
 import time
 from collections.abc import Mapping, Sequence
@@ -13,72 +16,129 @@ from typing import Any
 from ..problem import invalid
 from . import saved
 from .changes import patch_of
-from .definition import Training
-from .request import merged, request_of
-from .roles import Roles
+from .local import LocalWorker, Reported
+from .request import merged
 
 SHARDS, REUSE_MILLI = 100, 4_000
 """The agents' defaults."""
 FILES_SHOWN_MAX = 5
+PAIRS_MAX = 8
+"""Pairs that are played in search of two different ones."""
+CLI_VARIABLE = "CLI_OF_RINGRIFT"
+"""The program that lists the files of an upload. Without it, a trial runs in place."""
+NO_GPUS = {"CUDA_VISIBLE_DEVICES": "", "ROCR_VISIBLE_DEVICES": ""}
 
 
 class Trial:
-    """One generation of one shard, in `directory`."""
+    """One generation of one shard for each kind of opponent, in `directory`."""
 
-    def __init__(self, loop: Training, changes: Mapping[str, Any], directory: Path) -> None:
-        spec = request_of(loop, is_bundled=False)["spec"]
-        self._spec = merged(spec, patch_of(spec, changes))
-        self._loop, self._roles, self._directory = loop, Roles(loop), directory
-        self._settings = json.dumps(self._spec["settings"])
-
-    def run(self, model: Path | None, shards: Sequence[Path]) -> None:
+    def __init__(self, file: Path, changes: Mapping[str, Any], directory: Path) -> None:
         # A trial within a task must not touch that task's checkpoint.
         os.environ.pop(saved.VARIABLE, None)
+        with contextlib.closing(LocalWorker()) as reader:
+            spec = reader.call(file, Path.cwd(), {}, {"spec": True})
+        self._spec = merged(spec, patch_of(spec, changes))
+        self._directory, self._worker = directory, LocalWorker()
+        self._cwd, self._file = self._workspace(file.parent.resolve() / file.name)
+        # Libraries fail on large seeds, not on small ones.
+        self._seed = (1 << min(self._spec.get("seed_bits") or 32, 32)) - 1
+
+    def _workspace(self, file: Path) -> tuple[Path, Path]:
+        """The working directory of the functions, and the file in it."""
+        root, copy = Path(self._spec.get("upload") or file.parent).resolve(), self._directory / "upload"
+        root = root if root in file.parents else file.parent
+        if CLI_VARIABLE not in os.environ or not self._spec.get("upload"):
+            return root, file
+        if self._spec.get("setup") not in (None, "true"):
+            print("note: a trial does not run the setup, so it sees all files of the directory", file=sys.stderr)
+            return root, file
+        command = [os.environ[CLI_VARIABLE], "data", "put", "--snapshot", "--dry-run", "--json", str(root)]
+        listed = subprocess.run(command, stdout=subprocess.PIPE, check=False)
+        if listed.returncode != 0:
+            raise Reported
+        copy.mkdir()
+        for name in json.loads(listed.stdout)["files"]:
+            (copy / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy2(root / name, copy / name, follow_symlinks=False)
+        return copy, copy / file.relative_to(root)
+
+    def run(self, model: Path | None, shards: Sequence[Path]) -> None:
         for path in filter(None, (model, *shards)):
             if not path.exists():
                 raise invalid("path", f"{path} does not exist")
-        if model is None:
-            self._step("init", generation=0)
-        first, second = model or self._directory / "init", self._directory / "train"
-        size = self._spec["generation"]
-        played = self._step("play", model=first, games=size.get("games_per_shard", max(1, size["games"] // SHARDS)))
-        if "positions" not in played:
-            print('warning: play returned no {"positions": N}, so step.samples counts games', file=sys.stderr)
-        window, state = self._directory / "window", self._directory / "state"
-        window.write_text("".join(f"{shard}\n" for shard in (*shards, self._directory / "play")))
-        reuse_milli = self._spec.get("learning", {}).get("reuse_milli", REUSE_MILLI)
-        samples = played.get("positions", played["games"]) * reuse_milli // 1_000
-        self._step("train", model=first, window=window, samples=samples, state_out=state)
-        began = time.monotonic()
-        self._roles.model(str(second))
-        show("load", began, f"g1, whose state has {listing(state)}")
-        if self._loop.match.function:
-            for name, word in [("g0", str(first)), *((name, name) for name in self._loop.baselines)]:
-                self._pair([("g1", str(second)), (name, word)])
+        first, second = str(model or self._directory / "init"), str(self._directory / "train")
+        with contextlib.closing(self._worker):
+            if model is None:
+                self._step("init", self._spec["initial"].get("program", {}), generation=0)
+            self._train(first, shards, self._play(first))
+            began = time.monotonic()
+            self._call(self._spec.get("gate") or self._spec["play"], {"load": second})
+            show("load", began, f"g1, whose state has {listing(self._directory / 'state')}")
+            if self._spec.get("gate"):
+                self._match({"g1": second, "g0": first})
+                for baseline in self._spec["rating"]["baselines"]:
+                    self._match({"g1": second, baseline["name"]: baseline["name"]})
 
-    def _step(self, role: str, **given: object) -> dict[str, Any]:
-        out, began = self._directory / role, time.monotonic()
-        self._set_env(getattr(self._loop, role).options)
-        usual = {"seed": self._spec["seed"], "generation": 1, "shard": 0, "out": out, "settings": self._settings}
-        result = self._roles.run({name: str(value) for name, value in {**usual, **given}.items()})
-        show(role, began, listing(out), *(f"{name}={value:g}" for name, value in result.items()))
+    def _call(self, program: Mapping[str, Any], payload: Mapping[str, Any]) -> Any:
+        given = {name: str(value) for name, value in program.get("env", {}).items()}
+        # Only the nodes have the secrets.
+        env = {name: value for name, value in given.items() if not value.startswith("ringrift-secret:")}
+        resources = program.get("resources", {})
+        env.update({} if resources.get("gpus") or resources.get("gpu_memory_mib") else NO_GPUS)
+        settings = json.dumps(self._spec.get("settings", {}))
+        return self._worker.call(self._file, self._cwd, env, {"settings": settings, **payload})
+
+    def _step(self, role: str, program: Mapping[str, Any], **given: Any) -> dict[str, Any]:
+        fields = {"seed": self._seed, "generation": 1, "shard": 0, "out": self._directory / role, **given}
+        began = time.monotonic()
+        result: dict[str, Any] = self._call(program, {name: str(value) for name, value in fields.items()})
+        show(role, began, listing(fields["out"]), *(f"{name}={value:g}" for name, value in result.items()))
         return result
 
-    def _pair(self, sides: list[tuple[str, str]]) -> None:
-        gate, began = self._spec["gate"], time.monotonic()
-        self._set_env(gate)
+    def _play(self, model: str) -> dict[Path, dict[str, Any]]:
+        """The shards with their details."""
+        size, league, shards = self._spec["generation"], self._spec.get("league"), {}
+        games = size.get("games_per_shard", max(1, size["games"] // SHARDS))
+        for index, name in enumerate(["g0", *(league or {}).get("baselines", ())]):
+            out = self._directory / f"play{index or ''}"
+            other = {} if league is None else {"opponent": name if index else model, "opponent_name": name}
+            played = self._step("play", self._spec["play"], model=model, games=games, shard=index, out=out, **other)
+            if "positions" not in played:
+                print('warning: play returned no {"positions": N}, so step.samples counts games', file=sys.stderr)
+            counts = {"games": played["games"], "positions": played.get("positions", played["games"])}
+            shards[out] = {"generation": 1, "index": index, "players": ["g0", name], **counts}
+        return shards
+
+    def _train(self, model: str, imported: Sequence[Path], played: dict[Path, dict[str, Any]]) -> None:
+        unknown = {**next(iter(played.values())), "generation": 0, "players": [], "games": 0}
+        shards = {**{path: {**unknown, "index": index} for index, path in enumerate(imported)}, **played}
+        files = {name: self._directory / name.removesuffix("_out") for name in ("window", "window_info", "state_out")}
+        files["window"].write_text("".join(f"{path}\n" for path in shards))
+        files["window_info"].write_text("".join(f"{json.dumps(details)}\n" for details in shards.values()))
+        reuse_milli = self._spec.get("learning", {}).get("reuse_milli", REUSE_MILLI)
+        samples = sum(details["positions"] for details in played.values()) * reuse_milli // 1_000
+        self._step("train", self._spec["train"], model=model, samples=samples, **files)
+
+    def _match(self, sides: dict[str, str]) -> None:
+        gate, began, names = self._spec["gate"], time.monotonic(), list(sides)
         shared = {"options": gate.get("options", {}), "limit": gate["limit"]}
-        seats = [[alone, *[1 - alone] * (self._loop.players - 1)] for alone in (0, 1)]
-        contestants = [{"name": name, "argv": [word], **shared} for name, word in sides]
-        pair = {"contestants": contestants, "seats": seats, "opening": self._spec["seed"], "settings": self._settings}
+        seats = [[alone, *[1 - alone] * (gate["play"]["players"] - 1)] for alone in (0, 1)]
+        task = {"role": "match", "contestants": [{"name": name, "argv": [sides[name]], **shared} for name in names]}
+        pairs: list[Any] = []
+        # A baseline may well win every game.
+        while len(pairs) < (PAIRS_MAX if "g0" in sides else 1) and pairs[1:] == pairs[:-1]:
+            numbers = range(len(pairs), len(pairs) + gate.get("batch_pairs", 1))
+            batch = [{"opening": self._seed // (number + 1), "seats": seats} for number in numbers]
+            for pair in self._call(gate, {**task, "batch": batch})["pairs"]:
+                pairs.append([(game["returns"], game.get("moves")) for game in pair["games"]])
         games = [
-            ", ".join(f"{sides[side][0]} {number:g}" for side, number in zip(seating, game["returns"]))
-            for seating, game in zip(seats, self._roles.run(pair)["games"])
+            ", ".join(f"{names[side]} {number:g}" for side, number in zip(seating, returns))
+            for seating, (returns, _) in zip(seats, pairs[0])
         ]
         show("match", began, "; ".join(games))
-
-    def _set_env(self, options: Mapping[str, Any]) -> None:
-        os.environ.update({name: str(value) for name, value in {**self._loop.env, **options.get("env", {})}.items()})
+        if "g0" in sides and pairs[1:] == pairs[:-1]:
+            advice = "let the games depend on their seed, and report their moves"
+            print(f"warning: all {len(pairs)} pairs of g1 against g0 are equal; {advice}", file=sys.stderr)
 
 
 def show(role: str, began: float, *details: str) -> None:

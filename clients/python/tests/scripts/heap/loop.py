@@ -50,7 +50,7 @@ def train(model, step):
     games = [heaps for shard in step.window for heaps in json.loads((shard / "games.json").read_text())]
     rows = [(heap, back % loop.players == 0) for heaps in games for back, heap in enumerate(reversed(heaps))]
     step.log(before=sum(model))
-    for part in step.parts(3):
+    for part in step.parts(3, seconds=0):
         for heap, has_won in random.choices(rows, k=part.samples):
             step.log(gain=-((has_won - model[heap]) ** 2))
             model[heap] += step.settings["lr"] * (has_won - model[heap])
