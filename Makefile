@@ -66,7 +66,7 @@ site: ## the documents as a site, in target/site
 	@packaging/site $(TARGET)/site
 
 ##@ Longer checks
-.PHONY: verify test-full sim chaos spot soak gossip slurm systemd browser receivers installs empty-root
+.PHONY: verify test-full sim chaos jax spot soak gossip slurm systemd browser receivers installs empty-root
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
 	@tests/scripts/all verify
@@ -84,6 +84,9 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 	@$(RELEASE)/ringrift-chaos $(CHAOS)
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
 	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 7 --voters 3 --minutes 5 --turnover 8)
+
+jax: test-wheel ## three generations of examples/pgx, AlphaZero in JAX, on three agents
+	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/demo_jax.py
 
 spot: debug ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
 	@tests/scripts/packages python3

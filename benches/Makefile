@@ -21,7 +21,7 @@ bench-games: wheel ## one-second games of Stockfish through three agents, beside
 	@tests/scripts/packages python3-venv stockfish
 	@tests/scripts/programs/run $(TARGET)/wheel benches/games.py docs/benchmarks/games.md
 
-bench-training: wheel debug ## the delays of a Training, the errors of its gate, large ratings, five demos, and self-play beside Ray (needs micromamba), then their page
+bench-training: wheel debug ## the delays of a Training, the errors of its gate, large ratings, five demos, batched matches, leagues, and self-play beside Ray (needs micromamba), then their page
 	@tests/scripts/packages python3-venv util-linux iproute2
 	packaging/build-static $(MACHINE) --bins -p hexzero
 	@tests/scripts/programs/run $(TARGET)/wheel benches/training.py docs/benchmarks/training.md $(DEBUG)/demo $(abspath $(STATIC))

@@ -17,6 +17,7 @@ import time
 from pathlib import Path
 from typing import Callable, Dict, Iterator, List, Tuple
 
+import league
 import loops
 import ringrift
 from nodes import NODES, SLOTS, Agents, stolen_seconds
@@ -146,6 +147,8 @@ def main() -> None:
         add(*ratings(agents))
         add(*gates(agents))
     add(*demonstration(*sys.argv[2:]))
+    gate = subprocess.check_output([sys.executable, Path(loops.__file__).with_name("demo_jax.py"), "--gate-pairs=768"], text=True)
+    add(("the gate of `examples/pgx`, with and without batches", gate.strip()))
     command = [Path(loops.__file__).with_name("run-torch"), sys.argv[3], Path(__file__).with_name("selfplay.py"), "--rounds=3"]
     selfplay = subprocess.check_output(command, text=True)
     print(selfplay)
@@ -157,13 +160,14 @@ def main() -> None:
 `make bench-training` writes this page. Do not edit it.
 
 {NODES} agents with one slot each, on one machine with {SLOTS} CPUs. CPU steal time was {share:.0%}. \
-In the first table, except in the demo, the programs are Python stubs, and their startup CPU time is not counted as overhead. \
+In the first table, except in the demo and the example, the programs are Python stubs, and their startup CPU time is not counted as overhead. \
 No file crosses a real network.
 
 | Measurement | Result |
 |---|---|
 {table}
 
+{league.section()}
 {selfplay}"""
     )
 
