@@ -37,7 +37,7 @@ else:
     # Names are imported at their first use. Each runner imports this file, and needs neither TLS nor asyncio.
     def __getattr__(name):
         if name in __all__:
-            light = ("checkpoints", "problem", "spec", "loop.definition", "loop.step")
+            light = ("checkpoints", "problem", "spec", "loop.definition", "loop.step", "loop.window")
             for part in (*light, "run", "functions", "isolation", "client", "coroutines", "training", "notify"):
                 names = vars(importlib.import_module(f"{__name__}.{part}"))
                 if name in names:

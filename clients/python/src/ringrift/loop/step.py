@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 from ..problem import invalid
 from . import curves, metrics, saved
 from .definition import check_count
-from .window import Shard
 
 UNWRITTEN = 1_000_000_000
 """The modification time that a model's files get before a part. The clock is too coarse to show a quick write."""
@@ -55,11 +54,11 @@ class Step:
     search_factor: float
     opponent: Any
     opponent_name: str | None
-    window: list[Shard]
+    window: Any  # A type checker would refuse `list[Shard]` where programs expect `list[Path]`.
     samples: int
     rate_factor: float
     state: Path
-    contestants: list[Any]
+    contestants: Any
     seeds: list[int]
     models: list[Any]
     sides: list[list[int]]
