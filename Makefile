@@ -126,7 +126,7 @@ empty-root: release ## install that release as the tutorial says, into a root di
 ##@ Checks on Kubernetes
 .PHONY: e2e e2e-long e2e-platform e2e-training
 
-e2e: tools image debug ## a real three-node Kubernetes: the chart, the examples, tenants, GPUs, the rate of a pool, drains and kills
+e2e: tools image debug ## a real three-node Kubernetes: the chart, the examples, tenants, self-service, GPUs, the rate of a pool, drains and kills
 	$(LONG_TESTS) e2e::beyond_ci::pools
 
 e2e-long: tools image debug ## 10,000 objects; then Kueue, an upgrade and back, a new secret, an eviction, five minutes without the API server
@@ -162,7 +162,8 @@ crds: ## write the custom resources' YAML from their Rust types, and the chart's
 	cargo xtask crds
 
 tools: ## what the tests need and this machine lacks; the cache is outside of the repository
-	@tests/scripts/packages stockfish containerd runc containernetworking-plugins iproute2 nftables openssl curl prometheus python3
+	@tests/scripts/packages stockfish containerd runc containernetworking-plugins iproute2 nftables openssl curl prometheus python3 skopeo
+	@tests/scripts/debian-package docker-registry >/dev/null
 	@tests/scripts/cluster/build-kubernetes >/dev/null
 	@tests/scripts/cargo-tool cargo-deny --version >/dev/null
 

@@ -28,6 +28,7 @@ spec:
     seed: 7
     openingPlies: 8
     pliesMax: 200
+  resources: {cpu: 500m, memory: 256Mi}
   parallelism: 12
   test:
     pairsMin: 12

@@ -21,4 +21,4 @@ spec:
   maxAttempts: 3
   taskTimeoutSeconds: 60
   # Each task reserves these resources. A quarter of a GPU would be `gpu: 250m`.
-  # resources: {cpu: 500m, memory: 256Mi}
+  resources: {cpu: 250m, memory: 128Mi}

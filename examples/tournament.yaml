@@ -27,3 +27,4 @@ spec:
     seed: 11
     pliesMax: 160
   pairs: 4
+  resources: {cpu: 500m, memory: 256Mi}

@@ -225,7 +225,12 @@ fn of_image(args: &RunnerArgs) -> Result<PodConfig, RunError> {
     account::complete(&mut environment, &args.data_dir)
         .map_err(|error| system("create the home directory of tasks", &error))?;
     let memory_limit_mib = args.memory_limit_mib.or(args.memory_mib).filter(|mib| *mib > 0);
-    Ok(PodConfig { environment, folder: folder.filter(|folder| folder != "/"), memory_limit_mib })
+    Ok(PodConfig {
+        environment,
+        folder: folder.filter(|folder| folder != "/"),
+        memory_limit_mib,
+        logs_json: args.log_format == Format::Json,
+    })
 }
 
 async fn read_token(path: &Path) -> Result<String, RunError> {

@@ -136,6 +136,11 @@ runners:
   # runners.limited makes `resources.cpu` and `resources.disk` of an object limits of its pods, with 2Gi of disk for the
   # runner itself. Set it where a quota or a LimitRange demands limits. Pools that exist stay unchanged until you delete them.
   limited: false
+  # runners.podTemplateName names a PodTemplate of the release's namespace for these pools. A namespace's annotation
+  # ringrift.dev/pod-template replaces it.
+  podTemplateName: ""
+  # runners.inheritedLabels are the keys of the labels that pods take from their objects, such as a cost centre.
+  inheritedLabels: []
   # runners.gpuResource is the resource name by which pods request GPUs.
   gpuResource: nvidia.com/gpu
   # runners.runtimeClassName is the RuntimeClass of every pool that names none.
@@ -215,9 +220,19 @@ controller:
   # controller.tolerations lets them onto tainted nodes.
   tolerations: []
 
+selfService:
+  # selfService.enabled lets everyone with the role edit or view in a namespace use `kubectl ringrift` for it, and keeps
+  # each namespace to its own blobs.
+  enabled: false
+  # selfService.groups may forward a port to the voters, and read their pods and the Services of the release's namespace.
+  groups: ["system:authenticated"]
+
 rbac:
   # rbac.create makes the roles that the controller needs, and nothing more.
   create: true
+  # rbac.readSources lets the controller get Secrets and ConfigMaps, of which it asks only for metadata. Without it, each
+  # new object replaces the pods that use one.
+  readSources: true
   # rbac.aggregate adds RingRift's custom resources to the Kubernetes roles admin, edit and view. Only
   # cluster administrators manage WorkQueues.
   aggregate: true

@@ -38,7 +38,7 @@ mod submit;
 mod tasks;
 mod top;
 mod tournament;
-mod training;
+pub(crate) mod training;
 mod ui;
 mod wait;
 mod why;

@@ -13,7 +13,9 @@ use tokio::net::TcpStream;
 use crate::output::Failure;
 
 /// Longer than a leader election, so that one command outlives one.
-const CALL_TIMEOUT: Duration = Duration::from_secs(15);
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(15);
+/// Tries of a request through a forwarded port, which closes for a moment with each voter that restarts.
+pub(crate) const TUNNEL_ROUNDS: usize = 30;
 
 /// Known agents that are asked when those of the flags do not reply.
 const PEERS_MAX: usize = 4;

@@ -1,6 +1,6 @@
 //! `kubectl ringrift`: this program under the name `kubectl-ringrift`.
 //!
-//! It asks kubectl for the Service of the agents and for its Secret, and forwards a port to it. `job/sweep/13` stands for task 13
+//! It asks kubectl for the Service of the agents and for its Secret or a token of the namespace, and forwards a port to it. `job/sweep/13` stands for task 13
 //! of the object `sweep`.
 
 use std::ffi::OsString;
@@ -9,17 +9,20 @@ use std::path::Path;
 use clap::FromArgMatches as _;
 
 use crate::commands::doctor::{self, Doctor};
+use crate::commands::training::Training;
 use crate::commands::{Args, Command, help};
 use crate::connection::{Connection, DEFAULT_AGENT};
-use crate::kubernetes::{Kubectl, Tunnel};
+use crate::kubernetes::Kubectl;
+use crate::kubernetes::login::Login;
+use crate::kubernetes::tunnel::Tunnel;
 use crate::output::Failure;
 
 const PROGRAM: &str = "kubectl-ringrift";
-/// The label of the agents' Service, and its annotation with the name of the Secret.
+/// The label of the agents' Service, and its annotations: the name of the Secret and, with self-service, those of the voters.
 const SERVICE_LABEL: &str = "ringrift.dev/cluster-name";
-const SERVICES: &str = r#"jsonpath={range .items[*]}{.metadata.name} {.metadata.annotations.ringrift\.dev/secret}{"\n"}{end}"#;
+const SERVICES: &str = r#"jsonpath={range .items[*]}{.metadata.name} {.metadata.annotations.ringrift\.dev/secret} {.metadata.annotations.ringrift\.dev/self-service-pods}{"\n"}{end}"#;
 /// The flags that are for kubectl, and the one that names the namespace of the installation.
-const FLAGS: [&str; 4] = ["--namespace", "--context", "--kubeconfig", INSTALLED_IN];
+const FLAGS: [&str; 5] = ["--namespace", "--context", "--kubeconfig", "--as", INSTALLED_IN];
 const INSTALLED_IN: &str = "--installed-in";
 /// Other namespaces are not searched, since any tenant could give a Service that label.
 const INSTALLED_IN_DEFAULT: &str = "ringrift";
@@ -34,9 +37,13 @@ const KINDS: [(&str, &str); 5] = [
 const HELP: &str = "As a plugin of kubectl:
   Name a run by its object: job/NAME, gauntlet/NAME, training/NAME and so on. Task 13 is job/NAME/13.
   Write a file in a directory of such a name as ./training/FILE.
-  -n, --namespace, --context and --kubeconfig go to kubectl.
+  -n, --namespace, --context, --kubeconfig and --as go to kubectl.
+  With self-service, uploads and lists are those of the namespace.
   `ui` forwards a port until you press Ctrl-C.
   --installed-in names the namespace of RingRift [default: ringrift].";
+
+/// The way to the agents.
+pub(crate) type Access = (Tunnel, Option<Login>);
 
 /// Whether this program was started as a plugin of kubectl.
 pub(crate) fn is_plugin(words: &[OsString]) -> bool {
@@ -46,12 +53,13 @@ pub(crate) fn is_plugin(words: &[OsString]) -> bool {
 }
 
 /// Reads the command line of the plugin, and connects it to the agents of the Kubernetes cluster.
-pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Tunnel>), Failure> {
+pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Access>), Failure> {
     let (mut flags, words) = split(words);
     let installation =
         flags.iter().position(|flag| flag.starts_with(INSTALLED_IN)).map(|at| flags.remove(at));
     let kubectl = Kubectl(flags);
     let own = words.iter().position(|word| word == "--").unwrap_or(words.len());
+    let names_object = words[..own].iter().any(|word| word.to_str().and_then(object).is_some());
     let words = words.into_iter().enumerate().map(|(at, word)| {
         match word.to_str().and_then(object).filter(|_| at < own) {
             Some((kind, name, task)) => {
@@ -66,6 +74,9 @@ pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Tunnel>), Fa
     match &mut args.command {
         Command::Submit(submit) => submit.kubectl = Some(kubectl.clone()),
         Command::Apply(apply) => apply.kubectl = Some(kubectl.clone()),
+        Command::Training(Training::Manifest(flags)) => {
+            flags.namespace = kubectl.namespace().map(str::to_owned).or(flags.namespace.take())
+        }
         _ => {}
     }
     if !args.command.needs_agent() || args.connection.agents != [DEFAULT_AGENT] {
@@ -80,19 +91,36 @@ pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Tunnel>), Fa
     {
         *installation = doctor::check_installation(namespace, |words| kubectl.ask(words));
     }
-    let tunnel = open(&kubectl, namespace, &mut args.connection);
+    let is_for_namespace = names_object && uploads_to_run(&args.command)
+        || uploads_for_object(&args.command, &kubectl);
+    let tunnel = open(&kubectl, namespace, is_for_namespace, &mut args.connection);
     if let (Err(failure), Command::Doctor(flags)) = (&tunnel, &args.command) {
         doctor::print_without_agents(flags, failure, args.json)?;
     }
     Ok((args, Some(tunnel?)))
 }
 
+/// Pods read only the uploads of their own namespace, so an administrator must make these for it too.
+fn uploads_for_object(command: &Command, kubectl: &Kubectl) -> bool {
+    match command {
+        Command::Apply(_) | Command::Training(Training::Manifest(_)) => true,
+        Command::Submit(submit) => submit.image.is_some(),
+        Command::Data(_) => kubectl.namespace().is_some(),
+        _ => false,
+    }
+}
+
+fn uploads_to_run(command: &Command) -> bool {
+    matches!(command, Command::Retry(_) | Command::Training(Training::Update(_)))
+}
+
 /// Points the connection at the agents of the installation in this namespace.
 fn open(
     kubectl: &Kubectl,
     namespace: &str,
+    is_for_namespace: bool,
     connection: &mut Connection,
-) -> Result<Tunnel, Failure> {
+) -> Result<Access, Failure> {
     let services = kubectl.ask(&[
         "get",
         "services",
@@ -102,7 +130,14 @@ fn open(
         SERVICE_LABEL,
         "--output",
         SERVICES,
-    ])?;
+    ]);
+    let services = services.map_err(|it| match it.message.contains("orbidden") {
+        true => Failure::failed(format!(
+            "{}; check {INSTALLED_IN}, or ask for the chart's selfService.enabled",
+            it.message
+        )),
+        false => it,
+    })?;
     let [service] = services.lines().collect::<Vec<_>>()[..] else {
         let count = services.lines().count();
         return Err(Failure::usage(format!(
@@ -110,24 +145,35 @@ fn open(
         )));
     };
     let mut parts = service.split_whitespace();
-    let name = parts.next().unwrap_or_default();
-    if let (Some(secret), None, None) = (parts.next(), &connection.token, &connection.token_file) {
-        let token = kubectl.ask(&[
-            "get",
-            "secret",
-            secret,
-            "--namespace",
-            namespace,
-            "--output=go-template={{.data.token | base64decode}}",
-        ]);
-        connection.token = Some(token.map_err(|it| {
-            Failure::failed(format!("{}; or give a token with --token-file", it.message))
-        })?);
+    let (name, secret) = (parts.next().unwrap_or_default(), parts.next());
+    // Forwarding to a Service needs the right to list all pods beside it.
+    let mut targets = Vec::from_iter(parts.map(|pod| format!("pod/{pod}")));
+    let (has_self_service, mut login) = (!targets.is_empty(), None);
+    if let (Some(secret), None, None) = (secret, &connection.token, &connection.token_file) {
+        let output = "--output=go-template={{.data.token | base64decode}}";
+        let read = || kubectl.ask(&["get", "secret", secret, "--namespace", namespace, output]);
+        match (!has_self_service || !is_for_namespace).then(read) {
+            Some(Ok(token)) => connection.token = Some(token),
+            Some(Err(it)) if !has_self_service => {
+                return Err(Failure::failed(format!(
+                    "{}; or give a token with --token-file",
+                    it.message
+                )));
+            }
+            // The voters do not choose the audience, or they could ask for the tokens of another installation.
+            Some(Err(_)) | None => {
+                login = Some(Login::new(kubectl, format!("ringrift:{namespace}/{name}"))?)
+            }
+        }
     }
-    let (tunnel, address) = kubectl.forward(namespace, name)?;
+    if !has_self_service {
+        targets.push(format!("service/{name}"));
+    }
+    let tunnel = Tunnel::open(kubectl, namespace, targets)?;
     // The secret and the peers of an agent on this machine belong to another cluster.
-    (connection.agents, connection.home, connection.xdg_state_home) = (vec![address], None, None);
-    Ok(tunnel)
+    (connection.agents, connection.home, connection.xdg_state_home) =
+        (vec![tunnel.address.clone()], None, None);
+    Ok((tunnel, login))
 }
 
 /// Takes the [`FLAGS`] out of a command line, each as `--flag=value`. The command of a task begins after `--`.

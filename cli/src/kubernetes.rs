@@ -1,51 +1,15 @@
 //! Calls of kubectl.
 
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::process::{Child, Command, Stdio};
+pub(crate) mod login;
+pub(crate) mod tunnel;
 
-use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::oneshot;
+use std::io::Write as _;
+use std::process::{Command, Stdio};
 
-use crate::output::{self, Failure};
+use crate::output::Failure;
 
 /// The id of an object's run, the time of its submission, and its sentence.
 const RUN: &str = "--output=jsonpath={.status.runId} {.status.startTime} {.status.message}";
-
-/// A forwarded port. It closes when this is dropped.
-pub(crate) struct Tunnel {
-    kubectl: Child,
-    /// Resolves when kubectl closes its output.
-    ended: oneshot::Receiver<()>,
-}
-
-impl Tunnel {
-    /// Keeps the port open for a browser, until a signal comes.
-    pub(crate) async fn hold(mut self) -> Result<(), Failure> {
-        let listen = |kind| {
-            signal(kind).map_err(|error| Failure::failed(format!("cannot await signals: {error}")))
-        };
-        let mut interrupt = listen(SignalKind::interrupt())?;
-        let mut terminate = listen(SignalKind::terminate())?;
-        output::note("forwarding the port of the web UI; press Ctrl-C to stop");
-        tokio::select! {
-            // Ctrl-C ends kubectl too.
-            biased;
-            _ = interrupt.recv() => Ok(()),
-            _ = terminate.recv() => Ok(()),
-            _ = &mut self.ended => Err(Failure::failed(
-                "kubectl has stopped forwarding the port; run this command again".to_owned(),
-            )),
-        }
-    }
-}
-
-impl Drop for Tunnel {
-    fn drop(&mut self) {
-        // Both fail only if kubectl has ended already.
-        let _ = self.kubectl.kill();
-        let _ = self.kubectl.wait();
-    }
-}
 
 /// The program kubectl, with the flags for all its calls.
 #[derive(Debug, Clone)]
@@ -94,43 +58,8 @@ impl Kubectl {
         }
     }
 
-    /// Returns the address on this machine too.
-    pub(crate) fn forward(
-        &self,
-        namespace: &str,
-        service: &str,
-    ) -> Result<(Tunnel, String), Failure> {
-        let mut command = self.command(&[
-            "port-forward",
-            "--namespace",
-            namespace,
-            &format!("service/{service}"),
-            ":http",
-        ]);
-        let started = command.stdout(Stdio::piped()).spawn();
-        let kubectl =
-            started.map_err(|error| Failure::failed(format!("cannot start kubectl: {error}")))?;
-        let (running, ended) = oneshot::channel();
-        let mut tunnel = Tunnel { kubectl, ended };
-        let mut lines = tunnel
-            .kubectl
-            .stdout
-            .take()
-            .into_iter()
-            .flat_map(|output| BufReader::new(output).lines())
-            .map_while(Result::ok);
-        // It prints `Forwarding from 127.0.0.1:40123 -> 8770`, and then a line for each connection.
-        let address =
-            lines.next().and_then(|line| Some(line.split_whitespace().nth(2)?.to_owned()));
-        std::thread::spawn(move || {
-            lines.for_each(drop);
-            drop(running);
-        });
-        let address = address.ok_or_else(|| {
-            Failure::failed(format!(
-                "kubectl cannot forward a port to the Service {service} in {namespace}"
-            ))
-        })?;
-        Ok((tunnel, address))
+    /// The namespace that the command line names.
+    pub(crate) fn namespace(&self) -> Option<&str> {
+        self.0.iter().rev().find_map(|flag| flag.strip_prefix("--namespace="))
     }
 }

@@ -25,7 +25,7 @@ fn main() -> ExitCode {
         let matches = commands::help::command().get_matches_from(words);
         Ok((commands::Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()), None))
     };
-    let (args, tunnel) = match parsed {
+    let (args, access) = match parsed {
         Ok(parsed) => parsed,
         Err(failure) => return output::fail(&failure.message, failure.exit),
     };
@@ -33,7 +33,7 @@ fn main() -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return output::fail(&format!("cannot start: {error}"), 1),
     };
-    match runtime.block_on(run(args, tunnel)) {
+    match runtime.block_on(run(args, access)) {
         Ok(code) => code,
         Err(failure) => output::fail(&failure.message, failure.exit),
     }
@@ -41,7 +41,7 @@ fn main() -> ExitCode {
 
 async fn run(
     args: commands::Args,
-    tunnel: Option<kubernetes::Tunnel>,
+    access: Option<kubectl::Access>,
 ) -> Result<ExitCode, output::Failure> {
     // A task may be unable to read the connection's settings, and needs none.
     if matches!(args.command, commands::Command::Checkpoint) {
@@ -50,7 +50,14 @@ async fn run(
     if args.command.needs_agent() {
         connection::await_start(&args.connection).await;
     }
-    let connection = connection::open(&args.connection)?;
+    let (tunnel, login) = access.unzip();
+    let mut connection = match login.flatten() {
+        Some(login) => login.client(&args.connection.agents).await?,
+        None => connection::open(&args.connection)?,
+    };
+    if tunnel.is_some() {
+        connection = connection.persisting(connection::TUNNEL_ROUNDS);
+    }
     let mut command = args.command;
     if let Some(id) = command.id_mut() {
         input::last::resolve(&connection, id).await?;

@@ -103,6 +103,10 @@ pub struct Settings {
     #[arg(long, env = "RINGRIFT_CLUSTER_NAME", value_name = "NAME", default_value = ringrift_spec::control::DEFAULT)]
     pub cluster_name: String,
 
+    /// Let the people of each namespace use its runs with service-account tokens of this audience, and isolate its blobs
+    #[arg(long, env = "RINGRIFT_SELF_SERVICE", value_name = "AUDIENCE")]
+    pub self_service: Option<String>,
+
     /// Action for an object whose run the agents have lost
     #[arg(
         long,
@@ -173,6 +177,14 @@ pub struct PoolSettings {
     /// Set the CPU and disk limits of its pods to what their tasks request
     #[arg(long, env = "RINGRIFT_RUNNERS_LIMITED")]
     pub runners_limited: bool,
+
+    /// PodTemplate in --namespace for such pools, unless their namespace names one
+    #[arg(long, env = "RINGRIFT_POD_TEMPLATE", value_name = "NAME")]
+    pub pod_template: Option<String>,
+
+    /// Labels that the pods of such a pool take from its objects, separated by commas
+    #[arg(long, env = "RINGRIFT_INHERITED_LABELS", value_name = "KEY", value_delimiter = ',')]
+    pub inherited_labels: Vec<String>,
 
     /// Resource name by which the pods of such a pool request GPUs
     #[arg(

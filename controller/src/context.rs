@@ -13,6 +13,7 @@ use tokio::sync::{Notify, watch};
 use crate::args::Settings;
 use crate::clock::Clock;
 use crate::metrics::Metrics;
+use crate::origin::Origins;
 
 /// Time between two questions whether the agents are there.
 const PROBE_PERIOD: Duration = Duration::from_secs(1);
@@ -71,6 +72,8 @@ pub(crate) struct Context {
     pub(crate) pool_has_work: Notify,
     /// The loop of the pools sends this in each round.
     pub(crate) reports: watch::Sender<Arc<PoolReports>>,
+    /// It sends this too; `None` before the pods have been listed.
+    pub(crate) origins: watch::Sender<Option<Origins>>,
     /// Held while a large object is in memory whole.
     pub(crate) large_object: tokio::sync::Mutex<()>,
 }

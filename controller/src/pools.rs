@@ -12,6 +12,7 @@ mod plan;
 mod preparation;
 mod rota;
 mod seen;
+mod template;
 #[cfg(test)]
 mod tests;
 mod trouble;
@@ -32,6 +33,7 @@ use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
 use ringrift_spec::resources::pool::runner;
 use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacles, Pools, RunnerImages};
+use ringrift_wire::tenancy::Set;
 use seen::{SeenDeployment, SeenPod};
 use tokio::sync::Semaphore;
 use tracing::{debug, warn};
@@ -39,6 +41,7 @@ use trouble::Trouble;
 
 use crate::agents_error;
 use crate::context::{Context, PoolReport, PoolReports};
+use crate::origin::{Origin, Origins};
 use crate::server::{self, in_time, name_of, namespace_of};
 
 /// Time between two rounds, unless a run is submitted.
@@ -113,7 +116,9 @@ impl Keeper<'_> {
     }
 
     async fn round(&mut self) {
-        let (Pools { cluster_id, pools: mut loads }, outage) =
+        let mut pods = self.pods_by_pool();
+        self.context.origins.send_replace(Some(origins(&pods)));
+        let (Pools { cluster_id, pools: mut loads, self_service }, outage) =
             match self.context.agents.put("/pools", &self.obstacles).await {
                 Ok(pools) => (pools, None),
                 Err(error) if self.context.outage.is_brief(self.context.clock.monotonic()) => {
@@ -132,13 +137,13 @@ impl Keeper<'_> {
                 && pool.metadata.deletion_timestamp.is_none()
         });
         // Without keys a runner ends after its start, and its pool shows that. Pools must still shrink.
-        if !pools.is_empty()
+        if (!pools.is_empty() || self_service || self.context.settings.self_service.is_some())
             && outage.is_none()
             && let Err(error) = self.tell_keys(&cluster_id).await
         {
             warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
         }
-        let mut pods = self.pods_by_pool();
+        self.end_drains(&loads, &pods).await;
         let images = wanted_images(&loads, &pods);
         if !images.images.is_empty()
             && let Err(error) =
@@ -196,6 +201,28 @@ impl Keeper<'_> {
         }
     }
 
+    /// Ends the drains of runners whose pods have gone.
+    async fn end_drains(
+        &self,
+        loads: &BTreeMap<String, PoolLoad>,
+        pods: &BTreeMap<String, Vec<Arc<SeenPod>>>,
+    ) {
+        for (pool, load) in loads.iter().filter(|(_, load)| !load.drained.is_empty()) {
+            let present = runners(pool, pods.get(pool).map_or(&[], Vec::as_slice));
+            for node in load
+                .drained
+                .iter()
+                .filter(|it| !present.contains_key(*it) && !load.runners.contains_key(*it))
+            {
+                if let Err(error) =
+                    self.context.agents.delete::<_, Set>(&format!("/nodes/{node}/drain"), &()).await
+                {
+                    return debug!(node, %error, "cannot end the drain of a runner");
+                }
+            }
+        }
+    }
+
     /// The obstacles that the agents have just been told, and the recent kills.
     fn reports(&self, pods: &BTreeMap<String, Vec<Arc<SeenPod>>>) -> PoolReports {
         let mut reports = PoolReports::new();
@@ -243,6 +270,7 @@ impl Keeper<'_> {
         let mut request = axum::http::Request::new(Vec::new());
         *request.uri_mut() = axum::http::Uri::from_static("/openid/v1/jwks");
         let keys: PodKeys = in_time(self.context.kube.request(request)).await?;
+        let keys = PodKeys { user_audience: self.context.settings.self_service.clone(), ..keys };
         self.context.agents.put::<_, PodKeys>("/pools/keys", &keys).await?;
         self.keys_told = Some((cluster_id.to_owned(), now));
         Ok(())
@@ -254,6 +282,18 @@ fn full_name(pool: &RunnerPool) -> String {
     format!("{}:{}", namespace_of(&pool.metadata), name_of(&pool.metadata))
 }
 
+fn runners(pool: &str, pods: &[Arc<SeenPod>]) -> BTreeMap<String, Arc<Origin>> {
+    pods.iter()
+        .filter_map(|pod| {
+            Some((runner(pool, name_of(&pod.metadata))?.to_string(), pod.origin.clone()))
+        })
+        .collect()
+}
+
+fn origins(pods: &BTreeMap<String, Vec<Arc<SeenPod>>>) -> Origins {
+    pods.iter().map(|(pool, pods)| (pool.clone(), runners(pool, pods))).collect()
+}
+
 /// The images that the agents ask for, as far as the pods' statuses have them.
 fn wanted_images(
     loads: &BTreeMap<String, PoolLoad>,
@@ -261,9 +301,9 @@ fn wanted_images(
 ) -> RunnerImages {
     let mut images = BTreeMap::new();
     for (pool, load) in loads.iter().filter(|(_, load)| !load.without_image.is_empty()) {
-        let known = pods.get(pool).into_iter().flatten().filter_map(|pod| {
-            Some((runner(pool, name_of(&pod.metadata))?.to_string(), pod.image.clone()?))
-        });
+        let present = runners(pool, pods.get(pool).map_or(&[], Vec::as_slice));
+        let known =
+            present.into_iter().filter_map(|(node, origin)| Some((node, origin.image.clone()?)));
         images.extend(known.filter(|(node, _)| load.without_image.contains(node)));
     }
     RunnerImages { images }

@@ -10,8 +10,9 @@
 //!
 //! [`release`] is the way back: what a deleted object needs before it may go. [`orphans`] finds runs whose object went without it.
 //!
-//! Progress is polled in [`turns`], and [`news`] does not wait for a turn. An ended object is not looked at any more.
+//! Progress is polled in [`turns`], and [`news`] does not wait for a turn. An ended object is looked at only after an edit.
 
+mod accounts;
 mod apply;
 mod build;
 mod cached;
@@ -22,6 +23,7 @@ mod digest;
 mod events;
 mod extension;
 mod finding;
+mod freshness;
 mod kind;
 mod news;
 mod orphans;
@@ -37,9 +39,9 @@ mod turns;
 use std::sync::Arc;
 use std::time::Duration;
 
+use accounts::Accounts;
 use cached::Cached;
 use claim::Claim;
-use events::Events;
 use finding::Finding;
 use futures::StreamExt as _;
 pub(crate) use kind::Kind;
@@ -70,7 +72,7 @@ const LOOKS_MAX: u16 = 16;
 /// The memory that the looks at all objects share.
 pub(crate) struct Runs {
     context: Arc<Context>,
-    events: Events,
+    accounts: Accounts,
     turns: Turns,
     retries: Retries,
     releases: Retries,
@@ -79,9 +81,8 @@ pub(crate) struct Runs {
 
 impl Runs {
     pub(crate) fn new(context: Arc<Context>) -> Self {
-        let events = Events::new(context.kube.clone(), &context.identity);
-        let (turns, retries, releases, told) = Default::default();
-        Self { context, events, turns, retries, releases, told }
+        let (accounts, turns, retries, releases, told) = Default::default();
+        Self { context, accounts, turns, retries, releases, told }
     }
 }
 
@@ -168,6 +169,9 @@ async fn attend<K: Kind>(Cached(object): &Cached<K>, runs: &Runs) -> Result<Acti
     if end.is_some() || !is_live(metadata) || matches!(claim, Claim::Theirs(_)) {
         runs.turns.forget(&run_id);
     }
+    if matches!(claim, Claim::Ours(_)) && is_live(metadata) {
+        runs.accounts.provide(server::namespace_of(metadata), context).await;
+    }
     match (&object.0, &claim, end) {
         (Ok(readable), _, _) if is_of_others(readable) => return Ok(Action::await_change()),
         (_, Claim::Theirs(controller), _) => {
@@ -179,6 +183,9 @@ async fn attend<K: Kind>(Cached(object): &Cached<K>, runs: &Runs) -> Result<Acti
         }
         _ if !is_live(metadata) => {}
         (Err(invalid), _, _) => status::tell_malformed::<K>(runs, metadata, &invalid.error).await?,
+        (Ok(readable), _, Some(_)) if status::is_behind(readable) => {
+            status::observe_edit(readable, runs).await?
+        }
         (Ok(readable), _, Some(false)) if K::IS_LOOP => {
             release::pause::<K>(metadata, context).await?;
             return expire(readable, false, context).await;
@@ -325,7 +332,7 @@ async fn progress<K: Kind>(
     };
     match object.status().zip(has_begun).and_then(exceeded) {
         Some(message) => Err(StageError::Fails(Reason::DeadlineExceeded, message)),
-        None => Ok(Progress::Applied(Box::new(applied?))),
+        None => Ok(Progress::Applied(Box::new(freshness::with_images(applied?, context).await))),
     }
 }
 

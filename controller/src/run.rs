@@ -200,6 +200,7 @@ async fn run_with_token(settings: &Settings, identity: String) -> Result<End, Ru
         outage: Outage::default(),
         pool_has_work: Notify::new(),
         reports: watch::Sender::default(),
+        origins: watch::Sender::default(),
         large_object: tokio::sync::Mutex::default(),
     };
     let outcome = tokio::select! {

@@ -51,7 +51,13 @@ impl<'a> Summing<'a> {
         self.add(type_, Some(holds), reason.to_string(), String::new());
     }
 
-    fn add(&mut self, type_: ConditionType, holds: Option<bool>, reason: String, message: String) {
+    pub(crate) fn add(
+        &mut self,
+        type_: ConditionType,
+        holds: Option<bool>,
+        reason: String,
+        message: String,
+    ) {
         let status = holds.map_or("Unknown", |holds| if holds { "True" } else { "False" });
         let earlier = condition(self.before, type_).filter(|earlier| earlier.status == status);
         self.summary.conditions.push(Condition {

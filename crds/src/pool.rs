@@ -134,6 +134,10 @@ pub struct RunnerPoolSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253), regex(pattern = NAME))]
     pub kueue_queue_name: Option<String>,
+    /// Labels of the pods, such as a cost centre.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "labels")]
+    pub pod_labels: BTreeMap<String, String>,
     /// A PodTemplate in this namespace, for volumes and other pod settings. Its container `runner` is the
     /// base of the runner container.
     #[serde(default, skip_serializing_if = "Option::is_none")]

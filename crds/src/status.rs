@@ -100,6 +100,7 @@ pub struct Status {
     pub verdict: Option<String>,
     /// The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
     /// smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
+    /// `image` has the images that the pods have run, with their digests, except in an Optimization.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 1_024))]
     pub results: BTreeMap<String, String>,

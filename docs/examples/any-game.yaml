@@ -25,3 +25,4 @@ spec:
               leads = [a % first - b % second for a, b in (throws, throws[::-1])]
               games = [{"score": "win" if lead > 0 else "loss" if lead < 0 else "draw"} for lead in leads]
               print(json.dumps({"id": task["id"], "result": {"games": games}}), flush=True)
+  resources: {cpu: 500m, memory: 256Mi}

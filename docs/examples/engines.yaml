@@ -22,3 +22,4 @@ spec:
     - {name: nodes-200, engineName: stockfish, limit: {nodes: 200}}
   test: {pairsMin: 12, pairsMax: 60, elo0: 0, elo1: "299.5", falsePromotion: 5%}
   parallelism: 3
+  resources: {cpu: 500m, memory: 256Mi}

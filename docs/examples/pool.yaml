@@ -48,4 +48,5 @@ spec:
     # With an image and no pool, the controller makes the pool.
     image: docker.io/library/python:3.13-slim
     command: [python3, -c, 'print("the sweep is complete")']
+  resources: {cpu: 100m, memory: 128Mi}
   ttlSecondsAfterSucceeded: 86400

@@ -21,3 +21,4 @@ spec:
             task = json.loads(line)
             result = dict(square=task["payload"]["index"] ** 2)
             print(json.dumps(dict(id=task["id"], result=result)), flush=True)
+  resources: {cpu: 500m, memory: 256Mi}

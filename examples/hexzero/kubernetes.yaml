@@ -17,7 +17,8 @@ spec:
   train:
     command: [/bin/hexzero, train]
     # With resources of its own, such as a GPU, the trainer has pods of its own.
-    resources: {memory: 512Mi}
+    resources: {cpu: 500m, memory: 512Mi}
+  resources: {cpu: 500m, memory: 256Mi}
   learning: {reuseMilli: 5000, restartAfter: 10}
   gate:
     limit: {nodes: 32}

@@ -70,6 +70,7 @@ impl Bench {
             is_awaited: false,
             interruption: Default::default(),
             hidden: Vec::new(),
+            echo: None,
             retry_on: [].into(),
             timeout: TIMEOUT,
             begun: since_boot(),

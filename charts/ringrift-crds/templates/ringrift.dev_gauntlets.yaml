@@ -504,7 +504,7 @@ spec:
                           pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                           type: string
                         value:
-                          description: Its value.
+                          description: Its value. `$(NAME)` is not expanded.
                           maxLength: 32768
                           nullable: true
                           pattern: ^[^\x00]*$
@@ -1378,6 +1378,7 @@ spec:
                 description: |-
                   The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
                   smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
+                  `image` has the images that the pods have run, with their digests, except in an Optimization.
                 maxProperties: 1024
                 type: object
               runId:

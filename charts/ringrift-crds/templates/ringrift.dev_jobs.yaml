@@ -137,7 +137,7 @@ spec:
                       pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                       type: string
                     value:
-                      description: Its value.
+                      description: Its value. `$(NAME)` is not expanded.
                       maxLength: 32768
                       nullable: true
                       pattern: ^[^\x00]*$
@@ -424,8 +424,8 @@ spec:
                 properties:
                   command:
                     description: >-
-                      Program and arguments; no shell unless you write one. The entry point of the
-                      image is not used.
+                      Program and arguments; no shell unless you write one, and `$(NAME)` is not
+                      expanded. The entry point of the image is not used.
                     items:
                       maxLength: 32768
                       pattern: ^[^\x00]*$
@@ -448,6 +448,7 @@ spec:
                       maxProperties: 256
                       type: object
                     maxItems: 100000
+                    minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
                   eachBlobs:
@@ -475,7 +476,7 @@ spec:
                           pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                           type: string
                         value:
-                          description: Its value.
+                          description: Its value. `$(NAME)` is not expanded.
                           maxLength: 32768
                           nullable: true
                           pattern: ^[^\x00]*$
@@ -958,6 +959,7 @@ spec:
                 description: |-
                   The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
                   smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
+                  `image` has the images that the pods have run, with their digests, except in an Optimization.
                 maxProperties: 1024
                 type: object
               runId:

@@ -113,6 +113,13 @@ spec:
                   `status.runId`. It may change at any time.
                 nullable: true
                 type: boolean
+              exactSettings:
+                description: |-
+                  A JSON object, as text, with the settings that Kubernetes would alter, such as `1.0` and `null`. An entry
+                  counts while `settings` agrees with it. `training manifest` writes it.
+                maxLength: 262144
+                nullable: true
+                type: string
               gate:
                 description: >-
                   The test of a candidate. Without it, each model becomes the champion and none
@@ -293,7 +300,7 @@ spec:
                               pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                               type: string
                             value:
-                              description: Its value.
+                              description: Its value. `$(NAME)` is not expanded.
                               maxLength: 32768
                               nullable: true
                               pattern: ^[^\x00]*$
@@ -735,7 +742,7 @@ spec:
                           pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                           type: string
                         value:
-                          description: Its value.
+                          description: Its value. `$(NAME)` is not expanded.
                           maxLength: 32768
                           nullable: true
                           pattern: ^[^\x00]*$
@@ -833,6 +840,13 @@ spec:
                     maxItems: 10000
                     type: array
                     x-kubernetes-list-type: atomic
+                  maxAttempts:
+                    description: Attempts of that program; 3 by default.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    nullable: true
+                    type: integer
                   model:
                     description: The digest of a file or directory from `ringrift data put`.
                     maxLength: 71
@@ -849,6 +863,13 @@ spec:
                       first generation.
                     format: int64
                     maximum: 1099511627776
+                    minimum: 1
+                    nullable: true
+                    type: integer
+                  taskTimeoutSeconds:
+                    description: Seconds that one attempt may take. The default is 31 days, the maximum.
+                    format: int32
+                    maximum: 2678400
                     minimum: 1
                     nullable: true
                     type: integer
@@ -966,6 +987,23 @@ spec:
                 minimum: 1
                 nullable: true
                 type: integer
+              placement:
+                description: The nodes that may run the programs.
+                nullable: true
+                properties:
+                  nodeLabels:
+                    additionalProperties:
+                      maxLength: 128
+                      type: string
+                    description: "Labels that a node must have: those of Kubernetes for pods, and those of `--label` for agents."
+                    maxProperties: 32
+                    type: object
+                    x-kubernetes-validations:
+                    - message: nodeLabels must have at most 128 bytes in one word
+                      rule: self.all(label, size(bytes(label)) <= 128 && size(bytes(self[label])) <= 128)
+                required:
+                - nodeLabels
+                type: object
               play:
                 description: The self-play program, which produces one shard.
                 properties:
@@ -998,7 +1036,7 @@ spec:
                           pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                           type: string
                         value:
-                          description: Its value.
+                          description: Its value. `$(NAME)` is not expanded.
                           maxLength: 32768
                           nullable: true
                           pattern: ^[^\x00]*$
@@ -1462,7 +1500,7 @@ spec:
                           pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                           type: string
                         value:
-                          description: Its value.
+                          description: Its value. `$(NAME)` is not expanded.
                           maxLength: 32768
                           nullable: true
                           pattern: ^[^\x00]*$
@@ -1550,6 +1588,23 @@ spec:
                     description: Whether the process stays, and reads its tasks as lines of JSON.
                     nullable: true
                     type: boolean
+                  placement:
+                    description: The nodes that may run it. By default they are those of the other programs.
+                    nullable: true
+                    properties:
+                      nodeLabels:
+                        additionalProperties:
+                          maxLength: 128
+                          type: string
+                        description: "Labels that a node must have: those of Kubernetes for pods, and those of `--label` for agents."
+                        maxProperties: 32
+                        type: object
+                        x-kubernetes-validations:
+                        - message: nodeLabels must have at most 128 bytes in one word
+                          rule: self.all(label, size(bytes(label)) <= 128 && size(bytes(self[label])) <= 128)
+                    required:
+                    - nodeLabels
+                    type: object
                   resources:
                     description: Resources that it reserves. By default they are those of the other programs.
                     nullable: true
@@ -1741,6 +1796,10 @@ spec:
               rule: "!has(self.react) || !has(self.react.pace) && !has(self.react.rollback) || !has(self.rating) || !has(self.rating.back) || size(self.rating.back) > 0"
             - message: workingDir must be left out with upload, and setup without it
               rule: "has(self.upload) ? !has(self.workingDir) : !has(self.setup)"
+            - message: "a pool decides about placement: leave that out, or runnerPoolName"
+              rule: >-
+                (!has(self.runnerPoolName) || !has(self.placement)) &&
+                (!has(self.runnerPoolName) && !has(self.train.runnerPoolName) || !has(self.train.placement))
             - message: rating.baselines need a gate, whose mode may be None
               rule: >-
                 has(self.gate) || !has(self.rating) || !has(self.rating.baselines) ||
@@ -1987,6 +2046,7 @@ spec:
                 description: |-
                   The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
                   smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
+                  `image` has the images that the pods have run, with their digests, except in an Optimization.
                 maxProperties: 1024
                 type: object
               runId:

@@ -24,7 +24,8 @@ voters:
   tolerations: [{ key: dedicated, operator: Equal, value: queue, effect: NoSchedule }]
 store: { url: "s3://bucket/lab", existingSecret: our-keys, backupEvery: 1h, backupsKept: 48, restore: true, backup: ringrift-1f2e3d4c }
 persistence: { type: volumeClaim, size: 20Gi, storageClassName: fast }
-runners: { defaultImage: "registry.example.com/team/base:1", max: 8, idleSeconds: 0, limited: true, gpuResource: amd.com/gpu }
+runners: { defaultImage: "registry.example.com/team/base:1", max: 8, idleSeconds: 0, limited: true, gpuResource: amd.com/gpu, podTemplateName: base, inheritedLabels: [team] }
+selfService: { enabled: true, groups: [researchers] }
 agents:
   enabled: true
   runtimeClassName: nvidia

@@ -78,7 +78,7 @@ spec:
                       pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                       type: string
                     value:
-                      description: Its value.
+                      description: Its value. `$(NAME)` is not expanded.
                       maxLength: 32768
                       nullable: true
                       pattern: ^[^\x00]*$
@@ -203,6 +203,13 @@ spec:
                   maxLength: 128
                   type: string
                 description: Labels that the nodes must have.
+                maxProperties: 32
+                type: object
+              podLabels:
+                additionalProperties:
+                  maxLength: 128
+                  type: string
+                description: Labels of the pods, such as a cost centre.
                 maxProperties: 32
                 type: object
               podTemplateName:

@@ -328,3 +328,12 @@ annotations:
   helm.sh/hook-weight: {{ .weight | quote }}
   helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
+
+{{/* The pods that tenants may reach, with blanks between them; empty without self-service. */}}
+{{- define "ringrift.selfServicePods" -}}
+{{- if (default dict .Values.selfService).enabled }}
+{{- range $index := until (int (add .Values.voters.replicas .Values.voters.spares)) }}
+{{- if $index }} {{ end }}{{ include "ringrift.fullname" $ }}-voter-{{ $index }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -13,14 +13,14 @@ spec:
   matchConstraints:
     resourceRules:
       - { apiGroups: [apps], apiVersions: [v1], resources: [deployments], operations: [CREATE, UPDATE] }
-      - { apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [UPDATE] }
+      - { apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [UPDATE, DELETE] }
   matchConditions:
     - name: controller
       expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "ringrift.controllerAccount" . }}'
   validations:
     - expression: "[object, oldObject].all(it, it == null || has(it.metadata.labels) && 'ringrift.dev/pool' in it.metadata.labels)"
       message: RingRift's controller may change only the Deployments and pods of its pools
-    - expression: request.resource.resource != 'pods' || object.spec == oldObject.spec
+    - expression: request.resource.resource != 'pods' || object == null || object.spec == oldObject.spec
       message: RingRift's controller may not change the spec of a pod
     - expression: "!request.namespace.startsWith('kube-')"
       message: a RunnerPool may not be in a namespace of Kubernetes itself

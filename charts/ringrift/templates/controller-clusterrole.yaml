@@ -30,10 +30,21 @@ rules:
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [list, watch, create, patch]
-  # Patch marks the busy pods of a pool, so that idle ones go first.
+  # Patch marks the busy pods of a pool, so that idle ones go first. Delete replaces outdated ones.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [list, watch, patch]
+    verbs: [list, watch, patch, delete]
+  {{- if ne (toString .Values.rbac.readSources) "false" }}
+  # Their metadata tells whether a running pod still has their values.
+  - apiGroups: [""]
+    resources: [configmaps, secrets]
+    verbs: [get]
+  {{- end }}
+  {{- if include "ringrift.selfServicePods" . }}
+  - apiGroups: [""]
+    resources: [serviceaccounts]
+    verbs: [get, create]
+  {{- end }}
   - apiGroups: [""]
     resources: [podtemplates]
     verbs: [get]

@@ -54,6 +54,15 @@ spec:
             {{- range .Values.runners.tolerations }}
             - {{ printf "--runner-toleration=%s" (toJson .) | quote }}
             {{- end }}
+            {{- with .Values.runners.podTemplateName }}
+            - --pod-template={{ . }}
+            {{- end }}
+            {{- with .Values.runners.inheritedLabels }}
+            - --inherited-labels={{ join "," . }}
+            {{- end }}
+            {{- if include "ringrift.selfServicePods" . }}
+            - --self-service=ringrift:{{ .Release.Namespace }}/{{ include "ringrift.fullname" . }}
+            {{- end }}
             - --gpu-resource={{ .Values.runners.gpuResource }}
             - --lease={{ include "ringrift.lease" . }}
             - --listen=[::]:8080

@@ -14,7 +14,7 @@ rules:
   - apiGroups: [ringrift.dev]
     resources: [workqueues/status]
     verbs: [patch]
-  # A WorkQueue admits namespaces by their labels.
+  # A WorkQueue admits namespaces by their labels, and an annotation names their PodTemplate.
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [get]

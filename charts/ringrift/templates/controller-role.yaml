@@ -16,4 +16,10 @@ rules:
     resources: [leases]
     resourceNames: [{{ include "ringrift.lease" . }}]
     verbs: [get, update]
+  {{- with .Values.runners.podTemplateName }}
+  - apiGroups: [""]
+    resources: [podtemplates]
+    resourceNames: [{{ quote . }}]
+    verbs: [get]
+  {{- end }}
 {{- end }}

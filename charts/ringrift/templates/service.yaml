@@ -10,6 +10,9 @@ metadata:
   {{- if not .Values.auth.insecureNoToken }}
   annotations:
     ringrift.dev/secret: {{ include "ringrift.secret" . }}
+    {{- with include "ringrift.selfServicePods" . }}
+    ringrift.dev/self-service-pods: {{ . }}
+    {{- end }}
   {{- end }}
 spec:
   selector:

@@ -34,4 +34,11 @@ rules:
   - apiGroups: [""]
     resources: [podtemplates]
     verbs: [get, list, watch]
+  {{- if include "ringrift.selfServicePods" . }}
+  # The role edit has this right for all accounts.
+  - apiGroups: [""]
+    resources: [serviceaccounts/token]
+    resourceNames: [ringrift-view]
+    verbs: [create]
+  {{- end }}
 {{- end }}

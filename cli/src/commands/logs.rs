@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use ringrift_client::{Client, ClientError};
 use ringrift_core::run::tasks::in_one_line;
+use ringrift_core::training::Stage;
 use ringrift_wire::problem::Code;
-use ringrift_wire::run::LedgerPage;
+use ringrift_wire::run::{LedgerPage, Phase, RunKind, RunList, RunStatus};
 use ringrift_wire::task::{Task, TaskPage, TaskStatus};
 use ringrift_wire::work::{History, ItemStatus, OutputStream, WorkItem};
 use serde::Serialize;
@@ -32,9 +33,9 @@ const WAS_CUT: &str = "its node cut it at the size limit of a log";
 const DOWNLOAD_FAILED: &str = "its download failed";
 
 /// Print the output of a task, of all tasks or pairs of a run, or of a work item.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Logs {
-    /// Id of a task (`RUN/INDEX`), of a run, or of a work item (`w42`).
+    /// Id of a task (`RUN/INDEX`), of a run, or of a work item (`w42`). A Training shows its failed or current step.
     pub(crate) id: String,
     /// Keep printing new output until the task has ended. That of its setup goes to standard error.
     #[arg(short, long, conflicts_with = "json")]
@@ -102,6 +103,9 @@ pub(crate) async fn run(client: &Client, args: &Logs, json: bool) -> Result<Exit
     let work_id = args.id.as_str();
     if !is_work_id(work_id) && !work_id.contains('/') {
         let status = client.run(work_id).await?;
+        if matches!(status.kind, RunKind::Training | RunKind::Optimization) {
+            return Box::pin(run(client, &of_step(client, args).await?, json)).await;
+        }
         if status.kind.has_games() || status.total > 1 || args.failed {
             return of_run(client, args, status.kind.has_games(), json).await;
         }
@@ -139,6 +143,32 @@ pub(crate) async fn run(client: &Client, args: &Logs, json: bool) -> Result<Exit
         output::note(&format!("{work_id} has failed: {}", in_one_line(&error)));
     }
     args.outcome(log::is_cut(&bytes).then_some(WAS_CUT))
+}
+
+/// The same flags for the step of a Training or an Optimization that most needs a look.
+async fn of_step(client: &Client, args: &Logs) -> Result<Logs, Failure> {
+    let (list, prefix) =
+        (client.get::<RunList>(&format!("/runs?limit={PAGE}")).await?, format!("{}.g", args.id));
+    let steps = list.runs.into_iter().rev().filter(|it| it.run_id.starts_with(&prefix));
+    let rank = |it: &RunStatus| {
+        let has_failed = it.phase == Phase::Failed || it.phase == Phase::Active && it.failed > 0;
+        (has_failed, it.running > 0, it.running + it.done > 0, Stage::Train.is_of(&it.run_id))
+    };
+    let step = steps.max_by_key(rank).ok_or_else(|| {
+        Failure::failed(format!("{0} has no recent step; `ringrift why {0}` says why", args.id))
+    })?;
+    output::note(&format!("{}: {}", step.run_id, step.message));
+    let has_many = step.total > 1 || step.kind.has_games();
+    let mut chosen =
+        Logs { failed: args.failed || rank(&step).0 && has_many, id: step.run_id, ..args.clone() };
+    if args.follow && has_many {
+        let path = format!("/runs/{}/tasks?limit=1&status=running", chosen.id);
+        match client.get::<TaskPage>(&path).await.ok().and_then(|mut it| it.tasks.pop()) {
+            Some(running) if !chosen.failed => chosen.id = running.task,
+            Some(_) | None => chosen.follow = false,
+        }
+    }
+    Ok(chosen)
 }
 
 async fn item(client: &Client, id: &str) -> Result<WorkItem, ClientError> {

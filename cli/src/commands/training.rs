@@ -3,6 +3,7 @@
 mod assignment;
 mod compare;
 mod curves;
+mod manifest;
 mod metrics;
 mod python;
 mod source;
@@ -44,13 +45,7 @@ pub(crate) enum Training {
     /// Upload the directory of a file, and print its Training as an object for `kubectl apply`.
     ///
     /// Apply it within ten minutes, after which unused uploads are deleted.
-    Manifest {
-        #[command(flatten)]
-        new: Box<start::NewTraining>,
-        /// The image of its pods.
-        #[arg(long)]
-        image: String,
-    },
+    Manifest(Box<manifest::ManifestFlags>),
     /// Change settings, sizes, resources or code from the next generation on, and retry failed runs.
     Update(Box<update::UpdateFlags>),
     /// Print or export the numbers that each generation has reported. --json prints a line for each generation.
@@ -220,9 +215,7 @@ pub(crate) async fn run(
     let (id, action) = match command {
         Training::Try(flags) => return python::try_file(*flags),
         Training::Start { new, wait } => return start::run(client, &new, wait, json).await,
-        Training::Manifest { new, image } => {
-            return start::manifest(client, &new, &image, json).await;
-        }
+        Training::Manifest(flags) => return manifest::run(client, &flags, json).await,
         Training::Update(flags) => return update::run(client, *flags, json).await,
         Training::Metrics(flags) => return metrics::run(client, flags, json).await,
         Training::Spec { id, revision } => return show_spec(client, &id, revision, json).await,

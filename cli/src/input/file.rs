@@ -263,10 +263,12 @@ spec: {template: {command: [train]}, maxAttempts: 2, queueName: research}
     fn the_examples_of_the_first_release_mean_the_same_as_the_current_ones() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         for name in ["job.yaml", "gauntlet.yaml", "tournament.yaml"] {
-            let [old, new] = ["tests/support/examples-0", "examples"].map(|directory| {
+            let [mut old, new] = ["tests/support/examples-0", "examples"].map(|directory| {
                 let text = std::fs::read_to_string(root.join(directory).join(name)).unwrap();
                 RunFile::parse(&text.replace("/bin/ringrift", "ringrift")).unwrap()
             });
+            // Only the current ones request resources.
+            old.spec.resources_mut().clone_from(new.spec.resources());
             assert_eq!((old.run_id, old.queue, old.spec), (new.run_id, new.queue, new.spec));
             assert!(new.spelling.deprecated.is_empty());
         }

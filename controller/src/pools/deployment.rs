@@ -14,8 +14,9 @@ use ringrift_wire::pool::audience;
 use serde_json::{Value, json};
 
 use super::full_name;
-use super::trouble::{CONTAINER, Trouble};
+use super::trouble::Trouble;
 use crate::args::{PodDefaults, RunnerUser};
+use crate::origin::CONTAINER;
 use crate::server::name_of;
 
 /// The label of Deployments and pods, with the name of their pool.
@@ -108,7 +109,9 @@ pub(super) fn build(
     runner: &RunnerSetup<'_>,
     replicas: u32,
 ) -> (Value, Digests) {
-    let inputs = inputs(pool, base.as_ref(), runner);
+    // A new default of the platform waits until the pool is idle.
+    let inputs =
+        inputs(pool, base.as_ref().filter(|_| pool.spec.pod_template_name.is_some()), runner);
     let selector = json!({ LABEL: name_of(&pool.metadata) });
     let mut labels = json!({ "app.kubernetes.io/name": "ringrift-runner", "app.kubernetes.io/managed-by": "ringrift-controller" });
     merge(&mut labels, selector.clone());
@@ -127,6 +130,7 @@ pub(super) fn build(
     }
     merge(&mut template, json!(base));
     add_shared_memory(&mut template["spec"]);
+    merge(&mut template, json!({ "metadata": { "labels": pool.spec.pod_labels } }));
     merge(&mut template, json!({ "metadata": { "labels": labels } }));
     merge(&mut labels, json!({ KUEUE_QUEUE: pool.spec.kueue_queue_name }));
     // The old pods go first, since the new ones need their GPUs. `Recreate` would wait for ever for a pod on a dead node.

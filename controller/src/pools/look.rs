@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use k8s_openapi::api::core::v1::{PodTemplate, PodTemplateSpec};
 use kube::api::{Api, Patch, PatchParams};
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::Reason;
@@ -16,7 +15,7 @@ use super::plan::{self, Memory, Plan, Sight, Write};
 use super::preparation::Preparations;
 use super::seen::{DELETION_COST, SeenDeployment, SeenPod};
 use super::trouble::{self, Trouble};
-use super::{deployment, diagnosis, full_name};
+use super::{deployment, diagnosis, full_name, template};
 use crate::context::Context;
 use crate::server::bare::Bare;
 use crate::server::{self, FIELD_MANAGER, ServerError, in_time, name_of, namespace_of};
@@ -125,6 +124,7 @@ async fn scale(
     memory: &mut Memory,
     cluster_id: &str,
 ) -> Result<(), Trouble> {
+    let plan = &replace_drained(context, sight, *plan).await;
     let pool = &sight.pool;
     let runner = deployment::RunnerSetup {
         image: &context.settings.pools.runner_image,
@@ -135,7 +135,9 @@ async fn scale(
         defaults: context.settings.pools.pods.clone(),
     };
     // A pool whose PodTemplate has gone must still give its GPUs back.
-    let base = base(context, pool, memory).await;
+    let base =
+        template::of(context, (pool, sight.is_automatic()), sight.load.runs > 0, &mut memory.base)
+            .await;
     let wanted = base.as_ref().ok().filter(|_| sight.outage.is_none());
     let (whole, digests) =
         wanted.map(|base| deployment::build(pool, base.clone(), &runner, plan.replicas)).unzip();
@@ -169,26 +171,21 @@ async fn scale(
     base.map(drop)
 }
 
-/// The content of the pool's PodTemplate; `None` if it names none.
-async fn base(
-    context: &Context,
-    pool: &RunnerPool,
-    memory: &mut Memory,
-) -> Result<Option<PodTemplateSpec>, Trouble> {
-    let Some(name) = &pool.spec.pod_template_name else {
-        return Ok(None);
-    };
-    let now = context.clock.monotonic();
-    let is_fresh = |(at, base): &&(Duration, PodTemplate)| {
-        name == name_of(&base.metadata) && is_recent(*at, now)
-    };
-    if let Some((_, base)) = memory.base.as_ref().filter(is_fresh) {
-        return Ok(base.template.clone());
+/// Deletes drained pods that are idle. If a role or a policy forbids that, the pool goes through zero pods once all are idle.
+async fn replace_drained(context: &Context, sight: &Sight, plan: Plan) -> Plan {
+    let pods = server::beside::<SeenPod>(&context.kube, &sight.pool.metadata);
+    for pod in sight.drained().filter(|pod| sight.held_by(pod) < Some(1)) {
+        if let Err(error) = server::delete(&pods, &pod.metadata).await {
+            debug!(pod = name_of(&pod.metadata), %error, "cannot delete a drained pod");
+            let is_forbidden = error.refusal().is_some() && !error.is_outdated();
+            return if is_forbidden && plan.busy == 0 {
+                Plan { replicas: 0, ..plan }
+            } else {
+                plan
+            };
+        }
     }
-    let text =
-        server::text_of::<PodTemplate>(&context.kube, namespace_of(&pool.metadata), name).await;
-    let template = deployment::template(name, &text.map_err(trouble::refusal)?)?;
-    Ok(memory.base.insert((now, template)).1.template.clone())
+    plan
 }
 
 /// Lets Kubernetes delete pods without a working GPU first, and then idle ones. A busy pod that it deletes anyway gives its

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::PodTemplate;
 use k8s_openapi::jiff::Timestamp;
 use ringrift_crds::RunnerPool;
 use ringrift_crds::condition::{ConditionType, Reason, State};
@@ -17,6 +16,7 @@ use ringrift_wire::pool::PoolLoad;
 use super::deployment::{Digests, gpu_milli};
 use super::full_name;
 use super::seen::{SeenDeployment, SeenPod};
+use super::template::KnownTemplate;
 use super::trouble::Trouble;
 use crate::server::name_of;
 use crate::summary::{Summing, count, whole};
@@ -57,6 +57,20 @@ impl Sight {
             .filter(|_| gpu_milli(&self.pool) > Some(0))
     }
 
+    /// The pods that get no more work.
+    pub(super) fn drained(&self) -> impl Iterator<Item = &Arc<SeenPod>> {
+        let pool = full_name(&self.pool);
+        let pods = self.pods.iter().filter(|_| !self.load.drained.is_empty());
+        pods.filter(move |pod| {
+            pool::runner(&pool, name_of(&pod.metadata))
+                .is_some_and(|it| self.load.drained.contains(&it.into()))
+        })
+    }
+
+    pub(super) fn is_automatic(&self) -> bool {
+        self.pool.metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(AUTOMATIC))
+    }
+
     fn of_runner<'a, T>(&self, runners: &'a BTreeMap<String, T>, pod: &SeenPod) -> Option<&'a T> {
         runners.get(pool::runner(&full_name(&self.pool), name_of(&pod.metadata))?.as_str())
     }
@@ -72,7 +86,7 @@ pub(super) struct Memory {
     pub(super) refusal: Option<(Duration, Trouble)>,
     /// Kueue's reason for a pod that waits.
     pub(super) of_kueue: Option<(Duration, String)>,
-    pub(super) base: Option<(Duration, PodTemplate)>,
+    pub(super) base: Option<KnownTemplate>,
     /// [`SeenDeployment::template`] after the last apply, or at the first look.
     pub(super) template: Option<u64>,
 }
@@ -129,6 +143,13 @@ pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
     let backlog =
         Backlog { runs: *runs, slots: *slots, slots_untimed: *slots_untimed, work: Span(*work_ms) };
     let (needed, present) = (sizing.runners(&backlog, ready, busy), ready.min(sight.replicas()));
+    // The free slots of a drained pod are of no use to waiting work.
+    let draining =
+        sight.drained().filter(|pod| sight.held_by(pod) > Some(0)).fold(0, |pods, _| pods + 1);
+    let needed = match draining > 0 && *slots > sight.load.runners.values().sum() {
+        true => needed.max(draining + 1).min(sizing.max),
+        false => needed,
+    };
     if needed >= present {
         memory.needed = now;
     }
@@ -137,13 +158,11 @@ pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
     }
     let lingers = sight.load.is_warm
         || now.saturating_sub(memory.needed) < Duration::from_secs(whole(idle_seconds).into());
-    let is_automatic =
-        sight.pool.metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(AUTOMATIC));
     Plan {
         replicas: if lingers { needed.max(present).min(sizing.max) } else { needed },
         ready,
         busy,
-        is_forsaken: is_automatic && now.saturating_sub(memory.used) >= UNUSED_MAX,
+        is_forsaken: sight.is_automatic() && now.saturating_sub(memory.used) >= UNUSED_MAX,
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! A tenant can put the label of a pool on any object of a megabyte. So each object shrinks to a few fields when it is read.
 
+use std::sync::Arc;
+
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::jiff::Timestamp;
@@ -11,7 +13,8 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::deployment::{Digests, LABEL, digest};
-use super::trouble::{self, CONTAINER, Trouble};
+use super::trouble::{self, Trouble};
+use crate::origin::Origin;
 use crate::summary::whole;
 
 /// Kubernetes deletes the pod with the lowest cost first when a Deployment shrinks.
@@ -33,8 +36,7 @@ pub(super) struct SeenPod {
     pub(super) trouble: Option<Trouble>,
     /// Its eviction, or the last failure of its runner, which may be running again.
     pub(super) crash: Option<(Timestamp, Trouble)>,
-    /// The image that its runner runs, with its digest.
-    pub(super) image: Option<String>,
+    pub(super) origin: Arc<Origin>,
 }
 
 impl From<Pod> for SeenPod {
@@ -42,25 +44,20 @@ impl From<Pod> for SeenPod {
         let (labels, annotations) = (&pod.metadata.labels, &pod.metadata.annotations);
         let pending =
             pod.status.as_ref().filter(|status| status.phase.as_deref() == Some("Pending"));
+        let trouble = trouble::of_pod(&pod);
         Self {
+            origin: Arc::new(Origin::of(&pod, trouble.is_some())),
             starting_since: pending.and_then(|status| Some(status.start_time.as_ref()?.0)),
             pool: labels.as_ref().and_then(|it| it.get(LABEL)).cloned().unwrap_or_default(),
             deletion_cost: annotations
                 .as_ref()
                 .and_then(|it| it.get(DELETION_COST)?.parse().ok())
                 .unwrap_or(0),
-            trouble: trouble::of_pod(&pod),
+            trouble,
             crash: trouble::last_crash(&pod),
-            image: image_of(&pod),
             metadata: identity(pod.metadata),
         }
     }
-}
-
-fn image_of(pod: &Pod) -> Option<String> {
-    let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
-    let runner = containers.iter().find(|it| it.name == CONTAINER && !it.image_id.is_empty())?;
-    Some(runner.image_id.trim_start_matches("docker-pullable://").to_owned())
 }
 
 /// A Deployment with the label of a pool.

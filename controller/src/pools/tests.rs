@@ -404,3 +404,15 @@ fn a_large_pod_or_deployment_takes_little_memory() {
         serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).unwrap();
     assert!(format!("{pod:?}{deployment:?}").len() < 3_000);
 }
+
+#[test]
+fn waiting_work_gets_a_pod_beside_a_drained_one_with_free_slots() {
+    let mut sight =
+        sight(json!({ "image": "a", "slotsPerRunner": 8 }), 1, &[(Some(1), json!({}))], 2);
+    let replicas = |sight: &Sight| {
+        plan::plan(sight, &mut Memory::new(Duration::ZERO), Duration::ZERO).replicas
+    };
+    assert_eq!(replicas(&sight), 1);
+    sight.load.drained.push("pool:lab:gpu:p0".to_owned());
+    assert_eq!(replicas(&sight), 2);
+}

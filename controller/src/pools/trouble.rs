@@ -8,6 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use ringrift_crds::condition::Reason;
 use ringrift_wire::pool::{PoolObstacle, PoolObstacles};
 
+use crate::origin::CONTAINER;
 use crate::server::{ServerError, name_of};
 use crate::summary::cut;
 
@@ -17,8 +18,6 @@ const OBSTACLES_MAX: usize = 1_000;
 const MESSAGE_BYTES_MAX: usize = 700;
 /// The beginning of the scheduling gates of Kueue.
 const KUEUE_GATE: &str = "kueue.x-k8s.io/";
-/// The name of the container in which the tasks run.
-pub(super) const CONTAINER: &str = "runner";
 
 /// A cause in one word and one sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]

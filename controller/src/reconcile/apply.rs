@@ -16,7 +16,7 @@ use super::build::{Built, build};
 use super::cached::Reader;
 use super::claim::Ours;
 use super::dereference::dereference;
-use super::{Kind, StageError, digest, extension, revision, run_id};
+use super::{Kind, StageError, digest, extension, freshness, revision, run_id};
 use crate::context::Context;
 use crate::server::{ServerError, in_time, name_of, namespace_of};
 
@@ -94,6 +94,12 @@ async fn submit<K: Kind>(
     for pool in pool.into_iter().chain(train_pool) {
         make_pool(pool, context).await?;
     }
+    let created =
+        object.meta().creation_timestamp.as_ref().map_or_else(|| context.clock.wall(), |it| it.0);
+    let stale =
+        freshness::stale_runners([&submit.pool, &submit.train_pool], created, context).await?;
+    freshness::await_starts(&stale)?;
+    freshness::drain(stale, context).await?;
     let owner = Some(context.installation.owner(namespace_of(object.meta())));
     let submit = Submit { owner, cluster_id: Some(cluster_id.to_owned()), ..submit };
     let run_id = run_id::<K>(object.meta());
@@ -127,6 +133,8 @@ async fn update<K: Kind>(object: &K, run: &RunStatus, context: &Context) -> Resu
         make_pool(pool, context).await?;
     }
     let train_pool = train_pool.or_else(|| pool.clone());
+    let stale =
+        freshness::stale_runners([&pool, &train_pool], context.clock.wall(), context).await?;
     let update = TrainingUpdate { spec: Some(*spec), patch: None, pool, train_pool };
     let (path, order) =
         (format!("/trainings/{}/orders", run.run_id), TrainingAction::Update(Box::new(update)));
@@ -138,6 +146,8 @@ async fn update<K: Kind>(object: &K, run: &RunStatus, context: &Context) -> Resu
         }
         Err(error) => return Err(error.into()),
     }
+    // A refused change is sent again and again, and must not replace pods each time.
+    freshness::drain(stale, context).await?;
     context.pool_has_work.notify_one();
     Ok(())
 }

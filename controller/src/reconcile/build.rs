@@ -56,19 +56,22 @@ pub(super) fn build<K: Kind>(
     let (mut pool, mut train_pool) = (None, None);
     if let Some(image) = image.filter(|_| object.control().runner_pool_name.is_none()) {
         let grace_seconds = object.grace_seconds().and_then(|it| it.try_into().ok());
+        let mut labels = object.meta().labels.clone().unwrap_or_default();
+        labels.retain(|label, _| settings.pools.inherited_labels.contains(label));
         let pool_for = |resources, of_pods| {
             let spec = shape(&image, resources, of_pods, kueue_queue.clone(), settings)?;
             Ok::<_, ManifestError>(automatic(
                 &namespace,
-                RunnerPoolSpec { grace_seconds, ..spec },
+                RunnerPoolSpec { grace_seconds, pod_labels: labels.clone(), ..spec },
                 settings,
             ))
         };
-        pool = Some(pool_for(json!(object.control().resources), object.take_for_pods())?);
+        let (env, placement) = object.take_for_pods();
+        pool = Some(pool_for(json!(object.control().resources), (env, placement.clone()))?);
         if object.pool_of_trainer().is_none()
-            && let Some((resources, env)) = object.take_for_trainer()
+            && let Some((resources, env, own)) = object.take_for_trainer()
         {
-            train_pool = Some(pool_for(json!(resources), (env, None))?);
+            train_pool = Some(pool_for(json!(resources), (env, own.or(placement)))?);
         }
     }
     let name = |given: Option<&String>, made: &Option<RunnerPool>| {
@@ -126,6 +129,12 @@ fn shape(
     kueue_queue: Option<String>,
     settings: &Settings,
 ) -> Result<RunnerPoolSpec, ManifestError> {
+    if let Some(EnvVar { name, .. }) = env.iter().find(|it| it.value_from.is_none()) {
+        let problem = format!(
+            "takes {name} from a secret file of agents, which pods lack; use valueFrom.secretKeyRef"
+        );
+        return Err(ManifestError { field: "spec".to_owned(), problem });
+    }
     let [cpu, gpu] = ["cpu", "gpu"].map(|name| number::milli(&task[name]).unwrap_or(0));
     let [memory, gpu_memory, disk] =
         ["memory", "gpuMemory", "disk"].map(|name| number::mebibytes(&task[name]).unwrap_or(0));

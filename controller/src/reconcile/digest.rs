@@ -61,7 +61,20 @@ pub(super) fn digest(
     let state = state(before, &status, finding, suspend);
     let mut summing = Summing::new(&before.summary, generation, (state, reason, message), now);
     if status.start_time.is_some() {
-        summing.plain(ConditionType::Accepted, true, Reason::Submitted);
+        let earlier =
+            condition(&before.summary, ConditionType::Accepted).filter(|it| it.status == "True");
+        let message = match finding {
+            Finding::Seen(run) | Finding::Impaired { run, .. } => {
+                images(run).map(|it| format!("its pods have run {it}"))
+            }
+            _ => earlier.map(|it| it.message.clone()),
+        };
+        summing.add(
+            ConditionType::Accepted,
+            Some(true),
+            Reason::Submitted.to_string(),
+            message.unwrap_or_default(),
+        );
     } else {
         summing.tell(ConditionType::Accepted, Some(false));
     }
@@ -245,6 +258,8 @@ fn figures(run: &RunStatus) -> Status {
         left_out: _,
         declined: _,
         warnings: _,
+        images: _,
+        without_image: _,
         upload: _,
         setup: _,
         output: _,
@@ -303,12 +318,24 @@ fn results(run: &RunStatus) -> BTreeMap<String, String> {
     if matches!(run.kind, RunKind::Gauntlet | RunKind::Tournament) {
         results.extend(elo_lead(run).map(|lead| ("eloLead".to_owned(), lead)));
     }
+    // The results of an Optimization are its parameters.
+    results.extend(
+        images(run)
+            .filter(|_| run.kind != RunKind::Optimization)
+            .map(|it| ("image".to_owned(), it)),
+    );
     let contestants = run.builds.iter().flat_map(|it| &it.contestants);
     for build in contestants.filter(|it| !it.files.is_empty()).take(BUILDS_MAX) {
         let files = Vec::from_iter(build.files.iter().map(ToString::to_string)).join(", ");
         results.insert(format!("files.{}", build.name), cut(&files, FILES_BYTES_MAX));
     }
     results
+}
+
+/// The newest is first.
+fn images(run: &RunStatus) -> Option<String> {
+    let all = Vec::from_iter(run.images.iter().rev().map(String::as_str)).join(", ");
+    (!all.is_empty()).then(|| cut(&all, TEXT_LENGTH_MAX))
 }
 
 fn matchup(given: &MatchupStatus) -> Matchup {

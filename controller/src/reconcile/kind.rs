@@ -78,8 +78,8 @@ pub(crate) trait Kind:
         None
     }
 
-    /// If a trainer needs other pods than the other programs: its resources, and its variables with a source, which it removes.
-    fn take_for_trainer(&mut self) -> Option<(Resources, Vec<EnvVar>)> {
+    /// If a trainer needs other pods than the other programs: its resources, and the parts that its pods carry out, which it removes.
+    fn take_for_trainer(&mut self) -> Option<(Resources, Vec<EnvVar>, Option<Placement>)> {
         None
     }
 }
@@ -206,7 +206,8 @@ impl Kind for Training {
     fn lighten(&mut self) {
         let initial = &mut self.spec.0.initial;
         (initial.command, initial.env, initial.games) = Default::default();
-        (self.spec.0.gate, self.spec.0.rating, self.spec.0.settings) = Default::default();
+        (self.spec.0.gate, self.spec.0.rating, self.spec.0.settings, self.spec.0.exact_settings) =
+            Default::default();
         for program in [&mut self.spec.0.play, &mut self.spec.0.train.program] {
             (program.command, program.env) = Default::default();
         }
@@ -225,7 +226,7 @@ impl Kind for Training {
                 env.push(variable);
             }
         }
-        (env, None)
+        (env, self.spec.0.placement.take())
     }
 
     fn generations(&self) -> Option<i64> {
@@ -240,11 +241,12 @@ impl Kind for Training {
         self.spec.0.delete_champion == Some(true)
     }
 
-    fn take_for_trainer(&mut self) -> Option<(Resources, Vec<EnvVar>)> {
+    fn take_for_trainer(&mut self) -> Option<(Resources, Vec<EnvVar>, Option<Placement>)> {
         let (env, own) =
             (take_sourced(&mut self.spec.0.train.program.env), self.spec.0.train.resources.clone());
-        (own.is_some() || !env.is_empty())
-            .then(|| (own.unwrap_or_else(|| self.spec.0.control.resources.clone()), env))
+        let placement = self.spec.0.train.placement.take();
+        (own.is_some() || !env.is_empty() || placement.is_some())
+            .then(|| (own.unwrap_or_else(|| self.spec.0.control.resources.clone()), env, placement))
     }
 }
 
@@ -275,7 +277,8 @@ impl Kind for Optimization {
 }
 
 fn take_sourced(env: &mut Vec<EnvVar>) -> Vec<EnvVar> {
-    env.extract_if(.., |variable| variable.value_from.is_some()).collect()
+    env.extract_if(.., |variable| variable.value_from.is_some() || variable.node_secret().is_some())
+        .collect()
 }
 
 fn lighten(contestant: &mut Contestant) {

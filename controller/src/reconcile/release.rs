@@ -11,7 +11,7 @@ use ringrift_wire::problem::Code;
 use ringrift_wire::run::{ChangeRun, Disowned, Phase, RunStatus};
 use tracing::{info, warn};
 
-use super::events::Event;
+use super::events::{self, Event};
 use super::{Kind, LookError, Runs, is_live, run_id};
 use crate::context::Context;
 use crate::server::{self, is_held};
@@ -140,7 +140,7 @@ async fn abandon<K: Kind>(metadata: &ObjectMeta, cause: &str, runs: &Runs) {
     warn!(run_id, cause, "object released before its run was cancelled");
     runs.context.metrics.run_abandoned(K::NAME);
     let event = Event::RunAbandoned { run_id: &run_id, cause };
-    runs.events.publish::<K>(metadata, &event).await;
+    events::publish::<K>(&runs.context, metadata, &event).await;
 }
 
 async fn remove_finalizer<K: Kind>(metadata: &ObjectMeta, runs: &Runs) -> Result<(), LookError> {

@@ -20,6 +20,11 @@ fn applied<K: Kind>(object: &K) -> i64 {
     known.unwrap_or(1)
 }
 
+/// The entry of `status.results` for a Training whose newer generations were not sent.
+pub(super) fn unchanged<K: Kind>(object: &K) -> Option<(String, String)> {
+    object.generations().map(|_| (APPLIED.to_owned(), applied(object).to_string()))
+}
+
 /// Whether the object has a spec that the agents lack.
 pub(super) fn is_pending<K: Kind>(object: &K) -> bool {
     object.generations().is_some() && object.meta().generation > Some(applied(object))

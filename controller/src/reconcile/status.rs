@@ -6,9 +6,9 @@ use kube::api::ObjectMeta;
 use ringrift_crds::condition::ConditionType;
 use tracing::warn;
 
-use super::events::Event;
+use super::events::{self, Event};
 use super::finding::Finding;
-use super::{Kind, Runs, digest, run_id};
+use super::{Kind, Runs, digest, revision, run_id};
 use crate::server::{self, FIELD_MANAGER, ServerError};
 use crate::summary::{condition, is_true};
 
@@ -74,13 +74,39 @@ pub(super) async fn write<K: Kind>(
         }),
     ];
     for event in events.iter().flatten() {
-        runs.events.publish::<K>(metadata, event).await;
+        events::publish::<K>(&runs.context, metadata, event).await;
     }
     Ok(has_ended)
 }
 
+/// Marks an edit of an ended object as observed. `kubectl wait` and Helm wait for that.
+pub(super) async fn observe_edit<K: Kind>(object: &K, runs: &Runs) -> Result<(), ServerError> {
+    let (metadata, context) = (object.meta(), &runs.context);
+    let mut status = object.status().cloned().unwrap_or_default();
+    status.results.extend(revision::unchanged(object));
+    status.summary.observed_generation = metadata.generation;
+    status
+        .summary
+        .conditions
+        .iter_mut()
+        .for_each(|it| it.observed_generation = metadata.generation);
+    server::write_status(
+        &server::beside::<K>(&context.kube, metadata),
+        metadata,
+        FIELD_MANAGER,
+        &status,
+    )
+    .await?;
+    context.metrics.status_written(K::NAME);
+    Ok(())
+}
+
+pub(super) fn is_behind<K: Kind>(object: &K) -> bool {
+    object.status().is_some_and(|it| it.summary.observed_generation < object.meta().generation)
+}
+
 /// Reports an object that cannot be read: in the log, as an event and, if the API server can read it, as a
-/// condition. Each error is reported once.
+/// condition. Each error is reported once for each generation.
 ///
 /// # Errors
 /// [`ServerError`] when the API server does not answer.
@@ -90,7 +116,8 @@ pub(super) async fn tell_malformed<K: Kind>(
     error: &str,
 ) -> Result<(), ServerError> {
     let (name, run_id) = (server::name_of(metadata), run_id::<K>(metadata));
-    if runs.told.knows(&run_id, error) {
+    let subject = format!("{:?} {error}", metadata.generation);
+    if runs.told.knows(&run_id, &subject) {
         return Ok(());
     }
     warn!(kind = K::NAME, name, error, "object cannot be read");
@@ -110,7 +137,7 @@ pub(super) async fn tell_malformed<K: Kind>(
         }
         Err(error) => return Err(error),
     }
-    runs.told.note(&run_id, error);
-    runs.events.publish::<K>(metadata, &Event::Malformed { error }).await;
+    runs.told.note(&run_id, &subject);
+    events::publish::<K>(&runs.context, metadata, &Event::Malformed { error }).await;
     Ok(())
 }

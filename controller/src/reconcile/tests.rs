@@ -71,6 +71,8 @@ fn seen(phase: Phase) -> RunStatus {
         cwd: None,
         builds: None,
         left_out: Vec::new(),
+        images: Vec::new(),
+        without_image: Vec::new(),
         declined: None,
         warnings: Vec::new(),
         upload: None,

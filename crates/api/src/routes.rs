@@ -20,8 +20,9 @@ use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
     access, admin, artifacts, backup, claims, cluster, curves, data, elo, events, games, gossip,
-    health, locks, logs, members, metrics, modes, notify, optimizations, pools, provenance, queue,
-    raft, relay, reports, runs, sessions, stream, swim, tasks, tenancy, trainings, uploads, work,
+    health, isolation, locks, logs, members, metrics, modes, notify, optimizations, pools,
+    provenance, queue, raft, relay, reports, runs, sessions, stream, swim, tasks, tenancy,
+    trainings, uploads, work,
 };
 
 type Methods = UtoipaMethodRouter<AppState>;
@@ -194,6 +195,7 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(data::parts, data::retain)))
         .routes(t.leader(routes!(uploads::usage, uploads::set_quota)))
         .routes(t.leader(routes!(uploads::check, uploads::charge)))
+        .routes(t.leader(routes!(isolation::grant_output)))
         .routes(t.local(routes!(data::content)))
         .routes(t.local(routes!(data::sync)))
         .routes(t.local(routes!(data::store)))
@@ -274,6 +276,7 @@ fn tokens_and_identities(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(access::revoke_token)))
         .routes(t.leader(routes!(access::check_token)))
         .routes(t.leader(routes!(access::authority)))
+        .routes(t.local(routes!(access::pins)))
         .routes(t.leader(routes!(access::rotate)))
         .routes(t.leader(routes!(access::admit)))
         .routes(t.leader(routes!(access::revoke)))

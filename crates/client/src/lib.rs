@@ -44,6 +44,8 @@ const PIECE_TIMEOUT: Duration = Duration::from_secs(60);
 const TRIES_IN_SESSION_MIN: usize = 2;
 /// Sessions that one request is begun in: one that ended while the client was silent, and a fresh one.
 const SESSIONS_OF_REQUEST_MAX: usize = 2;
+/// The pause after a failed try of a [persistent](Client::persisting) client.
+const ROUND_PAUSE: Duration = Duration::from_secs(1);
 
 /// A client of a cluster. It tries its addresses in turn until an agent replies, and continues with that
 /// one.
@@ -59,6 +61,8 @@ pub struct Client {
     sessions: Option<Arc<Sessions>>,
     /// The place of its requests in a session that the caller keeps.
     fixed: Option<Fixed>,
+    /// How often it tries each address.
+    rounds: usize,
 }
 
 /// A request to an agent.
@@ -196,6 +200,7 @@ impl Client {
             token: token.map(|token| Arc::new(RwLock::new(token))),
             sessions: Some(Arc::default()),
             fixed: None,
+            rounds: 1,
         })
     }
 
@@ -228,6 +233,19 @@ impl Client {
             }
         }
         Self { addresses: urls.into(), ..self.clone() }
+    }
+
+    /// Returns a client that tries each address so many times, a second apart: for an address that moves between agents.
+    #[must_use]
+    pub fn persisting(self, rounds: usize) -> Self {
+        Self { rounds, ..self }
+    }
+
+    async fn lost(&self, error: &reqwest::Error) -> Lost {
+        if self.rounds > 1 {
+            tokio::time::sleep(ROUND_PAUSE).await;
+        }
+        Lost::of(error)
     }
 
     /// The URL of the agent that replied last; before the first reply, of the one that is asked first.
@@ -489,7 +507,7 @@ impl Client {
     /// Returns the indexes of the addresses to try, beginning with the one that replied last.
     fn turns(&self, tries: usize) -> impl Iterator<Item = usize> + use<> {
         let (first, count) = (self.preferred.load(Ordering::Relaxed), self.addresses.len().max(1));
-        (0..tries).map(move |turn| (first + turn) % count)
+        (0..tries * self.rounds).map(move |turn| (first + turn) % count)
     }
 
     /// Prefers another address from now on, unless a copy of this client has already changed it.
@@ -578,7 +596,7 @@ impl Client {
             Ok(response) => Ok((address, response)),
             Err(error) => {
                 self.avoid(at);
-                Err(Lost::of(&error))
+                Err(self.lost(&error).await)
             }
         }
     }

@@ -12,7 +12,7 @@ use ringrift_spec::limits;
 use ringrift_wire::data::{BlobStatus, Digests};
 use serde::de::DeserializeOwned;
 
-use crate::{Client, ClientError, Lost, Reply};
+use crate::{Client, ClientError, Reply};
 
 /// A terabyte over a slow line.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
@@ -109,7 +109,7 @@ impl Client {
             match exchange.await {
                 // Another agent may have the room that this one lacks.
                 Ok(reply) => return reply.read().inspect_err(|_| self.avoid(at)),
-                Err(error) => Lost::of(&error).explain(&mut cause),
+                Err(error) => self.lost(&error).await.explain(&mut cause),
             }
         }
         Err(self.unreachable(cause))

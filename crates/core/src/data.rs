@@ -3,6 +3,7 @@
 //! Example: a task has the argument `ringrift-data:blake3:3f9c...`. Its node looks the digest up in the catalog, fetches the file
 //! from gpu-1 and gpu-2, and puts its path in the place of the argument. The bytes of a blob never pass through the log.
 
+mod grants;
 mod retention;
 mod safety;
 mod stored;
@@ -137,6 +138,15 @@ pub enum DataChange {
     Unpin,
     /// Records the leader's findings about data at risk.
     SetAlarm(Alarm),
+    /// Begins or ends the isolation of namespaces. At its beginning, each gets the blobs that its runs use.
+    Isolate(bool),
+    /// Lets an isolated namespace read blobs. They do not count towards its quota.
+    Grant {
+        /// The namespace.
+        scope: QueueName,
+        /// The blobs.
+        blobs: Vec<BlobId>,
+    },
 }
 
 /// All blobs of the cluster.
@@ -152,6 +162,8 @@ pub struct Catalog {
     pub(crate) embeds_since: Moment,
     #[serde(skip)]
     pub(crate) safety: Safety,
+    #[serde(skip)]
+    pub(crate) grants: grants::BlobGrants,
 }
 
 /// The differences between the disk of a node and the catalog.
@@ -217,6 +229,7 @@ impl Catalog {
             DataChange::Lose { blobs, .. }
             | DataChange::GiveUp { blobs, .. }
             | DataChange::Pin { blobs }
+            | DataChange::Grant { blobs, .. }
             | DataChange::Retain { parts: blobs, .. }
             | DataChange::Renew { blobs }
             | DataChange::SetStored { blobs, .. }
@@ -224,6 +237,7 @@ impl Catalog {
             DataChange::SetLasting { nodes } => nodes.len(),
             DataChange::Name { .. }
             | DataChange::Unpin
+            | DataChange::Isolate(_)
             | DataChange::SetAlarm(_)
             | DataChange::Charge { .. }
             | DataChange::SetStore { .. }
@@ -243,6 +257,10 @@ impl Catalog {
             }
             DataChange::Unpin => self.safety.pinned.clear(),
             DataChange::SetAlarm(alarm) => self.safety.alarm = *alarm,
+            DataChange::Isolate(is_on) => {
+                self.grants = is_on.then(|| self.grants.take().unwrap_or_default())
+            }
+            DataChange::Grant { scope, blobs } => self.grant(scope, blobs.iter().copied()),
             DataChange::Name { blob, name } => self.rename(blob, None, name.as_ref())?,
             DataChange::Forget { blobs, unused_since } => self.forget(blobs, *unused_since),
             DataChange::Retain { blob, parts } => self.retain(*blob, parts)?,

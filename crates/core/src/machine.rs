@@ -14,6 +14,7 @@ mod data;
 mod door;
 mod events;
 mod items;
+mod namespaces;
 mod needed;
 mod notify;
 mod optimizations;

@@ -130,6 +130,8 @@ mod tests {
             cwd: None,
             builds: None,
             left_out: Vec::new(),
+            images: Vec::new(),
+            without_image: Vec::new(),
             declined: None,
             warnings: Vec::new(),
             upload: None,

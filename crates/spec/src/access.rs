@@ -43,7 +43,7 @@ pub struct Principal {
     pub name: CallerName,
     /// Its rights.
     pub role: Role,
-    /// The only queue that it may use; `None` for all.
+    /// The only queue or [namespace](crate::resources::pool::scope) that it may use; `None` for all.
     pub queue: Option<QueueName>,
 }
 

@@ -159,8 +159,21 @@ pub struct Task {
     pub notice: String,
     /// Secrets. The log has stars in their place.
     pub hidden: Vec<String>,
+    /// In a pod, the output also goes to the log of the container.
+    pub echo: Option<Echo>,
     /// The way to the next agent, in case this one dies; `None` to kill the program then.
     pub successor: Option<Successor>,
+}
+
+/// How the lines of a task are written to the standard error of its supervisor.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Echo {
+    /// Names the task at the beginning of each line. For JSON, it opens an object.
+    pub prefix: String,
+    /// Whether each line is a JSON object.
+    pub is_json: bool,
+    /// False if the standard output is only a report for the agent.
+    pub has_stdout: bool,
 }
 
 /// How a supervisor finds the next agent.

@@ -19,6 +19,7 @@ mod agent;
 mod alarm;
 mod batch;
 mod control_group;
+mod echo;
 mod eviction;
 mod identity;
 mod long_line;
@@ -299,7 +300,12 @@ impl Supervisor {
         self.legacy = None;
         self.eviction.begin_task(since_boot());
         self.meter.begin(self.running.is_some());
-        self.output.begin(take(&mut task.log), take(&mut task.cut), take(&mut task.hidden));
+        self.output.begin(
+            take(&mut task.log),
+            take(&mut task.cut),
+            take(&mut task.hidden),
+            task.echo.take(),
+        );
         self.output.add_notice(&task.notice);
         self.alarm.set(task.until)
     }

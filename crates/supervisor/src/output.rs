@@ -11,9 +11,11 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use ringrift_supervisor::{LOG_BYTES_MAX, LONG_LINE_EXTENSION, SWITCHES_EXTENSION, Tail};
+use ringrift_supervisor::{Echo, LOG_BYTES_MAX, LONG_LINE_EXTENSION, SWITCHES_EXTENSION, Tail};
 use rustix::event::{PollFd, PollFlags};
 
+use crate::alarm::since_boot;
+use crate::echo::{ContainerLog, Pipe};
 use crate::long_line::{LongLine, Spill};
 
 /// Chunks read from an output after the last process has died. A pipe has no room for more, so the rest comes from
@@ -23,7 +25,7 @@ pub(crate) const CHUNKS_LEFT_MAX: usize = 64;
 const STEPS_MAX: usize = 4;
 /// At the end of a program come all that its pipes still hold, the end of the log and its closing. So the queue never is
 /// full.
-const STEPS_QUEUED_MAX: usize = STEPS_MAX + 4 * CHUNKS_LEFT_MAX + 7;
+const STEPS_QUEUED_MAX: usize = STEPS_MAX + 6 * CHUNKS_LEFT_MAX + 10;
 /// The writing thread calls little.
 const STACK_BYTES: usize = 64 * 1024;
 
@@ -33,6 +35,7 @@ pub(crate) struct Output {
     log: PathBuf,
     cut_text: String,
     hidden: Vec<String>,
+    echo: Option<Echo>,
     written: usize,
     cut: usize,
     writer: Option<Writer>,
@@ -47,16 +50,11 @@ struct Writer {
 }
 
 enum Step {
-    Open(PathBuf),
+    Open(PathBuf, Option<Echo>),
+    Echo(Pipe, Vec<u8>),
     Write(Pipe, Vec<u8>),
     Close,
     Spill(PathBuf, Spill),
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Pipe {
-    Stdout,
-    Stderr,
 }
 
 struct OpenLog {
@@ -78,6 +76,7 @@ impl Output {
             log,
             cut_text,
             hidden: Vec::new(),
+            echo: None,
             written: 0,
             cut: 0,
             writer: None,
@@ -86,9 +85,15 @@ impl Output {
     }
 
     /// Begins anew for the next program.
-    pub(crate) fn begin(&mut self, log: PathBuf, cut_text: String, hidden: Vec<String>) {
+    pub(crate) fn begin(
+        &mut self,
+        log: PathBuf,
+        cut_text: String,
+        hidden: Vec<String>,
+        echo: Option<Echo>,
+    ) {
         let writer = self.writer.take();
-        *self = Self { log, cut_text, hidden, writer, ..Self::new() };
+        *self = Self { log, cut_text, hidden, echo, writer, ..Self::new() };
     }
 
     /// Whether the disk keeps up.
@@ -146,7 +151,10 @@ impl Output {
         }
         if self.written == 0 {
             let log = self.log.clone();
-            self.step(Step::Open(log));
+            self.step(Step::Open(log, self.echo.clone()));
+        }
+        if self.echo.as_ref().is_some_and(|it| it.has_stdout || pipe == Pipe::Stderr) {
+            self.step(Step::Echo(pipe, self.without_secrets(bytes.to_vec())));
         }
         let (kept, cut) =
             bytes.split_at(bytes.len().min(LOG_BYTES_MAX.saturating_sub(self.written)));
@@ -179,8 +187,12 @@ impl Output {
         (take(&mut self.stdout).with_line_start(), take(&mut self.stderr))
     }
 
+    fn write(&mut self, pipe: Pipe, bytes: Vec<u8>) {
+        self.step(Step::Write(pipe, self.without_secrets(bytes)));
+    }
+
     /// A secret that comes in two chunks is not found. To wait for the rest would hold back output that somebody follows.
-    fn write(&mut self, pipe: Pipe, mut bytes: Vec<u8>) {
+    fn without_secrets(&self, mut bytes: Vec<u8>) -> Vec<u8> {
         for secret in &self.hidden {
             for at in 0..bytes.len() {
                 if bytes[at..].starts_with(secret.as_bytes()) {
@@ -188,7 +200,7 @@ impl Output {
                 }
             }
         }
-        self.step(Step::Write(pipe, bytes));
+        bytes
     }
 
     fn step(&mut self, step: Step) {
@@ -242,9 +254,12 @@ impl OpenLog {
 
 fn write(steps: &Receiver<Step>, mut done: UnixStream) {
     let mut log: Option<OpenLog> = None;
+    let mut container = ContainerLog::new(io::stderr());
     for step in steps {
         match step {
-            Step::Open(path) => {
+            Step::Echo(pipe, bytes) => container.add(pipe, &bytes, since_boot()),
+            Step::Open(path, echo) => {
+                container.switch_to(echo);
                 log = OpenLog::create(&path)
                     .inspect_err(|error| complain("create", &path, error))
                     .ok();
@@ -258,7 +273,10 @@ fn write(steps: &Receiver<Step>, mut done: UnixStream) {
                     log = None;
                 }
             }
-            Step::Close => log = None,
+            Step::Close => {
+                container.switch_to(None);
+                log = None;
+            }
             Step::Spill(path, change) => {
                 if let Err(error) = change.apply(&path)
                     && error.kind() != io::ErrorKind::NotFound

@@ -72,8 +72,17 @@ pub(crate) fn start(program: Program, settings: &mut ProcessSettings) -> io::Res
         .spawn()
         .map_err(|error| explained(error, &command, &program))?;
     let tree = ProcessTree::new(&child);
-    let Task { input, reply, until: _, log: _, cut: _, notice: _, hidden: _, successor: _ } =
-        program.task;
+    let Task {
+        input,
+        reply,
+        until: _,
+        log: _,
+        cut: _,
+        notice: _,
+        hidden: _,
+        echo: _,
+        successor: _,
+    } = program.task;
     let streams = Streams::new(&mut child, input, reply)?;
     Ok(Running {
         streams,

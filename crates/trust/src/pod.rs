@@ -1,4 +1,5 @@
-//! The tokens that Kubernetes gives to pods: JSON Web Tokens, which name the namespace and the pod.
+//! The tokens that Kubernetes gives to pods: JSON Web Tokens, which name the namespace and the pod. People with the
+//! right to do so get the same kind of token without a pod.
 //!
 //! Agents check them with the public keys of Kubernetes, and never ask its API server.
 
@@ -21,8 +22,12 @@ const TOKEN_BYTES_MAX: usize = 8 * 1024;
 pub struct PodToken {
     /// The namespace of the pod.
     pub namespace: String,
-    /// The name of the pod.
-    pub pod: String,
+    /// The name of the pod; `None` if a person has asked for the token.
+    pub pod: Option<String>,
+    /// The name of the service account.
+    pub account: Option<String>,
+    /// The time from its issue to its end.
+    pub life: Duration,
     /// The only audience of the token.
     pub audience: String,
 }
@@ -33,7 +38,7 @@ pub enum PodTokenError {
     /// None of the keys has signed it.
     #[error("no key that the controller has reported has signed the token of this pod")]
     Signature,
-    /// It names no pod, or several audiences.
+    /// It names no namespace, or several audiences.
     #[error("the token must be a projected service-account token of a pod, with one audience")]
     Content,
     /// Its time is over.
@@ -62,6 +67,8 @@ enum PublicKey {
 struct Claims {
     aud: [String; 1],
     exp: u64,
+    #[serde(default)]
+    iat: u64,
     #[serde(rename = "kubernetes.io")]
     place: PodPlace,
 }
@@ -69,7 +76,8 @@ struct Claims {
 #[derive(Deserialize)]
 struct PodPlace {
     namespace: String,
-    pod: Named,
+    pod: Option<Named>,
+    serviceaccount: Option<Named>,
 }
 
 #[derive(Deserialize)]
@@ -97,14 +105,16 @@ impl PodToken {
         if !keys.any(|key| key.verify(signed.as_bytes(), &signature).is_some()) {
             return Err(PodTokenError::Signature);
         }
-        let Claims { aud: [audience], exp, place } = signed
+        let Claims { aud: [audience], exp, iat, place } = signed
             .split_once('.')
             .and_then(|(_header, claims)| json(claims))
             .ok_or(PodTokenError::Content)?;
         if now.as_secs() >= exp {
             return Err(PodTokenError::Expired);
         }
-        Ok(Self { namespace: place.namespace, pod: place.pod.name, audience })
+        let [pod, account] = [place.pod, place.serviceaccount].map(|it| Some(it?.name));
+        let life = Duration::from_secs(exp.saturating_sub(iat));
+        Ok(Self { namespace: place.namespace, pod, account, life, audience })
     }
 }
 
@@ -149,15 +159,15 @@ mod tests {
     fn a_token_names_its_pod_until_it_expires() {
         let issuer = Issuer::generate();
         let (token, keys) = (issuer.token("lab", "p-1", "pool"), issuer.keys().to_string());
-        let expected =
-            PodToken { namespace: "lab".into(), pod: "p-1".into(), audience: "pool".into() };
         assert!(has_form(&token));
-        assert_eq!(PodToken::check(&token, &keys, NOW), Ok(expected));
+        let PodToken { namespace, pod, audience, .. } =
+            PodToken::check(&token, &keys, NOW).unwrap();
+        assert_eq!([namespace, pod.unwrap(), audience], ["lab", "p-1", "pool"]);
         assert_eq!(PodToken::check(&token, &keys, Duration::MAX), Err(PodTokenError::Expired));
     }
 
     #[test]
-    fn forged_tokens_and_tokens_without_a_pod_are_refused() {
+    fn forged_tokens_and_tokens_without_a_namespace_are_refused() {
         let issuer = Issuer::generate();
         let check =
             |token: &str| PodToken::check(token, &issuer.keys().to_string(), NOW).unwrap_err();
@@ -172,8 +182,7 @@ mod tests {
             assert_eq!(check(&forged), PodTokenError::Signature);
         }
         assert_eq!(PodToken::check(&ours, "", NOW), Err(PodTokenError::Signature));
-        let of_account =
-            json!({ "aud": ["pool"], "exp": 9_999, "kubernetes.io": { "namespace": "lab" } });
+        let of_account = json!({ "aud": ["pool"], "exp": 9_999, "kubernetes.io": {} });
         assert_eq!(check(&issuer.sign(&of_account)), PodTokenError::Content);
     }
 

@@ -148,3 +148,10 @@ pub struct CheckedToken {
     /// The caller that the token stands for, as agents pass it on in a header; null if the token is not valid.
     pub caller: Option<String>,
 }
+
+/// Reply of `GET /ca/pins`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AuthorityPins {
+    /// The public keys by which callers know the agents; two while the secret is changed.
+    pub pins: Vec<String>,
+}

@@ -6,6 +6,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
+/// The service account whose tokens may change the runs and blobs of its namespace.
+pub const EDIT_ACCOUNT: &str = "ringrift-edit";
+/// The one whose tokens may read them.
+pub const VIEW_ACCOUNT: &str = "ringrift-view";
+/// The life of those tokens, and so the time for which access outlasts a role. It is the shortest that Kubernetes issues.
+pub const USER_TOKEN_SECONDS_MAX: u64 = 600;
+
 /// The audience of the tokens that let a pod serve a pool of its namespace, such as `ringrift:ringrift-5b1c09ae:gpu`.
 #[must_use]
 pub fn audience(cluster_id: &str, pool: &str) -> String {
@@ -19,6 +26,9 @@ pub struct Pools {
     pub cluster_id: String,
     /// The pools that have an active run or a runner, by names such as `lab:gpu`.
     pub pools: BTreeMap<String, PoolLoad>,
+    /// Whether namespaces serve themselves.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub self_service: bool,
 }
 
 /// The work and the runners of a pool.
@@ -46,6 +56,9 @@ pub struct PoolLoad {
     /// The runners whose image the agents ask for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub without_image: Vec<String>,
+    /// The runners that get no more work. The controller replaces their pods when they are idle.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub drained: Vec<String>,
 }
 
 /// Body of `PUT /pools`. The leader keeps it in memory until the next one comes, to explain why items wait.
@@ -73,6 +86,9 @@ pub struct PodKeys {
     /// JSON Web Keys: RSA, or elliptic curves of 256 or 384 bits.
     #[schema(value_type = Vec<Object>)]
     pub keys: Vec<Value>,
+    /// The audience of the tokens with which people serve themselves. It also isolates the blobs of namespaces.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user_audience: Option<String>,
 }
 
 /// Body and reply of `PUT /pools/images`.

@@ -136,6 +136,12 @@ pub struct RunStatus {
     /// Sentences about things that may need attention, such as nodes that differ in their packages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The images that its pods have run, with their digests; the newest is last.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<String>,
+    /// Its runners whose image the agents have not learnt yet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without_image: Vec<String>,
     /// Digest of the uploaded directory that its programs run in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<String>,

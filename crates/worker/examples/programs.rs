@@ -54,6 +54,7 @@ async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()
         is_awaited: false,
         interruption: Default::default(),
         hidden: Vec::new(),
+        echo: None,
         retry_on: [].into(),
         timeout: TIMEOUT,
         begun: since_boot(),

@@ -55,7 +55,6 @@ pub use idle::Residency;
 pub use interruption::Interruption;
 pub(crate) use interruption::{DISCONNECTED_MAX, EVICTION_GRACE};
 use pod_memory::MemoryWatch;
-use ringrift_spec::id::WorkId;
 use ringrift_spec::limits;
 use ringrift_spec::program::failure::FailureKind;
 use ringrift_spec::program::process::time_to_end;
@@ -101,6 +100,8 @@ pub struct Attempt {
     pub log: PathBuf,
     /// Texts that this file must not have.
     pub hidden: Vec<String>,
+    /// In a pod, the way of its lines into the log of the container.
+    pub echo: Option<ringrift_supervisor::Echo>,
     /// The standard input of the program. A persistent program gets it for this task, and stays.
     pub stdin: Vec<u8>,
     /// How the line begins by which a persistent program replies, without blanks; `None` if it ends with the attempt. It
@@ -197,6 +198,7 @@ impl Attempt {
             cut: CUT.to_owned(),
             notice: self.checkpoint.notice.clone(),
             hidden: self.hidden.clone(),
+            echo: self.echo.clone(),
             successor: self.supervisors.successor(&self.note, self.interruption),
         }
     }
@@ -212,20 +214,6 @@ pub struct Finished {
     captured: Captured,
     /// Ends with the report to the cluster.
     _inherited: Option<EarlierSupervisor>,
-}
-
-/// Bytes of each stream of a task that a runner writes into its own log. Container runtimes split longer lines.
-const LOGGED_BYTES_MAX: usize = 6 * 1024;
-
-impl Finished {
-    /// Writes the end of the output into the log, if there is any. `env` has the variables that name the task.
-    pub(crate) fn log_output(&self, work_id: WorkId, env: &BTreeMap<String, String>) {
-        let [stdout, stderr] = self.captured.texts(LOGGED_BYTES_MAX);
-        if !stdout.is_empty() || !stderr.is_empty() {
-            let [run, index] = ["RINGRIFT_RUN", "RINGRIFT_INDEX"].map(|name| env.get(name));
-            tracing::info!(%work_id, run, index, stdout, stderr, "output of a task");
-        }
-    }
 }
 
 /// PATH, HOME and LANG of the agent: what a program may expect to find without asking. PATH ends with the folder

@@ -167,6 +167,7 @@ impl Runners {
             user: None,
             is_awaited: false,
             hidden: Vec::new(),
+            echo: None,
             retry_on: note.retry_on.clone(),
             interruption: note.interruption,
             timeout,
@@ -371,9 +372,6 @@ impl Prepared {
             && result::find_file(&self.note, runners).is_none();
         (is_done && is_plain && finished.usage().is_none()).then(|| {
             self.note_end(finished, runners, now);
-            if runners.pod.is_some() {
-                finished.log_output(self.note.work_id, &self.attempt.env);
-            }
             finished.result()
         })
     }

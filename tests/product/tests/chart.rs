@@ -47,6 +47,44 @@ async fn rendered(tools: &Tools, values: &[String]) -> Checked<String> {
     Ok(tools.helm(&arguments).await?)
 }
 
+#[test]
+fn kustomize_follows_images_and_names() {
+    let directory = tempfile::tempdir().unwrap();
+    for file in [
+        "packaging/kustomize/ringrift.yaml",
+        "docs/examples/pool.yaml",
+        "docs/examples/engines.yaml",
+    ] {
+        std::fs::copy(
+            root().join(file),
+            directory.path().join(Path::new(file).file_name().unwrap()),
+        )
+        .unwrap();
+    }
+    let variable = json!({ "name": "LR", "valueFrom": { "configMapKeyRef": { "name": "settings", "key": "lr" } } });
+    let patch =
+        json!([{ "op": "add", "path": "/spec/template/env", "value": [variable] }]).to_string();
+    let kustomization = json!({
+        "configurations": ["ringrift.yaml"], "resources": ["pool.yaml", "engines.yaml"], "namePrefix": "staging-",
+        "images": [{ "name": "docker.io/library/python", "newTag": "next" }],
+        "configMapGenerator": [{ "name": "settings", "literals": ["lr=0.1"] }],
+        "patches": [{ "target": { "name": "report" }, "patch": patch }],
+    });
+    std::fs::write(directory.path().join("kustomization.yaml"), kustomization.to_string()).unwrap();
+    let output = std::process::Command::new(Tools::locate().unwrap().path("kubectl"))
+        .arg("kustomize")
+        .arg(directory.path())
+        .output()
+        .unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    for twice in
+        ["python:next", "staging-settings-", "staging-sweep", "staging-python", "staging-with-data"]
+    {
+        assert_eq!(text.matches(twice).count(), 2, "{twice}: {output:?}");
+    }
+    assert_eq!(text.matches("engineName: staging-").count(), text.matches("engineName:").count());
+}
+
 #[tokio::test]
 async fn helm_finds_no_fault() {
     let tools = Tools::locate().unwrap();

@@ -11,7 +11,9 @@ mod first_day;
 mod gitops;
 mod gpus;
 mod lab;
+mod pods;
 mod policies;
+mod self_service;
 mod speed;
 mod tenants;
 mod training;
@@ -75,6 +77,33 @@ mod beyond_ci {
             gpus::a_preemption_costs_no_attempt(lab)?;
             gpus::a_task_gets_the_card_of_a_claim(lab)?;
             speed::a_thousand_jobs_name_the_trouble_of_their_pool(lab)
+        })
+        .unwrap();
+    }
+
+    #[test]
+    fn pools_run_what_a_pod_would_run() {
+        Lab::run(None, |lab| {
+            first_day::install(lab)?;
+            pods::a_new_job_gets_the_new_image_and_secret(lab)?;
+            pods::a_warm_pod_stays_until_its_secret_changes(lab)?;
+            pods::lines_reach_the_log_while_a_task_runs(lab)?;
+            pods::the_status_follows_an_edit_and_mistakes_are_named(lab)?;
+            pods::pods_take_the_settings_of_the_platform(lab)
+        })
+        .unwrap();
+    }
+
+    #[test]
+    fn pools_have_tenants_that_serve_themselves() {
+        Lab::run(None, |lab| {
+            day_two::voters_keep_their_log_on_claims(lab)?;
+            self_service::turn_on(lab)?;
+            self_service::each_role_has_its_own_namespace(lab)?;
+            self_service::an_editor_mends_a_python_training(lab)?;
+            self_service::commands_outlive_the_voters(lab)?;
+            day_two::the_claims_of_voters_grow(lab)?;
+            day_two::a_namespace_goes_after_the_uninstall(lab)
         })
         .unwrap();
     }

@@ -1,6 +1,7 @@
 //! Runners in pods, with tokens such as Kubernetes signs them.
 
 mod container;
+mod self_service;
 
 use clap::Parser as _;
 use reqwest::Method;

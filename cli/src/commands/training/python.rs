@@ -19,6 +19,9 @@ const INTERPRETER: &str = "--python";
 /// The directory to upload, and the program that lists its files. An older package would refuse a flag.
 const UPLOAD_VARIABLE: &str = "UPLOAD_OF_RINGRIFT";
 const CLI_VARIABLE: &str = "CLI_OF_RINGRIFT";
+/// Fields that only the resource has.
+const FLAGS_OF_FIELDS: [(&str, &str); 3] =
+    [("runnerPoolName", "--pool or --train-pool"), ("image", "--image"), ("placement", "--label")];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TryFlags {
@@ -87,7 +90,18 @@ pub(super) async fn read(
     let digest = transfer::put_file(client, (&bundle, bytes), "").await?.digest;
     let text = String::from_utf8_lossy(&printed.stdout)
         .replace(BUNDLE, &format!("\"ringrift-data:{digest}\""));
-    serde_json::from_str(&text).map_err(|error| file::unreadable(path, &error.to_string()))
+    serde_json::from_str(&text).map_err(|error| {
+        let error = error.to_string();
+        let flags = FLAGS_OF_FIELDS
+            .iter()
+            .find(|(field, _)| error.starts_with(&format!("unknown field `{field}`")));
+        file::unreadable(
+            path,
+            &flags.map_or(error, |(field, flags)| {
+                format!("`spec` cannot set {field}; use `training manifest` with {flags}")
+            }),
+        )
+    })
 }
 
 /// The Python file that a spec came from, relative to its uploaded directory.

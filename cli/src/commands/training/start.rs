@@ -1,4 +1,4 @@
-//! `ringrift training start` and `manifest`.
+//! `ringrift training start`.
 
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,6 @@ use std::time::Duration;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::RunId;
-use ringrift_wire::manifest;
 use ringrift_wire::training::{
     Fork, InitialModel, StartTraining, TrainingAction, TrainingSpec, TrainingSummary,
     TrainingUpdate, merge_diff,
@@ -118,7 +117,7 @@ impl NewTraining {
         Ok(())
     }
 
-    async fn read(&self, client: &Client) -> Result<TrainingFile, Failure> {
+    pub(super) async fn read(&self, client: &Client) -> Result<TrainingFile, Failure> {
         let mut read = self.source(client).await?;
         let assignments = [self.first_assignment().as_slice(), &self.assignments].concat();
         if !assignments.is_empty() {
@@ -237,20 +236,4 @@ async fn declare(client: &Client, id: &RunId, declared: TrainingSpec, spec: &Tra
             failure.message
         ));
     }
-}
-
-pub(super) async fn manifest(
-    client: &Client,
-    new: &NewTraining,
-    image: &str,
-    json: bool,
-) -> Result<ExitCode, Failure> {
-    let mut start = new.read(client).await?.start;
-    if python::file_of(&start.spec).is_some() {
-        python::forget_interpreter(&mut start.spec);
-    }
-    let mut object = manifest::training_object(&start.training_id, &start.queue, start.spec)
-        .map_err(|error| Failure::usage(format!("cannot write a Training object: {error}")))?;
-    object["spec"]["image"] = image.into();
-    output::document(json, &object)
 }

@@ -95,6 +95,7 @@ class RunStatusView(Dict[str, Any]):
         self.ended_at = fields.get("ended_at")
         self.failed = fields["failed"]
         self.failures = fields.get("failures", [])
+        self.images = fields.get("images", [])
         self.kind = fields["kind"]
         self.left_out = fields.get("left_out", [])
         self.log_index = fields["log_index"]
@@ -124,6 +125,7 @@ class RunStatusView(Dict[str, Any]):
         self.version = fields["version"]
         self.waits = fields.get("waits", [])
         self.warnings = fields.get("warnings", [])
+        self.without_image = fields.get("without_image", [])
 
     if TYPE_CHECKING:
         @overload
@@ -139,9 +141,9 @@ class RunStatusView(Dict[str, Any]):
         @overload
         def __getitem__(self, key: Literal["failures"]) -> List[wire.FailureStatus]: ...
         @overload
-        def __getitem__(self, key: Literal["kind"]) -> wire.RunKind: ...
+        def __getitem__(self, key: Literal["images", "left_out", "output", "warnings", "without_image"]) -> List[str]: ...
         @overload
-        def __getitem__(self, key: Literal["left_out", "output", "warnings"]) -> List[str]: ...
+        def __getitem__(self, key: Literal["kind"]) -> wire.RunKind: ...
         @overload
         def __getitem__(self, key: Literal["matchups"]) -> List[wire.MatchupStatus]: ...
         @overload

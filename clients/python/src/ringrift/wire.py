@@ -300,6 +300,7 @@ class RunStatus(_RunStatus, total=False):
     declined: Optional[str]
     ended_at: Optional[float]
     failures: List[FailureStatus]
+    images: List[str]
     left_out: List[str]
     matchups: List[MatchupStatus]
     openings: Optional[OpeningsStatus]
@@ -319,6 +320,7 @@ class RunStatus(_RunStatus, total=False):
     verdict: Optional[Verdict]
     waits: List[Pending]
     warnings: List[str]
+    without_image: List[str]
 
 
 SessionStatus = Literal["open", "closed"]

@@ -11,12 +11,13 @@ use utoipa::ToSchema as _;
 use super::bounds::spec;
 
 /// The fields of a resource that are no part of an HTTP spec.
-const OUTSIDE_SPEC: [&str; 12] = [
+const OUTSIDE_SPEC: [&str; 13] = [
     "activeDeadlineSeconds",
     "after",
     "clusterName",
     "deleteChampion",
     "engineName",
+    "exactSettings",
     "image",
     "pendingDeadlineSeconds",
     "queueName",
@@ -37,13 +38,9 @@ const OMITTED: [(&str, &[&str]); 5] = [
             "gate.labels",
             "gate.play.labels",
             "initial.program.labels",
-            "initial.program.max_attempts",
             "initial.program.parallelism",
             "initial.program.state",
-            "initial.program.timeout_seconds",
-            "play.labels",
             "play.state",
-            "train.labels",
         ],
     ),
     ("Optimization", &["play.labels", "play.window"]),

@@ -198,7 +198,7 @@ fn a_trainer_with_resources_or_secrets_gets_pods_of_its_own() {
             && own.submit.train_pool != own.submit.pool
     );
     let RunSpec::Training(spec) = own.submit.spec else { panic!("a Training") };
-    assert_eq!((spec.train.resources.memory_mib, spec.play.resources.memory_mib), (512, 0));
+    assert_eq!((spec.train.resources.memory_mib, spec.play.resources.memory_mib), (512, 256));
     assert_eq!(
         (spec.gate.as_ref().unwrap().stop.elo1_milli, spec.window.positions_max),
         (60_000, 200_000)

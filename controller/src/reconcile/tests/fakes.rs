@@ -105,6 +105,7 @@ impl Server {
             outage: Default::default(),
             pool_has_work: Default::default(),
             reports: Default::default(),
+            origins: tokio::sync::watch::Sender::new(Some(Default::default())),
             large_object: tokio::sync::Mutex::default(),
         };
         Arc::new(Runs::new(Arc::new(context)))

@@ -7,10 +7,11 @@
 //! A web page on another site must not read the open views either, nor use an agent that runs without a
 //! secret. So who sends no secret must call the agent by a name that is its own ([`Hosts`]).
 
+mod kubernetes;
+
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use axum::extract::{FromRequestParts as _, MatchedPath, RawPathParams, Request, State};
 use axum::http::request::Parts;
@@ -20,15 +21,15 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use ringrift_auth::places::Place;
 use ringrift_core::access::{Digest, Principal, Role};
+use ringrift_core::id::QueueName;
 use ringrift_core::queue::pool;
 use ringrift_node::net::peers::REVOKED_FIELD;
 use ringrift_node::requests::admission::Share;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{caller, convert};
 use ringrift_trust::pin::{Pin, digest_of, fixed_from_hex};
-use ringrift_trust::pod::{self, PodToken};
+use ringrift_trust::pod;
 use ringrift_wire::access::{CheckedToken, TokenCheck};
-use ringrift_wire::pool::audience;
 use ringrift_wire::problem::Code;
 use ringrift_wire::routes;
 use ringrift_wire::{CALLER_HEADER, TOKEN_HEADER};
@@ -135,7 +136,8 @@ pub(crate) async fn demand(
     let caller = named(&app, shown.clone())?;
     if !route.allows(&caller) {
         let (name, role) = (&caller.name, convert::access::role(caller.role));
-        let queue = caller.queue.map(|queue| format!(" in the queue {queue}")).unwrap_or_default();
+        let queue =
+            caller.queue.map(|queue| format!(" in {}", in_words(&queue))).unwrap_or_default();
         let text = format!(
             "{name} has the role {role}{queue}, which does not allow {method} {}",
             path.as_str()
@@ -171,23 +173,30 @@ pub(crate) async fn confine(
     for (name, text) in &params.map_err(|error| Failure::invalid("path", error.body_text()))? {
         match (name, &caller.queue) {
             ("node_id", _) => caller::must_be(text)?,
-            ("run_id" | "work_id", Some(queue)) => {
+            ("run_id" | "training_id" | "optimization_id" | "work_id", Some(queue)) => {
                 let run = text.split('/').next().and_then(|run| run.parse().ok());
                 let is_own = app.requests.view(|machine| match text.parse() {
                     Ok(item) if name == "work_id" => machine.has_item_in(queue, item),
                     Ok(_) | Err(_) => run.is_some_and(|run| machine.has_run_in(queue, &run)),
                 });
                 if !is_own.await? {
-                    let code = if name == "run_id" { Code::RunUnknown } else { Code::WorkUnknown };
-                    return Err(
-                        Failure::problem(code, format!("the queue {queue} has no {text}")).at(name)
-                    );
+                    let code = if name == "work_id" { Code::WorkUnknown } else { Code::RunUnknown };
+                    return Err(Failure::problem(
+                        code,
+                        format!("{} has no {text}", in_words(queue)),
+                    )
+                    .at(name));
                 }
             }
             _ => {}
         }
     }
     Ok(next.run(Request::from_parts(parts, body)).await)
+}
+
+fn in_words(scope: &QueueName) -> String {
+    pool::namespace_in(scope)
+        .map_or_else(|| format!("the queue {scope}"), |it| format!("the namespace {it}"))
 }
 
 /// The header that tells the next agent the caller of a request.
@@ -225,7 +234,7 @@ pub(crate) async fn authenticate(
             Principal::secret_holder()
         }
         Certificate::None => Some(match token_of_pod(&parts.headers) {
-            Some(token) => runner(app, token)?,
+            Some(token) => kubernetes::caller(&app.requests, token)?,
             None => holder_of_token(app, &parts.headers).await?,
         }),
     };
@@ -259,28 +268,6 @@ fn token_of_pod(headers: &HeaderMap) -> Option<&str> {
     tokens(headers)
         .filter_map(|token| str::from_utf8(token).ok())
         .find(|token| pod::has_form(token))
-}
-
-/// The runner that a token of Kubernetes stands for. The token names the namespace and the pod, and its audience the pool.
-fn runner(app: &AppState, token: &str) -> Result<Principal, Failure> {
-    let refuse = |text: String| Failure::problem(Code::Unauthorized, text);
-    let replica = app.requests.consensus.as_ref();
-    let replica = replica.ok_or_else(|| {
-        refuse("this agent has no log, and serves no pods; ask a voter".to_owned())
-    })?;
-    let (keys, ours) =
-        replica.read(|it| (it.access().pod_keys().to_owned(), audience(it.cluster_id(), "")));
-    // Kubernetes dates its tokens by the wall clock, and replicated time may be days behind that.
-    let now = Duration::from_millis(app.requests.clock.wall().0);
-    let PodToken { namespace, pod, audience } =
-        PodToken::check(token, &keys, now).map_err(|it| refuse(it.to_string()))?;
-    let node = audience
-        .strip_prefix(&ours)
-        .and_then(|name| pool::runner(&format!("{namespace}:{name}"), &pod));
-    let node = node.ok_or_else(|| {
-        refuse(format!("the audience of the token is {audience:?}, not {ours} and a pool"))
-    })?;
-    Ok(Principal { name: convert::id("node_id", node.as_str())?, role: Role::Runner, queue: None })
 }
 
 fn revoked() -> Failure {

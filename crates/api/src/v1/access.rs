@@ -14,8 +14,8 @@ use ringrift_node::requests::{caller, convert};
 use ringrift_trust::identity::{NodePublicKey, digest_of_key};
 use ringrift_trust::pin::{digest_of, fixed_from_hex};
 use ringrift_wire::access::{
-    AuthorityStatus, CertificateRequest, CheckedToken, IdentityStatus, IssuedCertificate,
-    KeysInForce, MadeToken, NewToken, TokenCheck, Tokens,
+    AuthorityPins, AuthorityStatus, CertificateRequest, CheckedToken, IdentityStatus,
+    IssuedCertificate, KeysInForce, MadeToken, NewToken, TokenCheck, Tokens,
 };
 use ringrift_wire::problem::{Code, Problem};
 
@@ -141,6 +141,17 @@ pub(crate) async fn authority(State(app): State<AppState>) -> Answer<AuthoritySt
         identities,
         gossip_generation: generations.sealing,
         rotating,
+    }))
+}
+
+/// The public keys of the authority. Trust them only if the way to this agent is authenticated, as a port-forward is.
+#[utoipa::path(
+    get, path = "/ca/pins", operation_id = "ca_pins", tag = "access",
+    responses((status = 200, body = AuthorityPins), (status = "default", body = Problem))
+)]
+pub(crate) async fn pins(State(app): State<AppState>) -> Answer<AuthorityPins> {
+    Ok(Json(AuthorityPins {
+        pins: app.port.authenticator.trust().pins().iter().map(ToString::to_string).collect(),
     }))
 }
 

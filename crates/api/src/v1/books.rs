@@ -10,6 +10,7 @@ use ringrift_node::requests::failure::Failure;
 use ringrift_wire::run::{Play, RunSpec};
 use ringrift_wire::training::TrainingSpec;
 
+use super::isolation;
 use super::stored::blocking;
 use crate::AppState;
 
@@ -17,9 +18,12 @@ use crate::AppState;
 const TEXT_BYTES_MAX: u64 = 20 * 1024 * 1024;
 
 /// [`index`] for the spec of `POST /runs`.
-pub(super) async fn index_in(app: &AppState, spec: &mut RunSpec) -> Result<(), Failure> {
+pub(super) async fn index_in(
+    app: &AppState,
+    spec: &mut RunSpec,
+) -> Result<Option<BlobId>, Failure> {
     match spec {
-        RunSpec::Job(_) => Ok(()),
+        RunSpec::Job(_) => Ok(None),
         RunSpec::Gauntlet(it) => index(app, "spec.gauntlet.", &mut it.play).await,
         RunSpec::Tournament(it) => index(app, "spec.tournament.", &mut it.play).await,
         RunSpec::Training(it) => index_gate(app, "spec.training.gate.", it).await,
@@ -32,19 +36,24 @@ pub(super) async fn index_gate(
     app: &AppState,
     prefix: &str,
     spec: &mut TrainingSpec,
-) -> Result<(), Failure> {
-    let Some(gate) = &mut spec.gate else { return Ok(()) };
+) -> Result<Option<BlobId>, Failure> {
+    let Some(gate) = &mut spec.gate else { return Ok(None) };
     index(app, prefix, &mut gate.play).await
 }
 
-/// Replaces a plain digest with the address of a stored book. `prefix` is the path of `play` in the body.
-pub(crate) async fn index(app: &AppState, prefix: &str, play: &mut Play) -> Result<(), Failure> {
+/// Replaces a plain digest with the address of a stored book, and returns its blob. `prefix` is the path of `play` in the body.
+pub(crate) async fn index(
+    app: &AppState,
+    prefix: &str,
+    play: &mut Play,
+) -> Result<Option<BlobId>, Failure> {
     let Some(blob) = play.book.as_ref().and_then(|it| it.parse::<BlobId>().ok()) else {
-        return Ok(());
+        return Ok(None);
     };
     let invalid = |cause: String| {
         Failure::invalid(format!("{prefix}play.book"), format!("is not valid: {cause}"))
     };
+    isolation::check_readable(&app.requests, &[blob])?;
     let bytes = app
         .requests
         .view(|machine| machine.catalog().blobs().get(&blob).map(|it| it.bytes))
@@ -74,5 +83,5 @@ pub(crate) async fn index(app: &AppState, prefix: &str, play: &mut Play) -> Resu
         None => blob,
     };
     play.book = Some(StoredBook { blob, count }.to_string());
-    Ok(())
+    Ok(Some(blob))
 }

@@ -61,14 +61,16 @@ pub(crate) async fn of_training(
             training.generation(generation).map(|it| (it.model, it.lesson)).unwrap_or_default();
         let read = async {
             match model {
-                Some(model) => stored(app, model.curves?).await,
+                Some(model) => {
+                    stored(app, model.curves.filter(|it| is_readable(app, &training, *it))?).await
+                }
                 None => live(app, &training, generation).await,
             }
         };
         let curves = tokio::time::timeout(NODE_TIMEOUT, read).await.ok().flatten();
         // A reader must come back for a blob that is on its way.
         let is_late = curves.is_none()
-            && model.and_then(|it| it.curves).is_some_and(|it| is_readable(app, it));
+            && model.and_then(|it| it.curves).is_some_and(|it| is_readable(app, &training, it));
         found = StepCurves {
             generation,
             at: convert::unix_seconds(lesson.map_or(training.started, |it| it.begun)),
@@ -83,17 +85,18 @@ pub(crate) async fn of_training(
     Ok(found)
 }
 
-fn is_readable(app: &AppState, blob: BlobId) -> bool {
+fn is_readable(app: &AppState, training: &Training, blob: BlobId) -> bool {
     let found = app.requests.view_own(|machine| {
         let catalog = machine.catalog();
         catalog.is_available(blob)
+            && !catalog.withholds(training.spec.pools().next(), &blob)
             && catalog.blobs().get(&blob).is_some_and(|it| it.bytes <= CURVES_BYTES_MAX as u64)
     });
     found.unwrap_or(false)
 }
 
 async fn stored(app: &AppState, blob: BlobId) -> Option<Curves> {
-    let path = app.port.data.fetch(Some(blob).filter(|it| is_readable(app, *it))?).await.ok()?;
+    let path = app.port.data.fetch(blob).await.ok()?;
     Some(serde_json::from_slice(&tokio::fs::read(path).await.ok()?).unwrap_or_default())
 }
 

@@ -12,10 +12,12 @@ use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 use futures::TryStreamExt as _;
 use ringrift_client::ClientError;
-use ringrift_core::command::Command;
+use ringrift_core::command::{Command, FORMAT_11};
 use ringrift_core::data::{BlobId, Catalog, DataChange, Differences};
 use ringrift_core::id::{NodeId, RunId};
 use ringrift_core::limits;
+use ringrift_core::machine::Machine;
+use ringrift_core::queue::pool;
 use ringrift_node::local::data::{DataError, Source};
 use ringrift_node::requests::convert::data::blob_status;
 use ringrift_node::requests::failure::Failure;
@@ -27,7 +29,8 @@ use ringrift_wire::data::{
 use ringrift_wire::problem::{Code, Problem};
 use tokio_util::io::StreamReader;
 
-use super::uploads::{own_queue, visible};
+use super::isolation::{blob_scope, own_queue};
+use super::uploads::visible;
 use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
@@ -116,9 +119,11 @@ pub(crate) async fn missing(
         ));
     }
     let (requests, queue, alive) = (&app.requests, own_queue(), app.port.data.alive());
+    let scope = blob_scope(requests);
     // A queue must send a blob that only others have, or knowing a digest would be enough to read it.
     let is_there = |catalog: &Catalog, id: &BlobId| {
         queue.as_ref().is_none_or(|queue| catalog.is_upload_of(queue, id))
+            && scope.as_ref().is_none_or(|scope| catalog.belongs_to(scope, id))
             && (catalog.store().blobs.contains(id)
                 || catalog.blobs().get(id).is_some_and(|blob| !blob.holders.is_disjoint(&alive)))
     };
@@ -176,15 +181,23 @@ pub(crate) async fn output(
 ) -> Answer<Stored> {
     let node: NodeId = convert::id("node_id", &node_id)?;
     // A voter that is behind may not know the claim. Without a leader it then says so, and the runner tries again.
-    let is_expected =
-        |machine: &ringrift_core::machine::Machine| machine.held_by(&node).next().is_some();
+    let is_expected = |machine: &Machine| machine.held_by(&node).next().is_some();
     if !app.requests.replica()?.read(is_expected) && !app.requests.view(is_expected).await? {
         return Err(Failure::problem(Code::Forbidden, format!("{node} holds no task")));
     }
     let content = StreamReader::new(body.into_data_stream().map_err(io::Error::other));
-    Ok(Json(Stored {
-        digest: app.port.data.store(content, Source::Upload(None)).await?.to_string(),
-    }))
+    let id = app.port.data.store(content, Source::Upload(None)).await?;
+    // Only the leader knows for sure whether isolation has begun.
+    if let Some(scope) = pool::of_runner(&node_id).and_then(pool::scope)
+        && app.requests.replica()?.read(Machine::format) >= FORMAT_11
+    {
+        app.port
+            .own_client
+            .post::<_, Stored>(&format!("/uploads/{scope}/{id}/grant"), &())
+            .await
+            .map_err(passed_on)?;
+    }
+    Ok(Json(Stored { digest: id.to_string() }))
 }
 
 /// The blobs with a name, or all. A token of one queue sees the uploads of that queue.
@@ -230,7 +243,7 @@ pub(crate) async fn show(
     State(app): State<AppState>,
     Path(text): Path<String>,
 ) -> Answer<BlobStatus> {
-    visible(&app, digest(&text)?, own_queue()).await
+    visible(&app, digest(&text)?, blob_scope(&app.requests)).await
 }
 
 /// Gives a blob a name, or takes it away.
@@ -275,7 +288,10 @@ pub(crate) async fn content(
     UrlQuery(ContentQuery { offset, length }): UrlQuery<ContentQuery>,
 ) -> Result<Response, Failure> {
     let id = digest(&text)?;
-    if let Some(queue) = own_queue() {
+    let is_own = |scope: &_| {
+        app.requests.view_own(|it| it.catalog().belongs_to(scope, &id)).unwrap_or(false)
+    };
+    if let Some(queue) = blob_scope(&app.requests).filter(|it| !is_own(it)) {
         app.port
             .own_client
             .get::<BlobStatus>(&format!("/uploads/{queue}/{id}"))

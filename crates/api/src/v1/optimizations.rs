@@ -104,7 +104,11 @@ pub(crate) async fn start(
 )]
 pub(crate) async fn list(State(requests): State<Arc<Requests>>) -> Answer<OptimizationList> {
     let all = |machine: &Machine| {
-        machine.optimizations().values().map(|it| convert::optimization::summary(it)).collect()
+        let own = machine
+            .optimizations()
+            .values()
+            .filter(|it| super::isolation::may_see(machine, &it.id));
+        own.map(|it| convert::optimization::summary(it)).collect()
     };
     Ok(Json(OptimizationList { optimizations: requests.view(all).await? }))
 }

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use ringrift_core::access::AccessChange;
-use ringrift_core::command::Command;
+use ringrift_core::command::{Command, FORMAT_11};
+use ringrift_core::data::DataChange;
 use ringrift_core::machine::Machine;
-use ringrift_core::queue::pool::{Backlog, Obstacle};
+use ringrift_core::queue::pool::{self, Backlog, Obstacle};
 use ringrift_node::requests::Requests;
 use ringrift_node::requests::failure::Failure;
 use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacle, PoolObstacles, Pools};
@@ -32,7 +33,11 @@ pub(crate) async fn list(State(requests): State<Arc<Requests>>) -> Answer<Pools>
 }
 
 fn pools(machine: &Machine, is_crowded: bool) -> Pools {
-    let mut all = Pools { cluster_id: machine.cluster_id().to_owned(), ..Pools::default() };
+    let mut all = Pools {
+        cluster_id: machine.cluster_id().to_owned(),
+        self_service: machine.catalog().isolates(),
+        ..Pools::default()
+    };
     for (name, Backlog { runs, slots, slots_untimed, work }) in machine.backlogs() {
         all.pools.insert(
             name.to_owned(),
@@ -53,6 +58,11 @@ fn pools(machine: &Machine, is_crowded: bool) -> Pools {
             &mut load.partial_gpu_faults
         };
         faults.extend(capacity.gpu_faults.first().map(|fault| (node.to_string(), fault.clone())));
+    }
+    for (name, node) in
+        machine.drains().filter_map(|(node, _)| Some((pool::of_runner(node.as_str())?, node)))
+    {
+        all.pools.entry(name.to_owned()).or_default().drained.push(node.to_string());
     }
     all
 }
@@ -88,6 +98,10 @@ pub(crate) async fn trust(
     // The controller sends them again and again, and a cluster at rest writes no log entries.
     if requests.view(|machine| machine.access().pod_keys() != text).await? {
         requests.commit(Command::ChangeAccess(AccessChange::TrustPods(text))).await?;
+    }
+    let is_on = keys.user_audience.is_some();
+    if requests.view_own(|it| it.format() >= FORMAT_11 && it.catalog().isolates() != is_on)? {
+        requests.commit(Command::ChangeData(DataChange::Isolate(is_on))).await?;
     }
     Ok(Json(keys))
 }

@@ -14,7 +14,7 @@ use ringrift_wire::problem::Problem;
 use ringrift_wire::provenance::{AttemptNews, Provenance, ReportAttempt, SnapshotSource};
 use ringrift_wire::work::{Change, Changed};
 
-use super::uploads::own_queue;
+use super::isolation::own_queue;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 

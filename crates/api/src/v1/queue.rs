@@ -153,7 +153,11 @@ pub(crate) async fn history(
     let lines = convert::page("limit", limit, HISTORY_PAGE_MAX)?;
     let wanted = status.as_ref().map(convert::ended_status).transpose()?;
     let history = requests.view(|machine| {
-        let items = machine.history(lines, wanted);
+        let own = super::isolation::own_queue();
+        let items = machine.history(usize::MAX, wanted);
+        let items = items
+            .filter(|it| own.as_ref().is_none_or(|own| machine.has_item_in(own, it.id)))
+            .take(lines);
         items.map(|item| convert::work_item(machine, item)).collect::<Vec<_>>()
     });
     let history = history.await?;

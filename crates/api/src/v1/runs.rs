@@ -14,14 +14,14 @@ use ringrift_core::run::{Run, RunSpec};
 use ringrift_node::requests::convert::loops::LoopStart;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::session::SessionSlot;
-use ringrift_node::requests::{Requests, caller, convert};
+use ringrift_node::requests::{Requests, convert};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::run::{
     ChangeRun, DisownQuery, Disowned, LedgerPage, LedgerQuery, OwnedQuery, OwnedRun, OwnedRuns,
     RunList, RunQuery, RunSpec as WireSpec, RunStatus, RunsQuery, Submit, SubmitOutcome, Submitted,
 };
 
-use super::{books, tables};
+use super::{books, isolation, tables};
 use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
@@ -44,6 +44,7 @@ pub(crate) async fn submit(
     JsonBody(submit): JsonBody<Submit>,
 ) -> Answer<Submitted> {
     let requests = Arc::clone(&app.requests);
+    isolation::admit_run(&requests, &submit).await?;
     let Submit { run_id, queue, owner, cluster_id, after, pool, train_pool, mut spec } = submit;
     let run = convert::id("run_id", &run_id)?;
     let owner = owner.map(|owner| convert::id("owner", &owner)).transpose()?;
@@ -64,7 +65,8 @@ pub(crate) async fn submit(
     if !after.is_empty() && (is_training || matches!(spec, WireSpec::Optimization(_))) {
         return Err(Failure::invalid("after", "is not for a Training or an Optimization"));
     }
-    books::index_in(&app, &mut spec).await?;
+    let book = books::index_in(&app, &mut spec).await?;
+    isolation::grant(&requests, pool.as_deref(), Vec::from_iter(book)).await?;
     let start =
         LoopStart { id: run, queue: convert::id("queue", &queue)?, owner, pool, train_pool };
     let command = match spec {
@@ -74,6 +76,7 @@ pub(crate) async fn submit(
             let LoopStart { id, owner, pool, .. } = start;
             let mut spec = tables::spec(&app, &id, spec).await?;
             pool.iter().try_for_each(|pool| convert::run::put_into_pool(&mut spec, pool))?;
+            isolation::grant(&requests, pool.as_deref(), tables::blobs_of(&spec)).await?;
             return submit_spec(
                 &requests,
                 id,
@@ -161,11 +164,11 @@ pub(crate) async fn list(
     UrlQuery(RunsQuery { limit, active, loops }): UrlQuery<RunsQuery>,
 ) -> Answer<RunList> {
     let lines = convert::page("limit", limit, LIST_MAX)?;
-    let queue = caller::current().and_then(|caller| caller.queue);
+    let is_of_queue = isolation::own_queue() != isolation::own_namespace();
     let runs = requests.view(|machine| {
         let wanted = machine.runs().filter(|run| !active || run.ended.is_none());
-        let wanted = wanted.filter(|run| queue.as_ref().is_none_or(|queue| run.queue == *queue));
-        if !loops || queue.is_some() {
+        let wanted = wanted.filter(|run| isolation::may_see(machine, &run.id));
+        if !loops || is_of_queue {
             return statuses(&requests, machine, wanted.take(lines));
         }
         let children = children_of_loops(machine);
@@ -191,7 +194,9 @@ pub(crate) fn children_of_loops(machine: &Machine) -> BTreeSet<&RunId> {
 /// All Trainings and Optimizations as runs.
 pub(crate) fn loop_statuses(requests: &Requests, machine: &Machine) -> Vec<RunStatus> {
     let ids = machine.trainings().keys().chain(machine.optimizations().keys());
-    ids.filter_map(|id| status(requests, machine, id).ok()).collect()
+    ids.filter(|id| isolation::may_see(machine, id))
+        .filter_map(|id| status(requests, machine, id).ok())
+        .collect()
 }
 
 /// Runs as callers see them, the first ones with the reason for which they wait.

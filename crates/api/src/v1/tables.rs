@@ -19,6 +19,7 @@ use ringrift_node::requests::failure::Failure;
 use ringrift_wire::rows::{Row, RowFile, RowWriter, TableShape};
 use ringrift_wire::run as wire;
 
+use super::isolation;
 use super::stored::blocking;
 use crate::AppState;
 
@@ -38,11 +39,18 @@ pub(super) async fn spec(
     if !job.each.is_empty() && !job.each_blobs.is_empty() {
         return Err(Failure::invalid("spec.job.each_blobs", "cannot be given together with each"));
     }
+    isolation::check_readable(&app.requests, &job.each_blobs)?;
     for content in RowWriter::of(&std::mem::take(&mut job.each)).map_err(invalid)?.into_blobs() {
         job.each_blobs.push(app.port.data.store(&content[..], Source::Upload(None)).await?);
     }
     let files = open_all(app, job.each_blobs.clone()).await?;
     blocking(move || checked(job, &files)).await
+}
+
+/// The blobs with the rows of a Job.
+pub(super) fn blobs_of(spec: &RunSpec) -> Vec<BlobId> {
+    let RunSpec::Job(job) = spec else { return Vec::new() };
+    job.task.each.stored.iter().flat_map(|it| it.blobs.iter()).map(|(blob, _)| *blob).collect()
 }
 
 fn is_large(each: &[Row]) -> bool {

@@ -1,5 +1,6 @@
 //! Tenants' queues, and what nodes have.
 
+use std::collections::BTreeSet;
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
@@ -10,6 +11,7 @@ use ringrift_core::command::{Command, Reply};
 use ringrift_core::id::{NodeId, QueueName};
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::drain::DrainRequest;
+use ringrift_core::queue::pool;
 use ringrift_core::queue::tenant;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, caller, convert};
@@ -19,6 +21,7 @@ use ringrift_wire::tenancy::{
     Queue, QueueSettings, Queues, Set, SetOutcome, SourceQuery,
 };
 
+use super::isolation::{may_see, own_namespace};
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
 
@@ -28,7 +31,20 @@ use crate::middleware::reply::Answer;
     responses((status = 200, body = Queues), (status = "default", body = Problem))
 )]
 pub(crate) async fn queues(State(requests): State<Arc<Requests>>) -> Answer<Queues> {
-    Ok(Json(Queues { queues: requests.view(all_queues).await? }))
+    let queues = requests.view(|machine| {
+        let mut queues = all_queues(machine);
+        if own_namespace().is_some() {
+            let used = BTreeSet::from_iter(
+                machine
+                    .runs()
+                    .filter(|run| may_see(machine, &run.id))
+                    .map(|run| run.queue.as_str()),
+            );
+            queues.retain(|it| used.contains(it.name.as_str()));
+        }
+        queues
+    });
+    Ok(Json(Queues { queues: queues.await? }))
 }
 
 pub(crate) fn all_queues(machine: &Machine) -> Vec<Queue> {
@@ -122,7 +138,12 @@ pub(crate) async fn nodes(
         },
         None => Nodes { nodes: capacities(machine), drained: drained(machine) },
     });
-    Ok(Json(nodes.await?))
+    let mut found = nodes.await?;
+    if let Some(own) = own_namespace() {
+        found.nodes.retain(|it| pool::is_in(&own, pool::of_runner(&it.node_id)));
+        found.drained.retain(|it| pool::is_in(&own, pool::of_runner(&it.node_id)));
+    }
+    Ok(Json(found))
 }
 
 pub(crate) fn drained(machine: &Machine) -> Vec<DrainedNode> {
@@ -157,7 +178,10 @@ pub(crate) async fn drain(
     let deadline = deadline_seconds.map(|it| convert::span("deadline_seconds", it)).transpose()?;
     let drain = Some(DrainRequest { reason, deadline, leave });
     let node: NodeId = convert::id("node_id", &name)?;
-    if node != requests.node_id && requests.gossip.member(&node).is_none() {
+    // A pod may be drained before its runner has reported.
+    let is_pod =
+        pool::of_runner(&name).is_some() && caller::current().is_none_or(|it| !it.role.is_node());
+    if !is_pod && node != requests.node_id && requests.gossip.member(&node).is_none() {
         let text = format!("no agent has the name {node}; `ringrift nodes` lists them");
         return Err(Failure::problem(Code::NotFound, text).at("node_id"));
     }

@@ -19,7 +19,7 @@ use ringrift_wire::training::{
     TrainingMatch, TrainingQuery, TrainingSpec, TrainingStatus, TrainingSummary,
 };
 
-use super::{books, runs};
+use super::{books, isolation, runs};
 use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
@@ -73,9 +73,14 @@ pub(crate) async fn start(
     responses((status = 200, body = TrainingList), (status = "default", body = Problem))
 )]
 pub(crate) async fn list(State(requests): State<Arc<Requests>>) -> Answer<TrainingList> {
-    let all = requests.view(|machine| machine.trainings().clone()).await?;
+    let own = |machine: &Machine| {
+        Vec::from_iter(
+            machine.trainings().values().filter(|it| isolation::may_see(machine, &it.id)).cloned(),
+        )
+    };
+    let all = requests.view(own).await?;
     Ok(Json(TrainingList {
-        trainings: all.values().map(|training| convert::training::summary(training)).collect(),
+        trainings: all.iter().map(|training| convert::training::summary(training)).collect(),
     }))
 }
 
@@ -191,13 +196,16 @@ pub(crate) async fn order(
     JsonBody(mut action): JsonBody<TrainingAction>,
 ) -> Answer<TrainingSummary> {
     let requests = Arc::clone(&app.requests);
-    if let TrainingAction::Update(update) = &mut action
-        && let Some(whole) = &mut update.spec
-    {
-        books::index_gate(&app, "gate.", whole).await?;
-    }
     let id: RunId = convert::id("training_id", &id)?;
     let training = requests.view(|machine| find(machine, &id)).await??;
+    if let TrainingAction::Update(update) = &mut action {
+        let pool = training.spec.pools().next();
+        isolation::admit(&requests, (&training.queue, pool), update).await?;
+        if let Some(whole) = &mut update.spec {
+            let book = books::index_gate(&app, "gate.", whole).await?;
+            isolation::grant(&requests, pool, Vec::from_iter(book)).await?;
+        }
+    }
     let change =
         convert::training::change(action, &training, caller::current().map(|caller| caller.name))?;
     // The controller sends the spec after each edit, also of `suspend`, and older formats refuse updates.

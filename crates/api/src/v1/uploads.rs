@@ -16,21 +16,17 @@ use ringrift_node::cluster::leader::lasting_nodes;
 use ringrift_node::local::data::DataError;
 use ringrift_node::requests::convert::data::blob_status;
 use ringrift_node::requests::failure::Failure;
-use ringrift_node::requests::{Requests, caller, convert};
+use ringrift_node::requests::{Requests, convert};
 use ringrift_wire::data::{BlobName, BlobStatus, QueueUploads, UploadQuota};
 use ringrift_wire::problem::{Code, Problem};
 
+use super::isolation::own_queue;
 use crate::AppState;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
 
 /// The outputs of the queue that asked last. Without it, each of 50,000 downloads would read all results of its Job.
 pub(crate) type KnownOutputs = tokio::sync::Mutex<(QueueName, BTreeSet<BlobId>)>;
-
-/// The queue that the caller is confined to.
-pub(super) fn own_queue() -> Option<QueueName> {
-    caller::current()?.queue
-}
 
 /// The record of a blob. For a queue, any blob but its uploads and the outputs of its runs is unknown.
 pub(super) async fn visible(
@@ -44,7 +40,7 @@ pub(super) async fn visible(
     let lasting = &lasting_nodes(app.requests.replica()?) & &alive;
     status.copies = all.iter().map(|id| catalog.copies(id, &alive)).min();
     status.safe = Some(all.iter().all(|id| catalog.is_safe(id, &lasting)));
-    let Some(queue) = queue.filter(|queue| !catalog.is_upload_of(queue, &id)) else {
+    let Some(queue) = queue.filter(|queue| !catalog.belongs_to(queue, &id)) else {
         return Ok(Json(status));
     };
     let mut known = app.port.known_outputs.lock().await;

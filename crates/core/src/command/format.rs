@@ -290,6 +290,8 @@ fn of_data(change: &DataChange) -> u16 {
         | DataChange::SetStored { blobs: _, is_stored: _ } => FORMAT_10,
         DataChange::GiveUp { node: _, blobs: _ }
         | DataChange::SetLasting { nodes: _ }
+        | DataChange::Isolate(_)
+        | DataChange::Grant { scope: _, blobs: _ }
         | DataChange::Pin { blobs: _ }
         | DataChange::Unpin
         | DataChange::SetAlarm(_) => FORMAT_11,

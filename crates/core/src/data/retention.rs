@@ -180,6 +180,9 @@ impl Catalog {
             self.lost.remove(id);
             self.safety.may_return.remove(id);
             self.retention.store.blobs.remove(id);
+            if let Some(grants) = &mut self.grants {
+                grants.retain(|_, blobs| !blobs.remove(id) || !blobs.is_empty());
+            }
             self.retention.parts.remove(id);
             self.retention
                 .uploads

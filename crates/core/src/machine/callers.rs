@@ -51,16 +51,19 @@ impl Machine {
         self.facts.authors.runs.get(run)
     }
 
-    /// Whether an item is known and in this queue.
+    /// Whether an item is known, and in this queue or namespace.
     #[must_use]
     pub fn has_item_in(&self, queue: &QueueName, id: WorkId) -> bool {
-        self.find(id).is_some_and(|item| item.request.queue == *queue)
+        self.find(id).is_some_and(|item| {
+            item.request.queue == *queue
+                || pool::is_in(queue, pool::among(&item.request.needs.capabilities))
+        })
     }
 
-    /// Whether a run is known and in this queue.
+    /// Whether a run is known, and in this queue or namespace.
     #[must_use]
     pub fn has_run_in(&self, queue: &QueueName, id: &RunId) -> bool {
-        self.run(id).is_some_and(|run| run.queue == *queue)
+        self.queue_and_pool(id).is_some_and(|(own, pool)| own == queue || pool::is_in(queue, pool))
     }
 
     /// Checks the limits of a caller that its route does not show: its sessions, its queue, and its node. The leader calls
@@ -70,6 +73,9 @@ impl Machine {
     /// A sentence for the caller.
     pub fn check_rights(&self, caller: &Principal, command: &Command) -> Result<(), String> {
         let Principal { name, role, queue } = caller;
+        if let Some(blob) = self.foreign_blob(name.as_str(), command) {
+            return Err(format!("{blob} is not known in the namespace of {name}"));
+        }
         match (command, queue) {
             _ if *role == Role::Operate => Ok(()),
             (Command::InSession { session, .. } | Command::CloseSession { session }, _)
@@ -87,6 +93,11 @@ impl Machine {
                 ))
             }
             (Command::InSession { command, .. }, _) => self.check_rights(caller, command),
+            (Command::ChangeTraining { training, change }, Some(own))
+                if self.may_steer(own, training, change) =>
+            {
+                Ok(())
+            }
             (
                 Command::DisownRun { run }
                 | Command::ChangeTraining { training: run, change: TrainingChange::Discard },
@@ -117,25 +128,36 @@ impl Machine {
                 | Command::SubmitOwnedRun { run, .. }
                 | Command::SubmitRunAfter { run, .. },
                 _,
-            ) if self
-                .facts
-                .trainings
-                .keys()
-                .chain(self.facts.optimizations.keys())
-                .any(|parent| is_kept_for(parent, run)) =>
-            {
-                Err(format!(
-                    "the id {run} is kept for a Training or an Optimization; choose another one"
-                ))
-            }
+            ) if self.parent_of(run).is_some() => Err(format!(
+                "the id {run} is kept for a Training or an Optimization; choose another one"
+            )),
             (command, _) if role.is_node() && !self.is_own_business(name.as_str(), command) => {
                 Err(format!("the node {name} may not speak for another node, or for an operator"))
             }
-            (command, Some(queue)) if !self.stays_in(queue, command) => Err(format!(
-                "{name} may use the queue {queue} only; name that queue, or a run or item of it"
-            )),
+            (command, Some(queue)) if !self.stays_in(queue, command) => {
+                Err(confinement(name, queue))
+            }
             (_, Some(_) | None) => Ok(()),
         }
+    }
+
+    /// A namespace may steer its Trainings. They begin and end with their objects.
+    fn may_steer(&self, own: &QueueName, training: &RunId, change: &TrainingChange) -> bool {
+        let is_allowed = match change {
+            TrainingChange::Update(update) => {
+                update.spec.pools().all(|pool| pool::is_in(own, Some(pool)))
+            }
+            TrainingChange::Pause
+            | TrainingChange::Resume { .. }
+            | TrainingChange::Crown { .. }
+            | TrainingChange::Replay { .. }
+            | TrainingChange::Retrain { .. } => true,
+            TrainingChange::Start { .. }
+            | TrainingChange::Step { .. }
+            | TrainingChange::Forget
+            | TrainingChange::Discard => false,
+        };
+        is_allowed && self.scope_of(training).as_ref() == Some(own)
     }
 
     fn exceeds_share(&self, runner: &str, command: &Command) -> bool {
@@ -211,7 +233,7 @@ impl Machine {
     }
 
     fn stays_in(&self, own: &QueueName, command: &Command) -> bool {
-        let has_run = |run| self.has_run_in(own, run);
+        let has_run = |run| self.run(run).is_some() && self.has_run_in(own, run);
         let is_upload = |id: &BlobId| self.facts.catalog.is_upload_of(own, id);
         let is_own = |item: &NewItem| {
             item.queue == *own
@@ -229,6 +251,14 @@ impl Machine {
             Command::ChangeData(DataChange::NameInQueue { queue, .. }) => queue == own,
             Command::Provenance(ProvenanceChange::Describe { snapshot, queue, source }) => {
                 queue.as_ref() == Some(own) && source.times.iter().chain([snapshot]).all(is_upload)
+            }
+            Command::Enqueue(_)
+            | Command::EnqueueArray { .. }
+            | Command::SubmitRun { .. }
+            | Command::SubmitRunAfter { .. }
+                if pool::namespace_in(own).is_some() =>
+            {
+                false
             }
             Command::Enqueue(items) => items.iter().all(is_own),
             Command::EnqueueArray { request, count: _ } => is_own(request),
@@ -284,6 +314,18 @@ impl Machine {
         }
         authors.events = authors.events.split_off(&events.first_kept());
         reply
+    }
+}
+
+/// The sentence for a caller that has asked for more than its queue or namespace.
+fn confinement(name: &CallerName, scope: &QueueName) -> String {
+    match pool::namespace_in(scope) {
+        Some(namespace) => format!(
+            "{name} may use only the objects of the namespace {namespace}; create one with `apply` or `submit --image`"
+        ),
+        None => format!(
+            "{name} may use the queue {scope} only; name that queue, or a run or item of it"
+        ),
     }
 }
 

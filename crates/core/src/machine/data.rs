@@ -107,10 +107,13 @@ impl Machine {
 
     pub(super) fn change_data(&mut self, change: &DataChange) -> Result<Reply, Refusal> {
         let catalog = Arc::make_mut(&mut self.facts.catalog);
-        let (lost, alarm) = (catalog.lost().len(), catalog.alarm());
+        let (lost, alarm, isolated) = (catalog.lost().len(), catalog.alarm(), catalog.isolates());
         catalog.apply(change, self.facts.now).map_err(|problem| invalid("data", problem))?;
         if catalog.lost().len() < lost {
             self.end_waits_for_holders();
+        }
+        if self.facts.catalog.isolates() && !isolated {
+            self.grant_used_blobs();
         }
         if self.facts.catalog.alarm().is_news_after(alarm) {
             self.record(Event::DataAlarm(self.facts.catalog.alarm()));

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use super::Frozen;
 use crate::data::{BlobId, Catalog, DataChange};
-use crate::id::QueueName;
+use crate::id::{QueueName, RunId};
 use crate::limits;
 use crate::time::Moment;
 
@@ -84,17 +84,33 @@ impl Frozen {
     /// The blobs that the runs of a queue have written and those of its Trainings, with their parts.
     #[must_use]
     pub fn outputs_of(&self, queue: &QueueName) -> BTreeSet<BlobId> {
-        let runs = self.facts.runs.values().filter(|run| run.queue == *queue);
-        let of_runs = runs.clone().flat_map(|run| run.products());
-        let trainings = self.facts.trainings.values().filter(|it| it.queue == *queue);
-        let searches = self.facts.optimizations.values().filter(|it| it.queue == *queue);
-        let ids = runs
-            .map(|it| &it.id)
-            .chain(trainings.clone().map(|it| &it.id))
-            .chain(searches.map(|it| &it.id));
-        let kept = |id| self.facts.output_blobs(id).chain(self.facts.provenance.failed_blobs(id));
-        let of_runs = of_runs.chain(ids.flat_map(kept));
-        self.facts.catalog.with_parts(of_runs.chain(trainings.flat_map(|it| it.blobs())))
+        let (facts, catalog) = (&self.facts, self.catalog());
+        let runs = facts.runs.values().map(|it| (&it.id, &it.queue, it.spec.pool()));
+        let trainings =
+            facts.trainings.values().map(|it| (&it.id, &it.queue, it.spec.pools().next()));
+        let searches = facts.optimizations.values().map(|it| (&it.id, &it.queue, it.spec.pool()));
+        let own = runs.chain(trainings).chain(searches).filter(|(_, of, _)| *of == queue);
+        let written = own.flat_map(|(id, _, pool)| {
+            self.products_of(id).filter(move |blob| !catalog.withholds(pool, blob))
+        });
+        // The leader has packed these.
+        let games = facts
+            .runs
+            .values()
+            .filter(|it| it.queue == *queue)
+            .flat_map(|it| it.ledger.games.blobs());
+        catalog.with_parts(written.chain(games))
+    }
+
+    /// The blobs that a run or an Optimization has written, or those of a Training.
+    pub(super) fn products_of(&self, id: &RunId) -> impl Iterator<Item = BlobId> {
+        let facts = &self.facts;
+        let of_run = facts.runs.get(id).into_iter().flat_map(|it| it.products());
+        let of_training = facts.trainings.get(id).into_iter().flat_map(|it| it.blobs());
+        of_run
+            .chain(of_training)
+            .chain(facts.output_blobs(id))
+            .chain(facts.provenance.failed_blobs(id))
     }
 
     /// The changes that forget all blobs which nothing retains.

@@ -127,10 +127,16 @@ impl Machine {
             .for_each(|training| Arc::make_mut(training).resumed = now);
     }
 
-    /// The queue and the champion of a Training that has an owner.
+    /// The champion of a Training that has an owner, and the queue or isolated namespace that may keep it.
     fn owned_champion(&self, id: &RunId) -> Option<(QueueName, BlobId)> {
         let training = self.facts.trainings.get(id).filter(|it| it.owner.is_some())?;
-        Some((training.queue.clone(), training.digest(training.champion()?)?))
+        let champion = training.digest(training.champion()?)?;
+        match self.scope_of(id).filter(|_| self.catalog().isolates()) {
+            Some(scope) => {
+                self.catalog().belongs_to(&scope, &champion).then_some((scope, champion))
+            }
+            None => Some((training.queue.clone(), champion)),
+        }
     }
 
     /// The command that must precede [`Command::DisownRun`], which keeps a champion only from format 10 on.

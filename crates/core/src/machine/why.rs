@@ -229,6 +229,10 @@ impl Explainer<'_> {
         if reasons.is_empty() {
             let line =
                 self.line.get_or_init(|| Merge::for_all(self.machine).in_order(LINE_LOOKED_AT_MAX));
+            // Other pools have other runners, and may be those of other tenants.
+            let pool_of = |id| pool::among(&self.machine.item(id)?.request.needs.capabilities);
+            let own = pool::among(&needs.capabilities);
+            let line = &Vec::from_iter(line.iter().copied().filter(|id| pool_of(*id) == own));
             // The end of any task frees a slot.
             let outlook = self.outlook((&item.request.work_type, needs), &Demand::default());
             reasons.push(match line.iter().position(|other| *other == item.id) {
@@ -342,6 +346,8 @@ impl Explainer<'_> {
     fn is_able(&self, node: &NodeId, kind: TypeAndNeeds<'_>) -> bool {
         self.claimers.get(node).is_none_or(|of| of.iter().any(|claimer| !claimer.lacks(kind)))
             && !self.machine.facts.drains.contains_key(node)
+            && pool::of_runner(node.as_str())
+                .is_none_or(|own| pool::among(&kind.1.capabilities) == Some(own))
     }
 
     fn outlook(&self, kind: TypeAndNeeds<'_>, wanted: &Demand) -> Outlook {

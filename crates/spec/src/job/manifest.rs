@@ -83,7 +83,7 @@ pub struct Template {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512), regex(pattern = IMAGE))]
     pub image: Option<String>,
-    /// Program and arguments; no shell unless you write one. The entry point of the image is not used.
+    /// Program and arguments; no shell unless you write one, and `$(NAME)` is not expanded. The entry point of the image is not used.
     #[schemars(
         length(min = 1, max = 256),
         inner(length(max = 32_768), regex(pattern = r"^[^\x00]*$"))
@@ -157,6 +157,8 @@ pub fn labels(_: &mut SchemaGenerator) -> Schema {
 fn rows(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "array",
+        // The API server checks only changed values, so a stored empty table stays editable.
+        "minItems": 1,
         "maxItems": 100_000,
         "x-kubernetes-list-type": "atomic",
         "items": {

@@ -77,7 +77,7 @@ pub struct EnvVar {
     /// Its name.
     #[schemars(length(min = 1, max = 128), regex(pattern = r"^[A-Za-z_][A-Za-z0-9_]*$"))]
     pub name: String,
-    /// Its value.
+    /// Its value. `$(NAME)` is not expanded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32_768), regex(pattern = r"^[^\x00]*$"))]
     pub value: Option<String>,
@@ -114,6 +114,12 @@ pub struct KeyRef {
 }
 
 impl EnvVar {
+    /// The name of the file on each agent that has its value.
+    #[must_use]
+    pub fn node_secret(&self) -> Option<&str> {
+        self.value.as_ref()?.strip_prefix(process::SECRET)
+    }
+
     /// The controller has moved the variables with a source to its pods, if it makes any.
     pub(crate) fn into_map(env: Vec<Self>) -> Converted<BTreeMap<String, String>> {
         let pair = |Self { name, value, value_from }| match value_from {

@@ -7,12 +7,13 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-use crate::id::NodeId;
+use crate::id::{NodeId, QueueName};
 use crate::limits;
 use crate::time::Span;
 
 const WORD: &str = "pool ";
 const RUNNER: &str = "pool:";
+const SCOPE: &str = "namespace:";
 /// The longest name of a namespace.
 const NAMESPACE_BYTES_MAX: usize = 63;
 /// The end of a pod's name that tells it from the other pods of its Deployment.
@@ -70,6 +71,25 @@ pub fn of_runner(node: &str) -> Option<&str> {
 #[must_use]
 pub fn namespace_of(node: &str) -> Option<&str> {
     Some(of_runner(node)?.split_once(':')?.0)
+}
+
+/// The name that stands for a namespace wherever callers and blobs are confined to a queue, such as `namespace:lab`.
+/// It takes a namespace, or one of its pools.
+#[must_use]
+pub fn scope(pool: &str) -> Option<QueueName> {
+    format!("{SCOPE}{}", pool.split(':').next()?).parse().ok()
+}
+
+/// The namespace that a [`scope`] stands for; `None` for a queue.
+#[must_use]
+pub fn namespace_in(scope: &QueueName) -> Option<&str> {
+    scope.as_str().strip_prefix(SCOPE)
+}
+
+/// Whether the pool is in the namespace that `scope` stands for.
+#[must_use]
+pub fn is_in(scope: &QueueName, pool: Option<&str>) -> bool {
+    pool.is_some_and(|pool| pool.split(':').next() == namespace_in(scope))
 }
 
 /// The cause for which a pool has fewer runners than its work needs. Only the controller sees it.

@@ -1,6 +1,7 @@
 //! The manifest form of a Training. Absent fields get the defaults of the HTTP form.
 
 mod from_http;
+mod settings;
 mod to_http;
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use serde_json::Value;
 
 use crate::control::Control;
 use crate::gauntlet::manifest::Test;
+use crate::job::manifest::Placement;
 use crate::manifest::number::Amount;
 use crate::manifest::schema::{IMAGE, LABEL, Rule, amount, without_null};
 use crate::play::manifest::rules::EngineOption;
@@ -41,6 +43,9 @@ const POSITIONS_MAX: i64 = 1 << 40;
     || !has(self.rating) || !has(self.rating.back) || size(self.rating.back) > 0")
     .message("rating.back must not be empty with react.pace or react.rollback"))]
 #[schemars(transform = Rule::new(ONE_DIRECTORY).message(ONE_DIRECTORY_MESSAGE))]
+#[schemars(transform = Rule::new("(!has(self.runnerPoolName) || !has(self.placement)) \
+    && (!has(self.runnerPoolName) && !has(self.train.runnerPoolName) || !has(self.train.placement))")
+    .message("a pool decides about placement: leave that out, or runnerPoolName"))]
 #[schemars(transform = Rule::new("has(self.gate) || !has(self.rating) || !has(self.rating.baselines) || size(self.rating.baselines) == 0")
     .message("rating.baselines need a gate, whose mode may be None"))]
 pub struct TrainingSpec {
@@ -56,6 +61,11 @@ pub struct TrainingSpec {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "settings")]
     pub settings: BTreeMap<String, Value>,
+    /// A JSON object, as text, with the settings that Kubernetes would alter, such as `1.0` and `null`. An entry
+    /// counts while `settings` agrees with it. `training manifest` writes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 262_144))]
+    pub exact_settings: Option<String>,
     /// The last generation; 10,000 by default. Raising it reopens a complete Training.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]
@@ -76,6 +86,9 @@ pub struct TrainingSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512), regex(pattern = IMAGE))]
     pub image: Option<String>,
+    /// The nodes that may run the programs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub placement: Option<Placement>,
     /// The directory of the programs.
     #[serde(flatten)]
     pub workspace: Workspace,
@@ -167,6 +180,14 @@ pub struct Initial {
     /// Whether the process stays, and reads its tasks as lines of JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub persistent: Option<bool>,
+    /// Attempts of that program; 3 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100))]
+    pub max_attempts: Option<u32>,
+    /// Seconds that one attempt may take. The default is 31 days, the maximum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 2_678_400))]
+    pub task_timeout_seconds: Option<u32>,
     /// The digest of a file or directory from `ringrift data put`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))]
@@ -273,7 +294,7 @@ pub struct Program {
     pub task_timeout_seconds: Option<u32>,
 }
 
-/// The program that trains. It has pods of its own if it has `resources`, `runnerPoolName` or a variable with `valueFrom`.
+/// The program that trains. It has pods of its own if it has `resources`, `placement`, `runnerPoolName` or a variable with `valueFrom`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
@@ -287,6 +308,9 @@ pub struct Trainer {
     /// Resources that it reserves. By default they are those of the other programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
+    /// The nodes that may run it. By default they are those of the other programs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub placement: Option<Placement>,
     /// A RunnerPool of this namespace that runs it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 40), regex(pattern = LABEL))]

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ringrift_spec::id::WorkId;
 use ringrift_spec::program::work_type::{PAIR, PROCESS};
+use ringrift_supervisor::Echo;
 use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 
@@ -111,6 +112,7 @@ impl Runners {
         let user = self.user.as_ref().map(|user| user.numbers.clone());
         let attempt = Attempt {
             argv,
+            echo: self.echo(work_id, item, &env),
             env: Arc::new(env),
             cwd,
             stdin,
@@ -122,6 +124,47 @@ impl Runners {
             ..self.noted(&note)
         };
         Ok((attempt, note))
+    }
+
+    /// Names a task in the log of its pod.
+    pub(super) fn echo(
+        &self,
+        work_id: WorkId,
+        item: &work::WorkItem,
+        env: &BTreeMap<String, String>,
+    ) -> Option<Echo> {
+        let is_json = self.pod.as_ref()?.logs_json;
+        let run = item.run_id.as_deref().unwrap_or_default();
+        let of_line = || {
+            let payload = item.config.get("payload")?;
+            // A parameter may have taken the name.
+            payload
+                .get("task.index")
+                .or_else(|| payload.get("index"))?
+                .json()
+                .parse::<u32>()
+                .ok()
+                .map(|it| it.to_string())
+        };
+        let index = env
+            .get("RINGRIFT_INDEX")
+            .cloned()
+            .or_else(of_line)
+            .filter(|it| it.parse::<u32>().is_ok());
+        // Ids need no escaping.
+        let prefix = if is_json {
+            let index = index.map(|it| format!(r#""index":"{it}","#)).unwrap_or_default();
+            format!(
+                r#"{{"level":"INFO","message":"output of a task","work_id":"{work_id}","run":"{run}",{index}"#
+            )
+        } else {
+            format!("{run}{} {work_id} ", index.map(|it| format!("/{it}")).unwrap_or_default())
+        };
+        Some(Echo {
+            prefix,
+            is_json,
+            has_stdout: item.work_type != PAIR || item.config.get("payload").is_some(),
+        })
     }
 
     /// Tells a runner of Python functions that it may reply with bytes. Returns the run in that case.

@@ -41,9 +41,6 @@ pub(super) async fn conclude(
         context.runners.clear(outputs).await;
         return end;
     }
-    if context.runners.pod.is_some() && !is_pair {
-        finished.log_output(work_id, &attempt.env);
-    }
     if let Some(usage) = finished.usage() {
         logs::write_usage(&attempt.log, usage).await;
     }

@@ -104,6 +104,7 @@ impl Prepared {
             reply: Some(start_of_reply(work_id)),
             log: runners.spool.log_path(work_id, number),
             note: runners.for_successor(&note),
+            echo: runners.echo(work_id, &item, &self.attempt.env),
             ..self.attempt.clone()
         };
         Self { item, attempt, note, secrets: self.secrets.clone(), pins: self.pins.clone() }

@@ -106,6 +106,7 @@ impl Requester<'_> {
             begun: self.reporter.now(),
             ..self.attempt.clone()
         };
+        attempt.echo.iter_mut().for_each(|it| it.has_stdout = true);
         let env = Arc::make_mut(&mut attempt.env);
         env.retain(|name, _| !name.starts_with("RINGRIFT_"));
         env.extend(variables.iter().map(|(name, value)| ((*name).to_owned(), value.clone())));

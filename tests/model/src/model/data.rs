@@ -43,6 +43,8 @@ pub(crate) struct Data {
     pub(crate) store: Option<String>,
     pub(crate) lasting: BTreeSet<NodeId>,
     pub(crate) alarm: Alarm,
+    /// `None` without isolation. The runs of this model have no pools, so its beginning grants nothing.
+    pub(crate) grants: Option<Vec<(QueueName, BlobId)>>,
 }
 
 impl Data {
@@ -130,6 +132,7 @@ impl Data {
                 let wanted = self.ids(|it| !blobs.contains(&it.id) || it.is_in_use(unused_since.0));
                 let wanted = self.with_parts(wanted);
                 self.blobs.retain(|it| wanted.contains(&it.id));
+                self.grants.iter_mut().for_each(|all| all.retain(|(_, id)| wanted.contains(id)));
             }
             D::Retain { blob, parts } => {
                 let below = self.with_parts(parts.clone());
@@ -156,6 +159,14 @@ impl Data {
             D::Pin { blobs } => self.each(blobs, |it| it.pinned = true),
             D::Unpin => self.blobs.iter_mut().for_each(|it| it.pinned = false),
             D::SetAlarm(alarm) => self.alarm = *alarm,
+            D::Isolate(false) => self.grants = None,
+            D::Isolate(true) => self.grants = self.grants.take().or(Some(Vec::new())),
+            D::Grant { scope, blobs } => {
+                let known = self.ids(|it| blobs.contains(&it.id));
+                self.grants
+                    .iter_mut()
+                    .for_each(|all| all.extend(known.iter().map(|id| (scope.clone(), *id))));
+            }
         }
         Some(())
     }

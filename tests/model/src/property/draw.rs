@@ -203,7 +203,7 @@ impl Dice<'_> {
     fn catalog(&self) -> DataChange {
         let (blob, blobs, queue) = (self.blob(), self.blobs(3), self.queue());
         let (name, data) = (self.maybe("book".into()), &self.state.model.data);
-        match self.below(18) {
+        match self.below(21) {
             0 => DataChange::Name { blob, name },
             1 => {
                 let used = data.blobs.iter().map(|it| it.record.used);
@@ -222,6 +222,8 @@ impl Dice<'_> {
             12 => DataChange::SetLasting { nodes: [self.node(), self.node()].into() },
             13..15 => DataChange::Pin { blobs },
             15 => DataChange::Unpin,
+            16 => DataChange::Isolate(!self.one_in(4)),
+            17..19 => DataChange::Grant { scope: queue, blobs },
             _ => {
                 let [lost, one_copy, exposed] = [(); 3].map(|()| self.of(&[0, 0, 0, 1, 2]));
                 let is_backup_overdue = self.one_in(4);

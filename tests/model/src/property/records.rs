@@ -31,6 +31,13 @@ fn catalog(machine: &Machine, model: &Model) {
         }
     }
     for queue in (0..3).map(queue_name) {
+        for row in &data.blobs {
+            let is_granted = data.grants.iter().flatten().any(|it| *it == (queue.clone(), row.id));
+            assert_eq!(
+                catalog.belongs_to(&queue, &row.id),
+                is_granted || row.uploads.contains_key(&queue)
+            );
+        }
         let usage = catalog.usage(&queue);
         assert_eq!((usage.bytes, usage.bytes_max), data.usage(&queue));
         assert_eq!(usage.blobs, data.ids(|it| it.uploads.contains_key(&queue)).len());

@@ -8,7 +8,7 @@ use crate::e2e::lab::{Checked, IMAGE, LIMIT, Lab};
 /// The chart of the version before this one, and its image: `tests/scripts/image/build-for-day-two` makes both.
 const PREVIOUS: &str = "\"$STATE/previous/charts/ringrift\" --values \"$STATE/previous/tests/cluster/values.yaml\" --set image.tag=previous";
 const PRESENT: &str = "charts/ringrift --values tests/scripts/cluster/values.yaml";
-const RELEASE: &str = "--namespace ringrift --wait --timeout 240s";
+pub(crate) const RELEASE: &str = "--namespace ringrift --wait --timeout 240s";
 /// Asks the first voter for the path that follows.
 const ASK: &str = "curl --silent --fail --retry 20 --retry-all-errors --retry-delay 1 --header 'Authorization: Bearer end-to-end' \
     http://$(kubectl get pod --namespace ringrift ringrift-voter-0 --output jsonpath={.status.podIP}):8770";
@@ -23,6 +23,12 @@ pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<(
     ))?;
     let verdict = lab.complete("rrg/nodes-2000")?["verdict"].clone();
     lab.warm_pool("idle", 1, 1)?;
+    lab.apply(
+        "Job",
+        "empty",
+        &json!({ "runnerPoolName": "idle", "template": { "command": ["/bin/true"], "each": [] } }),
+    )?;
+    lab.complete("rrj/empty")?;
     let run = under_way(lab, "load", "0.2", 100_000)?;
     let runners = "anna get pods --selector ringrift.dev/pool=load --output name";
     let busy = lab.shell(runners)?;
@@ -51,6 +57,10 @@ pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<(
         assert_eq!(lab.complete("rrg/nodes-2000")?["verdict"], verdict);
         assert_eq!(lab.secret()?, "end-to-end");
     }
+    lab.show(
+        r#"anna patch rrj/empty --type merge --patch '{"spec": {"priority": 1}}'
+        anna wait --for=jsonpath={.status.observedGeneration}=2 rrj/empty --timeout 60s; anna delete rrj/empty"#,
+    )?;
     lab.shell("helm3 test ringrift --namespace ringrift").map(drop)
 }
 
@@ -74,6 +84,29 @@ pub(crate) fn voters_keep_their_log_on_claims(lab: &Lab) -> Checked<()> {
     ))?;
     assert_eq!(run.matches(" Bound ").count(), 3);
     Ok(())
+}
+
+/// No driver grows these volumes, so only their claims change.
+pub(crate) fn the_claims_of_voters_grow(lab: &Lab) -> Checked<()> {
+    let voters = "kubectl get pods --namespace ringrift --selector app.kubernetes.io/component=voter --output jsonpath={..metadata.uid}";
+    let before = lab.shell(voters)?;
+    lab.show(&lab.commands_on_the_page("Storage")?)?;
+    let sizes = lab.shell(
+        "kubectl get pvc,statefulset --namespace ringrift --output jsonpath={..requests.storage}",
+    )?;
+    assert_eq!((sizes, lab.shell(voters)?), (["20Gi"; 4].join(" "), before));
+    Ok(())
+}
+
+pub(crate) fn a_namespace_goes_after_the_uninstall(lab: &Lab) -> Checked<()> {
+    lab.shell(&format!("helm uninstall ringrift {RELEASE}"))?;
+    lab.wait_for_none("kubectl get pods --namespace ringrift --output name")?;
+    assert!(
+        lab.shell("anna get rrtr --output jsonpath={..finalizers}")?.contains("ringrift.dev/run")
+    );
+    lab.shell("kubectl delete namespace lab --wait=false")?;
+    lab.show(&lab.commands_on_the_page("Uninstall")?)?;
+    lab.wait_for_none("kubectl get namespace lab --ignore-not-found")
 }
 
 /// The three upgrades that the values describe. Each waits until the kubelets have renewed the files of the Secret.

@@ -12,6 +12,8 @@ pub(crate) type Checked<T> = Result<T, Box<dyn std::error::Error>>;
 
 /// An image of a user. It has Python, a shell and a few tools, and no file of RingRift.
 pub(crate) const IMAGE: &str = "docker.io/library/python:3.13-slim";
+/// An image in a registry, which is pulled for each pod.
+pub(crate) const APP: &str = "registry.test/app:latest";
 /// Two cores share three nodes, the control plane and the engines.
 pub(crate) const LIMIT: Duration = Duration::from_secs(240);
 
@@ -94,13 +96,18 @@ impl Lab {
         self.shell("kubectl get secret --namespace ringrift ringrift-token --output jsonpath={.data.token} | base64 -d")
     }
 
-    /// Gives each node a volume for a voter's claim, as a default StorageClass would.
+    /// Gives each node a volume for a voter's claim, in a default StorageClass.
     pub(crate) fn add_volumes(&self) -> Checked<()> {
+        let class = json!({
+            "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "kubernetes.io/no-provisioner", "allowVolumeExpansion": true,
+            "metadata": { "name": "local", "annotations": { "storageclass.kubernetes.io/is-default-class": "true" } },
+        });
+        self.shell(&format!("echo '{class}' | kubectl apply --filename -"))?;
         for node in ["node-1", "node-2", "node-3"] {
             let place =
                 json!({ "key": "kubernetes.io/hostname", "operator": "In", "values": [node] });
             let volume = json!({ "apiVersion": "v1", "kind": "PersistentVolume", "metadata": { "name": node }, "spec": {
-                "capacity": { "storage": "8Gi" }, "accessModes": ["ReadWriteOnce"], "local": { "path": "/var/lib/volume" },
+                "storageClassName": "local", "capacity": { "storage": "8Gi" }, "accessModes": ["ReadWriteOnce"], "local": { "path": "/var/lib/volume" },
                 "nodeAffinity": { "required": { "nodeSelectorTerms": [{ "matchExpressions": [place] }] } },
             } });
             // The folder belongs to root, like a new disk.
@@ -109,6 +116,23 @@ impl Lab {
             ))?;
         }
         Ok(())
+    }
+
+    /// Pushes [`APP`] with this text in `/version`, and returns its digest.
+    pub(crate) fn push_app(&self, version: &str) -> Checked<String> {
+        self.shell(&format!(
+            "tests/scripts/image/push-app $STATE '{}' {version}",
+            self.programs.display()
+        ))
+    }
+
+    /// The commands in a section of the page for administrators.
+    pub(crate) fn commands_on_the_page(&self, heading: &str) -> Checked<String> {
+        let page = std::fs::read_to_string(self.root.join("docs/operations/kubernetes.md"))?;
+        let block = page
+            .split_once(&format!("# {heading}\n"))
+            .and_then(|(_, it)| it.split("```").nth(1)?.strip_prefix("sh kubernetes\n"));
+        Ok(block.ok_or(format!("the section {heading} has no commands"))?.to_owned())
     }
 
     /// Adds tools of `tests/scripts/cluster/platform` to the cluster.

@@ -32,6 +32,8 @@ impl Story {
         self.act(Command::Release { work_id, token, delay: Span(0) });
         for change in [
             DataChange::SetLasting { nodes: [node()].into() },
+            DataChange::Isolate(true),
+            DataChange::Grant { scope: "namespace:lab".parse().unwrap(), blobs: vec![blob] },
             DataChange::Unpin,
             DataChange::Pin { blobs: vec![blob] },
             DataChange::GiveUp { node: node(), blobs: vec![blob] },

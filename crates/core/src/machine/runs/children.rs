@@ -22,7 +22,7 @@ impl Machine {
     }
 
     /// The Training or Optimization whose runs have such ids.
-    pub(super) fn parent_of(&self, run: &RunId) -> Option<&RunId> {
+    pub(in crate::machine) fn parent_of(&self, run: &RunId) -> Option<&RunId> {
         let mut loops = self.facts.trainings.keys().chain(self.facts.optimizations.keys());
         loops.find(|parent| is_kept_for(parent, run))
     }

@@ -56,7 +56,7 @@ impl Machine {
             .as_ref()
             .and_then(|it| self.provenance(it)?.code.iter().find(|it| it.snapshot == snapshot));
         let mut source = known.map_or_else(
-            || self.facts.provenance.source(snapshot, &run.queue),
+            || self.facts.provenance.source(snapshot, &run.queue, run.spec.pool()),
             |it| it.source.clone(),
         );
         let parent = parent.clone().filter(|_| known.is_none());
@@ -66,6 +66,7 @@ impl Machine {
         {
             Arc::make_mut(source).times = None;
         }
+        self.grant_to_run(id, source.as_ref().and_then(|it| it.times));
         let code =
             CodeVersion { snapshot, source, first_item: WorkId(self.facts.totals.enqueued + 1) };
         for id in parent.iter().chain([id]) {

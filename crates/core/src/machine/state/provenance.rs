@@ -47,8 +47,10 @@ impl ProvenanceState {
         &self,
         snapshot: BlobId,
         queue: &QueueName,
+        pool: Option<&str>,
     ) -> Option<Arc<SnapshotSource>> {
-        let is_it = |it: &&Upload| it.0 == snapshot && it.1.as_ref().is_none_or(|own| own == queue);
+        let is_own = |scope: &QueueName| scope == queue || crate::queue::pool::is_in(scope, pool);
+        let is_it = |it: &&Upload| it.0 == snapshot && it.1.as_ref().is_none_or(is_own);
         self.uploads.iter().rfind(is_it).map(|(_, _, source)| Arc::clone(source))
     }
 

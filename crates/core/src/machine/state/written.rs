@@ -8,7 +8,7 @@
 //! pairs that were played twice. Format 8 adds the progress of notifications, and format 9 adds no part.
 //! Format 10 adds the reservations of nodes, lapsed claims, the parts and uploads of the catalog, the tasks that were cancelled
 //! on a node, declined runs, pinned files, the history of attempts, the outputs and games of pairs, and extended runs.
-//! Format 11 adds the histories of checkpoints, the safety of blobs, provenance, and stopped tests.
+//! Format 11 adds the histories of checkpoints, the safety and grants of blobs, provenance, and stopped tests.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -104,6 +104,7 @@ pub(in crate::machine) fn write<S: Serializer>(
             &facts.history.kept,
             &facts.history.fallbacks,
             &facts.catalog.safety,
+            &facts.catalog.grants,
             &facts.provenance,
             &facts.stopped_tests,
         ))?;
@@ -189,6 +190,7 @@ impl<'de> Visitor<'de> for Parts {
                 facts.history.kept,
                 facts.history.fallbacks,
                 catalog.safety,
+                catalog.grants,
                 facts.provenance,
                 facts.stopped_tests,
             ) = parts.next_element()?.ok_or_else(|| missing(15))?;

@@ -172,6 +172,7 @@ impl Machine {
                 (played.shards, played.sizes) = Default::default();
             }
             self.generation(id, number)?.lesson = Some(lesson);
+            self.grant_to_run(id, Some(lesson.manifest));
             self.tell_news(id, number, TrainingNews::Began(lesson.manifest));
         }
         self.apply_timeouts(id);

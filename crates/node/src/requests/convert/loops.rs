@@ -224,6 +224,8 @@ fn bare(
         cwd: workspace.cwd.clone(),
         builds: None,
         left_out: Vec::new(),
+        images: super::provenance::images(machine, id),
+        without_image: super::provenance::without_image(machine, id),
         declined: None,
         warnings: Vec::new(),
         upload: workspace.upload.map(String::from),

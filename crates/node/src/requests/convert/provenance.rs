@@ -57,6 +57,27 @@ pub fn of_run(machine: &Machine, id: &RunId) -> Provenance {
     Provenance { run_id: id.to_string(), code, environments, spec: BTreeMap::new() }
 }
 
+fn groups<'a>(machine: &'a Machine, id: &RunId) -> &'a [NodeGroup] {
+    machine.provenance(id).map_or(&[], |it| &it.groups)
+}
+
+pub(super) fn images(machine: &Machine, id: &RunId) -> Vec<String> {
+    let mut images = Vec::new();
+    for image in groups(machine, id).iter().filter_map(|(platform, _)| platform.image.as_ref()) {
+        images.retain(|known| known != image);
+        images.push(image.clone());
+    }
+    images
+}
+
+pub(super) fn without_image(machine: &Machine, id: &RunId) -> Vec<String> {
+    let open = groups(machine, id).iter().filter(|(platform, _)| platform.image.is_none());
+    open.flat_map(|(_, nodes)| nodes)
+        .filter(|it| machine.lacks_image(it))
+        .map(ToString::to_string)
+        .collect()
+}
+
 /// The settings of a run by their paths; `None` if the id is unknown.
 pub fn settings(machine: &Machine, id: &RunId) -> Option<BTreeMap<String, String>> {
     let spec = match (machine.run(id).map(|run| &run.spec), machine.trainings().get(id)) {
@@ -121,6 +142,10 @@ pub(super) fn warnings(machine: &Machine, id: &RunId) -> Vec<String> {
             (
                 lacks_times && setup.is_some_and(Option::is_some),
                 "its snapshot has no file times, so `make` may miss an edit; upload the directory again",
+            ),
+            (
+                setup.is_some() && images(machine, id).len() > 1,
+                "its tasks have run different builds of its image; name the image by its digest",
             ),
             (
                 record.lacks_environments,

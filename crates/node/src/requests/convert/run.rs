@@ -123,6 +123,8 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
         builds: builds::of(machine, run),
         cwd,
         left_out: Vec::new(),
+        images: super::provenance::images(machine, &run.id),
+        without_image: super::provenance::without_image(machine, &run.id),
         declined: machine.declines_in_words(&run.id),
         warnings: super::provenance::warnings(machine, &run.id),
         upload: upload.map(String::from),

@@ -18,7 +18,7 @@ pub fn job_object(name: &str, queue: &str, image: &str, job: &job::http::JobSpec
 }
 
 /// The object of a Training, without the fields that have their defaults. The first model and the
-/// gate get the resources of `play`, whose pods they share.
+/// gate get the resources of `play`, whose pods they share, and their labels apply to those pods.
 ///
 /// # Errors
 /// [`ManifestError`] for a field that the resource lacks.
@@ -33,9 +33,17 @@ pub fn training_object(
     let read = manifest.into_http(Target::Agents).map_err(inside("spec"))?;
     if read != wanted {
         let field = in_resource("Training", &difference(&json!(wanted), &json!(read)).join("."));
-        return Err(inside("spec")(ManifestError::new(&field, "cannot be set in a resource")));
+        let problem = match field.contains("labels") {
+            true => {
+                "must agree with the labels of play, since all programs but the trainer share their pods"
+            }
+            false => "cannot be set in a resource",
+        };
+        return Err(inside("spec")(ManifestError::new(&field, problem)));
     }
-    for path in paths(&spec).iter().filter(|path| *path != "queueName") {
+    for path in
+        paths(&spec).iter().filter(|path| !["queueName", "exactSettings"].contains(&path.as_str()))
+    {
         let mut without = spec.clone();
         take(&mut without, path);
         let manifest = serde_json::from_value::<training::manifest::TrainingSpec>(without.clone());
@@ -55,12 +63,21 @@ fn as_in_pods(mut spec: TrainingSpec) -> TrainingSpec {
     let priority = spec.play_priority();
     spec.priority = spec.gate.is_none().then_some(priority);
     if let Some(program) = &mut spec.initial.program {
-        program.resources = spec.play.resources;
+        // It has one task.
+        (program.resources, program.parallelism) = (spec.play.resources, None);
     }
     if let Some(gate) = &mut spec.gate {
         gate.resources = spec.play.resources;
         gate.play.env.append(&mut gate.env);
         gate.play.priority = priority;
+        gate.play.labels.append(&mut gate.labels);
+        gate.labels = std::mem::take(&mut gate.play.labels);
+    }
+    let programs = spec.initial.program.iter_mut().chain([&mut spec.play]).map(|it| &mut it.labels);
+    let sharing = Vec::from_iter(programs.chain(spec.gate.as_mut().map(|it| &mut it.labels)));
+    let all = Vec::from_iter(sharing.iter().flat_map(|it| (**it).clone()));
+    for labels in sharing {
+        *labels = all.iter().cloned().chain(std::mem::take(labels)).collect();
     }
     spec
 }
@@ -155,10 +172,17 @@ mod tests {
     }
 
     #[test]
-    fn a_priority_needs_no_gate_and_labels_are_refused() {
+    fn a_priority_needs_no_gate_and_labels_choose_nodes() {
         let spec = object(&json!({ "priority": 7 })).unwrap();
         assert_eq!((&spec["priority"], &spec["gate"]), (&json!(7), &Value::Null));
         let labelled = json!({ "train": { "argv": ["t"], "labels": { "a": "b" } } });
-        assert_eq!(object(&labelled).unwrap_err().field, "spec.train.labels");
+        let placement = json!({ "nodeLabels": { "a": "b" } });
+        let spec = object(&labelled).unwrap();
+        assert_eq!((&spec["train"]["placement"], &spec["placement"]), (&placement, &Value::Null));
+        let first = json!({ "program": { "argv": ["i"], "labels": { "a": "b" }, "max_attempts": 5, "parallelism": 2 } });
+        let spec = object(&json!({ "initial": first })).unwrap();
+        assert_eq!((&spec["placement"], &spec["initial"]["maxAttempts"]), (&placement, &json!(5)));
+        let other = json!({ "initial": first, "play": { "argv": ["p"], "labels": { "a": "c" } } });
+        assert!(object(&other).unwrap_err().problem.contains("share their pods"));
     }
 }

@@ -33,10 +33,12 @@ const MOVED_IN_OTHERS: &[(&str, &str)] = &[
     ("initial.program", "initial"),
     ("initial.program.resources", "resources"),
     ("initial.resources", "resources"),
+    ("play.labels", "placement.nodeLabels"),
     ("play.priority", "priority"),
     ("play.resources", "resources"),
     ("play.rules", "play"),
     ("play.window", "parallelism"),
+    ("train.labels", "train.placement.nodeLabels"),
 ];
 /// The keys inside these fields are the user's own.
 const MAPS: [&str; 5] = ["each", "env", "labels", "options", "settings"];

@@ -5,6 +5,7 @@ use super::{
     Plateau, Program, Rating, RatingBaseline, React, Rollback, Trainer, TrainingSpec, When, Window,
 };
 use crate::control::Control;
+use crate::job::manifest::Placement;
 use crate::manifest::number::{Amount, saturated};
 use crate::play::manifest::rules::split_options;
 use crate::program::manifest::{EnvVar, Interruption, Workspace};
@@ -41,6 +42,8 @@ impl TrainingSpec {
             candidate,
         } = spec;
         Self {
+            exact_settings: super::settings::exact(&settings),
+            placement: Some(Placement { node_labels: play.labels.clone() }),
             seed: Some(seed),
             seed_bits,
             settings,
@@ -60,6 +63,7 @@ impl TrainingSpec {
             train: Trainer {
                 state: Some(train.state),
                 resources: Some(train.resources.into()),
+                placement: Some(Placement { node_labels: train.labels.clone() }),
                 runner_pool_name: None,
                 program: train.into(),
             },
@@ -87,11 +91,23 @@ impl From<http::InitialModel> for Initial {
     fn from(
         http::InitialModel { program, model, games, positions, fork }: http::InitialModel,
     ) -> Self {
-        let program =
-            program.map(Program::from).map(|it| (Some(it.command), it.env, it.persistent));
-        let (command, env, persistent) = program.unwrap_or_default();
+        let program = program.map(Program::from).map(|it| {
+            (Some(it.command), it.env, it.persistent, it.max_attempts, it.task_timeout_seconds)
+        });
+        let (command, env, persistent, max_attempts, task_timeout_seconds) =
+            program.unwrap_or_default();
         let fork = fork.map(|http::Fork { training, generation }| Fork { training, generation });
-        Self { command, env, persistent, model, games, positions, fork }
+        Self {
+            command,
+            env,
+            persistent,
+            max_attempts,
+            task_timeout_seconds,
+            model,
+            games,
+            positions,
+            fork,
+        }
     }
 }
 

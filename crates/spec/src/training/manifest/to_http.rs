@@ -13,6 +13,12 @@ use crate::program::manifest::{EnvVar, Workspace};
 use crate::resources::http::Resources;
 use crate::training::http;
 
+/// The needs of a program.
+struct Needs {
+    resources: Resources,
+    labels: BTreeMap<String, String>,
+}
+
 impl TrainingSpec {
     /// `resources` are those of all programs, unless the trainer has its own.
     pub(crate) fn into_http(self, target: Target) -> Converted<http::TrainingSpec> {
@@ -20,6 +26,8 @@ impl TrainingSpec {
             seed,
             seed_bits,
             settings,
+            exact_settings,
+            placement,
             generations,
             order,
             lag,
@@ -44,13 +52,15 @@ impl TrainingSpec {
         target.needs_controller("image", image.is_some())?;
         target.needs_controller("deleteChampion", delete_champion.is_some())?;
         let (priority, resources) = control.into_http(target)?;
+        let needs =
+            &Needs { resources, labels: placement.map(|it| it.node_labels).unwrap_or_default() };
         let (on_disconnect, grace_seconds) = interruption.into_http();
         let when = when.filter(|it| *it != When::default()).map(When::into_http);
-        let gate = gate.map(|it| it.into_http(priority, resources));
+        let gate = gate.map(|it| it.into_http(priority, needs));
         Ok(http::TrainingSpec {
             seed: seed.unwrap_or(0),
             seed_bits,
-            settings,
+            settings: super::settings::restored(settings, exact_settings.as_deref())?,
             // Older agents know the priority only as a field of the gate.
             priority: gate.is_none().then_some(priority),
             order: match order {
@@ -66,11 +76,11 @@ impl TrainingSpec {
             output,
             on_disconnect,
             grace_seconds,
-            initial: initial.into_http(resources).map_err(inside("initial"))?,
+            initial: initial.into_http(needs).map_err(inside("initial"))?,
             generation: http::GenerationSize { games, games_per_shard },
-            play: play.into_http(resources).map_err(inside("play"))?,
+            play: play.into_http(needs).map_err(inside("play"))?,
             window: window.map(Window::into_http).unwrap_or_default(),
-            train: train.into_http(resources, target).map_err(inside("train"))?,
+            train: train.into_http(needs, target).map_err(inside("train"))?,
             learning: learning.map(Learning::into_http).unwrap_or_default(),
             gate: gate.transpose().map_err(inside("gate"))?,
             rating: rating.map(Rating::into_http).transpose()?.unwrap_or_default(),
@@ -94,9 +104,23 @@ impl When {
 }
 
 impl Initial {
-    fn into_http(self, resources: Resources) -> Converted<http::InitialModel> {
-        let Self { command, env, persistent, model, games, positions, fork } = self;
-        if command.is_none() && (!env.is_empty() || persistent.is_some()) {
+    fn into_http(self, needs: &Needs) -> Converted<http::InitialModel> {
+        let Self {
+            command,
+            env,
+            persistent,
+            max_attempts,
+            task_timeout_seconds,
+            model,
+            games,
+            positions,
+            fork,
+        } = self;
+        if command.is_none()
+            && (!env.is_empty()
+                || persistent.is_some()
+                || max_attempts.or(task_timeout_seconds).is_some())
+        {
             return Err(ManifestError::missing("command"));
         }
         let program = command.map(|command| Program {
@@ -104,24 +128,24 @@ impl Initial {
             env,
             persistent,
             parallelism: None,
-            max_attempts: None,
-            task_timeout_seconds: None,
+            max_attempts,
+            task_timeout_seconds,
         });
-        let program = program.map(|it| it.into_http(resources)).transpose()?;
+        let program = program.map(|it| it.into_http(needs)).transpose()?;
         let fork = fork.map(|Fork { training, generation }| http::Fork { training, generation });
         Ok(http::InitialModel { program, model, games, positions, fork })
     }
 }
 
 impl Program {
-    fn into_http(self, resources: Resources) -> Converted<http::Program> {
+    fn into_http(self, needs: &Needs) -> Converted<http::Program> {
         let Self { command, env, persistent, parallelism, max_attempts, task_timeout_seconds } =
             self;
         Ok(http::Program {
             argv: command,
             env: EnvVar::into_map(env)?,
-            labels: BTreeMap::new(),
-            resources,
+            labels: needs.labels.clone(),
+            resources: needs.resources,
             parallelism,
             max_attempts: max_attempts.unwrap_or_else(http::attempts),
             timeout_seconds: task_timeout_seconds.map(u64::from),
@@ -132,12 +156,16 @@ impl Program {
 }
 
 impl Trainer {
-    fn into_http(self, shared: Resources, target: Target) -> Converted<http::Program> {
-        let Self { program, state, resources, runner_pool_name } = self;
+    fn into_http(self, shared: &Needs, target: Target) -> Converted<http::Program> {
+        let Self { program, state, resources, placement, runner_pool_name } = self;
+        let labels = placement.map_or_else(|| shared.labels.clone(), |it| it.node_labels);
         target.needs_controller("runnerPoolName", runner_pool_name.is_some())?;
-        let resources =
-            resources.map_or(Ok(shared), |it| it.into_http().map_err(inside("resources")))?;
-        Ok(http::Program { state: state.unwrap_or_default(), ..program.into_http(resources)? })
+        let resources = resources
+            .map_or(Ok(shared.resources), |it| it.into_http().map_err(inside("resources")))?;
+        Ok(http::Program {
+            state: state.unwrap_or_default(),
+            ..program.into_http(&Needs { resources, labels })?
+        })
     }
 }
 
@@ -183,7 +211,7 @@ impl League {
 }
 
 impl Gate {
-    fn into_http(self, priority: u8, resources: Resources) -> Converted<http::Gate> {
+    fn into_http(self, priority: u8, needs: &Needs) -> Converted<http::Gate> {
         let Self {
             mode,
             command,
@@ -204,7 +232,7 @@ impl Gate {
                 Some(GateMode::None) => http::GateMode::None,
             },
             env: BTreeMap::new(),
-            labels: BTreeMap::new(),
+            labels: needs.labels.clone(),
             argv: command.unwrap_or_else(http::model_alone),
             options: join_options(options, ordered_options),
             limit: limit.into_http()?,
@@ -212,7 +240,7 @@ impl Gate {
             stop: test.into_http().map_err(inside("test"))?,
             batch_pairs,
             timeout_seconds: task_timeout_seconds.map(u64::from),
-            resources,
+            resources: needs.resources,
         })
     }
 }

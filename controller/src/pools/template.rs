@@ -1,0 +1,87 @@
+//! Finds the PodTemplate of a pool. An automatic pool has that of its namespace, or else that of the installation.
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::{Namespace, PodTemplate, PodTemplateSpec};
+use kube::api::Api;
+use ringrift_crds::RunnerPool;
+
+use super::deployment;
+use super::trouble::{self, Trouble};
+use crate::context::Context;
+use crate::events::{self, WARNING};
+use crate::origin::CONTAINER;
+use crate::server::{self, in_time, namespace_of};
+
+/// The annotation by which a namespace names one of its PodTemplates.
+const ANNOTATION: &str = "ringrift.dev/pod-template";
+/// Time between two readings.
+const READ_PERIOD: Duration = Duration::from_secs(10);
+
+/// The result of the last reading.
+pub(super) struct KnownTemplate {
+    at: Duration,
+    /// That of the pool.
+    generation: Option<i64>,
+    content: Option<PodTemplateSpec>,
+}
+
+/// A default is read again only for work, so idle pools cost no calls.
+pub(super) async fn of(
+    context: &Context,
+    (pool, is_automatic): (&RunnerPool, bool),
+    has_runs: bool,
+    known: &mut Option<KnownTemplate>,
+) -> Result<Option<PodTemplateSpec>, Trouble> {
+    let (now, generation, own) =
+        (context.clock.monotonic(), pool.metadata.generation, &pool.spec.pod_template_name);
+    if let Some(known) = known.as_ref().filter(|it| it.generation == generation)
+        && (now.saturating_sub(known.at) < READ_PERIOD || own.is_none() && !has_runs)
+    {
+        return Ok(known.content.clone());
+    }
+    let namespace = namespace_of(&pool.metadata);
+    let place = match own {
+        None if is_automatic => default_in(namespace, context).await?,
+        _ => own.clone().map(|name| (namespace, name)),
+    };
+    let mut content = None;
+    if let Some((namespace, name)) = place {
+        let text = server::text_of::<PodTemplate>(&context.kube, namespace, &name).await;
+        content = deployment::template(&name, &text.map_err(trouble::refusal)?)?.template;
+        let containers =
+            content.as_ref().and_then(|it| it.spec.as_ref()).map_or(&[][..], |it| &it.containers);
+        if containers.iter().all(|it| it.name != CONTAINER)
+            && known.as_ref().is_none_or(|it| it.content != content)
+        {
+            let note = format!(
+                "the PodTemplate {name} has no container named {CONTAINER}, so tasks get none of its mounts and variables"
+            );
+            events::publish::<RunnerPool>(
+                context,
+                &pool.metadata,
+                [WARNING, "NoRunnerContainer", "Read"],
+                &note,
+            )
+            .await;
+        }
+    }
+    Ok(known.insert(KnownTemplate { at: now, generation, content }).content.clone())
+}
+
+/// The namespace and the name of the default.
+async fn default_in<'a>(
+    namespace: &'a str,
+    context: &'a Context,
+) -> Result<Option<(&'a str, String)>, Trouble> {
+    let found =
+        in_time(Api::<server::Metadata<Namespace>>::all(context.kube.clone()).get_opt(namespace))
+            .await;
+    let named = found
+        .map_err(trouble::refusal)?
+        .and_then(|it| it.0.metadata.annotations?.remove(ANNOTATION));
+    let settings = &context.settings;
+    let of_installation =
+        settings.pools.pod_template.clone().map(|name| (settings.namespace.as_str(), name));
+    Ok(named.map(|name| (namespace, name)).or(of_installation).filter(|(_, name)| !name.is_empty()))
+}

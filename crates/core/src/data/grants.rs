@@ -1,0 +1,41 @@
+//! The blobs that each namespace may read while namespaces are isolated.
+//!
+//! A namespace gets a blob by sending its bytes. A mention is not enough, since its tasks can print any digest.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use super::{BlobId, Catalog};
+use crate::id::QueueName;
+
+/// By [scope](ringrift_spec::resources::pool::scope), beside its uploads; `None` without isolation. All blobs are in the catalog.
+pub(crate) type BlobGrants = Option<BTreeMap<QueueName, BTreeSet<BlobId>>>;
+
+impl Catalog {
+    /// Whether the runners of a namespace may read only its own blobs.
+    #[must_use]
+    pub const fn isolates(&self) -> bool {
+        self.grants.is_some()
+    }
+
+    /// Whether the blob was uploaded by this scope, or granted to it.
+    #[must_use]
+    pub fn belongs_to(&self, scope: &QueueName, id: &BlobId) -> bool {
+        let granted = self.grants.as_ref().and_then(|all| all.get(scope));
+        granted.is_some_and(|blobs| blobs.contains(id)) || self.is_upload_of(scope, id)
+    }
+
+    /// Whether isolation keeps the blob from the programs of this pool.
+    #[must_use]
+    pub fn withholds(&self, pool: Option<&str>, id: &BlobId) -> bool {
+        let scope =
+            pool.filter(|_| self.isolates()).and_then(ringrift_spec::resources::pool::scope);
+        scope.is_some_and(|scope| !self.belongs_to(&scope, id))
+    }
+
+    pub(crate) fn grant(&mut self, scope: &QueueName, blobs: impl IntoIterator<Item = BlobId>) {
+        let Some(grants) = &mut self.grants else { return };
+        for id in blobs.into_iter().filter(|id| self.blobs.contains_key(id)) {
+            grants.entry(scope.clone()).or_default().insert(id);
+        }
+    }
+}
