@@ -173,6 +173,8 @@ impl Machine {
             }
             self.generation(id, number)?.lesson = Some(lesson);
             self.grant_to_run(id, Some(lesson.manifest));
+            let details = spec.program().env.get("RINGRIFT_WINDOW_INFO");
+            self.grant_to_run(id, details.and_then(|it| crate::data::BlobId::all_in(it).next()));
             self.tell_news(id, number, TrainingNews::Began(lesson.manifest));
         }
         self.apply_timeouts(id);
