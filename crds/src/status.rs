@@ -101,6 +101,7 @@ pub struct Status {
     /// The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
     /// smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
     /// `image` has the images that the pods have run, with their digests, except in an Optimization.
+    /// Gauntlets and Tournaments may have `bench` and `warnings`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 1_024))]
     pub results: BTreeMap<String, String>,

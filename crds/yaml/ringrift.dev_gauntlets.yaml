@@ -456,6 +456,17 @@ spec:
                   timeMarginMilliseconds: 10
                 description: How games are played.
                 properties:
+                  bench:
+                    additionalProperties:
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    description: |-
+                      If present, each node runs each engine with the argument `bench`, and plays only if the node count is that of the other
+                      nodes. It may have the expected count of a contestant, by its name.
+                    maxProperties: 65
+                    nullable: true
+                    type: object
                   book:
                     description: |-
                       A book of any size, instead of `openings`: the digest of a stored EPD or PGN file, or the address that
@@ -570,6 +581,15 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  keepEngines:
+                    description: >-
+                      Pairs that one process of a UCI engine may play, 1 to 20. By default 1 under a
+                      time limit, and 20 otherwise.
+                    format: int32
+                    maximum: 20
+                    minimum: 1
+                    nullable: true
+                    type: integer
                   logDialogue:
                     description: Whether each line to and from the engines goes to the pair's log.
                     nullable: true
@@ -604,6 +624,10 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: atomic
+                  pgnNodes:
+                    description: Whether the comment on each move has the engine's node count.
+                    nullable: true
+                    type: boolean
                   players:
                     description: >-
                       Players in one game of the runner. If given, each request to the runner has
@@ -1379,6 +1403,7 @@ spec:
                   The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
                   smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
                   `image` has the images that the pods have run, with their digests, except in an Optimization.
+                  Gauntlets and Tournaments may have `bench` and `warnings`.
                 maxProperties: 1024
                 type: object
               runId:

@@ -211,7 +211,7 @@ pub(super) async fn keep(
             modes,
             ringrift_api::renew_legacy_claims(&app),
             app.port.notifier.run(&app.requests),
-            leader::declines::fail_declined_runs(&app.requests),
+            leader::unrunnable::settle_runs(&app.requests),
             app.port.data.keep_disk_and_catalog_equal(),
             app.port.data.follow_safe_copies(),
             leader::stay_reachable(replica, &app.port.peers),

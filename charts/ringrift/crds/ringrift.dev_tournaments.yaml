@@ -275,6 +275,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              gauntlet:
+                description: Whether only the first contestant meets the others.
+                nullable: true
+                type: boolean
               image:
                 description: |-
                   The image that has all engines. The pairs are played in long-lived pods of it, in this namespace. By default it is the
@@ -317,6 +321,17 @@ spec:
                   timeMarginMilliseconds: 10
                 description: How games are played.
                 properties:
+                  bench:
+                    additionalProperties:
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    description: |-
+                      If present, each node runs each engine with the argument `bench`, and plays only if the node count is that of the other
+                      nodes. It may have the expected count of a contestant, by its name.
+                    maxProperties: 65
+                    nullable: true
+                    type: object
                   book:
                     description: |-
                       A book of any size, instead of `openings`: the digest of a stored EPD or PGN file, or the address that
@@ -431,6 +446,15 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  keepEngines:
+                    description: >-
+                      Pairs that one process of a UCI engine may play, 1 to 20. By default 1 under a
+                      time limit, and 20 otherwise.
+                    format: int32
+                    maximum: 20
+                    minimum: 1
+                    nullable: true
+                    type: integer
                   logDialogue:
                     description: Whether each line to and from the engines goes to the pair's log.
                     nullable: true
@@ -465,6 +489,10 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: atomic
+                  pgnNodes:
+                    description: Whether the comment on each move has the engine's node count.
+                    nullable: true
+                    type: boolean
                   players:
                     description: >-
                       Players in one game of the runner. If given, each request to the runner has
@@ -813,6 +841,10 @@ spec:
               message: "contestants must not change: create a new Tournament"
               reason: FieldValueForbidden
               rule: "has(self.contestants) ? has(oldSelf.contestants) && self.contestants == oldSelf.contestants : !has(oldSelf.contestants)"
+            - fieldPath: .gauntlet
+              message: "gauntlet must not change: create a new Tournament"
+              reason: FieldValueForbidden
+              rule: "has(self.gauntlet) ? has(oldSelf.gauntlet) && self.gauntlet == oldSelf.gauntlet : !has(oldSelf.gauntlet)"
             - fieldPath: .image
               message: "image must not change: create a new Tournament"
               reason: FieldValueForbidden
@@ -1064,6 +1096,7 @@ spec:
                   The `champion` of a Training with its `digest`, or the best values of an Optimization so far. `eloLead` is the
                   smallest lead of a Gauntlet's candidate or a Tournament's leader over an opponent; `+inf` if it won every game.
                   `image` has the images that the pods have run, with their digests, except in an Optimization.
+                  Gauntlets and Tournaments may have `bench` and `warnings`.
                 maxProperties: 1024
                 type: object
               runId:

@@ -74,7 +74,8 @@ async fn store_book(client: &Client, object: &mut Value, file: &Path) -> Result<
         let Some(given) = object.pointer_mut(pointer) else { continue };
         let Some(book) = given["book"].as_str() else { continue };
         // The API server and the agents check the other fields.
-        let mut play = Play { book: Some(book.to_owned()), plies_max: u16::MAX, ..Play::default() };
+        let mut play =
+            Play { book: Some(book.to_owned()), plies_max: Some(u16::MAX), ..Play::default() };
         play.rules.variant =
             given["variant"].as_str().and_then(|it| it.parse().ok()).unwrap_or_default();
         Openings::default().apply(client, &mut play, Some(file)).await?;

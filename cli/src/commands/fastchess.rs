@@ -1,5 +1,6 @@
 //! `ringrift fastchess`: runs a command line of fastchess or cutechess-cli as a gauntlet or a tournament.
 
+mod configuration;
 mod engine;
 mod flag;
 #[cfg(test)]

@@ -29,6 +29,9 @@ pub(crate) struct TournamentRun {
     /// Pairs of games between any two of them.
     #[arg(long, default_value_t = 20)]
     pub(crate) pairs: u32,
+    /// Play only the first contestant against each of the others.
+    #[arg(long)]
+    pub(crate) gauntlet: bool,
     #[command(flatten)]
     pub(crate) run: GamesRun,
 }
@@ -38,7 +41,7 @@ pub(crate) async fn run(
     args: TournamentRun,
     json: bool,
 ) -> Result<ExitCode, Failure> {
-    let TournamentRun { mut contestants, pairs, run } = args;
+    let TournamentRun { mut contestants, pairs, gauntlet, run } = args;
     let GamesRun { play: flags, options, run_id, again, queue, files, resources, watch } = run;
     let recorder = games::GameRecorder::open(&watch)?;
     contestant::set_options(&options, &mut contestants.iter_mut().collect::<Vec<_>>())?;
@@ -52,7 +55,8 @@ pub(crate) async fn run(
         )));
     }
     let resources = resources.over(work::Resources::default());
-    let spec = RunSpec::Tournament(TournamentSpec { contestants, play, pairs, resources });
+    let spec =
+        RunSpec::Tournament(TournamentSpec { contestants, play, pairs, gauntlet, resources });
     let submit = Submit::new(run_id, queue.unwrap_or_else(default_queue), spec);
     let submitted = submit::register(client, &submit, again).await?;
     let watching = submit::report(client, &submit, &submitted, !watch.detach, json);

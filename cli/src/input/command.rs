@@ -4,7 +4,7 @@ use std::path::Path;
 
 /// Splits a command as a shell does, without expansions. The path of an existing program needs no quotes around its blanks,
 /// so that `$PWD/engine` works in any directory.
-pub(crate) fn split(command: &str) -> Result<Vec<String>, String> {
+pub(crate) fn split(command: &str) -> Vec<String> {
     let command = command.trim();
     let ends = command.match_indices(' ').map(|(at, _)| at).chain([command.len()]);
     let (program, rest) = ends
@@ -12,9 +12,13 @@ pub(crate) fn split(command: &str) -> Result<Vec<String>, String> {
         .find(|(path, _)| path.contains('/') && Path::new(path).is_file())
         .map_or((None, command), |(path, rest)| (Some(path.to_owned()), rest));
     // A shell would drop a word that begins with # and all after it. No argument can contain NUL.
-    let words = shlex::split(&rest.replace('#', "\0"))
-        .ok_or_else(|| format!("the command {command:?} has an unclosed quote"))?;
-    Ok(program.into_iter().chain(words.iter().map(|word| word.replace('\0', "#"))).collect())
+    let words = shlex::split(&rest.replace('#', "\0")).unwrap_or_else(|| {
+        crate::output::note(&format!(
+            "the command {command:?} has an unclosed quote, so it is split at blanks only"
+        ));
+        rest.split_whitespace().map(str::to_owned).collect()
+    });
+    program.into_iter().chain(words.iter().map(|word| word.replace('\0', "#"))).collect()
 }
 
 #[cfg(test)]
@@ -24,11 +28,11 @@ mod tests {
     #[test]
     fn a_path_with_blanks_is_one_word_if_it_is_quoted_or_exists() {
         for command in ["'./a b' #1", "\"./a b\"  #1", r"./a\ b #1"] {
-            assert_eq!(split(command).unwrap(), ["./a b", "#1"]);
+            assert_eq!(split(command), ["./a b", "#1"]);
         }
         let file = tempfile::NamedTempFile::with_prefix("Ann's engine").unwrap();
         let path = file.path().to_str().unwrap();
-        assert_eq!(split(&format!("{path} --uci")).unwrap(), [path, "--uci"]);
-        assert!(split("'./a b").unwrap_err().contains("unclosed quote"));
+        assert_eq!(split(&format!("{path} --uci")), [path, "--uci"]);
+        assert_eq!(split("./a anna's.net"), ["./a", "anna's.net"]);
     }
 }

@@ -24,7 +24,7 @@ pub(crate) fn parse(text: &str) -> Result<Contestant, String> {
         "tc" => Limit::from_time_control(value).ok().ok_or_else(form)?,
         _ => return Err(form()),
     };
-    let argv = command::split(command)?;
+    let argv = command::split(command);
     if name.is_empty() || argv.is_empty() {
         return Err(form());
     }

@@ -46,6 +46,9 @@ impl GameFiles {
             let exports = Exports::new(&project, setup, &revisions, &mut contestants);
             let exports =
                 exports.map_err(|cause| Failure::usage(format!("--revision: {cause}")))?;
+            if let Some(expected) = &mut play.bench {
+                exports.add_bench_lines(expected).map_err(Failure::usage)?;
+            }
             program.setup = exports.setup_of_all();
             program.upload = Some(exports.upload(client).await?.to_string().into());
         }

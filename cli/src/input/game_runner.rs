@@ -23,7 +23,7 @@ impl RunnerFlags {
         let Some(command) = self.runner else { return Ok(of_file) };
         let openings = self.runner_openings.or(of_file.map(|runner| runner.openings));
         Ok(Some(GameRunner {
-            argv: command::split(&command)?,
+            argv: command::split(&command),
             openings: openings.unwrap_or(OPENINGS_DEFAULT),
         }))
     }

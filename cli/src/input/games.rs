@@ -65,7 +65,7 @@ pub(crate) struct PlayFlags {
     /// Maximum number of concurrent pairs per match-up [default: 32].
     #[arg(long, value_name = "PAIRS")]
     parallelism: Option<u32>,
-    /// End a game after this number of plies [default: 400].
+    /// End a game after this number of plies [default: 400, or three for each point of a larger Go board].
     #[arg(long, value_name = "PLIES")]
     plies_max: Option<u16>,
     /// Engine response timeout. An engine that is silent for longer loses the game [default: 10].
@@ -91,10 +91,26 @@ pub(crate) struct PlayFlags {
     /// Log each line to and from the engines, for `ringrift logs`.
     #[arg(long)]
     log_dialogue: bool,
+    /// Let one process of a UCI engine play this many pairs, 1 to 20 [default: 1 under a time limit, 20 otherwise].
+    #[arg(long, value_name = "PAIRS", conflicts_with = "runner")]
+    keep_engines: Option<u32>,
+    /// Write each move's node count into the PGN.
+    #[arg(long, conflicts_with = "runner")]
+    pgn_nodes: bool,
+    /// Run each engine with the argument `bench` on each node, and play only where its node count agrees: with the other
+    /// nodes, with the `Bench:` line of its --revision, and with a count given here.
+    #[arg(long, value_name = "CONTESTANT=NODES", num_args = 0.., value_parser = node_count, conflicts_with = "runner")]
+    bench: Option<Vec<(String, u64)>>,
     /// Seed that shuffles the openings. Give the seed of an earlier run to play its openings again
     /// [default: each run has its own].
     #[arg(long)]
     seed: Option<u64>,
+}
+
+fn node_count(text: &str) -> Result<(String, u64), &'static str> {
+    let read =
+        text.split_once('=').and_then(|(name, count)| Some((name.to_owned(), count.parse().ok()?)));
+    read.ok_or("expected a contestant and its node count, such as new=4712710")
 }
 
 impl PlayFlags {
@@ -107,9 +123,14 @@ impl PlayFlags {
         play.rules.resign = self.resign.or(play.rules.resign);
         play.rules.scale_nps = self.scale_nps.or(play.rules.scale_nps);
         play.rules.log_dialogue |= self.log_dialogue;
+        play.rules.keep_engines = self.keep_engines.or(play.rules.keep_engines);
+        play.rules.pgn_nodes |= self.pgn_nodes;
+        if let Some(counts) = self.bench {
+            play.bench.get_or_insert_default().extend(counts);
+        }
         play.players = self.players.or(play.players);
         play.window = self.parallelism.unwrap_or(play.window);
-        play.plies_max = self.plies_max.unwrap_or(play.plies_max);
+        play.plies_max = self.plies_max.or(play.plies_max);
         play.reply_timeout_seconds = self.reply_timeout.unwrap_or(play.reply_timeout_seconds);
         play.seed = self.seed.or(play.seed);
         Ok(())

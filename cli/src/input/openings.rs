@@ -7,6 +7,7 @@ use std::sync::Arc;
 use clap::Args;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
+use ringrift_core::limits::PLIES_MAX;
 use ringrift_core::run::book::StoredBook;
 use ringrift_match::book::{self, BookSettings, PreparedBook};
 use ringrift_wire::data::BlobStatus;
@@ -67,13 +68,15 @@ impl Openings {
                 text_bytes_max: None,
             },
         )?;
-        if book.plies_max >= usize::from(play.plies_max) {
-            return Err(Failure::usage(format!(
-                "{} has an opening of {} plies, but games end after {}; use --openings-plies or --plies-max",
-                path.display(),
-                book.plies_max,
-                play.plies_max
-            )));
+        if book.plies_max >= usize::from(play.game_length()) {
+            // The user must mean the plies after the opening.
+            let opening = format!("{} has an opening of {} plies", path.display(), book.plies_max);
+            let longest = u16::try_from(book.plies_max).ok().filter(|it| *it < PLIES_MAX);
+            let longest = longest
+                .ok_or_else(|| Failure::usage(format!("{opening}; use --openings-plies")))?;
+            let length = longest.saturating_add(play.game_length()).min(PLIES_MAX);
+            crate::output::note(&format!("{opening}, so games end after {length}"));
+            play.plies_max = Some(length);
         }
         play.book = Some(store(client, book).await?.to_string());
         Ok(())

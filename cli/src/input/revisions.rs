@@ -90,6 +90,26 @@ impl<'a> Exports<'a> {
         Some(format!("for tree in {directories}; do env -C $tree sh -c {setup} || exit; done"))
     }
 
+    /// Adds the node counts in the commit messages, for the contestants that have none.
+    pub(super) fn add_bench_lines(
+        &self,
+        expected: &mut BTreeMap<String, u64>,
+    ) -> Result<(), String> {
+        for (name, commit) in &self.commits {
+            let message =
+                git::text(&self.project.root, &["show", "--no-patch", "--format=%B", commit])
+                    .map_err(|cause| format!("cannot read the message of {commit}: {cause}"))?;
+            match expected.get(name).copied().or_else(|| message.lines().rev().find_map(bench_line))
+            {
+                Some(count) => expected.extend([(name.clone(), count)]),
+                None => output::note(&format!(
+                    "the commit of {name} has no `Bench:` line, so only the nodes are compared"
+                )),
+            }
+        }
+        Ok(())
+    }
+
     pub(super) async fn upload(self, client: &Client) -> Result<BlobId, Failure> {
         let export = Project::open_export(self.root.path())?;
         if self.directories.contains(WORKING_TREE) {
@@ -129,5 +149,31 @@ impl<'a> Exports<'a> {
         }
         self.commits.insert(contestant.to_owned(), commit);
         Ok(name)
+    }
+}
+
+/// The count at the end of a line such as `Bench: 4712710` or `Tune LMR (bench 4,712,710)`.
+fn bench_line(line: &str) -> Option<u64> {
+    let line = line.to_ascii_lowercase();
+    let (before, count) = line.rsplit_once("bench")?;
+    let count = count.trim_matches([' ', '\t', ':', '=', ')', ']', '.']).trim_end_matches(" nodes");
+    count.replace(',', "").parse().ok().filter(|_| !before.ends_with(char::is_alphabetic))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn bench_lines_are_told_from_prose() {
+        let lines = [
+            "Bench: 4712",
+            "BENCH : 4,712",
+            "Tune (bench 4712)",
+            "bench 16 1 13 is faster",
+            "OpenBench 4712",
+        ];
+        assert_eq!(
+            lines.map(super::bench_line),
+            [Some(4_712), Some(4_712), Some(4_712), None, None]
+        );
     }
 }

@@ -71,10 +71,11 @@ pub(crate) async fn show(client: &Client, status: &RunStatus) {
 /// The programs, files and settings that the figures are about.
 fn show_builds(status: &RunStatus) {
     let Some(builds) = &status.builds else { return };
-    for ContestantBuild { name, command, limit, options, files } in &builds.contestants {
+    for ContestantBuild { name, command, limit, options, files, bench } in &builds.contestants {
         let comma = if options.is_empty() { "" } else { ", " };
         output::line(&format!("contestant {name}: {command} ({limit}{comma}{options})"));
         files.iter().for_each(|file| output::line(&format!("  {file}")));
+        bench.iter().for_each(|bench| output::line(&format!("  bench: {bench}")));
     }
     if let Some(snapshot) = &status.upload {
         let setup = status.setup.as_ref().map(|it| format!(", set up by: {it}"));

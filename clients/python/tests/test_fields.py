@@ -63,6 +63,8 @@ ARGUMENTS: dict[str, Any] = {
         "resign": {"move_count": 1, "score": 1, "two_sided": True},
         "scale_nps": 1,
         "log_dialogue": True,
+        "keep_engines": 1,
+        "pgn_nodes": True,
     },
     "scratch": False,
     "upload": "blake3:" + "0" * 64,

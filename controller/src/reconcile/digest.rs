@@ -325,6 +325,12 @@ fn results(run: &RunStatus) -> BTreeMap<String, String> {
             .map(|it| ("image".to_owned(), it)),
     );
     let contestants = run.builds.iter().flat_map(|it| &it.contestants);
+    let benches = contestants.clone().filter_map(|it| Some(format!("{}: {}", it.name, it.bench?)));
+    for (key, texts) in [("bench", &benches.collect()), ("warnings", &run.warnings)] {
+        if run.builds.is_some() && !texts.is_empty() {
+            results.insert(key.to_owned(), cut(&texts.join("; "), TEXT_LENGTH_MAX));
+        }
+    }
     for build in contestants.filter(|it| !it.files.is_empty()).take(BUILDS_MAX) {
         let files = Vec::from_iter(build.files.iter().map(ToString::to_string)).join(", ");
         results.insert(format!("files.{}", build.name), cut(&files, FILES_BYTES_MAX));

@@ -310,6 +310,7 @@ fn items_of(command: &Command) -> usize {
         | Command::ExpireNode { .. }
         | Command::DrainNode { .. }
         | Command::ChangeRun { .. }
+        | Command::ReduceCpus { .. }
         | Command::SubmitRunAfter { .. }
         | Command::StepJob { .. }
         | Command::OpenSession

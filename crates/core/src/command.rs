@@ -483,6 +483,13 @@ pub enum Command {
     },
     /// Records what a run runs. Returns [`Reply::Done`].
     Provenance(ProvenanceChange),
+    /// Lets the pairs of a run reserve at most so many CPUs. Returns [`Reply::Done`].
+    ReduceCpus {
+        /// The gauntlet or tournament.
+        run: RunId,
+        /// Thousandths of a CPU.
+        cpu_milli: u32,
+    },
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -563,6 +570,7 @@ impl Command {
             | Self::SetCapacity { .. }
             | Self::DrainNode { .. }
             | Self::ChangeRun { .. }
+| Self::ReduceCpus { .. }
             | Self::RecordIncident { .. }
             | Self::Notify(NotifyChange::Send(_))
             | Self::ChangeTraining { .. }

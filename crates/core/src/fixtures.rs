@@ -67,6 +67,8 @@ pub fn play(window: u32) -> Play {
         runner: Vec::new(),
         players: None,
         counts_repeats_once: false,
+        bench: None,
+        thread_cpus: None,
         batch: None,
         timeout: None,
     }

@@ -54,6 +54,7 @@ pub use waits::OTHER_TYPES;
 pub use wanted::Wanted;
 pub use why::{Claimer, Explainer, UNEXAMINED};
 
+use crate::command::Command as C;
 use crate::command::{Batch, Command, Refusal, Reply};
 use crate::event::Event;
 use crate::id::{Position, Token};
@@ -155,7 +156,6 @@ impl Machine {
         expired: u32,
         grants: &mut Grants,
     ) -> Result<Reply, Refusal> {
-        use Command as C;
         match command {
             C::Enqueue(requests) => self.enqueue(requests),
             C::Claim(claim) => self.claim(claim, grants),
@@ -205,6 +205,7 @@ impl Machine {
             C::CancelTask { run, index } => self.cancel_task(run, *index),
             C::RetryRun { run, index } => self.retry_run(run, *index, &[]),
             C::RetryLost { run, index } => self.retry_lost(run, *index),
+            C::ReduceCpus { run, cpu_milli } => self.reduce_cpus(run, *cpu_milli),
             C::RetryFrom { run, index, checkpoint } => self.retry_from(run, *index, *checkpoint),
             C::RetryWith { run, index, upload } => self.retry_with(run, *index, *upload),
             C::Provenance(change) => self.change_provenance(change),

@@ -18,7 +18,9 @@ pub mod trial;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-pub use ledger::{Ending, Faults, GameResult, Ledger, Pair, Pairs, ScoredGame, Tally};
+pub use ledger::{
+    Ending, Faults, GameResult, Ledger, Pair, Pairs, RunnerChecks, ScoredGame, Tally,
+};
 pub use parameters::Parameters;
 pub use ringrift_spec::engine_options::EngineOptions;
 pub use ringrift_spec::gauntlet::stored::{GauntletSpec, Hypotheses, Stop};

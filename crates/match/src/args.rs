@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
+use ringrift_spec::limits::WARM_PAIRS_MAX;
 use ringrift_wire::pair::{PairReport, WARM_REPORT_FIELD};
 use serde_json::json;
 
@@ -19,8 +20,6 @@ use crate::{group, gtp, launcher, opening, own};
 const EXIT_BAD_SPEC: u8 = 2;
 /// Exit status when standard input or output failed.
 const EXIT_BROKEN_PIPE: u8 = 1;
-/// Pairs of one persistent runner. This bounds the effect of an engine that changes with age, such as by a leak of memory.
-const WARM_PAIRS_MAX: u32 = 20;
 /// A persistent runner ends if no pair comes for this time. Its engines hold memory that no task has reserved.
 const WARM_IDLE_MAX: Duration = Duration::from_secs(2);
 
@@ -110,7 +109,9 @@ fn play_pairs() -> io::Result<()> {
         let played = play(payload.to_string().as_bytes(), &mut warm);
         let played = played.map(|report| json!({ WARM_REPORT_FIELD: report }));
         tasks.reply(played.map_err(|error| error.to_string()))?;
-        if number == WARM_PAIRS_MAX || warm.is_none() || !tasks.has_more_within(WARM_IDLE_MAX) {
+        if warm.as_ref().is_none_or(|it| number >= it.pairs_max())
+            || !tasks.has_more_within(WARM_IDLE_MAX)
+        {
             break;
         }
     }

@@ -26,7 +26,7 @@ pub mod option;
 pub mod output;
 pub mod pipes;
 mod search;
-pub mod starvation;
+mod starvation;
 mod time_control;
 mod uci;
 mod xboard;
@@ -38,6 +38,10 @@ pub const CLAIMS_DRAW: &str = "it claims a draw";
 /// Time beyond its limit and margin after which an engine is told to stop. It is long enough to tell a late engine from
 /// a busy machine.
 const STOP_AFTER: Duration = Duration::from_secs(1);
+/// The move time of a warm-up search. With much less, some engines move without a search.
+const WARM_UP_MS: u64 = 20;
+/// A clock that gives a search of about that length. It is also the shortest move time of XBoard.
+const WARM_UP_CLOCK_MS: u64 = 1_000;
 
 /// The reply of an engine to `go`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,6 +55,15 @@ pub struct Reply {
     pub starved: Duration,
     /// The engine's account of its search.
     pub info: SearchInfo,
+}
+
+/// A position that no engine has in its book, so that it must search.
+pub(crate) fn out_of_book(variant: Variant) -> Game {
+    let mut game = Game::new(variant);
+    let played =
+        "e2e4 e7e5 a2a3 h7h6 g1f3 b8c6 h2h3 a7a6".split(' ').try_for_each(|it| game.play(it));
+    debug_assert!(played.is_ok());
+    game
 }
 
 /// A running engine. Dropping it kills its process.
@@ -111,8 +124,33 @@ impl Engine {
                 xboard.shake_hands(&mut self.pipes, options, self.limit, self.variant)?
             }
         }
+        self.warm_up()?;
         self.is_ready = true;
         Ok(())
+    }
+
+    /// Gives a timed engine a search that does not count. Some load their net only then.
+    fn warm_up(&mut self) -> Result<(), Fault> {
+        let short = match self.limit {
+            Limit::Nodes(_) | Limit::Depth(_) => return Ok(()),
+            _ if !self.is_reusable() => return Ok(()),
+            Limit::MovetimeMs(_) if self.xboard.is_some() => Limit::MovetimeMs(WARM_UP_CLOCK_MS),
+            Limit::MovetimeMs(_) => Limit::MovetimeMs(WARM_UP_MS),
+            Limit::Clock { .. } => {
+                Limit::Clock { base_ms: WARM_UP_CLOCK_MS, increment_ms: 0, moves: 0 }
+            }
+        };
+        let (game, clock) = (out_of_book(self.variant), Clock::new(short, 0).unwrap_or_default());
+        let usual = (self.limit, self.pipes.patience);
+        (self.limit, self.pipes.patience) = (short, self.pipes.first_patience());
+        let reply = self.new_game().and_then(|()| self.think(&game, [clock; 2], now()));
+        (self.limit, self.pipes.patience) = usual;
+        reply.map(drop)
+    }
+
+    /// Sets the limit of its next games.
+    pub fn set_limit(&mut self, limit: Limit) {
+        self.limit = limit;
     }
 
     /// Makes the engine forget all games before this one.
@@ -120,6 +158,7 @@ impl Engine {
     /// # Errors
     /// [`Fault::Crash`] or [`Fault::Hang`].
     pub fn new_game(&mut self) -> Result<(), Fault> {
+        self.pipes.forget_processes();
         match &mut self.xboard {
             None => uci::new_game(&mut self.pipes),
             Some(xboard) => xboard.new_game(&mut self.pipes, self.variant),
@@ -163,10 +202,11 @@ impl Engine {
             Some(allowed) => self.await_timed_move(allowed, &mut info)?,
             None => self.await_move(self.pipes.patience, Some(deadline), &mut info)?,
         };
-        let starved = waits.map_or(Duration::ZERO, |waits| self.pipes.starved_since(&waits));
+        let took = at.saturating_duration_since(asked);
+        let starved = waits.map_or(Duration::ZERO, |waits| self.pipes.waits().since(&waits, took));
         self.effort.add(self.limit, &info);
         self.has_moved = true;
-        Ok(Reply { text, took: at.saturating_duration_since(asked), starved, info })
+        Ok(Reply { text, took, starved, info })
     }
 
     fn await_timed_move(

@@ -51,6 +51,15 @@ impl Group {
     /// No process could be started. That the program does not exist shows only later: see
     /// [`launcher::refusal`](crate::launcher::refusal).
     pub fn spawn(&self, argv: &[String]) -> io::Result<Child> {
+        self.command(argv)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+    }
+
+    /// The command that [`Self::spawn`] runs.
+    pub(crate) fn command(&self, argv: &[String]) -> Command {
         let mut command = Command::new(SELF);
         command.arg0("ringrift-match").args(["leash", "--parent"]);
         command
@@ -63,12 +72,8 @@ impl Group {
         } else {
             command.args(argv.iter().map(OsStr::new));
         }
+        command.process_group(self.id.as_raw_pid());
         command
-            .process_group(self.id.as_raw_pid())
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Plays Go between engines that speak the Go Text Protocol. It serves the contract of [`ringrift_wire::any_game`].
 //!
-//! The runner does not know the rules. A third engine, the referee, refuses illegal moves and counts the score. All three stay
+//! The runner checks the moves. A third engine, the referee, counts the score. All three stay
 //! from one pair to the next, since an engine with a large net needs many seconds to start.
 
 use std::collections::BTreeSet;
@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use clap::{Args, value_parser};
 use player::Player;
-use ringrift_spec::play::opening;
+use ringrift_spec::play::{go, opening};
 use ringrift_wire::any_game::{GameFault, RunnerGame, RunnerPair, RunnerReport};
 use ringrift_wire::pair::{Contestant, Ending, Score};
+use rules::{GoPosition, RuleSet};
 use serde_json::json;
 
 use crate::clock::today;
@@ -19,6 +20,7 @@ use crate::engine::Fault;
 use crate::tasks::Tasks;
 
 mod player;
+mod rules;
 mod sgf;
 
 /// The letters of the columns. GTP leaves I out.
@@ -33,7 +35,7 @@ const REFEREE_TIMEOUT: Duration = Duration::from_secs(300);
 #[derive(Debug, Args)]
 pub struct GoRules {
     /// Board size
-    #[arg(long, default_value_t = 19, value_parser = value_parser!(u8).range(5..=25))]
+    #[arg(long, default_value_t = go::SIZE_DEFAULT, value_parser = value_parser!(u8).range(5..=25))]
     size: u8,
     /// Points that White gets for moving second
     #[arg(long, default_value_t = 7.5, allow_negative_numbers = true)]
@@ -41,7 +43,11 @@ pub struct GoRules {
     /// Random moves that begin both games of a pair. They avoid the edge
     #[arg(long, default_value_t = 4, value_parser = value_parser!(u8).range(0..=7))]
     opening_plies: u8,
-    /// The engine that refuses illegal moves and counts the score, such as `gnugo --mode gtp --chinese-rules`
+    /// Rules for ko and suicide. Engines that know `kata-set-rules` or `kgs-rules` get them too [default: simple ko, and
+    /// what the referee refuses]
+    #[arg(long, ignore_case = true)]
+    rules: Option<RuleSet>,
+    /// The engine that counts the score, such as `gnugo --mode gtp --chinese-rules`
     #[arg(last = true, required = true, value_name = "REFEREE")]
     referee: Vec<String>,
 }
@@ -59,6 +65,8 @@ struct Seat {
     /// Whether it has made a move on this machine. Some engines load their net with the first move. If the file is missing,
     /// that must not promote their opponent.
     has_played: bool,
+    /// Whether it has crashed or hung at `final_score`. It is then not asked again.
+    cannot_score: bool,
 }
 
 /// Replies to each pair of the standard input.
@@ -82,7 +90,11 @@ pub fn serve(rules: GoRules) -> io::Result<()> {
         if played.is_err() {
             room = None;
         }
-        tasks.reply(played.map(|report| json!(report)).map_err(|fault| fault.to_string()))?;
+        tasks.reply(
+            played
+                .map(|report| json!(report))
+                .map_err(|fault| format!("{fault}{}", fault.hint_at_start())),
+        )?;
     }
     Ok(())
 }
@@ -101,19 +113,22 @@ fn play(
                 &rules.referee,
                 REFEREE_TIMEOUT,
                 pair.log_dialogue,
-            )?,
+            )?
+            .under(rules.rules)?,
             seats: Vec::new(),
         }),
     };
     let mut both = pair.contestants.clone().map(|contestant| {
         match seats.iter().position(|seat| seat.contestant == contestant) {
             Some(at) => seats.swap_remove(at),
-            None => Seat { contestant, player: None, has_played: false },
+            None => Seat { contestant, player: None, has_played: false, cannot_score: false },
         }
     });
     seats.clear();
     let mut game = |first_colour| {
-        Board { rules, pair, referee, seats: &mut both, first_colour, moves: Vec::new() }.play()
+        let position = GoPosition::new(rules.size, rules.rules);
+        Board { rules, pair, referee, seats: &mut both, first_colour, moves: Vec::new(), position }
+            .play()
     };
     let games = [game(0)?, game(1)?];
     seats.extend(both);
@@ -138,6 +153,22 @@ fn name(column: u64, row: u64) -> String {
     format!("{}{}", char::from(COLUMNS[usize::try_from(column).unwrap_or(0)]), row + 1)
 }
 
+/// The number of a point, row by row. A referee may accept `D4x`, and the opponent must not lose by refusing that.
+fn point(size: u8, text: &str) -> Option<usize> {
+    let size = u64::from(size);
+    (0..size * size).position(|place| name(place % size, place / size) == text)
+}
+
+/// Black's score by a reply to `final_score`.
+fn score_of_black(count: &str) -> Option<Score> {
+    match count.to_ascii_uppercase().as_bytes() {
+        [b'B', b'+', ..] => Some(Score::Win),
+        [b'W', b'+', ..] => Some(Score::Loss),
+        b"0" => Some(Score::Draw),
+        _ => None,
+    }
+}
+
 /// One game.
 struct Board<'a> {
     rules: &'a GoRules,
@@ -148,6 +179,7 @@ struct Board<'a> {
     /// The colour of the first contestant: 0 is Black.
     first_colour: usize,
     moves: Vec<String>,
+    position: GoPosition,
 }
 
 /// The end of a game before the count. The numbers are indices of contestants.
@@ -165,8 +197,21 @@ impl From<Fault> for Stop {
 
 impl Board<'_> {
     fn play(mut self) -> Result<RunnerGame, Fault> {
+        let (mut cut_at_plies_max, mut score_disputed) = (false, false);
         let ((loser, margin), fault, detail) = match self.play_moves() {
-            Ok(()) => (self.loser_by_count()?, None, None),
+            Ok(()) => {
+                let count = self.referee.demand("final_score")?;
+                cut_at_plies_max = !self.have_both_passed();
+                let dispute = if cut_at_plies_max { None } else { self.dispute(&count) };
+                score_disputed = dispute.is_some();
+                let cut = cut_at_plies_max.then(|| {
+                    format!(
+                        "unfinished: cut after {} moves and scored as it stood",
+                        self.moves.len()
+                    )
+                });
+                (self.loser_by(&count)?, None, cut.or(dispute))
+            }
             Err(Stop::Resigned(loser)) => ((Some(loser), "R".to_owned()), None, None),
             Err(Stop::Failed(loser, fault, detail)) => {
                 // Its state is unknown, so the next game gets a new process.
@@ -182,8 +227,9 @@ impl Board<'_> {
             Some(loser) if loser == self.first_colour => format!("W+{margin}"),
             Some(_) => format!("B+{margin}"),
         };
-        let properties: [(&str, &str); 7] = [
+        let properties: [(&str, &str); 8] = [
             ("KM", &self.rules.komi.to_string()),
+            ("RU", &self.rules.rules.map(RuleSet::name).unwrap_or_default()),
             ("PB", &self.pair.contestants[self.first_colour].name),
             ("PW", &self.pair.contestants[1 - self.first_colour].name),
             ("RE", &result),
@@ -192,7 +238,15 @@ impl Board<'_> {
             ("GC", detail.as_deref().unwrap_or_default()),
         ];
         let sgf = Some(sgf::write(self.rules.size, &properties, &self.moves));
-        Ok(RunnerGame { score, moves: self.moves, fault, detail, sgf })
+        Ok(RunnerGame {
+            score,
+            moves: self.moves,
+            fault,
+            detail,
+            sgf,
+            cut_at_plies_max,
+            score_disputed,
+        })
     }
 
     /// Plays until both have passed, or the game has its longest length.
@@ -200,6 +254,8 @@ impl Board<'_> {
         let GoRules { size, komi, .. } = *self.rules;
         // Away from the edge, a move is suicide only after four moves of the other side. So the first seven are legal.
         self.moves = opening(self.rules, self.pair.opening);
+        let played = self.moves.iter().try_for_each(|it| self.position.play(point(size, it)));
+        debug_assert!(played.is_ok());
         let stones = self
             .moves
             .iter()
@@ -211,12 +267,14 @@ impl Board<'_> {
             self.tell(0, &command)?;
             self.tell(1, &command)?;
         }
-        while self.moves.len() < usize::from(self.pair.plies_max)
-            && !matches!(&self.moves[..], [.., one, two] if one == PASS && two == PASS)
-        {
+        while self.moves.len() < usize::from(self.pair.plies_max) && !self.have_both_passed() {
             self.make_move()?;
         }
         Ok(())
+    }
+
+    fn have_both_passed(&self) -> bool {
+        matches!(&self.moves[..], [.., one, two] if one == PASS && two == PASS)
     }
 
     fn make_move(&mut self) -> Result<(), Stop> {
@@ -227,14 +285,10 @@ impl Board<'_> {
         if point == RESIGN {
             return Err(Stop::Resigned(mover));
         }
-        // A referee may accept `D4x`, and the opponent must not lose by refusing that.
-        let size = u64::from(self.rules.size);
-        let is_point = point == PASS
-            || (0..size * size).any(|place| name(place % size, place / size) == point);
         let command = format!("play {colour} {point}");
-        if !is_point || self.referee.ask(&command)?.is_err() {
+        if let Some(objection) = self.objection(&point, &command)? {
             let detail = format!(
-                "{} played {point:.20}, which is not a legal move",
+                "{} played {point:.20}, which is not a legal move: {objection}",
                 self.seats[mover].contestant.name
             );
             return Err(Stop::Failed(mover, GameFault::IllegalMove, detail));
@@ -243,14 +297,53 @@ impl Board<'_> {
         self.tell(1 - mover, &command).map(drop)
     }
 
+    /// Plays a move on the runner's and the referee's board, or says why it is illegal.
+    fn objection(&mut self, text: &str, command: &str) -> Result<Option<&'static str>, Fault> {
+        let point = point(self.rules.size, text);
+        if point.is_none() && text != PASS {
+            return Ok(Some("there is no such point"));
+        }
+        if let Err(rule) = self.position.play(point) {
+            return Ok(Some(rule));
+        }
+        match (self.referee.ask(command)?, self.rules.rules) {
+            (Ok(_), _) => Ok(None),
+            (Err(_), None) => Ok(Some("the referee refuses it")),
+            (Err(words), Some(rules)) => {
+                let words = format!(
+                    "{words:.80}, but {} rules allow the move; give it the same rules",
+                    rules.name()
+                );
+                Err(self.referee.refusal(command, &words))
+            }
+        }
+    }
+
+    /// Names the players that find another winner than the referee.
+    fn dispute(&mut self, count: &str) -> Option<String> {
+        let mut others = Vec::new();
+        for seat in self.seats.iter_mut().filter(|it| !it.cannot_score) {
+            match seat.player.as_mut().map(|it| it.ask("final_score")) {
+                Some(Ok(Ok(own)))
+                    if score_of_black(&own).is_some_and(|it| Some(it) != score_of_black(count)) =>
+                {
+                    others.push(format!("{} scores {own:.20}", seat.contestant.name));
+                }
+                Some(Err(_)) => (seat.player, seat.cannot_score) = (None, true),
+                Some(Ok(_)) | None => {}
+            }
+        }
+        (!others.is_empty())
+            .then(|| format!("the referee scores {count:.20}, but {}", others.join(" and ")))
+    }
+
     /// Sends a command to a contestant, which is started if needed. Returns the reply.
     fn tell(&mut self, at: usize, command: &str) -> Result<String, Stop> {
-        let Seat { contestant, player, has_played } = &mut self.seats[at];
+        let Seat { contestant, player, has_played, cannot_score: _ } = &mut self.seats[at];
         let reply = match player {
             Some(player) => player.demand(command),
-            None => {
-                Player::of(contestant, self.pair).and_then(|new| player.insert(new).demand(command))
-            }
+            None => Player::of(contestant, self.pair)
+                .and_then(|new| player.insert(new.under(self.rules.rules)?).demand(command)),
         };
         reply.map_err(|fault| {
             let kind = match (&fault, fault.ending()) {
@@ -265,14 +358,13 @@ impl Board<'_> {
     }
 
     /// The index of the contestant with fewer points, or `None` for a draw, and the difference.
-    fn loser_by_count(&mut self) -> Result<(Option<usize>, String), Fault> {
-        let count = self.referee.demand("final_score")?;
+    fn loser_by(&self, count: &str) -> Result<(Option<usize>, String), Fault> {
         let margin = count.split(['+', ' ']).nth(1).unwrap_or_default().to_owned();
-        match count.to_ascii_uppercase().as_bytes() {
-            [b'B', b'+', ..] => Ok((Some(1 - self.first_colour), margin)),
-            [b'W', b'+', ..] => Ok((Some(self.first_colour), margin)),
-            b"0" => Ok((None, margin)),
-            _ => Err(self.referee.refusal("final_score", &count)),
+        match score_of_black(count) {
+            Some(Score::Win) => Ok((Some(1 - self.first_colour), margin)),
+            Some(Score::Loss) => Ok((Some(self.first_colour), margin)),
+            Some(Score::Draw) => Ok((None, margin)),
+            None => Err(self.referee.refusal("final_score", count)),
         }
     }
 }

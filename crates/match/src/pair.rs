@@ -2,10 +2,12 @@
 //! needs one core.
 
 mod adjudication;
+mod bench;
 mod end;
 mod speed;
 mod warm;
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use adjudication::Adjudicator;
@@ -42,16 +44,11 @@ const WARNINGS_MAX: usize = 8;
 pub fn play(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> PairReport {
     let started = now();
     let mut warnings = Vec::new();
-    let unplayed = |end| report(spec, 0, opening, opening, end);
-    let mut games = match (speed::scaled(spec, &mut warnings), &spec.trial) {
-        (Ok(scaled), None) => play_games(&scaled, opening, warm, &mut warnings),
-        (Ok(_) | Err(Fault::Killed { .. } | Fault::Starved { .. }), Some(further)) => {
-            Vec::from_iter(first_unready(spec, further).map(unplayed))
-        }
-        (Err(fault), _) => {
-            vec![unplayed(End::blameless(Ending::Infrastructure, &fault.to_string()))]
-        }
+    let (bench, played) = match bench::prove(spec) {
+        Ok(counts) => (counts, play_or_try(spec, opening, warm, &mut warnings)),
+        Err(cause) => (BTreeMap::new(), Err(End::blameless(Ending::Infrastructure, &cause))),
     };
+    let mut games = played.unwrap_or_else(|end| vec![report(spec, 0, opening, opening, end)]);
     if games.len() == 1 {
         games.push(report(spec, 1, opening, opening, End::not_played()));
     }
@@ -61,8 +58,25 @@ pub fn play(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> 
         opening: opening.played().iter().map(|played| played.uci.clone()).collect(),
         games,
         warnings,
+        bench,
         wall_ms: u64::try_from(now().saturating_duration_since(started).as_millis())
             .unwrap_or(u64::MAX),
+    }
+}
+
+/// An error is the reason why no game began.
+fn play_or_try(
+    spec: &PairSpec,
+    opening: &Game,
+    warm: &mut Option<WarmEngines>,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<GameReport>, End> {
+    match (speed::scaled(spec, warnings), &spec.trial) {
+        (Ok(scaled), None) => Ok(play_games(&scaled, opening, warm, warnings)),
+        (Ok(_) | Err(Fault::Killed { .. } | Fault::Starved { .. }), Some(further)) => {
+            first_unready(spec, further).map_or(Ok(Vec::new()), Err)
+        }
+        (Err(fault), _) => Err(End { at_fault: None, ..End::not_ready(0, &fault, 0) }),
     }
 }
 
@@ -230,7 +244,7 @@ impl<'a> Players<'a> {
     fn play_game(&mut self, number: u8, game: &mut Game) -> End {
         for player in 0..2 {
             if let Err(fault) = self.ask(player, Engine::new_game) {
-                return End::by_fault(player, &fault);
+                return End::at_start(player, &fault);
             }
         }
         self.clocks = first_clocks(self.spec, number, game);
@@ -299,7 +313,7 @@ impl<'a> Players<'a> {
         self.engines[usize::from(player)].play(game, &reply.text).map_err(|refused| {
             End::by(player, Ending::IllegalMove, &format!("{}: {refused}", contestant.name))
         })?;
-        game.annotate(pgn::move_comment(&reply.info, used));
+        game.annotate(pgn::move_comment(&reply.info, used, self.spec.rules.pgn_nodes));
         Ok(reply)
     }
 }

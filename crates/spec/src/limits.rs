@@ -167,6 +167,9 @@ pub const CLOCK_SCALE_MAX: u32 = 10;
 /// The shortest time that an engine has to start. It may read a hundred megabytes from a cold disk,
 /// however fast it must reply later.
 pub const HANDSHAKE_TIMEOUT_MIN: Span = Span::seconds(5);
+/// Pairs that one process of a chess engine plays. This bounds the effect of an engine that changes with age, such as by a
+/// leak of memory.
+pub const WARM_PAIRS_MAX: u32 = 20;
 /// The shortest reply timeout of an engine. The scheduling tick of an operating system takes up to
 /// 10 ms.
 pub const REPLY_TIMEOUT_MIN: Span = Span(100);

@@ -2,6 +2,7 @@
 
 pub mod batch;
 pub mod book;
+pub mod go;
 pub mod http;
 pub mod manifest;
 pub mod opening;
@@ -9,3 +10,4 @@ pub mod rules;
 pub mod runner_option;
 pub mod seats;
 pub mod stored;
+pub mod threads;

@@ -88,7 +88,10 @@ impl Estimate {
         if self.lower.is_some() && self.upper.is_some() && counts.deviation().is_some() {
             return Some(self);
         }
-        Some(Self { los: self.los, ..Self::live(counts)? })
+        let live = Self::live(counts)?;
+        // The likelihood rests on the same distribution, so it stays only if the new interval agrees with it.
+        let sides = [live.lower.is_some_and(|it| it > 0.0), live.upper.is_some_and(|it| it < 0.0)];
+        Some(Self { los: self.los.filter(|los| [*los > 0.975, *los < 0.025] == sides), ..live })
     }
 }
 

@@ -347,3 +347,23 @@ fn pairs_are_counted_by_their_half_points() {
     }
     assert_eq!(<[u32; 5]>::from(counts), [1, 2, 3, 2, 1]);
 }
+
+#[test]
+fn no_interval_contradicts_its_likelihood() {
+    let test = test(Logistic, 0, 100);
+    for number in 1..2_000 {
+        let counts = Pentanomial::from([
+            number % 2,
+            number / 2 % 2,
+            number / 4 % 4,
+            number / 16 % 5,
+            number / 80,
+        ]);
+        for it in [Estimate::fixed(&counts), test.estimate(&counts)].into_iter().flatten() {
+            assert!(
+                it.los.is_none_or(|los| (los > 0.975) == (it.lower > Some(0.0))),
+                "{counts:?}: {it:?}"
+            );
+        }
+    }
+}

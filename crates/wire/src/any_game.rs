@@ -75,6 +75,12 @@ pub struct RunnerGame {
     /// The whole game as SGF.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sgf: Option<String>,
+    /// Whether it was unfinished when it was scored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cut_at_plies_max: bool,
+    /// Whether a player finds another winner.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub score_disputed: bool,
 }
 
 impl RunnerReport {
@@ -100,6 +106,7 @@ impl RunnerGame {
     #[must_use]
     pub const fn ending(&self) -> Ending {
         match self.fault {
+            None if self.cut_at_plies_max => Ending::PlyLimit,
             None => Ending::Rules,
             Some(GameFault::IllegalMove) => Ending::IllegalMove,
             Some(GameFault::TimeLoss) => Ending::TimeLoss,

@@ -30,6 +30,24 @@ pub struct ContestantBuild {
     pub options: String,
     /// Its program and the files that its arguments and options name, once a node has reported them.
     pub files: Vec<FileDigest>,
+    /// With `play.bench`, once a node has reported it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bench: Option<Bench>,
+}
+
+/// The result of an engine's `bench`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Bench {
+    /// The node count, which all machines that played have found.
+    pub nodes: u64,
+    /// Whether the spec names this count, as from a commit's `Bench:` line.
+    pub expected: bool,
+}
+
+impl fmt::Display for Bench {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} nodes{}", self.nodes, if self.expected { ", as expected" } else { "" })
+    }
 }
 
 /// A pinned file.

@@ -21,6 +21,9 @@ use crate::rules::Rules;
 /// The field with the [`PairReport`] in the result of `ringrift-match pairs`. By it a worker knows this runner from a user's.
 pub const WARM_REPORT_FIELD: &str = "of_warm_chess_engines";
 
+/// The start of a game's `detail` if a node has another build of a contestant. Its worker then declines the run.
+pub const BENCH_FAILURE: &str = "the bench of ";
+
 /// One pair to play. The first contestant has White in the first game.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -79,6 +82,9 @@ pub struct PairSpec {
     /// all get ready, and two without a score if one does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<Vec<Contestant>>,
+    /// The contestants that run their `bench` first, each with the node count that it must have, if that is known.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub bench: BTreeMap<String, Option<u64>>,
 }
 
 /// An opening of a stored book.
@@ -127,6 +133,7 @@ impl PairSpec {
             output: _,
             env,
             trial,
+            bench: _,
         } = self;
         let openings = match position {
             // Only the runner knows the rules of chess, so it checks the position itself.
@@ -176,6 +183,9 @@ pub struct PairReport {
     /// Problems that cost no game, such as a limit that an engine ignores.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The node counts of the contestants that ran their `bench`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub bench: BTreeMap<String, u64>,
 }
 
 /// One game.
@@ -226,7 +236,7 @@ pub enum Ending {
     FiftyMoves,
     /// Neither side can mate.
     InsufficientMaterial,
-    /// The game reached the ply limit: a draw.
+    /// The game reached the ply limit. In chess that is a draw.
     PlyLimit,
     /// An engine played an illegal move and lost.
     IllegalMove,

@@ -168,6 +168,8 @@ pub(super) struct RunRow {
     spec: RunSpec,
     /// The priority that it has now; that of `spec` is the first one.
     priority: u8,
+    /// The CPUs of its pairs, if they are fewer than in `spec`.
+    cpu_milli: Option<u32>,
     suspended: bool,
     pub(super) version: u64,
     pub(super) job: jobs::Job,
@@ -286,6 +288,10 @@ impl Model {
 
     fn carry_out(&mut self, command: &Command, expired: u32) -> Answer {
         self.hear_holder(command);
+        self.dispatch(command, expired)
+    }
+
+    fn dispatch(&mut self, command: &Command, expired: u32) -> Answer {
         match command {
             C::Enqueue(requests) => self.enqueue(requests, By::Submitter),
             C::EnqueueArray { request, count } => self.enqueue_array(request, *count),
@@ -325,6 +331,7 @@ impl Model {
             C::RetryRun { run, .. }
             | C::RetryLost { run, .. }
             | C::RetryFrom { run, .. }
+            | C::ReduceCpus { run, .. }
             | C::RetryWith { run, .. }
             | C::StepJob { run, .. }
             | C::CancelTask { run, .. }

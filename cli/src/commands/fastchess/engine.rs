@@ -17,6 +17,7 @@ pub(super) struct PastedEngine<'a> {
     arguments: Vec<String>,
     limits: BTreeMap<&'a str, String>,
     pub(super) move_time: Duration,
+    pub(super) has_stderr_file: bool,
     pub(super) time_margin: Option<&'a str>,
     pub(super) options: Vec<(&'a str, &'a str)>,
 }
@@ -33,7 +34,7 @@ impl<'a> PastedEngine<'a> {
                     engine.directory = Some(value).filter(|it| !matches!(*it, "" | "." | "./"))
                 }
                 ("arg", _) => engine.arguments.push(value.to_owned()),
-                ("args", _) => engine.arguments.extend(command::split(value)?),
+                ("args", _) => engine.arguments.extend(command::split(value)),
                 ("tc", "inf" | "infinite") | ("proto", "uci") | ("restart", "off" | "auto") => {}
                 // fastchess allows a unit, as in `2+0.02s`.
                 ("tc", _) => engine.limits.extend([(key, value.replace('s', ""))]),
@@ -46,6 +47,7 @@ impl<'a> PastedEngine<'a> {
                         time.ok_or_else(|| format!("st takes seconds, not {value:?}"))?;
                     engine.limits.insert("movetime", engine.move_time.as_millis().to_string());
                 }
+                ("stderr", _) => engine.has_stderr_file = true,
                 ("timemargin", _) => engine.time_margin = Some(value),
                 ("proto", "xboard") => engine.options.push(("Protocol", "xboard")),
                 ("restart", "on") => engine.options.push(("Restart", "true")),
@@ -98,7 +100,7 @@ impl<'a> PastedEngine<'a> {
         match Path::new(self.directory.unwrap_or(".")).join(self.command).is_file() {
             true if self.command.contains('/') => argv.push(self.command.to_owned()),
             true => argv.push(format!("./{}", self.command)),
-            false => argv.extend(command::split(self.command)?),
+            false => argv.extend(command::split(self.command)),
         }
         argv.extend_from_slice(&self.arguments);
         Ok(format!("{name}={}@{limit}", quoted(&argv)))

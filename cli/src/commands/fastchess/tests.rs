@@ -34,6 +34,11 @@ fn each_program_keeps_its_defaults() {
         ("-rounds 200 -repeat -pgnout out.pgn", "--pairs 100 "),
         ("-games 256 -repeat", "--pairs 128 "),
         ("-games 256 -sprt elo0=0 elo1=5", "--model logistic "),
+        ("-engine cmd=./c -tournament gauntlet", "--gauntlet "),
+        (
+            "stderr=a.log -wait 5 -pgnout file=a notation=uci match_line=^info nodes=true",
+            "--pgn-nodes --pgn a ",
+        ),
         ("-maxmoves 80", "--plies-max 160 "),
         ("-engine cmd=./a", "--contestant a-3=./a@nodes=9 "),
         ("--reply-timeout 5 -rounds 3", "--pairs 3 --reply-timeout 5 "),
@@ -53,11 +58,26 @@ fn a_flag_that_cannot_be_honoured_is_refused_by_name() {
         ("st=0.1", "movetime=100 and nodes=9"),
         ("-games 3", "-games"),
         ("-variant atomic", "atomic"),
-        ("-pgnout file=a notation=uci", "notation=uci"),
+        ("conf=Fish", "conf=Fish: engines.json"),
         ("-sprt elo0=0 elo1=5 model=bayesian", "model=bayesian"),
-        ("-engine cmd=./c -tournament gauntlet", "-tournament gauntlet"),
+        ("-engine cmd=./c -sprt elo0=0 elo1=5", "-tournament gauntlet"),
     ] {
         let refusal = translated(&format!("{ENGINES} {flags}")).unwrap_err();
         assert!(refusal.contains(named), "{flags}: {refusal}");
     }
+}
+
+#[test]
+fn an_engine_comes_from_the_configuration_of_cute_chess() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let engines = r#"[{"name": "My Fish", "command": "./fish -q", "protocol": "uci", "stderrFile": "", "workingDirectory": "/e",
+        "variants": ["standard"], "options": [{"name": "Clear Hash", "type": "button"}, {"name": "Hash", "default": 16, "value": 64},
+        {"name": "Book", "default": "", "value": ""}]}]"#;
+    std::fs::write(&file, engines).unwrap();
+    let words = configuration::expand(&["conf=My Fish".to_owned()], file.path()).unwrap();
+    let line = translated(&format!("{ENGINES} -engine {}", engine::quoted(&words))).unwrap();
+    assert!(
+        line.contains("My Fish=env -C /e ./fish -q@nodes=9 --option My Fish:Hash=64 --reply"),
+        "{line}"
+    );
 }

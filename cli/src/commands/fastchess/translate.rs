@@ -1,9 +1,10 @@
 //! Turns the flags of fastchess and cutechess-cli into ours.
 //!
-//! A flag that would change the games or lose a file is refused. One that only shapes the other program's output is noted.
+//! A flag that would change or lose the games is refused. One that only shapes the other program's output is noted.
 
 use ringrift_core::limits;
 
+use super::configuration;
 use super::engine::PastedEngine;
 use super::flag::{self, PastedFlag, unsupported};
 
@@ -23,8 +24,19 @@ const COSMETIC: [&str; 12] = [
     "-site",
     "-testEnv",
 ];
-const PGN_DETAILS: [&str; 10] =
-    ["fi", "hashfull", "latency", "min", "nodes", "nps", "pv", "seldepth", "tbhits", "timeleft"];
+const PGN_DETAILS: [&str; 11] = [
+    "fi",
+    "hashfull",
+    "latency",
+    "match_line",
+    "min",
+    "notation",
+    "nps",
+    "pv",
+    "seldepth",
+    "tbhits",
+    "timeleft",
+];
 
 /// A command of ours.
 #[derive(Debug)]
@@ -53,6 +65,7 @@ struct Translator<'a> {
 }
 
 pub(super) fn line(words: &[String], is_cutechess: bool) -> Result<Translation, String> {
+    let words = &configuration::expand(words, configuration::FILE.as_ref())?;
     let (mut it, mut ours) = (Translator { is_cutechess, ..Translator::default() }, Vec::new());
     for flag in flag::split(words) {
         if flag.name.starts_with("--") {
@@ -118,6 +131,9 @@ impl<'a> Translator<'a> {
             "-report" if flag.value()? == "penta=true" => {}
             "-seeds" if flag.number()? == 1 => {}
             "-wait" if flag.number()? == 0 => {}
+            "-wait" => self
+                .notes
+                .push("-wait has no effect; a game starts when both engines are ready".to_owned()),
             name if name == "-log" || COSMETIC.contains(&name) => {
                 self.ignored.push(name.to_owned())
             }
@@ -165,7 +181,8 @@ impl<'a> Translator<'a> {
         for setting in flag.settings() {
             match setting {
                 ("file", file) => path = Some(file),
-                ("notation", "san") | ("append", "true") => {}
+                ("notation", "san") | ("append", "true") | ("nodes", "false") => {}
+                ("nodes", "true") => self.flags.push("--pgn-nodes".to_owned()),
                 (key, _) if PGN_DETAILS.contains(&key) => {
                     self.ignored.push(format!("-pgnout {key}"))
                 }
@@ -185,8 +202,17 @@ impl<'a> Translator<'a> {
         let [first, _, others @ ..] = &engines[..] else {
             return Err("give -engine at least twice".to_owned());
         };
-        if !others.is_empty() && self.is_gauntlet != self.sprt.is_some() {
-            return Err("with more than two engines, -sprt and -tournament gauntlet are supported only together".to_owned());
+        match (others, self.is_gauntlet, self.sprt) {
+            ([_, ..], false, Some(_)) => {
+                return Err(
+                    "with more than two engines, -sprt needs -tournament gauntlet".to_owned()
+                );
+            }
+            ([_, ..], true, None) => self.flags.push("--gauntlet".to_owned()),
+            _ => {}
+        }
+        if engines.iter().any(|it| it.has_stderr_file) {
+            self.notes.push("stderr= writes no file; with -debug, `ringrift logs` has the engines' standard error".to_owned());
         }
         if engines.iter().any(|it| it.time_margin != first.time_margin) {
             return Err("timemargin must be the same for all engines".to_owned());

@@ -62,7 +62,7 @@ fn finished(pgn: &PgnGame) -> Result<Option<Game>, String> {
 }
 
 /// The days from 1970 to a date such as `2026.12.31`.
-fn day(date: &str) -> Option<u32> {
+pub(super) fn day(date: &str) -> Option<u32> {
     let moment = humantime::parse_rfc3339(&format!("{}T00:00:00Z", date.replace('.', "-"))).ok()?;
     u32::try_from(moment.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs() / SECONDS_PER_DAY)
         .ok()

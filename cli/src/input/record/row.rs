@@ -53,6 +53,14 @@ impl ResultRow {
             };
             text(name).map(parse).transpose()
         };
+        let date = |it: &str| {
+            let day = it.split(['T', ' ']).next().and_then(super::pgn::day);
+            day.ok_or_else(|| {
+                format!(
+                    "`day` is {it:?}, not a whole number or a date from 1970 on, such as 2026-12-31"
+                )
+            })
+        };
         let score = |it: &str| {
             let score = it.replace(',', ".").parse::<f64>().ok();
             score.ok_or_else(|| format!("`score` is {it:?}, not 0, 0.5 or 1"))
@@ -62,7 +70,7 @@ impl ResultRow {
             second: text("second").map(str::to_owned),
             score: text("score").map(score).transpose()?,
             finish: text("finish").map(str::to_owned),
-            day: count("day")?,
+            day: count("day").or_else(|_| text("day").map(date).transpose())?,
             losses: count("losses")?,
             draws: count("draws")?,
             wins: count("wins")?,

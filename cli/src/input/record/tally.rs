@@ -18,9 +18,15 @@ pub(crate) struct Names {
     pub(crate) all: Vec<String>,
 }
 
+/// Spreadsheets and web pages bring no-break spaces, which look like the others.
+fn with_plain_spaces(name: &str) -> String {
+    let is_special = |it: char| it.is_whitespace() && !it.is_ascii();
+    name.trim_matches(is_special).replace(is_special, " ")
+}
+
 impl Names {
     pub(crate) fn find(&self, name: &str) -> Option<usize> {
-        self.numbers.get(name).copied()
+        self.numbers.get(name).or_else(|| self.numbers.get(&with_plain_spaces(name))).copied()
     }
 
     pub(crate) fn number(&mut self, name: &str) -> Result<usize, String> {
@@ -30,8 +36,8 @@ impl Names {
         if self.all.len() >= NAMES_MAX {
             return Err(format!("there are more than {NAMES_MAX} players"));
         }
-        self.numbers.insert(name.to_owned(), self.all.len());
-        self.all.push(name.to_owned());
+        self.numbers.insert(with_plain_spaces(name), self.all.len());
+        self.all.push(with_plain_spaces(name));
         Ok(self.all.len() - 1)
     }
 

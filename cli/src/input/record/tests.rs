@@ -72,6 +72,14 @@ fn games_are_read_as_a_spreadsheet_saves_them() {
 }
 
 #[test]
+fn days_may_be_dates_and_names_may_have_no_break_spaces() {
+    let text = "first,second,score,day\nnet 1,b,1,2026-01-02\nnet\u{a0}1,b,1,2026-01-03T10:00:00Z\nnet\u{202f}1,b,0,7";
+    assert_eq!(counted(text.as_bytes()).unwrap(), ["net 1 v b [1, 0, 2]"]);
+    let refused = counted(b"first,second,score,day\na,b,1,2026-02-30").unwrap_err();
+    assert!(refused.contains("such as 2026-12-31"), "{refused}");
+}
+
+#[test]
 fn a_fault_is_named_with_its_line() {
     for (text, fault) in [
         ("", "it has no finished game"),

@@ -337,6 +337,7 @@ class Client:
         openings: Optional[Sequence[str]] = None,
         book: Optional[str] = None,
         unpinned: Optional[Sequence[str]] = None,
+        bench: Optional[Mapping[str, int]] = None,
         seed: Optional[int] = None,
         cwd: Union[str, os.PathLike[str], None] = None,
         scratch: bool = False,
@@ -365,6 +366,7 @@ class Client:
         - `openings`: start positions as FEN or EPD; `seed`: shuffles the openings.
         - `book`: the address of a stored book, or the digest of an EPD or PGN file from `put`.
         - `unpinned`: files of the engines that may change, or differ between nodes.
+        - `bench`: each node runs each engine's `bench`. Give the expected node counts by name, or `{}`.
         - `cwd`, `scratch`, `upload`, `setup`, `output`, `env`, `labels`: for the engines, as for `submit`.
         """
         if elo is not None:
@@ -388,7 +390,7 @@ class Client:
             candidate=candidate,
             baselines=list(baselines),
             stop=stop,
-            play=present(**games, priority=priority, env=env, labels=labels, **workspace),
+            play=present(**games, bench=bench, priority=priority, env=env, labels=labels, **workspace),
             resources=resources_of(cpu=cpu, gpus=gpus, memory_mib=memory_mib),
         )
         spec = cast(RunSpec, {"gauntlet": gauntlet})
@@ -401,11 +403,13 @@ class Client:
         pairs: int = 20,
         run_id: Optional[str] = None,
         queue: Optional[str] = None,
+        gauntlet: Optional[bool] = None,
         rules: Optional[Rules] = None,
         time_margin_ms: Optional[int] = None,
         openings: Optional[Sequence[str]] = None,
         book: Optional[str] = None,
         unpinned: Optional[Sequence[str]] = None,
+        bench: Optional[Mapping[str, int]] = None,
         seed: Optional[int] = None,
         cwd: Union[str, os.PathLike[str], None] = None,
         scratch: bool = False,
@@ -421,6 +425,7 @@ class Client:
     ) -> Run:
         """Lets each of `contestants` play `pairs` pairs of games against every other one.
 
+        With `gauntlet=True`, only the first one meets the others.
         The last status of the run has the `standings`, best first. The other options are those of `gauntlet`.
         """
         workspace = self._workspace(cwd, scratch, upload, setup, output)
@@ -430,7 +435,8 @@ class Client:
         tournament = present(
             contestants=list(contestants),
             pairs=pairs,
-            play=present(**games, priority=priority, env=env, labels=labels, **workspace),
+            gauntlet=gauntlet,
+            play=present(**games, bench=bench, priority=priority, env=env, labels=labels, **workspace),
             resources=resources_of(cpu=cpu, gpus=gpus, memory_mib=memory_mib),
         )
         spec = cast(RunSpec, {"tournament": tournament})

@@ -130,6 +130,11 @@ class RetryTasks(TypedDict, total=False):
     upload: Optional[str]
 
 
+class Bench(TypedDict):
+    expected: bool
+    nodes: int
+
+
 class _FileDigest(TypedDict):
     digest: str
     name: str
@@ -139,12 +144,16 @@ class FileDigest(_FileDigest, total=False):
     architecture: Optional[str]
 
 
-class ContestantBuild(TypedDict):
+class _ContestantBuild(TypedDict):
     command: str
     files: List[FileDigest]
     limit: str
     name: str
     options: str
+
+
+class ContestantBuild(_ContestantBuild, total=False):
+    bench: Optional[Bench]
 
 
 class _Builds(TypedDict):
@@ -549,7 +558,9 @@ Variant = Literal["standard", "chess960"]
 
 class Rules(TypedDict, total=False):
     draw: Optional[DrawRule]
+    keep_engines: Optional[int]
     log_dialogue: bool
+    pgn_nodes: bool
     resign: Optional[ResignRule]
     scale_nps: Optional[int]
     variant: Variant
@@ -564,6 +575,7 @@ class GameRunner(_GameRunner, total=False):
 
 
 class Play(TypedDict, total=False):
+    bench: Optional[Dict[str, int]]
     book: Optional[str]
     cwd: Optional[str]
     env: Dict[str, str]
@@ -620,6 +632,7 @@ class _TournamentSpec(TypedDict):
 
 
 class TournamentSpec(_TournamentSpec, total=False):
+    gauntlet: bool
     pairs: int
     play: Play
     resources: Resources

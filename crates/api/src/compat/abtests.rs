@@ -104,7 +104,13 @@ pub(crate) async fn create(
     let spec = convert::run::spec(
         "",
         &id,
-        RunSpec::Tournament(TournamentSpec { contestants, play, pairs, resources }),
+        RunSpec::Tournament(TournamentSpec {
+            contestants,
+            play,
+            pairs,
+            gauntlet: false,
+            resources,
+        }),
     );
     let in_body = |field: &str| match field {
         "pairs" => "target_games".to_owned(),

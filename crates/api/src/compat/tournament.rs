@@ -49,7 +49,13 @@ async fn begin(
 ) -> Answer<TournamentState> {
     let StartTournament { job_id, queue, contestants, play, pairs, resources } = start;
     let id = runs::id_or_new("job_id", job_id, "tournament")?;
-    let spec = RunSpec::Tournament(TournamentSpec { contestants, play, pairs, resources });
+    let spec = RunSpec::Tournament(TournamentSpec {
+        contestants,
+        play,
+        pairs,
+        gauntlet: false,
+        resources,
+    });
     let mut spec = convert::run::spec("", &id, spec)?;
     if let core::RunSpec::Tournament(tournament) = &mut spec {
         tournament.play.capabilities = capabilities;

@@ -162,6 +162,7 @@ fn of_games() -> Vec<Constraint> {
         ("Play.openings", items(0, limits::OPENINGS_MAX)),
         ("Play.players", range(2, limits::GAME_PLAYERS_MAX)),
         ("Play.plies_max", range(1, limits::PLIES_MAX)),
+        ("Rules.keep_engines", range(1, limits::WARM_PAIRS_MAX)),
         (
             "Play.reply_timeout_seconds",
             seconds(limits::REPLY_TIMEOUT_MIN.max(SECOND), limits::REPLY_TIMEOUT_MAX),

@@ -277,7 +277,8 @@ pub(crate) async fn play_match(
     let contestants =
         vec![contestant("model", &own, model)?, contestant("other_model", &other, other_model)?];
     let play = Play { seed: opening::seed_of(&run), ..gate.play.clone() };
-    let mut tournament = TournamentSpec { contestants, play, pairs, has_duels: false };
+    let mut tournament =
+        TournamentSpec { contestants, play, pairs, has_duels: false, is_gauntlet: false };
     RunSpec::Tournament(tournament.clone()).validate()?;
     // The check refuses this variable, since callers may not set it.
     tournament.play.env.extend(own.spec.settings_variable());

@@ -328,6 +328,7 @@ impl Story {
         let run: RunId = "hex".parse().unwrap();
         let spec = RunSpec::Tournament(TournamentSpec {
             has_duels: false,
+            is_gauntlet: false,
             contestants: ["g0", "g1"].map(|name| contestant(name, Limit::Nodes(32))).into(),
             play: Play { runner: vec!["hexzero".to_owned()], ..play(Openings::Numbered(1_000)) },
             pairs: 1,
@@ -490,6 +491,8 @@ fn play(openings: Openings) -> Play {
         runner: Vec::new(),
         players: None,
         counts_repeats_once: false,
+        bench: None,
+        thread_cpus: None,
         batch: None,
         timeout: None,
     }

@@ -67,6 +67,7 @@ impl Command {
             Self::Provenance(change) => of_provenance(change),
             Self::RetryLost { run: _, index: _ }
             | Self::RetryWith { run: _, index: _, upload: _ }
+            | Self::ReduceCpus { run: _, cpu_milli: _ }
             | Self::RetryFrom { run: _, index: _, checkpoint: _ } => FORMAT_11,
             Self::Decline { work_id: _, token: _, error: _ }
             | Self::FailDeclinedRun(_)

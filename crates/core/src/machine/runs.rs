@@ -360,10 +360,13 @@ impl Machine {
         }
         self.withdraw_decline(&origin.run, &lease.node);
         self.keep_outputs(&origin, &result.text);
-        let (at, keeps_games) = (self.facts.now, self.facts.format >= FORMAT_10);
+        let (at, format) = (self.facts.now, self.facts.format);
         let Some(run) = self.facts.run_mut(&origin.run) else {
             return;
         };
+        if let Err(error) = run.ledger.checks.accept_bench(&run.spec, &result.text) {
+            return self.count_failure(origin, clip(&format!("on {}: {error}", lease.node)));
+        }
         if origin.is_trial() {
             let mut games = result.pair.iter().flat_map(|pair| &pair.games);
             let fault = games.find_map(|game| game.score.as_ref().err());
@@ -392,7 +395,10 @@ impl Machine {
             Err(_) if pairs.contains_key(&origin.index) => {}
             Ok(games) => {
                 pairs.insert(origin.index, Pair { work_id: id, node: node.clone(), at, games });
-                if keeps_games {
+                if format >= crate::command::FORMAT_11 {
+                    run.ledger.checks.count_disputes(&result.text);
+                }
+                if format >= FORMAT_10 {
                     run.ledger.games.add(origin.matchup, origin.index, id, &result.text);
                 }
                 run.version += 1;

@@ -2,6 +2,7 @@
 
 mod forecast;
 mod room;
+mod threads;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;

@@ -30,7 +30,8 @@ use crate::run::repeats::RepeatFilter;
 use crate::run::{
     Advance, Decision, DecisionKind, Faults, GauntletSpec, Run, RunOutcome, Stop, Verdict,
 };
-/// A baseline may break down once, or once in so many games. That gives an equal candidate about 7 Elo.
+
+/// A baseline may break down or lose on time once, or once in so many games. That gives an equal candidate about 7 Elo.
 const GAMES_PER_BREAKDOWN_MIN: u32 = 50;
 
 /// The next step of a gauntlet, with at most `items_max` new pairs.
@@ -66,13 +67,22 @@ fn broken_baseline(
 ) -> Option<RunOutcome> {
     spec.baselines.iter().zip(decided).enumerate().find_map(|(matchup, (baseline, decision))| {
         let pairs = decision.as_ref()?.pairs;
-        let [_, Faults { crashes, hangs, illegal_moves, time_losses: _ }] = run.ledger.faults(matchup, pairs);
-        let (broken, games) = (crashes + hangs + illegal_moves, pairs.saturating_mul(2));
+        let [_, Faults { crashes, hangs, illegal_moves, time_losses }] =
+            run.ledger.faults(matchup, pairs);
+        let (broken, games) =
+            (crashes + hangs + illegal_moves + time_losses, pairs.saturating_mul(2));
+        let (cause, remedy) = match time_losses {
+            0 => ("crashed, hung or played an illegal move", "Repair it"),
+            _ if time_losses == broken => {
+                ("lost on time", "Give it more time or a larger --time-margin")
+            }
+            _ => ("lost on time, crashed, hung or played an illegal move", "Repair it"),
+        };
         (broken > (games / GAMES_PER_BREAKDOWN_MIN).max(1)).then(|| RunOutcome::Failed {
             reason: "PairUnplayable".into(),
             message: format!(
-                "the baseline {} crashed, hung or played an illegal move in {broken} of {games} games, so wins against \
-                 it promote no candidate. Repair it, and submit the run again",
+                "the baseline {} {cause} in {broken} of {games} games, so wins against \
+                 it promote no candidate. {remedy}, and submit the run again",
                 baseline.name
             ),
         })

@@ -57,6 +57,7 @@ pub(crate) fn gauntlet(baselines: usize, window: u32, pairs_min: u32, pairs_max:
 pub(crate) fn tournament(players: usize, window: u32, pairs: u32) -> RunSpec {
     RunSpec::Tournament(TournamentSpec {
         has_duels: false,
+        is_gauntlet: false,
         contestants: (0..players).map(|i| contestant(&format!("player-{i}"))).collect(),
         play: play(window),
         pairs,
@@ -220,18 +221,21 @@ fn a_broken_baseline_ends_its_run_soon_although_another_one_plays() {
 }
 
 #[test]
-fn wins_against_a_baseline_that_crashes_promote_no_candidate() {
-    let outcome = |score, crashes| {
+fn wins_against_a_baseline_that_crashes_or_forfeits_promote_no_candidate() {
+    let outcome_by = |ending, score, crashes| {
         let mut run = world::fresh(gauntlet(1, 8, 40, 400));
         for index in 0..400 {
             let mut pair = world::pair([score; 2]);
             if index < crashes {
-                pair.games[0].ending = Ending::Crash;
+                pair.games[0].ending = ending;
             }
             run.ledger.pairs[0].insert(index, pair);
         }
         plan(&run, 8).unwrap().outcome.unwrap()
     };
+    let forfeited = alloc::format!("{:?}", outcome_by(Ending::TimeLoss, Score::Win, 5));
+    assert!(forfeited.contains("lost on time in 5 of 80 games"), "{forfeited}");
+    let outcome = |score, crashes| outcome_by(Ending::Crash, score, crashes);
     assert_eq!(outcome(Score::Win, 1), RunOutcome::Verdict(Verdict::Promote));
     let RunOutcome::Failed { message, .. } = outcome(Score::Win, 5) else { panic!("promoted") };
     assert!(message.contains("in 5 of 80 games"), "{message}");

@@ -1,5 +1,6 @@
 //! The ledger of a run: append-only, first accepted result wins, keyed by match-up and index.
 
+mod checks;
 mod pair;
 mod pairs;
 mod tally;
@@ -8,6 +9,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::checks::RunnerChecks;
 pub use self::pair::{Ending, GameResult, Pair, ScoredGame};
 pub use self::pairs::Pairs;
 pub use self::tally::{Faults, Tally};
@@ -29,6 +31,9 @@ pub struct Ledger {
     /// The reports of the pairs. Format 10 added them, also behind all runs.
     #[serde(skip)]
     pub games: Games,
+    /// Format 11 added these, likewise.
+    #[serde(skip)]
+    pub checks: RunnerChecks,
 }
 
 impl Ledger {

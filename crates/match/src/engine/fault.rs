@@ -103,6 +103,22 @@ pub enum Fault {
 }
 
 impl Fault {
+    /// The remedy for an engine that fails so before its first move, as the end of a sentence.
+    #[must_use]
+    pub const fn hint_at_start(&self) -> &'static str {
+        match self {
+            Self::Hang { .. }
+            | Self::Overtime { .. }
+            | Self::Starved { .. }
+            | Self::NotUci { .. } => "; if it only starts slowly, raise --reply-timeout",
+            Self::CannotStart { .. }
+            | Self::Unfit { .. }
+            | Self::Option { .. }
+            | Self::Crash { .. }
+            | Self::Killed { .. } => "",
+        }
+    }
+
     /// How a game that has begun ends by it: an engine that crashes or hangs loses, and what its
     /// machine did to it gives no score. An engine that was killed got other tries before.
     #[must_use]

@@ -1,5 +1,6 @@
 //! Lines to and from a process that may do anything. Every wait has a deadline, and every buffer a limit.
 
+use std::cell::OnceCell;
 use std::io::{self, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, ChildStdin, ExitStatus};
@@ -14,7 +15,7 @@ use rustix::process::Signal;
 use super::dialogue::{DialogueLog, ErrorLines};
 use super::fault::Fault;
 use super::output::{self, Line, Tail};
-use super::starvation::Waits;
+use super::starvation::{Waits, process_tree};
 use crate::clock::now;
 use crate::group::Group;
 use crate::launcher;
@@ -44,6 +45,8 @@ pub struct Pipes {
     /// The time that a reply may take.
     pub patience: Duration,
     child: Child,
+    /// The child and its descendants. Finding them takes too long to do it for each move.
+    processes: OnceCell<Vec<u32>>,
     input: ChildStdin,
     lines: Receiver<Line>,
     last_words: Tail,
@@ -85,6 +88,7 @@ impl Pipes {
             name: name.to_owned(),
             patience,
             child,
+            processes: OnceCell::new(),
             input,
             lines,
             last_words,
@@ -130,12 +134,13 @@ impl Pipes {
     }
 
     /// The total time for which the engine and the runner have waited for processors.
-    pub(super) fn waits(&self) -> [Waits; 2] {
-        [self.child.id(), std::process::id()].map(Waits::of)
+    pub(super) fn waits(&self) -> Waits {
+        Waits::of(self.processes.get_or_init(|| process_tree(self.child.id())))
     }
 
-    pub(super) fn starved_since(&self, before: &[Waits; 2]) -> Duration {
-        self.waits().iter().zip(before).map(|(now, then)| now.since(then)).sum()
+    /// Lets the next [`Self::waits`] include the processes that the engine has started since the first.
+    pub(super) fn forget_processes(&mut self) {
+        self.processes.take();
     }
 
     /// Sends `quit`. The engine replies by ending its process: see [`Self::await_end`].
@@ -213,7 +218,7 @@ impl Pipes {
                 Err(RecvTimeoutError::Disconnected) => return Err(self.crash(awaited)),
             }
         }
-        let starved = waits.map_or(Duration::ZERO, |waits| self.starved_since(&waits));
+        let starved = waits.map_or(Duration::ZERO, |waits| self.waits().since(&waits, patience));
         Err(self.silence(awaited, patience, starved))
     }
 
@@ -221,7 +226,7 @@ impl Pipes {
     fn silence(&self, awaited: &'static str, patience: Duration, starved: Duration) -> Fault {
         let (engine, waited_ms) = (self.name.clone(), patience.as_millis());
         if starved > patience / 2 {
-            let starved_ms = starved.min(patience).as_millis();
+            let starved_ms = starved.as_millis();
             return Fault::Starved { engine, awaited, waited_ms, starved_ms };
         }
         Fault::Hang { engine, awaited, waited_ms, said: self.last_output() }

@@ -1,79 +1,132 @@
-//! Measures for how long a process was ready to run but got no processor.
+//! Measures for how long an engine was ready to run but got no CPU.
 //!
 //! A late reply loses the game, and a busy machine makes replies late. The kernel knows which of
-//! the two it was: it counts, for each thread, the time spent waiting for a processor.
+//! the two it was: it counts, for each thread, the time spent running and waiting for a CPU.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::path::Path;
 use std::time::Duration;
+use std::{fs, process};
 
-/// Threads that are looked at: the largest engines have one a processor.
+/// Threads that are looked at: the largest engines have one for each CPU.
 const THREADS_MAX: usize = 1_024;
 
-/// Time spent waiting for a processor so far, by thread.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Waits(BTreeMap<String, Duration>);
+#[derive(Debug, Clone, Copy, Default)]
+struct Times {
+    running: Duration,
+    waiting: Duration,
+}
+
+/// By thread id.
+type Threads = BTreeMap<u32, Times>;
+
+/// The kernel's counters at one moment. If it keeps none, a late reply has no excuse.
+#[derive(Debug, Default)]
+pub(super) struct Waits {
+    engine: Threads,
+    runner: Threads,
+}
 
 impl Waits {
-    /// Reads the current counters of a process. If the kernel does not count, there are no waits, and then
-    /// a late reply has no excuse.
-    #[must_use]
-    pub fn of(process: u32) -> Self {
-        Self::read(Path::new(&format!("/proc/{process}/task"))).unwrap_or_default()
-    }
-
-    fn read(threads: &Path) -> Option<Self> {
-        let mut waits = BTreeMap::new();
-        for thread in fs::read_dir(threads).ok()?.take(THREADS_MAX) {
-            // A thread may end at any moment.
-            let Ok(thread) = thread else { continue };
-            let counters = fs::read_to_string(thread.path().join("schedstat"));
-            if let Some(wait) = counters.ok().as_deref().and_then(wait) {
-                waits.insert(thread.file_name().to_string_lossy().into_owned(), wait);
-            }
+    /// `engine` has the ids of its processes.
+    pub(super) fn of(engine: &[u32]) -> Self {
+        Self {
+            engine: engine.iter().copied().flat_map(threads).take(THREADS_MAX).collect(),
+            runner: threads(process::id()).collect(),
         }
-        Some(Self(waits))
     }
 
-    /// The longest wait of a thread since an earlier state. Threads wait at the same time, so their
-    /// waits do not add up.
-    #[must_use]
-    pub fn since(&self, before: &Self) -> Duration {
-        let grown = self.0.iter().map(|(thread, wait)| {
-            wait.saturating_sub(before.0.get(thread).copied().unwrap_or_default())
-        });
-        grown.max().unwrap_or_default()
+    /// The part of `elapsed` that is due to the machine.
+    ///
+    /// An engine's threads wait at the same time, and so does the runner's main thread, so these waits do not add up. The
+    /// thread that reads the reply waits after them. Time in which the search ran is never excused.
+    pub(super) fn since(&self, before: &Self, elapsed: Duration) -> Duration {
+        let (engine, mut readers) =
+            (growth(&self.engine, &before.engine), growth(&self.runner, &before.runner));
+        let main = readers.remove(&process::id()).unwrap_or_default().waiting;
+        let longest = |all: &Threads| all.values().map(|it| it.waiting).max().unwrap_or_default();
+        let running = engine.values().map(|it| it.running);
+        let busiest = running.clone().max().unwrap_or_default();
+        // Of several search threads, the one that replies may have got the least.
+        let search = running.filter(|it| *it >= busiest / 2).min().unwrap_or_default();
+        (longest(&engine) + longest(&readers)).max(main).min(elapsed.saturating_sub(search))
     }
 }
 
-/// The second number: nanoseconds ready to run, but not running.
-fn wait(counters: &str) -> Option<Duration> {
-    counters.split_ascii_whitespace().nth(1)?.parse().ok().map(Duration::from_nanos)
+/// A process and all its descendants, such as a script and the engine that it starts.
+pub(super) fn process_tree(root: u32) -> Vec<u32> {
+    // Not every kernel has `/proc/PID/task/TID/children`.
+    let mut children = BTreeMap::<u32, Vec<u32>>::new();
+    for (parent, id) in ids_in("/proc").filter_map(|id| Some((parent(id)?, id))) {
+        children.entry(parent).or_default().push(id);
+    }
+    let (mut tree, mut open) = (Vec::new(), vec![root]);
+    while let Some(id) = open.pop() {
+        tree.push(id);
+        open.extend(children.remove(&id).unwrap_or_default());
+    }
+    tree
+}
+
+fn parent(process: u32) -> Option<u32> {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
+    stat.rsplit_once(") ")?.1.split(' ').nth(1)?.parse().ok()
+}
+
+fn threads(process: u32) -> impl Iterator<Item = (u32, Times)> {
+    ids_in(&format!("/proc/{process}/task")).filter_map(move |thread| {
+        let text = fs::read_to_string(format!("/proc/{process}/task/{thread}/schedstat")).ok()?;
+        let mut times = text.split(' ').map_while(|it| it.parse().ok()).map(Duration::from_nanos);
+        Some((thread, Times { running: times.next()?, waiting: times.next()? }))
+    })
+}
+
+fn ids_in(directory: &str) -> impl Iterator<Item = u32> + use<> {
+    let entries = fs::read_dir(directory).into_iter().flatten();
+    entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
+}
+
+fn growth(now: &Threads, before: &Threads) -> Threads {
+    let grown = |(id, now): (&u32, &Times)| {
+        let Times { running, waiting } = before.get(id).copied().unwrap_or_default();
+        (
+            *id,
+            Times {
+                running: now.running.saturating_sub(running),
+                waiting: now.waiting.saturating_sub(waiting),
+            },
+        )
+    };
+    now.iter().map(grown).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_longest_new_wait_counts() {
-        assert_eq!(wait("4063714 1500000 3\n"), Some(Duration::from_micros(1_500)));
-        assert_eq!(wait("4063714"), None);
-        let waits = |entries: &[(&str, u64)]| {
-            let entry =
-                |(thread, ms): &(&str, u64)| ((*thread).to_owned(), Duration::from_millis(*ms));
-            Waits(entries.iter().map(entry).collect())
-        };
-        let before = waits(&[("1", 100), ("2", 5)]);
-        let after = waits(&[("1", 110), ("2", 45), ("3", 20)]);
-        assert_eq!(after.since(&before), Duration::from_millis(40));
-        assert_eq!(waits(&[]).since(&before), Duration::ZERO);
+    /// Threads as milliseconds of running and waiting. The runner's first one is its main thread.
+    fn excused_of_100(engine: &[[u64; 2]], runner: &[[u64; 2]]) -> u128 {
+        let [engine, runner] = [engine, runner].map(|all| {
+            let times = all.iter().map(|it| it.map(Duration::from_millis));
+            (process::id()..)
+                .zip(times.map(|[running, waiting]| Times { running, waiting }))
+                .collect()
+        });
+        Waits { engine, runner }.since(&Waits::default(), Duration::from_millis(100)).as_millis()
     }
 
     #[test]
-    fn a_process_that_is_gone_has_no_waits() {
-        assert_eq!(Waits::of(0), Waits::default());
-        assert!(!Waits::of(std::process::id()).0.is_empty());
+    fn each_moment_is_excused_once() {
+        assert_eq!(excused_of_100(&[[20, 80]], &[[0, 95], [0, 30]]), 80);
+        assert_eq!(excused_of_100(&[[1, 30], [1, 25]], &[[0, 30]]), 30, "it waits for a GPU too");
+        assert_eq!(excused_of_100(&[[20, 50]], &[[0, 0], [0, 30]]), 80);
+        assert_eq!(excused_of_100(&[[0, 100], [100, 0]], &[]), 0, "only its script waits");
+        assert_eq!(excused_of_100(&[[60, 40], [100, 0]], &[]), 40);
+    }
+
+    #[test]
+    fn descendants_are_measured() {
+        let tree = process_tree(std::os::unix::process::parent_id());
+        assert!(Waits::of(&tree).engine.contains_key(&process::id()));
+        assert!(Waits::of(&[0]).engine.is_empty());
     }
 }

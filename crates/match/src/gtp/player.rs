@@ -5,6 +5,7 @@ use std::time::Duration;
 use ringrift_wire::any_game::RunnerPair;
 use ringrift_wire::pair::{Contestant, Limit};
 
+use super::rules::RuleSet;
 use crate::engine::Fault;
 use crate::engine::pipes::Pipes;
 use crate::group::Group;
@@ -68,6 +69,21 @@ impl Player {
             player.demand(&format!("{command} {}", arguments.replace(LIMIT, &number)))?;
         }
         Ok(player)
+    }
+
+    /// Tells it the rules, if it has a command for them.
+    pub(super) fn under(mut self, rules: Option<RuleSet>) -> Result<Self, Fault> {
+        let Some(rules) = rules else { return Ok(self) };
+        if self.ask(&format!("kata-set-rules {}", rules.name()))?.is_err() {
+            let on_kgs = match rules {
+                RuleSet::Chinese | RuleSet::ChineseOgs | RuleSet::TrompTaylor => "chinese",
+                RuleSet::Japanese => "japanese",
+                RuleSet::Aga => "aga",
+                RuleSet::NewZealand => "new_zealand",
+            };
+            let _optional = self.ask(&format!("kgs-rules {on_kgs}"))?;
+        }
+        Ok(self)
     }
 
     /// Sends a command. Returns the first line of the reply, or of the engine's refusal.

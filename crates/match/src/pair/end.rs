@@ -55,7 +55,7 @@ impl End {
             && is_silent
             && !is_timed
         {
-            detail.push_str("; it may ignore its limit, or need a longer reply timeout");
+            detail.push_str("; it may ignore its limit, or need a longer --reply-timeout");
         }
         end
     }
@@ -98,6 +98,13 @@ impl End {
     /// every candidate. Once the engine has played here, it is at fault as during a game.
     pub(super) fn not_ready(player: u8, fault: &Fault, number: u8) -> Self {
         let ending = if number == 0 { Ending::Infrastructure } else { fault.ending() };
-        Self::by(player, ending, &fault.to_string())
+        Self { ending, is_engine_lost: false, ..Self::at_start(player, fault) }
+    }
+
+    /// A fault before a game's first search.
+    pub(super) fn at_start(player: u8, fault: &Fault) -> Self {
+        let mut end = Self::by_fault(player, fault);
+        end.detail.iter_mut().for_each(|it| it.push_str(fault.hint_at_start()));
+        end
     }
 }

@@ -8,17 +8,14 @@ use ringrift_spec::limits::CLOCK_SCALE_MAX;
 use ringrift_spec::play::runner_option::is_xboard;
 use ringrift_wire::pair::{Contestant, Limit, PairSpec};
 
-use crate::chess::Game;
 use crate::clock::now;
-use crate::engine::{Clock, Engine, Fault};
+use crate::engine::{Clock, Engine, Fault, out_of_book};
 use crate::group::Group;
 
 /// The length of the measuring search: about 1 % of a pair at 10+0.1.
 const SEARCH_MS: u64 = 500;
 /// The shortest move time of XBoard.
 const XBOARD_SEARCH_MS: u64 = 1_000;
-/// The moves before that search. They leave any book that an engine has.
-const OPENING: &str = "e2e4 e7e5 a2a3 h7h6 g1f3 b8c6 h2h3 a7a6";
 
 /// The pair with its time limits scaled, if it asks for that.
 pub(super) fn scaled(spec: &PairSpec, warnings: &mut Vec<String>) -> Result<PairSpec, Fault> {
@@ -53,8 +50,7 @@ pub(super) fn scaled(spec: &PairSpec, warnings: &mut Vec<String>) -> Result<Pair
 /// An engine's nodes per second, in a process of its own so that no contestant starts warm.
 fn measure(spec: &PairSpec, contestant: &Contestant) -> Result<u64, Fault> {
     let failed = |reason: String| Fault::CannotStart { engine: contestant.name.clone(), reason };
-    let mut game = Game::new(spec.rules.variant);
-    OPENING.split(' ').try_for_each(|it| game.play(it)).map_err(|it| failed(it.to_string()))?;
+    let game = out_of_book(spec.rules.variant);
     let group = Group::open(0).map_err(|it| failed(it.to_string()))?;
     let ms = if is_xboard(&contestant.options) { XBOARD_SEARCH_MS } else { SEARCH_MS };
     let timed = Contestant { limit: Limit::MovetimeMs(ms), ..contestant.clone() };

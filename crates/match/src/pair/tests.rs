@@ -113,8 +113,15 @@ fn the_longest_report_fits_into_a_result() {
     let games =
         [0, 1].map(|n| report(&spec, n, &Game::default(), &long, End::by_rule(Ending::PlyLimit)));
     let (games, opening) = (games.into(), Vec::new());
-    let whole =
-        PairReport { index: 0, position: None, opening, games, wall_ms: 0, warnings: vec![] };
+    let whole = PairReport {
+        index: 0,
+        position: None,
+        opening,
+        games,
+        wall_ms: 0,
+        warnings: vec![],
+        bench: [].into(),
+    };
     let bytes = serde_json::to_string(&whole).unwrap().len();
     // Details and warnings need the rest.
     assert!(bytes + 8 * 1024 < limits::RESULT_BYTES_MAX, "{bytes}");

@@ -2,9 +2,11 @@
 //!
 //! Both engines stay or neither does, so they always have the same age.
 
+use ringrift_spec::limits::WARM_PAIRS_MAX;
 use ringrift_wire::pair::{Contestant, PairSpec};
 use ringrift_wire::rules::Rules;
 
+use super::is_timed;
 use crate::engine::Engine;
 use crate::group::Group;
 
@@ -28,9 +30,26 @@ impl WarmEngines {
         }
     }
 
+    /// The most pairs that they may play.
+    #[must_use]
+    pub fn pairs_max(&self) -> u32 {
+        self.rules.keep_engines.unwrap_or(WARM_PAIRS_MAX)
+    }
+
     /// Returns the engines if this pair has the same contestants, and both still reply. So an engine that died while it
     /// waited does not lose the next game.
     pub(super) fn for_pair(mut self, spec: &PairSpec) -> Option<([Engine; 2], Group)> {
+        if let Some((engines, _)) = &mut self.processes {
+            // Scaled clocks differ from pair to pair.
+            for ((engine, kept), next) in
+                engines.iter_mut().zip(&mut self.contestants).zip(&spec.contestants)
+            {
+                if is_timed(kept) && is_timed(next) {
+                    kept.limit = next.limit;
+                    engine.set_limit(next.limit);
+                }
+            }
+        }
         let is_alike = self.contestants == spec.contestants
             && self.reply_timeout_ms == spec.reply_timeout_ms
             && self.rules == spec.rules;

@@ -24,15 +24,15 @@ fn script(first: &str, turn: &str) -> Value {
 
 /// The replies of one runner to pairs with the openings 0, 1, and so on.
 fn replies(pairs: &[[Value; 2]]) -> Vec<Value> {
+    replies_with(&[&["--size", "7", "--"], &GNU_GO[..]].concat(), 200, pairs)
+}
+
+fn replies_with(arguments: &[&str], plies_max: u16, pairs: &[[Value; 2]]) -> Vec<Value> {
     let mut command = Command::new(PROGRAM);
-    command
-        .args(["gtp", "--size", "7", "--"])
-        .args(GNU_GO)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped());
+    command.arg("gtp").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut runner = command.spawn().unwrap();
     for (index, contestants) in pairs.iter().enumerate() {
-        let pair = json!({"index": index, "opening": index, "contestants": contestants, "plies_max": 200,
+        let pair = json!({"index": index, "opening": index, "contestants": contestants, "plies_max": plies_max,
             "reply_timeout_ms": 30_000, "time_margin_ms": 0});
         writeln!(runner.stdin.as_mut().unwrap(), "{}", json!({"id": "w1", "payload": pair}))
             .unwrap();
@@ -131,5 +131,51 @@ fn gnu_go_reads_the_sgf_of_its_games_and_finds_the_same_result() {
         let count = String::from_utf8(count).unwrap();
         let (winner, _) = count.trim_start_matches("= ").split_once('+').unwrap();
         assert!(sgf.contains(&format!("RE[{winner}+")), "{count} {sgf}");
+    }
+}
+
+/// The first game between engines that play these moves and accept all. The referee scores for White. The players do so only
+/// if they were told the rules.
+fn scripted(flags: &[&str], plies_max: u16, moves: &str) -> Value {
+    let engine = |count| {
+        format!(
+            "count={count}; while read -r id word rest; do reply=; case $word in clear_board) set -- {moves} PASS PASS;; \
+             play) shift;; genmove) reply=$1; shift;; kata-set-rules) count=W+1.5;; final_score) reply=$count;; esac; \
+             echo =$id $reply; done"
+        )
+    };
+    let players = ["one", "two"].map(|name| json!({"name": name, "argv": ["sh", "-c", engine("B+8.5"), "{limit}"], "limit": {"nodes": 1}}));
+    let referee = engine("W+5.5");
+    let arguments =
+        [flags, &["--size", "9", "--opening-plies", "0", "--", "sh", "-c", &referee]].concat();
+    replies_with(&arguments, plies_max, &[players])[0]["result"]["games"][0].clone()
+}
+
+#[test]
+fn an_illegal_move_loses_although_the_referee_accepts_it() {
+    let game = scripted(&[], 200, "D5 E5 E4 F4 E6 F6 A1 G5 F5 E5");
+    assert_eq!(
+        [&game["score"], &game["detail"]],
+        ["win", "two played E5, which is not a legal move: ko"]
+    );
+    assert_eq!(scripted(&["--rules", "chinese"], 200, "A2 PASS B1 A1")["fault"], "illegal_move");
+    assert_eq!(scripted(&[], 200, "A2 PASS B1 A1")["score"], "loss");
+}
+
+#[test]
+fn cut_games_and_disputed_scores_are_marked() {
+    let marks = |game: &Value| ["cut_at_plies_max", "score_disputed"].map(|it| game[it] == true);
+    let [cut, disputed, agreed] = [(&[][..], 3), (&[], 4), (&["--rules", "aga"], 4)]
+        .map(|(flags, plies)| scripted(flags, plies, "C3 D4"));
+    assert_eq!(
+        [&cut, &disputed, &agreed].map(marks),
+        [[true, false], [false, true], [false, false]]
+    );
+    for (game, words) in [
+        (cut, "GC[unfinished: cut after 3 moves"),
+        (disputed, "W+5.5, but one scores B+8.5"),
+        (agreed, "RU[aga]"),
+    ] {
+        assert!(game["sgf"].as_str().unwrap().contains(words), "{game}");
     }
 }

@@ -14,7 +14,7 @@ fn scripted(moves: &str, search: &str, limit: &Value) -> Value {
            uci) for name in Hash Threads UCI_Chess960; do echo option name $name type string; done; echo uciok;;
            isready) echo readyok;;
            position) case $rest in *moves*) set -- ${{rest#*moves}};; *) set --;; esac; plies=$#;;
-           go) {search}; set -- {moves}; shift $plies; echo bestmove $1;;
+           go) {search}; set -- {moves}; shift $((plies % $#)); echo bestmove $1;;
            quit) exit;;
          esac; done"
     );

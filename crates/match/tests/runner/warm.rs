@@ -7,7 +7,7 @@ use ringrift_wire::pair::{Ending, PairReport, WARM_REPORT_FIELD};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
-use crate::program::{PROGRAM, hashes, pair, report};
+use crate::program::{PROGRAM, assert_has, calm, hashes, pair, report};
 use crate::stockfish;
 
 /// The replies of one runner. All pairs wait in its input, so it is never idle. It may end before the last one.
@@ -129,4 +129,46 @@ fn a_bad_pair_is_refused_for_good() {
     let reply = &replies(&[spec])[0];
     assert_eq!(reply["retry"], false, "{reply}");
     assert!(reply["error"].as_str().unwrap().contains("reply_timeout_ms"), "{reply}");
+}
+
+#[test]
+fn timed_engines_stay_for_the_given_pairs() {
+    let [mut new, old] = ["new", "old"].map(|name| Counted::new(name, &slow("go", 0)));
+    // As with `scale_nps`.
+    let pairs = [1_000, 1_100, 1_200, 1_300].map(|ms| {
+        new.contestant["limit"] = json!({"movetime_ms": ms});
+        let mut spec = new.against(&old);
+        spec["rules"] = json!({"keep_engines": 3, "pgn_nodes": true});
+        spec
+    });
+    let reports = reports(&pairs);
+    assert_eq!([reports.len(), new.starts(), old.starts()], [3, 1, 1]);
+    assert_has(&reports[2].games[0].pgn, &["1.2/move", "s, n="]);
+}
+
+/// The script of an engine that sleeps when it first gets a command, and then moves at once.
+fn slow(command: &str, seconds: u32) -> String {
+    format!(
+        "while read -r line; do case $line in {command}*) sleep ${{rest:-{seconds}}}; rest=0;; esac; \
+         case $line in go*) line='go nodes 200';; esac; echo \"$line\"; done | {PROGRAM} engine"
+    )
+}
+
+#[test]
+fn the_first_search_is_not_timed() {
+    for limit in
+        [json!({"movetime_ms": 1_000}), json!({"clock": {"base_ms": 1_000, "increment_ms": 500}})]
+    {
+        let mut old = Counted::new("old", &slow("go", 2));
+        old.contestant["limit"] = limit;
+        let report = calm(&Counted::sound("new").against(&old));
+        assert!(report.games.iter().all(|game| game.ending == Ending::PlyLimit), "{report:?}");
+    }
+}
+
+#[test]
+fn a_slow_start_names_the_flag() {
+    let report =
+        report(&Counted::sound("new").against(&Counted::new("old", &slow("ucinewgame", 60))));
+    assert_has(report.games[0].detail.as_ref().unwrap(), &["raise --reply-timeout"]);
 }

@@ -9,7 +9,6 @@ mod alarm;
 mod archiver;
 mod arrivals;
 mod blobs;
-pub mod declines;
 mod format;
 mod health;
 mod loops;
@@ -20,6 +19,7 @@ mod planner;
 mod reachable;
 mod runners;
 mod ticker;
+pub mod unrunnable;
 mod voters;
 
 use std::sync::Arc;

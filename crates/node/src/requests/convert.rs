@@ -3,6 +3,7 @@
 pub mod access;
 mod builds;
 pub mod capacity;
+mod caveats;
 pub mod config;
 pub mod course;
 pub mod data;

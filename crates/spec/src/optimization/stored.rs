@@ -228,6 +228,7 @@ impl OptimizationSpec {
             play,
             pairs: self.pairs_per_duel,
             has_duels: true,
+            is_gauntlet: false,
         })
     }
 

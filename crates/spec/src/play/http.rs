@@ -156,8 +156,15 @@ pub struct Play {
     /// Files of contestants that may change during the run or differ between nodes, as the contestants name them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unpinned: Vec<String>,
-    /// A game that reaches this number of plies is a draw.
-    pub plies_max: u16,
+    /// A game that reaches this number of plies is a draw, or in Go is scored as it stands. On a large Go board, the default
+    /// is three for each point.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = u16, default = 400)]
+    pub plies_max: Option<u16>,
+    /// If present, each node runs each engine with the argument `bench`, and plays only if the node count is that of the other
+    /// nodes. It may have the expected count of a contestant, by its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bench: Option<BTreeMap<String, u64>>,
     /// Seconds that an engine may take to reply. An engine that takes longer hangs and loses the game.
     pub reply_timeout_seconds: u64,
     /// Milliseconds by which an engine may exceed its move time. Beyond that it loses the game.
@@ -206,7 +213,8 @@ impl Default for Play {
             openings: Vec::new(),
             book: None,
             unpinned: Vec::new(),
-            plies_max: 400,
+            plies_max: None,
+            bench: None,
             reply_timeout_seconds: 10,
             time_margin_ms: time_margin_ms(),
             rules: Rules::default(),
@@ -221,6 +229,24 @@ impl Default for Play {
             runner: None,
             players: None,
         }
+    }
+}
+
+/// The default length of a game.
+pub const PLIES_DEFAULT: u16 = 400;
+
+impl Play {
+    /// Leaves out a `plies_max` that equals its default, so that equal settings compare equal.
+    pub(crate) fn normalized(self) -> Self {
+        let (given, usual) = (self.plies_max, Self { plies_max: None, ..self });
+        Self { plies_max: given.filter(|it| *it != usual.game_length()), ..usual }
+    }
+
+    /// `plies_max`, or its default.
+    #[must_use]
+    pub fn game_length(&self) -> u16 {
+        let of_go = self.runner.as_ref().and_then(|it| super::go::plies_needed(&it.argv));
+        self.plies_max.unwrap_or(of_go.unwrap_or(0).clamp(PLIES_DEFAULT, limits::PLIES_MAX))
     }
 }
 
@@ -248,13 +274,15 @@ pub(crate) fn play_of(
     id: &RunId,
     demand: Demand,
 ) -> Result<stored::Play, SpecError> {
+    let plies_max = play.game_length();
     let Play {
         seed,
         opening_plies,
         openings,
         book,
         unpinned,
-        plies_max,
+        plies_max: _,
+        bench,
         reply_timeout_seconds,
         time_margin_ms,
         rules,
@@ -300,6 +328,8 @@ pub(crate) fn play_of(
         runner: runner.map(|runner| runner.argv).unwrap_or_default(),
         players,
         counts_repeats_once: false,
+        bench,
+        thread_cpus: None,
         batch: None,
         timeout: None,
     })

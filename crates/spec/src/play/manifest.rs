@@ -178,6 +178,18 @@ pub struct Play {
     /// Whether each line to and from the engines goes to the pair's log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log_dialogue: Option<bool>,
+    /// Pairs that one process of a UCI engine may play, 1 to 20. By default 1 under a time limit, and 20 otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 20))]
+    pub keep_engines: Option<u32>,
+    /// Whether the comment on each move has the engine's node count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pgn_nodes: Option<bool>,
+    /// If present, each node runs each engine with the argument `bench`, and plays only if the node count is that of the other
+    /// nodes. It may have the expected count of a contestant, by its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("maxProperties" = 65))]
+    pub bench: Option<BTreeMap<String, u64>>,
     /// The directory of the programs.
     #[serde(flatten)]
     pub workspace: Workspace,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::format::{FORMAT_10, newest, since};
+use crate::format::{FORMAT_10, FORMAT_11, newest, since};
 
 /// The optional rules of a run's games. All but `log_dialogue` are for chess.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +23,12 @@ pub struct Rules {
     pub scale_nps: Option<u64>,
     /// Whether each line to and from the engines goes to the pair's log.
     pub log_dialogue: bool,
+    /// Pairs that one process of a UCI engine may play, 1 to 20. By default 1 under a time limit, and 20 otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_engines: Option<u32>,
+    /// Whether the comment on each move has the engine's node count.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub pgn_nodes: bool,
 }
 
 /// A kind of chess.
@@ -69,7 +75,8 @@ impl Rules {
     }
 
     pub(crate) fn format(&self) -> u16 {
-        let Self { variant, draw, resign, scale_nps, log_dialogue } = *self;
+        let Self { variant, draw, resign, scale_nps, log_dialogue, keep_engines, pgn_nodes } =
+            *self;
         newest([
             match variant {
                 Variant::Standard => 1,
@@ -78,6 +85,7 @@ impl Rules {
             draw.map_or(1, |DrawRule { move_number: _, move_count: _, score: _ }| FORMAT_10),
             resign.map_or(1, |ResignRule { move_count: _, score: _, two_sided: _ }| FORMAT_10),
             since(FORMAT_10, scale_nps.is_some() || log_dialogue),
+            since(FORMAT_11, keep_engines.is_some() || pgn_nodes),
         ])
     }
 }

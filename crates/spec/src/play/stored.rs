@@ -151,6 +151,13 @@ pub struct Play {
     /// The time of one task; `None` if it follows from the limits of the games.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Span>,
+    /// If present, each node runs each engine with the argument `bench`, and plays only if the node count is that of the other
+    /// nodes. It may have the expected count of a contestant, by its name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bench: Option<BTreeMap<String, u64>>,
+    /// An exception to the rule that a pair has a CPU for each thread.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub thread_cpus: Option<super::threads::ThreadCpus>,
 }
 
 /// The openings of a run. No two of them are the same position.
@@ -252,6 +259,8 @@ impl Play {
             counts_repeats_once,
             batch,
             timeout,
+            bench,
+            thread_cpus,
         } = self;
         newest([
             rules.format(),
@@ -268,6 +277,7 @@ impl Play {
             since(FORMAT_10, !unpinned.is_empty() || !env.is_empty() || !labels.is_empty()),
             since(FORMAT_10, players.is_some() || *counts_repeats_once),
             since(FORMAT_11, batch.is_some() || timeout.is_some()),
+            since(FORMAT_11, bench.is_some() || thread_cpus.is_some()),
         ])
     }
 }

@@ -4,6 +4,7 @@ use crate::gauntlet::stored::GauntletSpec;
 use crate::job::stored::JobSpec;
 use crate::play::runner_option::is_for_the_runner;
 use crate::play::stored::{Contestant, Limit, Openings, Play};
+use crate::play::threads::ThreadCpus;
 use crate::program::work_type;
 use crate::resources::pool;
 use crate::resources::stored::Needs;
@@ -19,6 +20,7 @@ impl RunSpec {
             Self::Job(_) => 0,
             Self::Gauntlet(spec) => spec.baselines.len(),
             Self::Tournament(spec) if spec.has_duels => spec.contestants.len() / 2,
+            Self::Tournament(spec) if spec.is_gauntlet => spec.contestants.len().saturating_sub(1),
             Self::Tournament(spec) => {
                 let players = spec.contestants.len();
                 players.saturating_mul(players.saturating_sub(1)) / 2
@@ -72,6 +74,15 @@ impl RunSpec {
             Self::Job(_) => None,
             Self::Gauntlet(spec) => Some(&spec.play),
             Self::Tournament(spec) => Some(&spec.play),
+        }
+    }
+
+    /// The same, to be changed.
+    pub const fn play_mut(&mut self) -> Option<&mut Play> {
+        match self {
+            Self::Job(_) => None,
+            Self::Gauntlet(spec) => Some(&mut spec.play),
+            Self::Tournament(spec) => Some(&mut spec.play),
         }
     }
 
@@ -172,8 +183,9 @@ impl RunSpec {
     #[must_use]
     pub fn keeps_engines(&self, matchup: u16) -> bool {
         let may_stay = |Contestant { name: _, argv: _, options, limit }: &Contestant| {
+            let is_untimed = matches!(limit, Limit::Nodes(_) | Limit::Depth(_));
+            self.play().and_then(|it| it.rules.keep_engines).map_or(is_untimed, |pairs| pairs > 1)
             // These options say that it speaks XBoard, or that it must restart.
-            matches!(limit, Limit::Nodes(_) | Limit::Depth(_))
                 && !options.iter().any(|(name, value)| is_for_the_runner(name, value))
         };
         let workspace = self.program().workspace;
@@ -185,12 +197,30 @@ impl RunSpec {
 
     /// Applies [`Play::reserve_threads`] to the contestant with the most threads.
     pub fn reserve_threads(&mut self) {
-        let threads = self.players().filter_map(|it| it.options.threads()).max();
-        match self {
-            Self::Job(_) => {}
-            Self::Gauntlet(spec) => spec.play.reserve_threads(threads),
-            Self::Tournament(spec) => spec.play.reserve_threads(threads),
+        let (threads, is_named) = (self.threads(), self.may_get_fewer_cpus());
+        if let Some(play) = self.play_mut() {
+            play.reserve_threads(threads);
+            play.thread_cpus = is_named.then_some(ThreadCpus::Required);
         }
+    }
+
+    fn threads(&self) -> Option<u32> {
+        self.players().filter_map(|it| it.options.threads()).max()
+    }
+
+    /// Whether its CPUs are only those of its engines' threads.
+    #[must_use]
+    pub fn may_get_fewer_cpus(&self) -> bool {
+        self.play().is_some_and(|play| match play.thread_cpus {
+            Some(exception) => exception != ThreadCpus::Required,
+            None => {
+                play.demand.cpu_milli > 1_000
+                    && play.runner.is_empty()
+                    && self
+                        .threads()
+                        .is_some_and(|it| it.saturating_mul(1_000) == play.demand.cpu_milli)
+            }
+        })
     }
 
     /// The work type of its items.
@@ -210,7 +240,7 @@ impl TournamentSpec {
         if self.has_duels {
             (first + 1 < players).then_some((first, first + 1))
         } else {
-            round_robin(players, matchup)
+            round_robin(players, matchup).filter(|(first, _)| !self.is_gauntlet || *first == 0)
         }
     }
 }

@@ -135,7 +135,11 @@ fn contestants<'a>(all: impl Iterator<Item = (String, &'a Contestant)>, play: &P
         let noun = "bytes with the contestants before it";
         at_most(&field, noun, bytes, limits::CONTESTANTS_BYTES_MAX)?;
     }
-    Ok(())
+    play.bench.iter().flatten().try_for_each(|(name, _)| {
+        refuse_if(!names.contains(name.as_str()), "play.bench", || {
+            format!("names {}, which is not a contestant", quoted(name))
+        })
+    })
 }
 
 fn play(play: &Play) -> Checked {
@@ -157,6 +161,8 @@ fn play(play: &Play) -> Checked {
         runner: argv,
         players,
         counts_repeats_once: _,
+        bench,
+        thread_cpus: _,
         batch: _,
         timeout: _,
     } = play;
@@ -173,7 +179,10 @@ fn play(play: &Play) -> Checked {
     pair::rules("play.", rules)?;
     let is_for_chess = !Rules { log_dialogue: false, ..*rules }.is_default();
     refuse_if(is_for_chess && !argv.is_empty(), "play.rules", || {
-        "must have no variant, adjudication or clock scaling with play.runner, since they are for chess".into()
+        "must have only log_dialogue with play.runner, since the others are for chess".into()
+    })?;
+    refuse_if(bench.is_some() && !argv.is_empty(), "play.bench", || {
+        "must be left out with play.runner, since it is for chess engines".into()
     })?;
     within("play.window", *window, 1..=limits::RUN_OUTSTANDING_MAX)?;
     within("play.priority", *priority, 0..=limits::PRIORITY_MAX)?;

@@ -22,6 +22,9 @@ pub struct TournamentSpec {
     /// Pairs of each match-up.
     #[serde(default = "pairs")]
     pub pairs: u32,
+    /// Whether only the first contestant meets the others.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub gauntlet: bool,
     /// Resources that each pair reserves on its node.
     #[serde(default, skip_serializing_if = "asks_for_nothing")]
     pub resources: Resources,
@@ -37,11 +40,12 @@ pub fn tournament_spec(
     tournament: TournamentSpec,
     id: &RunId,
 ) -> Result<stored::TournamentSpec, SpecError> {
-    let TournamentSpec { contestants, play, pairs, resources } = tournament;
+    let TournamentSpec { contestants, play, pairs, gauntlet, resources } = tournament;
     Ok(stored::TournamentSpec {
         contestants: contestants.into_iter().map(Into::into).collect(),
         play: play_of(parsers, play, id, demand(resources)?)?,
         pairs,
         has_duels: false,
+        is_gauntlet: gauntlet,
     })
 }

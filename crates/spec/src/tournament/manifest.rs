@@ -41,6 +41,9 @@ pub struct TournamentSpec {
     #[serde(default = "http::pairs")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub pairs: u32,
+    /// Whether only the first contestant meets the others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gauntlet: Option<bool>,
     /// The image that has all engines. The pairs are played in long-lived pods of it, in this namespace. By default it is the
     /// image of the Engines, or else RingRift's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -58,13 +61,14 @@ pub struct TournamentSpec {
 
 impl TournamentSpec {
     pub(crate) fn into_http(self, target: Target) -> Converted<http::TournamentSpec> {
-        let Self { contestants, play, pairs, image, parallelism, control } = self;
+        let Self { contestants, play, pairs, gauntlet, image, parallelism, control } = self;
         target.needs_controller("image", image.is_some())?;
         let (priority, resources) = control.into_http(target)?;
         Ok(http::TournamentSpec {
             contestants: convert_list("contestants", contestants, Contestant::into_http)?,
             play: play.into_http(parallelism, priority).map_err(inside("play"))?,
             pairs,
+            gauntlet: gauntlet.unwrap_or_default(),
             resources,
         })
     }

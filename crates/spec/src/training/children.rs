@@ -169,6 +169,7 @@ impl TrainingSpec {
                 play: Play { priority: self.play.priority, ..play },
                 pairs: self.rating_pairs,
                 has_duels: false,
+                is_gauntlet: false,
             })
         } else {
             RunSpec::Gauntlet(GauntletSpec {

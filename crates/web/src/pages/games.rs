@@ -76,6 +76,14 @@ fn files(Builds { contestants, left_out }: &Builds) -> Vec<Part> {
     });
     let files = Table::new([("Name", "name"), ("File", ""), ("Digest", "")], rows);
     let mut parts = files.slim().under("Files", "pinned when the run started");
+    let rows = contestants
+        .iter()
+        .filter_map(|it| Some([Cell::of(&it.name), Cell::of(it.bench?.to_string())]));
+    parts.extend(
+        Table::new([("Name", "name"), ("Result", "")], rows)
+            .slim()
+            .under("Bench", "equal on all machines that played"),
+    );
     let rows = left_out.iter().map(|(node, cause)| [node, cause].map(Cell::of));
     parts.extend(
         Table::new([("Node", "m"), ("Why", "")], rows).under("Nodes that were left out", ""),

@@ -29,7 +29,9 @@ fn engine(finished: &Finished) -> Option<String> {
     let games = serde_json::from_str::<PairReport>(report.json()).ok()?.games.into_iter();
     let unplayed =
         games.filter(|game| game.ending == pair::Ending::Infrastructure && game.plies == 0);
-    unplayed.filter_map(|game| game.detail).find(|detail| is_due_to_node(detail))
+    unplayed
+        .filter_map(|game| game.detail)
+        .find(|detail| is_due_to_node(detail) || detail.starts_with(pair::BENCH_FAILURE))
 }
 
 /// Other errors, such as too long arguments, would occur anywhere. A game's report has the error as text only.

@@ -52,8 +52,22 @@ impl Model {
             C::StepJob { most, .. } => self.step_job(at, *most),
             C::CopyPair { matchup, index, .. } => self.copy_pair(at, *matchup, *index),
             C::FailDeclinedRun(_) => self.fail_declined(at),
+            C::ReduceCpus { cpu_milli, .. } => self.reduce_cpus(at, *cpu_milli),
             other => panic!("not about a run: {other:?}"),
         }
+    }
+
+    fn reduce_cpus(&mut self, at: usize, cpu_milli: u32) -> Answer {
+        let run = &mut self.runs[at];
+        if run.cpu_milli.or(run.spec.play().map(|it| it.demand.cpu_milli)) > Some(cpu_milli) {
+            (run.cpu_milli, run.version) = (Some(cpu_milli), run.version + 1);
+            for row in self.rows.iter_mut().filter(|row| row.unfinished()) {
+                if row.origin().is_some_and(|it| it.run == run.id) {
+                    row.request.needs.demand.cpu_milli = cpu_milli;
+                }
+            }
+        }
+        Answer::Done
     }
 
     /// The unfinished rows of a task or pair.
@@ -114,6 +128,7 @@ impl Model {
             queue: queue.to_owned(),
             spec: spec.clone(),
             priority: spec.priority(),
+            cpu_milli: None,
             suspended: false,
             version: 0,
             job,
@@ -232,7 +247,11 @@ impl Model {
             RunSpec::Tournament(spec) => spec.contestants.len() * (spec.contestants.len() - 1) / 2,
         };
         let queue = self.runs[at].queue.clone();
-        let pair = |demand| Needs { demand, ..Needs::default() };
+        let pair = |demand| {
+            let mut needs = Needs { demand, ..Needs::default() };
+            needs.demand.cpu_milli = self.runs[at].cpu_milli.unwrap_or(needs.demand.cpu_milli);
+            needs
+        };
         let needs = match &self.runs[at].spec {
             RunSpec::Job(spec) => spec.needs.clone(),
             RunSpec::Gauntlet(spec) => pair(spec.play.demand),

@@ -44,7 +44,7 @@ variants! { COMMANDS, command_name, Command:
     Enqueue EnqueueArray Claim ClaimItem Start Heartbeat Complete Fail Release Cancel CancelArray
     Redrive SetQueue RemoveQueue SetCapacity DrainNode InSession LockAcquire LockRelease
     SubmitRun SubmitOwnedRun SubmitRunAfter AdvanceRun CancelRun ChangeRun ForgetRun ExtendRun
-    RetryRun RetryLost RetryFrom StepJob CancelTask Decline FailDeclinedRun CopyPair Keep
+    RetryRun RetryLost RetryFrom StepJob CancelTask Decline FailDeclinedRun ReduceCpus CopyPair Keep
     PackResults PackGames ChangeData ChangeAccess ChangeRatings ChangeTraining ChangeOptimization
     InitCluster By Notify RetryWith Provenance;
     ExpireNode OpenSession CloseSession Tick ChangeMembers RaiseFormat DisownRun RecordIncident

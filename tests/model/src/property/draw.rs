@@ -245,6 +245,11 @@ impl Dice<'_> {
             }
             job.task.argv.extend((!self.one_in(4)).then(|| "ringrift-output:model".into()));
         }
+        if let Some(play) = spec.play_mut()
+            && self.one_in(5)
+        {
+            play.demand.cpu_milli = 1_000;
+        }
         let after = (0..self.of(&[0, 0, 1, 2])).map(|_| run_id(self.below(3))).collect();
         let (run, queue, owner) = (run_id(number), self.queue(), self.owner());
         Command::SubmitRunAfter { run, queue, spec, owner, after }
@@ -343,7 +348,8 @@ impl Dice<'_> {
         };
         let run = self.mostly([row.id.clone()].into_iter(), run_id(self.below(4)));
         let (matchup, index) = (self.of(&[0, 0, 0, 1, 2]), self.below(2));
-        match self.below(12) {
+        match self.below(13) {
+            12 => Command::ReduceCpus { run, cpu_milli: self.of(&[0, 500, 9_000]) },
             10 => Command::FailDeclinedRun(run),
             11 => Command::RetryRun { run, index: None },
             0..4 => Command::CopyPair { run, matchup, index },

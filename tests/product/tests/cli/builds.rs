@@ -131,3 +131,92 @@ async fn the_working_tree_plays_against_a_revision() {
     );
     cluster.stop().await;
 }
+
+fn said(output: &Output) -> String {
+    text(output) + &String::from_utf8_lossy(&output.stderr)
+}
+
+#[tokio::test]
+async fn the_bench_of_a_revision_must_match_its_commit() {
+    let [dir, project] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (mut cluster, agent) = one_agent_with(dir.path(), 1, &[]).await;
+    let runs = dir.path().join("runs");
+    let engine = format!(
+        "[ \"$1\" ] || exec ringrift-match engine; echo >> {}; echo Nodes searched : 77 >&2",
+        runs.display()
+    );
+    fs::write(project.path().join("dev"), format!("#!/bin/sh\n{engine}")).unwrap();
+    shell(project.path(), "chmod +x dev; git init -qb main; git add .; for count in 76 77; do
+         git -c user.name=a -c user.email=a@localhost -c commit.gpgsign=false commit --allow-empty -qm Tune -m \"Bench: $count\"; done");
+    let line = format!(
+        "--pairs 12 --parallelism 1 --bench --contestant new=./dev@nodes=9 --contestant old=./dev@nodes=9 --upload {} --revision",
+        project.path().display()
+    );
+    let played = said(&play(&agent, &line, &["old=main"]).await);
+    for words in
+        ["bench: 77 nodes\n", "bench: 77 nodes, as expected", "new and old play the same moves"]
+    {
+        assert!(played.contains(words), "{played}");
+    }
+    assert_eq!(fs::read(runs).unwrap().len(), 4, "in the trial and before the first pair");
+    let refused = said(&play(&agent, &line, &["old=main~"]).await);
+    assert!(refused.contains("the bench of old has 77 nodes instead of 76"), "{refused}");
+    assert_eq!(status(&agent).await["done"], 0);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_node_with_another_bench_plays_no_pair() {
+    let [dir, project] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (mut cluster, agent) = agents(dir.path(), 2, 1, &[]).await;
+    // Each node builds another count. The games wait until both have run theirs.
+    let marks = dir.path().join("marks").display().to_string();
+    let engine = format!(
+        "[ \"$1\" ] && echo $(cat count) nodes | tee -a {marks} && exit
+         while [ $(wc -l < {marks}) -gt 1 ] && [ $(sort -u {marks} | wc -l) -lt 2 ]; do sleep 0.1; done; exec ringrift-match engine"
+    );
+    fs::write(project.path().join("dev"), engine).unwrap();
+    let line = format!(
+        "--pairs 40 --reply-timeout 60 --bench --contestant b=own@nodes=9 --upload {}",
+        project.path().display()
+    );
+    let played =
+        play(&agent, &line, &["--setup", "echo $$ > count", "--contestant", "a=sh dev@nodes=20"])
+            .await;
+    assert!(
+        played.status.success() && said(&played).contains(": the bench of a has"),
+        "{played:?}"
+    );
+    let run = status(&agent).await;
+    let left_out = run["builds"]["left_out"].as_object().unwrap().keys().next().unwrap();
+    let games = text(&ringrift(&agent, &["games", "t", "--json"]).await);
+    assert!(games.contains("agent-") && !games.contains(left_out), "{games}");
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn more_threads_than_cpus_play_with_a_warning_unless_the_cpus_are_required() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent_with(dir.path(), 1, &["--cpus=2".to_owned()]).await;
+    let run = async |more: &str| {
+        let line = format!(
+            "tournament run --pairs 1 --plies-max 12 --gauntlet --option a:Threads=4 --contestant a=/usr/games/stockfish@nodes=9 \
+            --contestant b=own@nodes=9 --contestant c=own@nodes=5 --run-id {more}"
+        );
+        let output = ringrift(&agent, &Vec::from_iter(line.split(' '))).await;
+        assert!(output.status.success(), "{output:?}");
+        said(&output)
+    };
+    run("t --cpu 4 --detach").await;
+    for _same_run in 0..2 {
+        let played = run("shared").await;
+        assert!(played.contains("a has 2.0 points from 4 games"), "{played}");
+        assert!(
+            played.contains("no node has 4 CPUs for its engines' threads, so they share 2"),
+            "{played}"
+        );
+    }
+    let waiting = status(&agent).await;
+    assert_eq!([&waiting["done"], &waiting["total"]], [0, 2]);
+    cluster.stop().await;
+}

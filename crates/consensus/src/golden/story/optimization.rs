@@ -44,6 +44,7 @@ impl Story {
             play: gate.play.clone(),
             pairs: 2,
             has_duels: true,
+            is_gauntlet: false,
         };
         let steps = [
             OptimizationStep::Submit(Box::new(RunSpec::Tournament(duels))),

@@ -19,9 +19,11 @@ impl Story {
         };
         let spec = RunSpec::Tournament(TournamentSpec {
             has_duels: false,
+            is_gauntlet: true,
             contestants: ["a", "b"].map(engine).into(),
             play: Play {
                 priority: 100,
+                bench: Some([("a".to_owned(), 7)].into()),
                 unpinned: vec!["learnt.bin".to_owned()],
                 ..play(Openings::Stored(book))
             },
@@ -31,7 +33,7 @@ impl Story {
         self.step(&run);
         let (work_id, token) = self.claim("pair");
         let text = format!(
-            r#"{{"pinned_files":[{{"name":"./dev","digest":"{}","architecture":"x86_64"}}]}}"#,
+            r#"{{"bench":{{"a":7,"b":8}},"pinned_files":[{{"name":"./dev","digest":"{}","architecture":"x86_64"}}]}}"#,
             BlobId([7; 32])
         );
         self.act(Command::Complete {
@@ -41,5 +43,6 @@ impl Story {
             then: Vec::new(),
         });
         assert!(self.machine.pins_of(&run).is_some());
+        self.act(Command::ReduceCpus { run, cpu_milli: 1 });
     }
 }

@@ -38,6 +38,7 @@ impl Story {
         let run: RunId = id.parse().unwrap();
         let spec = RunSpec::Tournament(TournamentSpec {
             has_duels: false,
+            is_gauntlet: false,
             contestants: ["a", "b"]
                 .map(|side| contestant(&format!("{id}-{side}"), Limit::Nodes(32)))
                 .into(),

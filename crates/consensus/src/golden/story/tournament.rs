@@ -20,6 +20,8 @@ pub(super) fn tournament() -> RunSpec {
         resign: Some(ResignRule { move_count: 3, score: 600, two_sided: true }),
         scale_nps: Some(1_000_000),
         log_dialogue: true,
+        keep_engines: Some(5),
+        pgn_nodes: true,
     };
     let play = Play { rules, ..play(Openings::Book(book.into())) };
     let mut right =
@@ -27,6 +29,7 @@ pub(super) fn tournament() -> RunSpec {
     right.options.push("Clear Hash".to_owned(), String::new());
     RunSpec::Tournament(TournamentSpec {
         has_duels: false,
+        is_gauntlet: false,
         contestants: vec![contestant("left", limit), right],
         play,
         pairs: 1,

@@ -5,6 +5,9 @@
 
 use alloc::vec::Vec;
 
+use ringrift_spec::play::threads::ThreadCpus;
+use ringrift_spec::play::{go, http::PLIES_DEFAULT};
+
 use super::check_spec;
 use crate::command::{Refusal, Reply};
 use crate::event::Event;
@@ -63,6 +66,44 @@ impl Machine {
         Ok(Reply::Done)
     }
 
+    /// Lowers the CPUs of a run's pairs. A pair that a node holds keeps its share.
+    pub(in crate::machine) fn reduce_cpus(
+        &mut self,
+        id: &RunId,
+        cpu_milli: u32,
+    ) -> Result<Reply, Refusal> {
+        if self.active_run(id)?.spec.play().is_none_or(|it| it.demand.cpu_milli <= cpu_milli) {
+            return Ok(Reply::Done);
+        }
+        if let Some(run) = self.facts.run_mut(id)
+            && let Some(play) = run.spec.play_mut()
+        {
+            play.thread_cpus.get_or_insert(ThreadCpus::ReducedFrom(play.demand.cpu_milli));
+            play.demand.cpu_milli = cpu_milli;
+            run.version += 1;
+        }
+        for item in self.outstanding_of(id) {
+            let Some(item) = self.facts.items.get_mut(&item) else { continue };
+            // Its needs decide its class, which `alter` keeps.
+            self.index.remove(item);
+            self.index.remove_unfinished(item);
+            item.request.needs.demand.cpu_milli = cpu_milli;
+            self.index.insert_unfinished(item);
+            self.index.insert(item);
+        }
+        Ok(Reply::Done)
+    }
+
+    fn outstanding_of(&self, run: &RunId) -> Vec<WorkId> {
+        self.index
+            .runs
+            .get(run)
+            .into_iter()
+            .flat_map(|it| &it.outstanding)
+            .map(|(_, id)| *id)
+            .collect()
+    }
+
     /// Gives a gauntlet more pairs. A repeat changes nothing.
     pub(in crate::machine) fn extend(
         &mut self,
@@ -104,10 +145,8 @@ impl Machine {
 
     /// Brings the waiting items of a run in line with its settings.
     fn change_waiting(&mut self, id: &RunId, suspended: bool, priority: Option<u8>) {
-        let (now, of_run) = (self.facts.now, self.index.runs.get(id));
-        let items: Vec<WorkId> =
-            of_run.into_iter().flat_map(|of_run| &of_run.outstanding).map(|(_, id)| *id).collect();
-        for id in items {
+        let now = self.facts.now;
+        for id in self.outstanding_of(id) {
             // `alter` lets no item of a suspended run be ready.
             self.alter(id, |item| {
                 if let Some(priority) = priority {
@@ -150,6 +189,21 @@ impl Machine {
         if first != *spec && self.facts.format >= crate::command::FORMAT_10 {
             // A run from before an upgrade has no CPUs for its threads.
             first.reserve_threads();
+        }
+        if let (Some(first), Some(stored), Some(given)) =
+            (first.play_mut(), run.spec.play(), spec.play())
+        {
+            if let Some(ThreadCpus::ReducedFrom(cpu_milli)) = stored.thread_cpus {
+                first.demand.cpu_milli = cpu_milli;
+            }
+            first.thread_cpus = given.thread_cpus;
+            // A run of Go from before an upgrade has the default length of chess.
+            if self.facts.format >= crate::command::FORMAT_11
+                && first.plies_max == PLIES_DEFAULT
+                && go::plies_needed(&given.runner) == Some(given.plies_max)
+            {
+                first.plies_max = given.plies_max;
+            }
         }
         first == *spec
     }

@@ -100,6 +100,7 @@ pub(in crate::machine) fn write<S: Serializer>(
         parts.serialize_element(&(games, &facts.extended_runs))?;
     }
     if facts.format >= FORMAT_11 {
+        let checks = facts.runs.iter().map(|(id, run)| (id, &run.ledger.checks));
         parts.serialize_element(&(
             &facts.history.kept,
             &facts.history.fallbacks,
@@ -107,6 +108,9 @@ pub(in crate::machine) fn write<S: Serializer>(
             &facts.catalog.grants,
             &facts.provenance,
             &facts.stopped_tests,
+            BTreeMap::from_iter(
+                checks.filter(|(_, it)| **it != crate::run::RunnerChecks::default()),
+            ),
         ))?;
     }
     parts.end()
@@ -186,6 +190,7 @@ impl<'de> Visitor<'de> for Parts {
         }
         if facts.format >= FORMAT_11 {
             let catalog = Arc::make_mut(&mut facts.catalog);
+            let checks;
             (
                 facts.history.kept,
                 facts.history.fallbacks,
@@ -193,7 +198,9 @@ impl<'de> Visitor<'de> for Parts {
                 catalog.grants,
                 facts.provenance,
                 facts.stopped_tests,
+                checks,
             ) = parts.next_element()?.ok_or_else(|| missing(15))?;
+            attach(&mut facts, checks, |ledger| &mut ledger.checks);
         }
         Ok(facts)
     }

@@ -18,6 +18,7 @@ fn tournament(pairs: u32, seed: u64) -> TournamentSpec {
         play: Play { seed, window: 2, ..it.play },
         pairs,
         has_duels: false,
+        is_gauntlet: false,
     }
 }
 

@@ -19,6 +19,10 @@ pub struct Tally {
     pub faults: [Faults; 2],
     /// Pairs with at least one fault.
     pub faulty_pairs: u32,
+    /// Pairs whose two games have the same moves.
+    pub mirrored_pairs: u32,
+    /// Games that reached the ply limit.
+    pub cut_games: u32,
 }
 
 impl Tally {
@@ -31,6 +35,7 @@ impl Tally {
     pub(crate) fn add(&mut self, pair: &Pair) {
         self.pairs.add(pair.scores());
         for game in pair.games {
+            self.cut_games += u32::from(game.ending == Ending::PlyLimit);
             match game.score {
                 Score::Win => {
                     self.wins += 1;
@@ -44,6 +49,8 @@ impl Tally {
             }
         }
         self.faulty_pairs += u32::from(pair.has_fault());
+        let [first, second] = pair.games;
+        self.mirrored_pairs += u32::from(first.plies > 0 && first.moves_hash == second.moves_hash);
     }
 }
 

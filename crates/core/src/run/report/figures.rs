@@ -106,6 +106,9 @@ pub(super) fn standings(spec: &RunSpec, matchups: &[MatchupReport]) -> Vec<Stand
         line.games = line.wins + line.draws + line.losses;
         line.points = f64::from(line.wins) + f64::from(line.draws) / 2.0;
     }
-    table.sort_by(|a, b| b.points.total_cmp(&a.points));
+    // In a gauntlet, the first contestant has more games than the others.
+    let merit =
+        |it: &Standing| it.points / if spec.is_gauntlet { it.games.max(1).into() } else { 1.0 };
+    table.sort_by(|a, b| merit(b).total_cmp(&merit(a)));
     table
 }

@@ -76,8 +76,11 @@ fn done(report: &RunReport) -> String {
 /// The Elo difference of a single match-up, from its first contestant's side.
 fn elo(matchup: &MatchupReport) -> String {
     match super::difference(matchup.elo, matchup.elo_lower, matchup.elo_upper) {
+        None if matchup.decision.is_some() && matchup.pairs_used > 0 => {
+            format!("every game {}", if matchup.wins > 0 { "won" } else { "lost" })
+        }
         None => "no figures yet".to_string(),
-        Some(words) if words.ends_with(" all") => words,
+        Some(words) if !words.contains(char::is_numeric) => words,
         Some(figures) => format!("{figures} Elo"),
     }
 }
@@ -120,6 +123,12 @@ fn leader(report: &RunReport, verb: &str) -> String {
     let Some(first) = report.standings.first().filter(|first| first.games > 0) else {
         return "no figures yet".to_string();
     };
+    let is_in_all = |name: &String| report.matchups.iter().all(|it| it.contestants[0] == *name);
+    if report.matchups.len() > 1
+        && let Some(one) = report.standings.iter().find(|it| is_in_all(&it.name))
+    {
+        return format!("{} has {:.1} points from {} games", one.name, one.points, one.games);
+    }
     let equal = report.standings.iter().filter(|line| line.points >= first.points).count();
     let (points, games) = (first.points, first.games);
     if equal > 1 {

@@ -87,7 +87,9 @@ fn a_gauntlets_sentence_says_by_how_much_the_candidate_leads() {
     assert!(!explained(&run, BUSY, Some(&reason)).message.contains("wait"), "some run");
     accept(&mut run, 0, &[(0, [Win, Win])]);
     assert_eq!(report(&run, BUSY).message, "1 of at most 400 pairs; no figures yet");
-    accept(&mut run, 0, &(1..12).map(|index| (index, [Win, Win])).collect::<Vec<_>>());
+    accept(&mut run, 0, &(1..7).map(|index| (index, [Win, Win])).collect::<Vec<_>>());
+    assert_eq!(report(&run, BUSY).message, "7 of at most 400 pairs; every game won");
+    accept(&mut run, 0, &(7..12).map(|index| (index, [Win, Win])).collect::<Vec<_>>());
     let said = report(&run, BUSY).message;
     assert_eq!(said, "12 of at most 400 pairs; at least +96.5 Elo");
     run.ledger.pairs[0] = crate::run::Pairs::default();

@@ -1,9 +1,13 @@
 //! The commands of a run and the digests of its contestants, as callers see them.
 
+use std::collections::BTreeMap;
+
 use ringrift_core::machine::Machine;
+use ringrift_core::queue::item::{Item, Origin};
 use ringrift_core::run::pins::PinnedFile;
+use ringrift_core::run::validate::pair::OWN_ENGINE;
 use ringrift_core::run::{Contestant, Run, RunSpec};
-use ringrift_wire::builds::{Builds, ContestantBuild, FileDigest};
+use ringrift_wire::builds::{Bench, Builds, ContestantBuild, FileDigest};
 
 /// A command may have 64 KiB, and a list has many runs.
 const COMMAND_BYTES_MAX: usize = 1_000;
@@ -35,6 +39,10 @@ pub(super) fn of(machine: &Machine, run: &Run) -> Option<Box<Builds>> {
             command: shortened(quoted(&one.argv)),
             limit: one.limit.to_string(),
             options: shortened(options(one).join(", ")),
+            bench: run.ledger.checks.bench.get(&one.name).map(|nodes| Bench {
+                nodes: *nodes,
+                expected: play.bench.as_ref().is_some_and(|it| it.contains_key(&one.name)),
+            }),
             files: all
                 .filter(|pin| names.iter().any(|it| it.0 == pin.name))
                 .filter_map(file)
@@ -46,6 +54,33 @@ pub(super) fn of(machine: &Machine, run: &Run) -> Option<Box<Builds>> {
         contestants: run.spec.typical_players().map(build).collect(),
         left_out: left_out.map(|(node, cause)| (node.to_string(), cause.clone())).collect(),
     }))
+}
+
+/// The contestants that must run their `bench` before an item, with the counts that are known. A node has proven its builds
+/// once the ledger has one of its pairs in that match-up.
+pub(super) fn due_benches(
+    run: &Run,
+    origin: &Origin,
+    item: &Item,
+) -> Option<BTreeMap<String, Option<u64>>> {
+    let (expected, node) = (run.spec.play()?.bench.as_ref()?, &item.state.lease()?.node);
+    // All duels have one engine.
+    let (has_duels, at) = (run.spec.has_duels(), usize::from(origin.matchup));
+    let proofs = if has_duels { &run.ledger.pairs } else { run.ledger.pairs.get(at..=at)? };
+    if proofs.iter().any(|it| it.by_node().contains_key(node)) {
+        return None;
+    }
+    let found = &run.ledger.checks.bench;
+    let known = |name| {
+        expected.get(name).or(found.get(name)).or(found.values().next().filter(|_| has_duels))
+    };
+    let due = if origin.is_trial() {
+        run.spec.typical_players().collect()
+    } else {
+        run.spec.contestants(origin.matchup)?.to_vec()
+    };
+    let built = due.into_iter().filter(|it| it.argv != [OWN_ENGINE]);
+    Some(built.map(|it| (it.name.clone(), known(&it.name).copied())).collect())
 }
 
 fn file(pin: &PinnedFile) -> Option<FileDigest> {

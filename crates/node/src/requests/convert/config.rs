@@ -69,9 +69,10 @@ pub fn render(machine: &Machine, item: &Item) -> ExactJson {
                 of_array(&request.payload, element.index)
             })
         }
-        Payload::OfRun(origin) => {
-            machine.run(&origin.run).and_then(|run| part(machine, run, origin)).unwrap_or_default()
-        }
+        Payload::OfRun(origin) => machine
+            .run(&origin.run)
+            .and_then(|run| part(machine, run, origin, item))
+            .unwrap_or_default(),
     }
 }
 
@@ -95,7 +96,7 @@ fn of_array(shared: &Payload, index: u32) -> ExactJson {
     ExactJson::of(&fields)
 }
 
-fn part(machine: &Machine, run: &Run, origin: &Origin) -> Option<ExactJson> {
+fn part(machine: &Machine, run: &Run, origin: &Origin, item: &Item) -> Option<ExactJson> {
     let spec = &run.spec;
     let assigned = |process| ExactJson::of(&warm::assign(machine, run, origin, process));
     match spec {
@@ -120,6 +121,7 @@ fn part(machine: &Machine, run: &Run, origin: &Origin) -> Option<ExactJson> {
                 .filter(|it| pair.rules.scale_nps.is_some() && *it != contestants[1]);
             Some(ExactJson::of(&PairSpec {
                 speed_reference: reference.cloned().map(Into::into),
+                bench: super::builds::due_benches(run, origin, item).unwrap_or_default(),
                 ..pair
             }))
         }
@@ -246,6 +248,8 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         runner: _,
         players: _,
         counts_repeats_once: _,
+        bench: _,
+        thread_cpus: _,
         batch: _,
         timeout: _,
     } = play;
@@ -271,5 +275,6 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         output: output.clone(),
         env: env.clone(),
         trial: None,
+        bench: BTreeMap::new(),
     }
 }

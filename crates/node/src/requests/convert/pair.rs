@@ -11,8 +11,15 @@ use crate::requests::failure::Failure;
 
 /// The two games of a report on pair `index`.
 pub fn result(report: &PairReport, index: u32) -> Result<PairResult, Failure> {
-    let PairReport { index: reported, position: _, opening: _, games, wall_ms: _, warnings: _ } =
-        report;
+    let PairReport {
+        index: reported,
+        position: _,
+        opening: _,
+        games,
+        wall_ms: _,
+        warnings: _,
+        bench: _,
+    } = report;
     if *reported != index {
         let problem = format!("is {reported}, but the item is pair {index}");
         return Err(Failure::invalid("result.index", problem));
@@ -127,6 +134,7 @@ mod tests {
         };
         let games = vec![game.clone(), game];
         PairReport {
+            bench: [].into(),
             index: 7,
             position: None,
             opening: vec![],

@@ -126,7 +126,7 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
         images: super::provenance::images(machine, &run.id),
         without_image: super::provenance::without_image(machine, &run.id),
         declined: machine.declines_in_words(&run.id),
-        warnings: super::provenance::warnings(machine, &run.id),
+        warnings: [super::provenance::warnings(machine, &run.id), super::caveats::of(run)].concat(),
         upload: upload.map(String::from),
         setup,
         output,

@@ -26,6 +26,12 @@ pub struct Rules {
     pub scale_nps: Option<u64>,
     /// Whether each line to and from the engines goes to the pair's log.
     pub log_dialogue: bool,
+    /// Pairs that one process of a UCI engine may play, 1 to 20. By default 1 under a time limit, and 20 otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_engines: Option<u32>,
+    /// Whether the comment on each move has the engine's node count.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub pgn_nodes: bool,
 }
 
 /// A kind of chess.
@@ -49,25 +55,34 @@ impl Rules {
 
 impl From<Rules> for rules::Rules {
     fn from(given: Rules) -> Self {
-        let Rules { variant, draw, resign, scale_nps, log_dialogue } = given;
+        let Rules { variant, draw, resign, scale_nps, log_dialogue, keep_engines, pgn_nodes } =
+            given;
         let variant = match variant {
             Variant::Standard => rules::Variant::Standard,
             Variant::Chess960 => rules::Variant::Chess960,
         };
 
-        Self { variant, draw, resign, scale_nps, log_dialogue }
+        Self { variant, draw, resign, scale_nps, log_dialogue, keep_engines, pgn_nodes }
     }
 }
 
 impl From<rules::Rules> for Rules {
     fn from(given: rules::Rules) -> Self {
-        let rules::Rules { variant, draw, resign, scale_nps, log_dialogue } = given;
+        let rules::Rules {
+            variant,
+            draw,
+            resign,
+            scale_nps,
+            log_dialogue,
+            keep_engines,
+            pgn_nodes,
+        } = given;
         let variant = match variant {
             rules::Variant::Standard => Variant::Standard,
             rules::Variant::Chess960 => Variant::Chess960,
         };
 
-        Self { variant, draw, resign, scale_nps, log_dialogue }
+        Self { variant, draw, resign, scale_nps, log_dialogue, keep_engines, pgn_nodes }
     }
 }
 

@@ -74,6 +74,9 @@ impl Play {
             resign,
             scale_nps,
             log_dialogue,
+            keep_engines,
+            pgn_nodes,
+            bench,
             workspace: Workspace { working_dir, upload, setup, output },
             env,
             runner,
@@ -93,17 +96,26 @@ impl Play {
             None | Some(Variant::Standard) => rules::Variant::Standard,
             Some(Variant::Chess960) => rules::Variant::Chess960,
         };
-        let log_dialogue = log_dialogue.unwrap_or_default();
+        let [log_dialogue, pgn_nodes] = [log_dialogue, pgn_nodes].map(Option::unwrap_or_default);
         Ok(http::Play {
             seed,
             opening_plies,
             openings,
             book,
             unpinned,
-            plies_max,
+            plies_max: Some(plies_max),
             reply_timeout_seconds,
             time_margin_ms: time_margin_milliseconds,
-            rules: rules::Rules { variant, draw, resign, scale_nps, log_dialogue },
+            rules: rules::Rules {
+                variant,
+                draw,
+                resign,
+                scale_nps,
+                log_dialogue,
+                keep_engines,
+                pgn_nodes,
+            },
+            bench,
             window: parallelism,
             priority,
             cwd: working_dir,
@@ -117,22 +129,26 @@ impl Play {
                 openings,
             }),
             players,
-        })
+        }
+        .normalized())
     }
 }
 
 impl From<http::Play> for Play {
     fn from(given: http::Play) -> Self {
+        let plies_max = given.game_length();
         let http::Play {
             seed,
             opening_plies,
             openings,
             book,
             unpinned,
-            plies_max,
+            plies_max: _,
             reply_timeout_seconds,
             time_margin_ms,
-            rules: rules::Rules { variant, draw, resign, scale_nps, log_dialogue },
+            rules:
+                rules::Rules { variant, draw, resign, scale_nps, log_dialogue, keep_engines, pgn_nodes },
+            bench,
             window: _,
             priority: _,
             cwd,
@@ -169,6 +185,9 @@ impl From<http::Play> for Play {
             }),
             scale_nps,
             log_dialogue: log_dialogue.then_some(true),
+            keep_engines,
+            pgn_nodes: pgn_nodes.then_some(true),
+            bench,
             workspace: Workspace { working_dir: cwd, upload, setup, output },
             env: EnvVar::from_map(env),
             runner: runner

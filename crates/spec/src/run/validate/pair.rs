@@ -113,7 +113,13 @@ pub fn contestant(path: &str, one: &Contestant, reply_timeout: Span, plies_max: 
 /// # Errors
 /// The first fault, with its field.
 pub fn rules(path: &str, rules: &Rules) -> Checked {
-    let Rules { variant: _, draw, resign, scale_nps, log_dialogue: _ } = rules;
+    let Rules { variant: _, draw, resign, scale_nps, log_dialogue: _, keep_engines, pgn_nodes: _ } =
+        rules;
+    within(
+        &format!("{path}rules.keep_engines"),
+        keep_engines.unwrap_or(1),
+        1..=limits::WARM_PAIRS_MAX,
+    )?;
     let counts = [
         ("draw.move_count", draw.map(|it| u64::from(it.move_count))),
         ("resign.move_count", resign.map(|it| u64::from(it.move_count))),

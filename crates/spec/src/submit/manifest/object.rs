@@ -68,6 +68,7 @@ fn as_in_pods(mut spec: TrainingSpec) -> TrainingSpec {
     }
     if let Some(gate) = &mut spec.gate {
         gate.resources = spec.play.resources;
+        gate.play = std::mem::take(&mut gate.play).normalized();
         gate.play.env.append(&mut gate.env);
         gate.play.priority = priority;
         gate.play.labels.append(&mut gate.labels);

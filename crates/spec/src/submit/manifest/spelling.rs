@@ -41,7 +41,7 @@ const MOVED_IN_OTHERS: &[(&str, &str)] = &[
     ("train.labels", "train.placement.nodeLabels"),
 ];
 /// The keys inside these fields are the user's own.
-const MAPS: [&str; 5] = ["each", "env", "labels", "options", "settings"];
+const MAPS: [&str; 6] = ["bench", "each", "env", "labels", "options", "settings"];
 /// The agents' bounds are in these units, which the current names do not show.
 const UNITS: [(&str, &str); 3] =
     [("_milli", "thousandths"), ("_ppm", "millionths"), ("_mib", "MiB")];

@@ -208,6 +208,8 @@ fn rules_of_play(play: Play, priority: u8) -> play::http::Play {
         runner,
         players,
         counts_repeats_once: _,
+        bench,
+        thread_cpus: _,
         batch: _,
         timeout: _,
     } = play;
@@ -219,7 +221,8 @@ fn rules_of_play(play: Play, priority: u8) -> play::http::Play {
         book: None,
         runner: None,
         unpinned,
-        plies_max,
+        plies_max: Some(plies_max),
+        bench,
         reply_timeout_seconds: whole_seconds(reply_timeout),
         time_margin_ms: time_margin.0,
         rules: rules.into(),

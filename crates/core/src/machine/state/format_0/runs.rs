@@ -168,7 +168,13 @@ impl OldSpec {
             Self::Gauntlet(gauntlet) => RunSpec::Gauntlet(gauntlet.upgrade()),
             Self::Tournament { contestants, play, pairs } => {
                 let play = play.upgrade();
-                RunSpec::Tournament(TournamentSpec { contestants, play, pairs, has_duels: false })
+                RunSpec::Tournament(TournamentSpec {
+                    contestants,
+                    play,
+                    pairs,
+                    has_duels: false,
+                    is_gauntlet: false,
+                })
             }
         }
     }
@@ -255,6 +261,8 @@ impl OldPlay {
             runner: Vec::new(),
             players: None,
             counts_repeats_once: false,
+            bench: None,
+            thread_cpus: None,
             batch: None,
             timeout: None,
         }
