@@ -305,6 +305,9 @@ fn check_repeat(status: &RunStatus) -> Result<(), Failure> {
             format!("{run_id} was submitted {}, and goes on", output::moment(status.submitted_at))
         }
     });
+    if status.ended_at.is_some() {
+        status.warnings.iter().for_each(|it| output::note(&format!("{run_id}: {it}")));
+    }
     Ok(())
 }
 

@@ -101,8 +101,8 @@ mod beyond_ci {
             self_service::turn_on(lab)?;
             self_service::each_role_has_its_own_namespace(lab)?;
             self_service::an_editor_mends_a_python_training(lab)?;
-            self_service::commands_outlive_the_voters(lab)?;
             day_two::the_claims_of_voters_grow(lab)?;
+            self_service::commands_outlive_the_voters(lab)?;
             day_two::a_namespace_goes_after_the_uninstall(lab)
         })
         .unwrap();

@@ -82,8 +82,8 @@ async fn a_person_has_the_runs_of_one_namespace_with_one_role() {
     for (path, body, status) in [
         ("/runs/ours/cancel", json!({}), 200),
         ("/data", json!(1), 200),
-        (orders, json!({ "update": { "patch": { "generations": 5 } } }), 200),
-        (orders, json!({ "update": { "patch": {}, "pool": "lab2:gpu" } }), 403),
+        (orders, json!({ "action": "update", "patch": { "generations": 5 } }), 200),
+        (orders, json!({ "action": "update", "patch": {}, "pool": "lab2:gpu" }), 403),
         ("/runs/theirs/cancel", json!({}), 404),
         (
             "/runs",
