@@ -53,6 +53,7 @@ const DOCUMENTS: &[&str] = &[
     "docs/operations/security.md",
     "docs/operations/notifications.md",
     "docs/operations/networks.md",
+    "docs/operations/kubernetes.md",
     "CONTRIBUTING.md",
 ];
 /// Texts that no command of a document may print.
