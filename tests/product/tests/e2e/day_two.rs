@@ -102,7 +102,8 @@ pub(crate) fn a_namespace_goes_after_the_uninstall(lab: &Lab) -> Checked<()> {
     lab.shell(&format!("helm uninstall ringrift {RELEASE}"))?;
     lab.wait_for_none("kubectl get pods --namespace ringrift --output name")?;
     assert!(
-        lab.shell("anna get rrtr --output jsonpath={..finalizers}")?.contains("ringrift.dev/run")
+        lab.shell("kubectl get rrtr --namespace lab --output jsonpath={..finalizers}")?
+            .contains("ringrift.dev/run")
     );
     lab.shell("kubectl delete namespace lab --wait=false")?;
     lab.show(&lab.commands_on_the_page("Uninstall")?)?;

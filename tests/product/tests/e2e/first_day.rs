@@ -106,9 +106,8 @@ pub(crate) fn a_namespace_admin_applies_every_example(lab: &Lab) -> Checked<()> 
          done",
     )?;
     assert_eq!(rights, "yes\nyes\nyes\nno\n", "the role `view` must only read");
-    let applied = lab.show(
-        "anna apply --recursive --filename examples --filename docs/examples --output name",
-    )?;
+    let applied =
+        lab.show("anna apply --filename examples --filename docs/examples --output name")?;
     for object in applied.lines().filter(|name| {
         !["engine", "runnerpool", "podtemplate"].iter().any(|kind| name.starts_with(kind))
     }) {

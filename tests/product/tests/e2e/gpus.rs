@@ -12,8 +12,9 @@ const SHOW_CARDS: [&str; 3] =
 /// The different outputs of the tasks of a Job that runs [`SHOW_CARDS`].
 fn cards_seen(lab: &Lab, job: &str, tasks: u32) -> Checked<String> {
     lab.complete(&format!("rrj/{job}"))?;
+    // Idle pods may end meanwhile, and their logs then have a note.
     lab.show(&format!(
-        "for task in $(seq 0 {}); do kubectl ringrift -n lab logs job/{job}/$task; done | sort -u",
+        "for task in $(seq 0 {}); do kubectl ringrift -n lab logs job/{job}/$task; done | grep -v 'stored end' | sort -u",
         tasks - 1
     ))
 }
