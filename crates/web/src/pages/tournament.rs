@@ -58,12 +58,13 @@ fn answer(run: &RunStatus) -> String {
     let Some(first) = run.standings.first().filter(|first| first.games > 0) else {
         return "No pair has ended yet".to_owned();
     };
-    let equal = run.standings.iter().take_while(|player| player.points >= first.points).count();
+    let equal = run.standings.iter().take_while(|player| !is_ahead(run, first, player)).count();
     let is_sure =
         run.standings.iter().skip(1).all(|other| {
             first.elo_lower.zip(other.elo_upper).is_some_and(|(own, other)| own > other)
         });
     match (equal, run.phase == Phase::Active) {
+        (1, true) if is_gauntlet(run) => format!("{} has the best score so far", first.name),
         (1, true) => format!("{} has the most points so far", first.name),
         (1, false) if is_sure => format!("{} is first, clearly", first.name),
         (1, false) => format!("{} is first", first.name),
@@ -107,7 +108,7 @@ fn player(run: &RunStatus, standing: &Standing) -> [Cell; 9] {
         .zip(elo_lower.zip(*elo_upper))
         .map(|(elo, (lower, upper))| CellPlot::Range(place(lower), place(elo), place(upper)));
     // Players with the same points share a place. Before the end, they have not played equally often.
-    let better = run.standings.iter().take_while(|other| other.points > *points).count();
+    let better = run.standings.iter().take_while(|other| is_ahead(run, other, standing)).count();
     let [games, wins, draws, losses] =
         [games, wins, draws, losses].map(|it| Cell::of(count((*it).into())));
     [
@@ -122,4 +123,15 @@ fn player(run: &RunStatus, standing: &Standing) -> [Cell; 9] {
         draws,
         losses,
     ]
+}
+
+/// Whether only one player meets the others, and so has more games than they have.
+fn is_gauntlet(run: &RunStatus) -> bool {
+    run.matchups.len() > 1 && run.matchups.len() + 1 == run.standings.len()
+}
+
+fn is_ahead(run: &RunStatus, one: &Standing, other: &Standing) -> bool {
+    let merit =
+        |it: &Standing| it.points / if is_gauntlet(run) { it.games.max(1).into() } else { 1.0 };
+    merit(one) > merit(other)
 }

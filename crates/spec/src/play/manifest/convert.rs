@@ -96,7 +96,6 @@ impl Play {
             None | Some(Variant::Standard) => rules::Variant::Standard,
             Some(Variant::Chess960) => rules::Variant::Chess960,
         };
-        let [log_dialogue, pgn_nodes] = [log_dialogue, pgn_nodes].map(Option::unwrap_or_default);
         Ok(http::Play {
             seed,
             opening_plies,
@@ -111,9 +110,9 @@ impl Play {
                 draw,
                 resign,
                 scale_nps,
-                log_dialogue,
+                log_dialogue: log_dialogue.unwrap_or_default(),
                 keep_engines,
-                pgn_nodes,
+                pgn_nodes: pgn_nodes.unwrap_or_default(),
             },
             bench,
             window: parallelism,
