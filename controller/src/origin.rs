@@ -10,6 +10,8 @@ use k8s_openapi::jiff::Timestamp;
 pub(crate) const CONTAINER: &str = "runner";
 /// Secrets and ConfigMaps of a pod that are checked for each new object. A pod with more is always replaced.
 const SOURCES_MAX: usize = 32;
+/// Kubernetes mounts this ConfigMap beside the token of a service account.
+const CLUSTER_AUTHORITY: &str = "kube-root-ca.crt";
 
 /// By the names of pools, such as `lab:gpu`, and then by those of their runners.
 pub(crate) type Origins = BTreeMap<String, BTreeMap<String, Arc<Origin>>>;
@@ -87,13 +89,19 @@ fn sources(pod: &PodSpec) -> Option<BTreeSet<Source>> {
         .iter()
         .flatten()
         .filter(|it| volume_mounts.iter().flatten().any(|mount| mount.name == it.name));
+    let projected =
+        mounted.clone().filter_map(|it| it.projected.as_ref()?.sources.as_ref()).flatten();
+    let projected = projected.map(|it| {
+        let map = it.config_map.as_ref().map(|it| &it.name).filter(|it| *it != CLUSTER_AUTHORITY);
+        (it.secret.as_ref().map(|it| &it.name), map)
+    });
     let files = mounted.map(|it| {
         (
             it.secret.as_ref().and_then(|it| it.secret_name.as_ref()),
             it.config_map.as_ref().map(|it| &it.name),
         )
     });
-    let named = values.chain(wholes).chain(files).flat_map(|(secret, map)| {
+    let named = values.chain(wholes).chain(files).chain(projected).flat_map(|(secret, map)| {
         [secret.cloned().map(Source::Secret), map.cloned().map(Source::ConfigMap)]
     });
     let all = BTreeSet::from_iter(named.flatten());
@@ -113,8 +121,11 @@ mod tests {
         container["name"] = CONTAINER.into();
         let at = |second| Timestamp::from_second(second).unwrap();
         let condition = json!({ "type": "Initialized", "status": "True", "lastTransitionTime": at(10).to_string() });
+        let sources =
+            json!([{ "secret": { "name": "s" } }, { "configMap": { "name": CLUSTER_AUTHORITY } }]);
+        let volumes = json!([{ "name": "v", "secret": { "secretName": "s" } }, { "name": "p", "projected": { "sources": sources } }]);
         let pod = json!({
-            "spec": { "containers": [container], "volumes": [{ "name": "v", "secret": { "secretName": "s" } }] },
+            "spec": { "containers": [container], "volumes": volumes },
             "status": { "phase": "Pending", "conditions": [condition] },
         });
         let origin = Origin::of(&serde_json::from_value(pod).unwrap(), false);
@@ -138,6 +149,7 @@ mod tests {
             json!({ "env": [{ "name": "K", "valueFrom": { "secretKeyRef": { "name": "s", "key": "k" } } }] }),
             json!({ "envFrom": [{ "secretRef": { "name": "s" } }] }),
             json!({ "volumeMounts": [{ "name": "v", "mountPath": "/v" }] }),
+            json!({ "volumeMounts": [{ "name": "p", "mountPath": "/p" }] }),
         ] {
             assert_eq!(
                 [Some(9), Some(10), None].map(|at| is_stale(container.clone(), 20, at)),

@@ -98,9 +98,9 @@ fn show_standings(status: &RunStatus) {
         "lost",
         "elo against the others (95 %)",
     ]);
-    for (place, line) in status.standings.iter().enumerate() {
+    for (row, line) in (1..).zip(&status.standings) {
         table.add_row([
-            (place + 1).to_string(),
+            line.place.unwrap_or(row).to_string(),
             line.name.clone(),
             format!("{:.1}", line.points),
             line.games.to_string(),

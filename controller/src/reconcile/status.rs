@@ -4,6 +4,7 @@
 
 use kube::api::ObjectMeta;
 use ringrift_crds::condition::ConditionType;
+use ringrift_crds::status::Status;
 use tracing::warn;
 
 use super::events::{self, Event};
@@ -49,14 +50,7 @@ pub(super) async fn write<K: Kind>(
     if !digest::differs(&before, &after) || must_wait() {
         return Ok(has_ended);
     }
-    server::write_status(
-        &server::beside::<K>(&context.kube, metadata),
-        metadata,
-        FIELD_MANAGER,
-        &after,
-    )
-    .await?;
-    context.metrics.status_written(K::NAME);
+    store::<K>(metadata, runs, &after).await?;
     let (reason, message) = digest::ending(finding);
     let [was_stalled, is_stalled] =
         [&before, &after].map(|it| is_true(&it.summary, ConditionType::Stalled));
@@ -81,7 +75,7 @@ pub(super) async fn write<K: Kind>(
 
 /// Marks an edit of an ended object as observed. `kubectl wait` and Helm wait for that.
 pub(super) async fn observe_edit<K: Kind>(object: &K, runs: &Runs) -> Result<(), ServerError> {
-    let (metadata, context) = (object.meta(), &runs.context);
+    let metadata = object.meta();
     let mut status = object.status().cloned().unwrap_or_default();
     status.results.extend(revision::unchanged(object));
     status.summary.observed_generation = metadata.generation;
@@ -90,14 +84,17 @@ pub(super) async fn observe_edit<K: Kind>(object: &K, runs: &Runs) -> Result<(),
         .conditions
         .iter_mut()
         .for_each(|it| it.observed_generation = metadata.generation);
-    server::write_status(
-        &server::beside::<K>(&context.kube, metadata),
-        metadata,
-        FIELD_MANAGER,
-        &status,
-    )
-    .await?;
-    context.metrics.status_written(K::NAME);
+    store::<K>(metadata, runs, &status).await
+}
+
+async fn store<K: Kind>(
+    metadata: &ObjectMeta,
+    runs: &Runs,
+    status: &Status,
+) -> Result<(), ServerError> {
+    let objects = server::beside::<K>(&runs.context.kube, metadata);
+    server::write_status(&objects, metadata, FIELD_MANAGER, status).await?;
+    runs.context.metrics.status_written(K::NAME);
     Ok(())
 }
 

@@ -390,10 +390,10 @@ fn a_report_and_a_plot_need_no_agent() {
 
 #[test]
 fn the_page_of_a_tournament_has_the_table() {
-    let player = |name: &str, points: f64| json!({ "name": name, "points": points, "games": 920, "wins": 400, "draws": 212, "losses": 308 });
+    let player = |name: &str, place: u8, points: f64| json!({ "name": name, "place": place, "points": points, "games": 920, "wins": 400, "draws": 212, "losses": 308 });
     let ended = json!({
         "phase": "succeeded", "message": "1380 pairs; new is first", "matchups": [matchup(json!({}))],
-        "standings": [player("new", 506.0), player("old", 430.0), player("older", 430.0)],
+        "standings": [player("new", 1, 506.0), player("old", 2, 430.0), player("older", 2, 430.0)],
     });
     let page =
         sound(&tournament::page(&run_of("tournament", ended), &Lineup::default(), &[], MADE), MADE);

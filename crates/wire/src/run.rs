@@ -466,6 +466,9 @@ impl MatchupStatus {
 pub struct Standing {
     /// The contestant.
     pub name: String,
+    /// Place from 1, by points, or in a gauntlet by points per game. Equal players share it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<usize>,
     /// Points: a win is 1, a draw 0.5.
     pub points: f64,
     /// Games played.

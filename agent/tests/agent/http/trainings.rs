@@ -242,3 +242,31 @@ async fn an_unused_gpu_and_an_impassable_gate_give_warnings_until_they_are_mende
     assert!(agent.get("/trainings/t").await.ok()["warnings"].is_null());
     agent.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn loops_of_go_that_were_stored_with_400_plies_match_a_spec_without_a_length() {
+    let agent = start("--slots 0").await;
+    let (limit, runner) = (json!({ "nodes": 1 }), json!({ "argv": ["ringrift-match", "gtp"] }));
+    for play in [json!({ "runner": runner, "plies_max": 400 }), json!({ "runner": runner })] {
+        let training = spec(&json!({ "gate": { "limit": limit, "play": play } }));
+        begin(&agent, &training).await.ok();
+        update(&agent, "spec", &training).await.ok();
+        assert_eq!(agent.get("/trainings/t/spec").await.ok()["gate"]["play"]["plies_max"], 400);
+        let tune = json!({
+            "engine": { "argv": ["e"], "limit": limit }, "play": play, "pairs": 100,
+            "parameters": [{ "name": "c", "start": 50, "min": 0, "max": 100 }],
+        });
+        agent.post("/optimizations", &json!({ "optimization_id": "o", "spec": tune })).await.ok();
+    }
+    agent.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gate_keeps_the_cpus_that_it_names_for_its_threads() {
+    let agent = start("--slots 0").await;
+    let gate = json!({ "argv": ["e", "{model}"], "limit": { "nodes": 1 }, "options": { "Threads": 4 }, "resources": { "cpu": 4 } });
+    begin(&agent, &spec(&json!({ "gate": gate }))).await.ok();
+    update(&agent, "patch", &json!({ "generations": 2 })).await.ok();
+    assert_eq!(agent.get("/trainings/t/spec").await.ok()["gate"]["resources"]["cpu"], 4.0);
+    agent.stop().await;
+}

@@ -67,6 +67,7 @@ class StandingView(Dict[str, Any]):
         self.games = fields["games"]
         self.losses = fields["losses"]
         self.name = fields["name"]
+        self.place = fields.get("place")
         self.points = fields["points"]
         self.wins = fields["wins"]
 
@@ -77,6 +78,8 @@ class StandingView(Dict[str, Any]):
         def __getitem__(self, key: Literal["elo", "elo_lower", "elo_upper"]) -> Optional[float]: ...
         @overload
         def __getitem__(self, key: Literal["name"]) -> str: ...
+        @overload
+        def __getitem__(self, key: Literal["place"]) -> Optional[int]: ...
         @overload
         def __getitem__(self, key: Literal["points"]) -> float: ...
         @overload

@@ -246,6 +246,7 @@ class Standing(_Standing, total=False):
     elo: Optional[float]
     elo_lower: Optional[float]
     elo_upper: Optional[float]
+    place: Optional[int]
 
 
 Verdict = Literal["promote", "reject", "inconclusive"]

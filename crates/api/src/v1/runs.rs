@@ -116,7 +116,7 @@ async fn submit_spec(
     requests: &Requests,
     run: RunId,
     queue: &str,
-    mut spec: RunSpec,
+    spec: RunSpec,
     SubmissionOrigin { owner, after }: SubmissionOrigin,
     path: &str,
 ) -> Answer<Submitted> {
@@ -132,13 +132,6 @@ async fn submit_spec(
             (field, path) => format!("{path}.{field}"),
         })
     };
-    if let Some(play) = spec.play_mut()
-        && play.thread_cpus.is_some()
-        && requests.view_own(Machine::format)? < ringrift_core::command::FORMAT_11
-    {
-        // Such a cluster reduces no run's CPUs.
-        play.thread_cpus = None;
-    }
     let command = match owner {
         // Older agents know the other two commands only.
         owner if !after.is_empty() => Command::SubmitRunAfter { run, queue, spec, owner, after },

@@ -209,7 +209,7 @@ pub(crate) async fn order(
     let change =
         convert::training::change(action, &training, caller::current().map(|caller| caller.name))?;
     // The controller sends the spec after each edit, also of `suspend`, and older formats refuse updates.
-    if matches!(&change, TrainingChange::Update(update) if update.spec == training.spec)
+    if matches!(&change, TrainingChange::Update(update) if update.spec.repeats(&training.spec))
         && requests.view_own(Machine::format)? < FORMAT_10
     {
         return summary(&requests, &id).await;

@@ -9,6 +9,7 @@ use ringrift_spec::format::{
     FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING, newest,
     since,
 };
+use ringrift_spec::play::stored::Play;
 
 use crate::access::{AccessChange, Role};
 use crate::command::{Claim, Command, WorkResult};
@@ -28,9 +29,35 @@ use crate::queue::{capability, pool};
 use crate::ratings::RatingsChange;
 use crate::run::Ending;
 use crate::run::change::RunChange;
-use crate::training::{TrainingChange, TrainingStep};
+use crate::training::{TrainingChange, TrainingSpec, TrainingStep};
 
 impl Command {
+    /// Leaves out that the CPUs of threads are required, in a format that reduces no CPUs and cannot store this.
+    pub fn fit_to(&mut self, format: u16) {
+        let clear = |play: &mut Play| play.thread_cpus = None;
+        let clear_gate =
+            |spec: &mut TrainingSpec| spec.gate.iter_mut().for_each(|it| clear(&mut it.play));
+        match self {
+            _ if format >= FORMAT_11 => {}
+            Self::InSession { command, .. } => command.fit_to(format),
+            Self::SubmitRun { spec, .. }
+            | Self::SubmitOwnedRun { spec, .. }
+            | Self::SubmitRunAfter { spec, .. } => {
+                spec.play_mut().into_iter().for_each(clear);
+            }
+            Self::ChangeOptimization { change: OptimizationChange::Start { spec, .. }, .. } => {
+                clear(&mut spec.play)
+            }
+            Self::ChangeTraining { change: TrainingChange::Start { spec, .. }, .. } => {
+                clear_gate(spec)
+            }
+            Self::ChangeTraining { change: TrainingChange::Update(update), .. } => {
+                update.declared.iter_mut().chain([&mut update.spec]).for_each(clear_gate);
+            }
+            _ => {}
+        }
+    }
+
     /// The first format that has the command. An older agent cannot read it.
     #[must_use]
     pub fn format(&self) -> u16 {

@@ -158,7 +158,8 @@ impl Machine {
         owner: Option<&Owner>,
     ) -> Result<Reply, Refusal> {
         if let Some(known) = self.facts.optimizations.get(id) {
-            let given = OptimizationSpec { braces: known.spec.braces, ..spec.clone() };
+            let mut given = OptimizationSpec { braces: known.spec.braces, ..spec.clone() };
+            given.play.adopt_defaults_of(&known.spec.play);
             let is_same = known.queue == *queue && known.spec == given;
             let problem = "belongs to an Optimization with another spec. Choose another id, or pause and forget that one";
             return is_same

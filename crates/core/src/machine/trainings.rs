@@ -248,7 +248,7 @@ impl Machine {
         if let Some(known) = self.facts.trainings.get(id) {
             let mut own =
                 [&known.spec, known.spec_at(0)].into_iter().chain(known.declared.as_deref());
-            let is_same = known.queue == *queue && own.any(|it| it == spec);
+            let is_same = known.queue == *queue && own.any(|it| spec.repeats(it));
             let problem = if self.facts.format >= FORMAT_10 {
                 "belongs to a Training with another spec. Choose another id, or change it with `ringrift training update`"
             } else {

@@ -448,21 +448,23 @@ impl Explainer<'_> {
         nodes.map(|(node, _)| *node).collect()
     }
 
+    fn suits(&self, node: &NodeId, run: &Run, needs: &Needs) -> bool {
+        // An agent that has not claimed from this leader yet may be able to.
+        let is_expected =
+            self.machine.is_counted_on(node) && pool::of_runner(node.as_str()) == run.spec.pool();
+        (is_expected || self.claimers.contains_key(node))
+            && self.is_able(node, (run.spec.work_type(), needs))
+            && self.is_large_enough(node, &needs.demand)
+    }
+
     /// The runs that every suitable node has declined, and of which no node holds an item.
     pub fn declined_by_all(&self) -> impl Iterator<Item = &Run> {
         let Machine { facts, index, bounds: _ } = self.machine;
         facts.declines.iter().filter_map(move |(id, declines)| {
             let run = self.machine.run(id)?;
             let needs = run.spec.needs();
-            let may_run = |node: &NodeId| {
-                // An agent that has not claimed from this leader yet may be able to.
-                let is_expected = self.machine.is_counted_on(node)
-                    && pool::of_runner(node.as_str()) == run.spec.pool();
-                !declines.contains_key(node)
-                    && (is_expected || self.claimers.contains_key(node))
-                    && self.is_able(node, (run.spec.work_type(), &needs))
-                    && self.is_large_enough(node, &needs.demand)
-            };
+            let may_run =
+                |node: &NodeId| !declines.contains_key(node) && self.suits(node, run, &needs);
             let mut items =
                 index.runs.get(id)?.outstanding.iter().filter_map(|(_, it)| self.machine.item(*it));
             (!facts.capacities.keys().any(may_run) && items.all(|it| it.state.lease().is_none()))

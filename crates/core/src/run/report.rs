@@ -178,6 +178,8 @@ pub struct MatchupReport {
 pub struct Standing {
     /// The contestant.
     pub name: String,
+    /// From 1; equal players share it.
+    pub place: usize,
     /// A win is 1, a draw 0.5.
     pub points: f64,
     /// Games played.

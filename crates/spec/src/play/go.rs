@@ -1,13 +1,20 @@
 //! The defaults of a spec for `ringrift-match gtp`.
 
+use super::http::PLIES_DEFAULT;
+use crate::limits::PLIES_MAX;
+
 /// The board size without `--size`.
 pub const SIZE_DEFAULT: u8 = 19;
 /// Weak players fill the board, and then what they have captured.
 const PLIES_PER_POINT: u16 = 3;
 
+/// The default length of the games of a runner.
+pub(crate) fn plies_default(runner: &[String]) -> u16 {
+    plies_needed(runner).unwrap_or(0).clamp(PLIES_DEFAULT, PLIES_MAX)
+}
+
 /// A length that hardly any game reaches; `None` unless this is the command of that runner.
-#[must_use]
-pub fn plies_needed(runner: &[String]) -> Option<u16> {
+fn plies_needed(runner: &[String]) -> Option<u16> {
     let start =
         runner.windows(2).position(|it| it[0].ends_with("ringrift-match") && it[1] == "gtp")?;
     let own = runner[start..].iter().take_while(|it| *it != "--").flat_map(|it| it.split('='));

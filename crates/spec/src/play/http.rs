@@ -245,8 +245,8 @@ impl Play {
     /// `plies_max`, or its default.
     #[must_use]
     pub fn game_length(&self) -> u16 {
-        let of_go = self.runner.as_ref().and_then(|it| super::go::plies_needed(&it.argv));
-        self.plies_max.unwrap_or(of_go.unwrap_or(0).clamp(PLIES_DEFAULT, limits::PLIES_MAX))
+        let of_runner = self.runner.as_ref().map(|it| super::go::plies_default(&it.argv));
+        self.plies_max.or(of_runner).unwrap_or(PLIES_DEFAULT)
     }
 }
 

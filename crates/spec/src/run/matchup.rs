@@ -5,6 +5,7 @@ use crate::job::stored::JobSpec;
 use crate::play::runner_option::is_for_the_runner;
 use crate::play::stored::{Contestant, Limit, Openings, Play};
 use crate::play::threads::ThreadCpus;
+use crate::play::{go, http::PLIES_DEFAULT};
 use crate::program::work_type;
 use crate::resources::pool;
 use crate::resources::stored::Needs;
@@ -197,10 +198,9 @@ impl RunSpec {
 
     /// Applies [`Play::reserve_threads`] to the contestant with the most threads.
     pub fn reserve_threads(&mut self) {
-        let (threads, is_named) = (self.threads(), self.may_get_fewer_cpus());
+        let threads = self.threads();
         if let Some(play) = self.play_mut() {
             play.reserve_threads(threads);
-            play.thread_cpus = is_named.then_some(ThreadCpus::Required);
         }
     }
 
@@ -248,11 +248,21 @@ impl TournamentSpec {
 impl Play {
     /// Reserves a CPU for each thread of a chess engine, unless the run names its CPUs. The engines of a pair think in turn.
     pub fn reserve_threads(&mut self, threads: Option<u32>) {
-        if let Some(threads @ 2..) = threads
-            && self.demand.cpu_milli == 0
-            && self.runner.is_empty()
-        {
-            self.demand.cpu_milli = threads.saturating_mul(1_000);
+        let Some(threads @ 2..) = threads.filter(|_| self.runner.is_empty()) else { return };
+        let needed = threads.saturating_mul(1_000);
+        if self.demand.cpu_milli == 0 {
+            self.demand.cpu_milli = needed;
+        } else if self.demand.cpu_milli == needed {
+            self.thread_cpus = Some(ThreadCpus::Required);
+        }
+    }
+
+    /// Prepares a repeated submission for its comparison. Formats before 11 stored the same text without `thread_cpus`, and with
+    /// the default length of chess for Go.
+    pub fn adopt_defaults_of(&mut self, stored: &Self) {
+        self.thread_cpus = stored.thread_cpus;
+        if stored.plies_max == PLIES_DEFAULT && self.plies_max == go::plies_default(&self.runner) {
+            self.plies_max = PLIES_DEFAULT;
         }
     }
 

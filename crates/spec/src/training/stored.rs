@@ -226,6 +226,16 @@ impl WindowSpec {
 }
 
 impl TrainingSpec {
+    /// Whether this is a repeated submission of a stored spec.
+    #[must_use]
+    pub fn repeats(&self, stored: &Self) -> bool {
+        let mut given = self.clone();
+        if let Some((given, stored)) = given.gate.as_mut().zip(stored.gate.as_ref()) {
+            given.play.adopt_defaults_of(&stored.play);
+        }
+        given == *stored
+    }
+
     /// Shards of one generation.
     #[must_use]
     pub fn shards(&self) -> u32 {

@@ -58,13 +58,15 @@ fn answer(run: &RunStatus) -> String {
     let Some(first) = run.standings.first().filter(|first| first.games > 0) else {
         return "No pair has ended yet".to_owned();
     };
-    let equal = run.standings.iter().take_while(|player| !is_ahead(run, first, player)).count();
+    let equal = 1 + run.standings.iter().skip(1).filter(|it| it.place == Some(1)).count();
     let is_sure =
         run.standings.iter().skip(1).all(|other| {
             first.elo_lower.zip(other.elo_upper).is_some_and(|(own, other)| own > other)
         });
     match (equal, run.phase == Phase::Active) {
-        (1, true) if is_gauntlet(run) => format!("{} has the best score so far", first.name),
+        (1, true) if run.standings.iter().any(|it| it.points > first.points) => {
+            format!("{} has the best score so far", first.name)
+        }
         (1, true) => format!("{} has the most points so far", first.name),
         (1, false) if is_sure => format!("{} is first, clearly", first.name),
         (1, false) => format!("{} is first", first.name),
@@ -99,7 +101,18 @@ fn cross_table(run: &RunStatus) -> Table {
 }
 
 fn player(run: &RunStatus, standing: &Standing) -> [Cell; 9] {
-    let Standing { name, points, games, wins, draws, losses, elo, elo_lower, elo_upper } = standing;
+    let Standing {
+        name,
+        place: rank,
+        points,
+        games,
+        wins,
+        draws,
+        losses,
+        elo,
+        elo_lower,
+        elo_upper,
+    } = standing;
     let ends = run.standings.iter().flat_map(|it| [it.elo_lower, it.elo_upper]).flatten();
     let reach = ends.map(f64::abs).fold(1.0, f64::max);
     let place = |elo: f64| percent(0.5 + elo / reach / 2.0);
@@ -107,13 +120,13 @@ fn player(run: &RunStatus, standing: &Standing) -> [Cell; 9] {
     let plot = elo
         .zip(elo_lower.zip(*elo_upper))
         .map(|(elo, (lower, upper))| CellPlot::Range(place(lower), place(elo), place(upper)));
-    // Players with the same points share a place. Before the end, they have not played equally often.
-    let better = run.standings.iter().take_while(|other| is_ahead(run, other, standing)).count();
+    // Before the end, players have not played equally often.
+    let rank = rank.filter(|_| run.phase != Phase::Active);
     let [games, wins, draws, losses] =
         [games, wins, draws, losses].map(|it| Cell::of(count((*it).into())));
     [
         Cell::of(name),
-        Cell::of(or_dash((run.phase != Phase::Active).then(|| (better + 1).to_string()))),
+        Cell::of(or_dash(rank.map(|it| it.to_string()))),
         Cell::of(format!("{points:.1}")),
         Cell::of(or_dash(elo.map(|elo| signed(elo, 0))))
             .more(interval(*elo, *elo_lower, *elo_upper)),
@@ -123,15 +136,4 @@ fn player(run: &RunStatus, standing: &Standing) -> [Cell; 9] {
         draws,
         losses,
     ]
-}
-
-/// Whether only one player meets the others, and so has more games than they have.
-fn is_gauntlet(run: &RunStatus) -> bool {
-    run.matchups.len() > 1 && run.matchups.len() + 1 == run.standings.len()
-}
-
-fn is_ahead(run: &RunStatus, one: &Standing, other: &Standing) -> bool {
-    let merit =
-        |it: &Standing| it.points / if is_gauntlet(run) { it.games.max(1).into() } else { 1.0 };
-    merit(one) > merit(other)
 }

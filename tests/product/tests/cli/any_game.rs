@@ -148,3 +148,22 @@ async fn an_option_of_a_chess_engine_is_tuned_without_a_runner() {
     assert_eq!((ended.status.code(), &status["pairs"]), (Some(5), &2.into()), "{ended:?}");
     assert_eq!(cluster.stop().await, Vec::<String>::new());
 }
+
+#[tokio::test]
+async fn cut_and_disputed_games_are_counted_in_warnings() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent(dir.path()).await;
+    let games =
+        "[{'score': 'win', 'cut_at_plies_max': True}, {'score': 'loss', 'score_disputed': True}]";
+    let runner = fixed_runner(dir.path(), &format!("'result': {{'games': {games}}}"));
+    let line = format!(
+        "tournament run --json {runner} --pairs 3 --contestant a=a@nodes=1 --contestant b=b@nodes=1"
+    );
+    let warnings = json(&typed(&agent, &line).await)["warnings"].to_string();
+    for text in
+        ["3 of 6 games were cut after 400 plies", "in 3 of its games a player's score contradicts"]
+    {
+        assert!(warnings.contains(text), "{warnings}");
+    }
+    cluster.stop().await;
+}

@@ -89,3 +89,18 @@ async fn a_pasted_test_ends_with_its_small_book_and_its_games_can_be_rated() {
     assert_eq!(json(&rated)["level"], 3);
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn an_opening_that_is_longer_than_a_game_is_added_to_its_length() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent(dir.path()).await;
+    let book = dir.path().join("book.pgn");
+    fs::write(&book, "1. e4 e5 2. Nf3 Nc6 3. Bb5 a6 *").unwrap();
+    let line = "tournament run --pairs 1 --plies-max 4 --contestant a=own@nodes=9 --contestant b=own@nodes=20";
+    let played = run(&agent, &format!("{line} --openings {}", book.display())).await;
+    assert!(
+        played.status.success() && format!("{played:?}").contains("games end after 10"),
+        "{played:?}"
+    );
+    cluster.stop().await;
+}

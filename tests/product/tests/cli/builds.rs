@@ -216,6 +216,8 @@ async fn more_threads_than_cpus_play_with_a_warning_unless_the_cpus_are_required
             "{played}"
         );
     }
+    let table = &json(&ringrift(&agent, &["get", "shared", "--json"]).await)["standings"];
+    assert_eq!([0, 1, 2].map(|row| &table[row]["place"]), [1; 3], "all games were drawn: {table}");
     let waiting = status(&agent).await;
     assert_eq!([&waiting["done"], &waiting["total"]], [0, 2]);
     cluster.stop().await;

@@ -6,7 +6,6 @@
 use alloc::vec::Vec;
 
 use ringrift_spec::play::threads::ThreadCpus;
-use ringrift_spec::play::{go, http::PLIES_DEFAULT};
 
 use super::check_spec;
 use crate::command::{Refusal, Reply};
@@ -190,22 +189,15 @@ impl Machine {
             // A run from before an upgrade has no CPUs for its threads.
             first.reserve_threads();
         }
-        if let (Some(first), Some(stored), Some(given)) =
-            (first.play_mut(), run.spec.play(), spec.play())
-        {
+        let mut given = spec.clone();
+        if let Some((first, stored)) = first.play_mut().zip(run.spec.play()) {
+            first.thread_cpus = stored.thread_cpus;
             if let Some(ThreadCpus::ReducedFrom(cpu_milli)) = stored.thread_cpus {
                 first.demand.cpu_milli = cpu_milli;
             }
-            first.thread_cpus = given.thread_cpus;
-            // A run of Go from before an upgrade has the default length of chess.
-            if self.facts.format >= crate::command::FORMAT_11
-                && first.plies_max == PLIES_DEFAULT
-                && go::plies_needed(&given.runner) == Some(given.plies_max)
-            {
-                first.plies_max = given.plies_max;
-            }
+            given.play_mut().into_iter().for_each(|it| it.adopt_defaults_of(stored));
         }
-        first == *spec
+        first == given
     }
 
     /// Whether a person has suspended the run.

@@ -1,8 +1,6 @@
 //! Runs whose engines have more threads than any node has CPUs.
 
 use super::Explainer;
-use crate::queue::pool;
-use crate::queue::resources::Demand;
 use crate::run::Run;
 
 impl Explainer<'_> {
@@ -16,17 +14,10 @@ impl Explainer<'_> {
         {
             return None;
         }
-        let (needs, facts) = (run.spec.needs(), &self.machine.facts);
-        let suitable = facts.capacities.iter().filter(|(node, _)| {
-            let is_expected = self.machine.is_counted_on(node)
-                && pool::of_runner(node.as_str()) == run.spec.pool();
-            (is_expected || self.claimers.contains_key(node))
-                && self.is_able(node, (run.spec.work_type(), &needs))
-                && self.is_large_enough(node, &Demand { cpu_milli: 1, ..needs.demand })
-        });
-        suitable
-            .map(|(_, it)| it.capacity.cpu_milli)
-            .max()
-            .filter(|most| *most < needs.demand.cpu_milli)
+        let mut needs = run.spec.needs();
+        let wanted = core::mem::replace(&mut needs.demand.cpu_milli, 1);
+        let suitable =
+            self.machine.facts.capacities.iter().filter(|(node, _)| self.suits(node, run, &needs));
+        suitable.map(|(_, it)| it.capacity.cpu_milli).max().filter(|most| *most < wanted)
     }
 }

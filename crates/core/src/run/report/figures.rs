@@ -65,6 +65,7 @@ pub(super) fn standings(spec: &RunSpec, matchups: &[MatchupReport]) -> Vec<Stand
         return Vec::new();
     };
     let line = |name: &str| Standing {
+        place: 1,
         name: name.into(),
         points: 0.0,
         games: 0,
@@ -110,5 +111,9 @@ pub(super) fn standings(spec: &RunSpec, matchups: &[MatchupReport]) -> Vec<Stand
     let merit =
         |it: &Standing| it.points / if spec.is_gauntlet { it.games.max(1).into() } else { 1.0 };
     table.sort_by(|a, b| merit(b).total_cmp(&merit(a)));
+    for at in 1..table.len() {
+        let is_behind = merit(&table[at]) < merit(&table[at - 1]);
+        table[at].place = if is_behind { at + 1 } else { table[at - 1].place };
+    }
     table
 }

@@ -129,7 +129,7 @@ fn leader(report: &RunReport, verb: &str) -> String {
     {
         return format!("{} has {:.1} points from {} games", one.name, one.points, one.games);
     }
-    let equal = report.standings.iter().filter(|line| line.points >= first.points).count();
+    let equal = report.standings.iter().filter(|line| line.place == 1).count();
     let (points, games) = (first.points, first.games);
     if equal > 1 {
         return format!("{equal} players share the lead with {points:.1} points");

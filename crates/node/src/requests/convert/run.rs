@@ -223,8 +223,20 @@ fn matchup(report: MatchupReport, faults: [wire::Faults; 2]) -> wire::MatchupSta
 }
 
 pub(super) fn standing(standing: Standing) -> wire::Standing {
-    let Standing { name, points, games, wins, draws, losses, elo, elo_lower, elo_upper } = standing;
-    wire::Standing { name, points, games, wins, draws, losses, elo, elo_lower, elo_upper }
+    let Standing { name, place, points, games, wins, draws, losses, elo, elo_lower, elo_upper } =
+        standing;
+    wire::Standing {
+        name,
+        place: Some(place),
+        points,
+        games,
+        wins,
+        draws,
+        losses,
+        elo,
+        elo_lower,
+        elo_upper,
+    }
 }
 
 fn failure(fallen: &Fallen) -> wire::FailureStatus {

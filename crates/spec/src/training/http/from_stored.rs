@@ -169,7 +169,8 @@ fn gate(GateSpec { contestant, mut play, stop, mode }: GateSpec, players: &JobSp
     }
     let reserved = std::mem::take(&mut play.demand.cpu_milli);
     play.reserve_threads(options.threads());
-    play.demand.cpu_milli = if play.demand.cpu_milli == reserved { 0 } else { reserved };
+    let is_implied = play.demand.cpu_milli == reserved && play.thread_cpus.is_none();
+    play.demand.cpu_milli = if is_implied { 0 } else { reserved };
     http::Gate {
         mode: match mode {
             GateMode::Better => http::GateMode::Better,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use ringrift_core::id::CallerName;
 use ringrift_core::queue::pool;
 use ringrift_core::training::{SpecUpdate, Training, TrainingChange, TrainingSpec};
+use ringrift_spec::play::http::PLIES_DEFAULT;
 use ringrift_spec::training::http::from_stored;
 use ringrift_wire::training::{self as wire, FieldChange, merge_patch};
 use serde_json::{Map, Value, json};
@@ -53,10 +54,10 @@ pub(super) fn update(
         put_into_pools(&mut converted, pool.as_deref().or(old_pool), train_pool)?;
         Ok::<_, Failure>(converted)
     };
-    let declared = whole.map(convert).transpose()?;
+    let old = training.declared.as_deref().unwrap_or(&training.spec);
+    let declared = whole.map(|it| convert(with_length_of(old, it))).transpose()?;
     let mut merged = document(&training.spec);
     if let Some(new) = &declared {
-        let old = training.declared.as_deref().unwrap_or(&training.spec);
         apply_changes("", &mut merged, &document(old), &document(new));
     }
     if let Some(patch) = &patch {
@@ -74,6 +75,17 @@ pub(super) fn update(
         .map_err(|error| of_shape(&error.path().to_string(), &error.inner().to_string()))?;
     let update = SpecUpdate { base: training.revision(), spec: convert(merged)?, declared, by };
     Ok(TrainingChange::Update(Box::new(update)))
+}
+
+/// Formats before 11 gave Go the default length of chess. An update that names no length keeps that one.
+fn with_length_of(old: &TrainingSpec, mut new: wire::TrainingSpec) -> wire::TrainingSpec {
+    if let Some((new, old)) = new.gate.as_mut().zip(old.gate.as_ref())
+        && old.play.plies_max == PLIES_DEFAULT
+        && new.play.runner.as_ref().is_some_and(|it| it.argv == old.play.runner)
+    {
+        new.play.plies_max.get_or_insert(PLIES_DEFAULT);
+    }
+    new
 }
 
 /// The `initial` of an update. It need not repeat the model and the games, and its program counts only until there is a model.
