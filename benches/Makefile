@@ -26,7 +26,7 @@ bench-training: wheel debug ## the delays of a Training, the errors of its gate,
 	packaging/build-static $(MACHINE) --bins -p hexzero
 	@tests/scripts/programs/run $(TARGET)/wheel benches/training.py docs/benchmarks/training.md $(DEBUG)/demo $(abspath $(STATIC))
 
-bench-fleet: wheel ## up to 2,000 simulated workers under faults, 400 real agents in overload, 100 beside HyperQueue, then their page
+bench-fleet: wheel ## up to 2,000 simulated workers under faults, 400 real agents in overload, 100 in a burst and beside HyperQueue, then their page
 	@tests/scripts/packages python3-venv
 	packaging/build-static $(MACHINE) --example fleet -p ringrift-agent -p ringrift-cli -p ringrift-match
 	@tests/scripts/programs/run $(TARGET)/wheel benches/fleet.py docs/benchmarks/fleet.md $(STATIC)/examples/fleet

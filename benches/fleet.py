@@ -41,6 +41,7 @@ def main() -> None:
     parser.add_argument("driver", type=Path, help="the example `fleet` of ringrift-agent")
     parser.add_argument("--workers", type=int, nargs="*", default=[20, 200, 1000, 2000], help="simulated workers")
     parser.add_argument("--reserving", type=int, nargs="*", default=[1000], help="such workers with spare slots")
+    parser.add_argument("--burst", type=int, nargs="*", default=[100], help="real agents, idle and then filled")
     parser.add_argument("--agents", type=int, nargs="*", default=[400], help="real agents under overload")
     parser.add_argument("--peers", type=int, nargs="*", default=[100], help="real workers beside HyperQueue")
     args = parser.parse_args()
@@ -50,6 +51,7 @@ def main() -> None:
     reserving = of_sizes(partial(simulated, reserves=True), args.reserving, "reserving")
     for text, measurements in [
         (fleet_workers.METHOD, of_sizes(simulated, args.workers) | reserving),
+        (fleet_agents.BURST_METHOD, of_sizes(fleet_agents.burst, args.burst)),
         (fleet_agents.OVERLOAD_METHOD, of_sizes(fleet_agents.overload, args.agents)),
         (fleet_agents.PEER_METHOD, of_sizes(fleet_agents.beside_hyperqueue, args.peers)),
     ]:

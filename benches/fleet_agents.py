@@ -18,18 +18,24 @@ TASK_SECONDS = 10
 SETTLE_SECONDS = 5
 # Two leases.
 ONSET_SECONDS = 60
-RUN_SECONDS_MAX = 120
+RUN_SECONDS_MAX = 900
+IDLE_SECONDS = 60
 PEER_SLOTS = 2
 PEER_WAVES = 15
 # Agents that start together.
 GROUP = 100
 
+BURST_METHOD = f"""## A burst
+
+Real agents with SWIM and {OVERLOAD_SLOTS} slots each are idle for {IDLE_SECONDS} s, and then get {WAVES} waves of \
+`sleep {TASK_SECONDS}`. Times count from the submission.
+"""
 OVERLOAD_METHOD = f"""## Overload
 
 Real agents with SWIM and {OVERLOAD_SLOTS} slots each run {WAVES} waves of `sleep {TASK_SECONDS}`, which saturates \
 the machine. Ideally that takes {WAVES * TASK_SECONDS} s. `ringrift status` is run every two seconds. The voters \
 get no larger share of the CPUs than any worker. The first {ONSET_SECONDS} s are the onset, and the run is followed \
-for at most {RUN_SECONDS_MAX} s afterwards.
+to its end, for at most {RUN_SECONDS_MAX} s.
 """
 PEER_METHOD = f"""## Beside HyperQueue
 
@@ -103,6 +109,37 @@ def leaders_elected(voters: Agents) -> int:
     return sum((voters.folder / f"{number}/log").read_text().count('role="leader"') for number in range(NODES))
 
 
+def noting_start(starts: Path, seconds: int) -> list[str]:
+    return ["bash", "-c", f"echo $EPOCHREALTIME >>{starts}; exec sleep {seconds}"]
+
+
+def start_times(starts: Path) -> list[float]:
+    return sorted(float(line.replace(",", ".")) for line in starts.read_text().split())
+
+
+def cpu_seconds_of_agents() -> float:
+    """They are the children of this process."""
+    return processor_seconds([int(pid) for pid in Path("/proc/thread-self/children").read_text().split()])
+
+
+def burst(home: Path, size: int) -> dict[str, str]:
+    slots, starts = size * OVERLOAD_SLOTS, home / "starts"
+    with cluster(home, size, OVERLOAD_SLOTS) as voters:
+        time.sleep(4 * SETTLE_SECONDS)
+        before = cpu_seconds_of_agents()
+        time.sleep(IDLE_SECONDS)
+        idle, begin = (cpu_seconds_of_agents() - before) / IDLE_SECONDS / (size + NODES), time.time()
+        voters.client.submit(noting_start(starts, TASK_SECONDS), count=slots * WAVES, scratch=True).wait()
+        took, times = time.time() - begin, start_times(starts)
+    first_wave = [at for at in times if at < times[0] + TASK_SECONDS]
+    return {
+        "CPU time of an idle agent, each second": f"{1000 * idle:.2f} ms",
+        "Slots filled before the first task ends": f"{len(first_wave):,} of {slots:,}",
+        "The last of them after": f"{first_wave[-1] - begin:.1f} s",
+        "All waves": f"{took:.1f} s",
+    }
+
+
 def overload(home: Path, size: int) -> dict[str, str]:
     count = size * OVERLOAD_SLOTS * WAVES
     with cluster(home, size, OVERLOAD_SLOTS) as voters:
@@ -122,10 +159,10 @@ def beside_hyperqueue(home: Path, size: int) -> dict[str, str]:
     from hyperqueue.cluster import LocalCluster, WorkerConfig
 
     count, starts = size * PEER_SLOTS * PEER_WAVES, home / "starts"
-    task = ["bash", "-c", f"echo $EPOCHREALTIME >>{starts}; exec sleep 1"]
+    task = noting_start(starts, 1)
 
     def slot_use() -> str:
-        times = [float(line.replace(",", ".")) for line in starts.read_text().split()]
+        times = start_times(starts)
         starts.unlink()
         assert len(times) >= count, "some tasks did not run"
         return f"{PEER_WAVES / (max(times) + 1 - min(times)):.1%}"

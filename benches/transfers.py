@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any, Callable
 from unittest import mock
 
-from nodes import NODES, SLOTS, Agents
+from nodes import NODES, SLOTS, Agents, processor_seconds
 
 import ringrift
 
@@ -230,9 +230,11 @@ def of_blob(directory: Path, scale: float) -> dict[str, float]:
             digest = agents.type("data", "put", str(blob)).stdout.decode().strip()
             agents.type("data", "sync", digest, *names).check_returncode()
 
-        seconds = timed(spread)
+        pids = [agent.pid for agent in agents.running]
+        before = processor_seconds(pids)
+        seconds = {"blob": timed(spread), "cpu": processor_seconds(pids) - before}
         statuses = "".join(Path(f"/proc/{agent.pid}/status").read_text() for agent in agents.running)
-    return {"blob": seconds, "cp": timed(copy), "memory": max(map(int, re.findall(r"VmHWM:\s*(\d+)", statuses))) / 1024}
+    return seconds | {"cp": timed(copy), "memory": max(map(int, re.findall(r"VmHWM:\s*(\d+)", statuses))) / 1024}
 
 
 def alone(measure: Callable[[Path, float], Seconds], scale: float) -> Seconds:
@@ -279,9 +281,10 @@ RingRift starts Python and imports NumPy in each run.
 {beside_release("doubled 1 MB", "at most 0.2")}
 {row(f"{round(SINGLE_CALLS * scale)} calls, one after another", ours["calls"], "Ray", rays["calls"], "at most 4")}
 {beside_release("calls", "at most 0.1")}
-{row(f"{round(BLOB_MB * scale)} MB on {BLOB_NODES} nodes", blobs["blob"], "`cp`, `sync`", blobs["cp"], "at most 1.4")}
+{row(f"{round(BLOB_MB * scale)} MB on {BLOB_NODES} nodes", blobs["blob"], "`cp`, `sync`", blobs["cp"], "at most 1.3")}
 
-The peak resident memory of an agent with that blob was {max(blobs["memory"]):.0f} MiB; the aim is under 100.
+The agents spent {statistics.median(blobs["cpu"]):.1f} CPU seconds on that blob. \
+The peak resident memory of an agent was {max(blobs["memory"]):.0f} MiB; the aim is under 100.
 """
 
 

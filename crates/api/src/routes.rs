@@ -201,6 +201,7 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.local(routes!(data::store)))
         .routes(t.local(routes!(data::blocks)))
         .routes(t.local(routes!(data::block)))
+        .routes(t.local(routes!(data::feeder)))
         .routes(t.leader(routes!(data::report)))
         .routes(t.leader(routes!(data::compare)))
         .routes(t.leader(routes!(trainings::start, trainings::list)))

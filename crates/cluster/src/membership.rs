@@ -185,6 +185,12 @@ impl Membership {
         self.swim.as_ref().map_or(0, Swim::others)
     }
 
+    /// Whether it has no news to spread, and its last probe has a reply.
+    #[must_use]
+    pub fn is_quiet(&self) -> bool {
+        self.swim.as_ref().is_some_and(Swim::is_quiet)
+    }
+
     /// Whether the shell should open a socket now, and then give [`Input::StartSwim`].
     #[must_use]
     pub fn wants_swim(&self) -> bool {

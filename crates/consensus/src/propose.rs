@@ -5,24 +5,27 @@
 //! delay, and a busy one writes few entries.
 
 pub(super) mod gate;
+mod pacing;
 
-use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures::StreamExt as _;
+use futures::future::{Fuse, FusedFuture as _};
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use gate::{BYTES_MAX, Gate, PROPOSALS_MAX, ProposalKind};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{ClientWriteError, ForwardReason, ForwardToLeader};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
+use pacing::{Backlog, Load, spacing};
 use ringrift_core::command::{Command, Refusal, Reply};
 use ringrift_core::id::Position;
 use ringrift_core::limits::BATCH_ITEMS_MAX;
 use ringrift_core::time::Moment;
 use ringrift_system::clock::Clock;
-use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use crate::entry::{Encoded, Proposal};
@@ -32,16 +35,6 @@ use crate::type_config::{LeaderId, Replies, TypeConfig};
 use crate::wire::ENTRY_BYTES_MAX;
 use crate::{Committed, ProposeError};
 
-/// Entries on their way at once, when there is enough to fill them.
-const ENTRIES_IN_FLIGHT_MAX: usize = 4;
-/// If this many entries are being committed, the next one waits until it is full. An entry costs all voters
-/// together about a millisecond of processor time, even if it is small.
-const ENTRIES_PARTLY_FULL_MAX: usize = 2;
-/// If this many items are being committed, the cluster is busy, and a second entry must be worth its cost.
-const BUSY_ITEMS: usize = 16;
-/// Items that are worth a second entry then: on two shared processors they come in about the time
-/// that an entry takes.
-const WORTHWHILE_ITEMS: usize = 32;
 /// Timeout after which the caller is told that the result is unknown. It is longer than several elections.
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Longest wait for unfinished entries at a stop. The next leader commits them after two rounds among the
@@ -62,69 +55,6 @@ pub(super) struct Proposer {
 struct Ending {
     wanted: CancellationToken,
     reached: CancellationToken,
-}
-
-/// How much waits in the queue.
-#[derive(Default)]
-struct Backlog {
-    items: AtomicUsize,
-    /// The number of waiting items at which the writer wants to be woken.
-    wanted: AtomicUsize,
-    /// Told when there are as many.
-    enough: Notify,
-}
-
-impl Backlog {
-    fn grow(&self, items: usize) {
-        let waiting = self.items.fetch_add(items, Ordering::SeqCst).saturating_add(items);
-        if waiting >= self.wanted.load(Ordering::SeqCst) {
-            self.enough.notify_one();
-        }
-    }
-
-    fn shrink(&self, items: usize) {
-        self.items.fetch_sub(items, Ordering::SeqCst);
-    }
-
-    /// Whether this number of items waits. If not, the writer is woken when it does. The number is stored
-    /// before the check, so that no item in between is missed.
-    fn has(&self, items: usize) -> bool {
-        self.wanted.store(items, Ordering::SeqCst);
-        self.items.load(Ordering::SeqCst) >= items
-    }
-}
-
-/// Entries and items that are being committed.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct Load {
-    entries: usize,
-    items: usize,
-}
-
-impl Load {
-    /// Number of items that must wait before the next entry is sent; `None` if none may be sent.
-    fn next_needs(self) -> Option<usize> {
-        let Self { entries, items } = self;
-        if entries >= ENTRIES_IN_FLIGHT_MAX {
-            None
-        } else if entries >= ENTRIES_PARTLY_FULL_MAX {
-            Some(BATCH_ITEMS_MAX)
-        } else if items >= BUSY_ITEMS {
-            Some(WORTHWHILE_ITEMS)
-        } else {
-            Some(1)
-        }
-    }
-
-    fn add(&mut self, entry: &[Waiting]) {
-        self.entries = self.entries.saturating_add(1);
-        self.items = self.items.saturating_add(items_in(entry));
-    }
-
-    fn remove(&mut self, entry: &[Waiting]) {
-        self.entries = self.entries.saturating_sub(1);
-        self.items = self.items.saturating_sub(items_in(entry));
-    }
 }
 
 fn items_in(entry: &[Waiting]) -> usize {
@@ -376,8 +306,11 @@ async fn write_merged(
     let mut load = Load::default();
     let mut held_back: Option<Waiting> = None;
     let mut open = true;
+    let mut pause = std::pin::pin!(Fuse::<tokio::time::Sleep>::terminated());
     while open || held_back.is_some() || !in_flight.is_empty() {
-        let needed = load.next_needs();
+        let needed = load
+            .next_needs()
+            .map(|items| if pause.is_terminated() { items } else { BATCH_ITEMS_MAX });
         // Proposals that are held back still count as waiting.
         let room = needed.is_some_and(|items| backlog.has(items) || items <= 1);
         if room && let Some(first) = held_back.take() {
@@ -387,20 +320,26 @@ async fn write_merged(
                 continue;
             }
             let merged = merge(first, &mut waiting, &mut held_back, &backlog);
-            load.add(&merged);
+            load.add(items_in(&merged));
+            let nodes = || stamps.shared.read(|it| it.machine.node_count());
+            pause.set(
+                spacing(merged.len(), nodes)
+                    .map_or_else(Fuse::terminated, |it| tokio::time::sleep(it).fuse()),
+            );
             in_flight.push(write(&raft, merged, stamps.next()).await);
             continue;
         }
         tokio::select! {
             biased;
             Some((merged, outcome)) = in_flight.next() => {
-                load.remove(&merged);
+                load.remove(items_in(&merged));
                 answer(merged, outcome);
             }
             first = waiting.recv(), if open && room => match first {
                 Some(first) => held_back = Some(first),
                 None => open = false,
             },
+            () = &mut pause => {}
             () = backlog.enough.notified(), if needed.is_some() && !room => {}
             // Waiting proposals still go to the Raft core, which knows the current leader.
             () = wanted.cancelled(), if !waiting.is_closed() => waiting.close(),
@@ -507,41 +446,5 @@ fn answer(merged: Vec<Waiting>, outcome: Result<(Position, Replies), ProposeErro
         };
         // The caller may have given up.
         let _ = waiting.answer.send(own);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn needs(entries: usize, items: usize) -> Option<usize> {
-        Load { entries, items }.next_needs()
-    }
-
-    #[test]
-    fn an_idle_cluster_delays_nothing() {
-        assert_eq!(needs(0, 0), Some(1));
-        assert_eq!(needs(1, BUSY_ITEMS - 1), Some(1));
-    }
-
-    #[test]
-    fn the_busier_it_is_the_more_must_wait() {
-        assert_eq!(needs(1, BUSY_ITEMS), Some(WORTHWHILE_ITEMS));
-        assert_eq!(needs(ENTRIES_PARTLY_FULL_MAX, 2), Some(BATCH_ITEMS_MAX));
-        assert_eq!(needs(ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_MAX), None);
-    }
-
-    #[tokio::test]
-    async fn a_wish_is_told_when_it_is_met_and_not_before() {
-        let backlog = Backlog::default();
-        assert!(!backlog.has(3));
-        backlog.grow(2);
-        let soon = std::time::Duration::from_millis(5);
-        assert!(tokio::time::timeout(soon, backlog.enough.notified()).await.is_err());
-        backlog.grow(1);
-        backlog.enough.notified().await;
-        assert!(backlog.has(3));
-        backlog.shrink(1);
-        assert!(!backlog.has(3));
     }
 }

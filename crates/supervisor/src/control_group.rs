@@ -14,6 +14,7 @@
 //! never does.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use ringrift_supervisor::Reservation;
@@ -36,6 +37,8 @@ const WEIGHT_MAX: u64 = 10_000;
 const THREADS_MAX: usize = 4 * PROCESSES_MAX;
 /// The name of a group, before the number of its supervisor.
 const OF_TASK: &str = "ringrift-task-";
+/// Among more groups, only some supervisors look for abandoned ones. Otherwise filling all slots would take quadratic time.
+const GROUPS_CHECKED_PER_TASK: u64 = 32;
 
 /// The group of one program. It is removed when this is dropped.
 #[derive(Debug)]
@@ -59,8 +62,13 @@ impl ControlGroup {
 
     fn beside(own: &Path, supervisor: i32, reserved: &Reservation) -> Option<Self> {
         let base = service_of(own).unwrap_or(own);
-        remove_abandoned(base);
         let path = base.join(format!("{OF_TASK}{supervisor}"));
+        let _of_an_earlier_process = fs::remove_dir(&path);
+        let groups = fs::metadata(base).map_or(0, |it| it.nlink());
+        if u64::from(supervisor.unsigned_abs()).is_multiple_of(groups / GROUPS_CHECKED_PER_TASK + 1)
+        {
+            remove_abandoned(base);
+        }
         fs::create_dir(&path).ok()?;
         let mut group = Self { path, own: own.to_owned(), reserved: *reserved, memory: None };
         group.set_limits();

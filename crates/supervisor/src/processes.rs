@@ -1,6 +1,7 @@
 //! Finds the processes below this one.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, Read as _};
 use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
@@ -13,6 +14,8 @@ pub(crate) const PROCESSES_MAX: usize = 4_096;
 /// machine are searched.
 const CHILDREN: &str = "/proc/thread-self/children";
 
+/// Room for the `status` of a process.
+const FILE_BYTES_USUAL: usize = 4_096;
 /// The unit of times in `/proc`.
 const TICK_MS: u64 = 10;
 /// Fields of `/proc/PID/stat`, counted from the state: the times of a process with those of its collected children, and the
@@ -40,22 +43,26 @@ fn times(process: Pid, fields: Range<usize>) -> Duration {
 /// The children of this process.
 pub(crate) fn children() -> Vec<Pid> {
     let own = rustix::process::getpid();
-    fs::read_to_string(CHILDREN).map_or_else(|_no_file| of(own, &parents()), numbers)
+    read(CHILDREN).map_or_else(|_no_file| of(own, &parents()), numbers)
 }
 
 /// The processes below this one. The search ends when it has found more than `most`.
 pub(crate) fn below(most: usize) -> Vec<Pid> {
-    let parents = (!Path::new(CHILDREN).exists()).then(parents);
-    search(rustix::process::getpid(), most, parents.as_deref())
+    match read(CHILDREN) {
+        Ok(own) => search(numbers(own), most, None),
+        Err(_no_file) => {
+            let parents = parents();
+            search(of(rustix::process::getpid(), &parents), most, Some(&parents))
+        }
+    }
 }
 
-/// `parents` are all processes with their parents, where the kernel does not list children.
-fn search(top: Pid, most: usize, parents: Option<&[(Pid, Pid)]>) -> Vec<Pid> {
+/// Adds their descendants to some processes. `parents` are all processes with their parents, where the kernel does not list children.
+fn search(mut found: Vec<Pid>, most: usize, parents: Option<&[(Pid, Pid)]>) -> Vec<Pid> {
     let children = |process| match parents {
         Some(parents) => of(process, parents),
         None => listed(process),
     };
-    let mut found = children(top);
     let mut next = 0;
     while let Some(process) = found.get(next)
         && found.len() <= most
@@ -70,7 +77,7 @@ fn search(top: Pid, most: usize, parents: Option<&[(Pid, Pid)]>) -> Vec<Pid> {
 /// The children of all threads of a process. None if it has gone.
 fn listed(process: Pid) -> Vec<Pid> {
     let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
-    let children = threads.map(|thread| fs::read_to_string(thread.path().join("children")));
+    let children = threads.map(|thread| read(thread.path().join("children")));
     children.flat_map(|text| text.map(numbers).unwrap_or_default()).collect()
 }
 
@@ -97,8 +104,15 @@ fn parents() -> Vec<(Pid, Pid)> {
 
 /// The text of a file in `/proc/PID`, which is empty if the process has gone. The program's name in it need not be UTF-8.
 pub(crate) fn file_of(process: Pid, file: &str) -> String {
-    let bytes = fs::read(format!("/proc/{process}/{file}")).unwrap_or_default();
-    String::from_utf8_lossy(&bytes).into_owned()
+    read(format!("/proc/{process}/{file}")).unwrap_or_default()
+}
+
+/// These files have no size, so `fs::read` would ask for it in vain and then read them in many small steps.
+fn read(path: impl AsRef<Path>) -> io::Result<String> {
+    let mut bytes = Vec::with_capacity(FILE_BYTES_USUAL);
+    File::open(path)?.take(u64::MAX).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8(bytes)
+        .unwrap_or_else(|it| String::from_utf8_lossy(it.as_bytes()).into_owned()))
 }
 
 fn parent_in(stat: &str) -> Option<i32> {
@@ -149,10 +163,10 @@ mod tests {
             .unwrap();
         shell.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         let top = Pid::from_child(&shell);
-        let listed = search(top, 9, None);
+        let listed = search(listed(top), 9, None);
         assert_eq!(listed.len(), 1, "the sleep");
-        assert_eq!(search(top, 9, Some(&parents())), listed);
-        let all = search(rustix::process::getpid(), 99, Some(&parents()));
+        assert_eq!(search(of(top, &parents()), 9, Some(&parents())), listed);
+        let all = search(vec![rustix::process::getpid()], 99, Some(&parents()));
         assert!(all.contains(&top) && all.contains(&listed[0]));
         rustix::process::kill_process(listed[0], rustix::process::Signal::KILL).unwrap();
         shell.wait().unwrap();

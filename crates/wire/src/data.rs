@@ -143,6 +143,13 @@ pub struct SyncQuery {
     pub spare: bool,
 }
 
+/// Reply of `POST /data/{digest}/fetchers/{node_id}`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Feeder {
+    /// A node that fetches the blob too, and passes its blocks on; null for the holders.
+    pub node_id: Option<String>,
+}
+
 /// Reply of `POST /data/{digest}/sync` and `POST /data/{digest}/store`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Synced {

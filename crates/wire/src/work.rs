@@ -371,6 +371,15 @@ pub struct Heartbeat {
     pub lease_seconds: f64,
 }
 
+/// Query of `POST /work/heartbeat`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::IntoParams)]
+#[serde(default)]
+#[into_params(parameter_in = Query)]
+pub struct HeartbeatQuery {
+    /// So many of the first claims have started, as with `POST /work/start`.
+    pub started: usize,
+}
+
 /// One claim that a node believes it holds.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -413,6 +422,9 @@ pub struct Renewed {
     /// Those of `lost` that were cancelled and may use their `grace_seconds`. Heartbeats keep their resources reserved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_grace: Vec<String>,
+    /// Whether the query named starts and all of them count. If not, report them with `POST /work/start`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub started: bool,
 }
 
 /// Body of `POST /work/complete`.

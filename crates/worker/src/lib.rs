@@ -33,6 +33,7 @@ mod secrets;
 mod shutdown;
 mod slots;
 mod spool;
+mod starts;
 mod stops;
 mod sweep;
 mod task;
@@ -68,6 +69,7 @@ use ringrift_wire::work;
 pub use shutdown::SHUTDOWN_MAX;
 use slots::Slots;
 use spool::Spool;
+use starts::PendingStarts;
 use sweep::Sweeper;
 use task::Runners;
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
@@ -224,7 +226,9 @@ impl Worker {
         let environment = config.environment();
         let folders = Folders::new(config.secrets_dir.clone());
         let runners = Runners::new(&config, environment, &spool, folders.clone(), supervisors);
-        let reporter = Reporter::new(client.clone(), &config.node_id, clock, timing, spool.clone());
+        let (starts, sender) = PendingStarts::new();
+        let reporter =
+            Reporter::new(client.clone(), &config.node_id, (clock, timing), spool.clone(), sender);
         Self {
             timing,
             runners: Arc::new(runners),
@@ -252,7 +256,7 @@ impl Worker {
             empty_claims: 0,
             renewing: None,
             renew_at: Duration::ZERO,
-            contact: Contact::new(timing, clock.since_boot()),
+            contact: Contact::new(timing, clock.since_boot(), starts),
             is_machine_ending: false,
             asking_for_stops: None,
             stops_at: Duration::ZERO,
@@ -305,6 +309,7 @@ impl Worker {
         tokio::select! {
             () = stop => {}
             () = self.slots.freed() => {}
+            Some(()) = self.contact.starts.gather(self.held.len()), if self.renewing.is_none() => self.renew_at = Duration::ZERO,
             returned = self.inheritance.next() => self.inherit(returned),
             Some(ended) = self.tasks.join_next_with_id() => {
                 self.settle(ended);

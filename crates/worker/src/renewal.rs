@@ -9,6 +9,7 @@ use ringrift_wire::work;
 use super::congestion::CongestionWindow;
 use super::lease::{Cause, Lease, Timing};
 use super::process::Interruption;
+use super::starts::PendingStarts;
 use super::{SLEEP_MAX, TaskOutput, Worker};
 
 /// Short tasks end within this time, and need no heartbeat even if their claim has waited long.
@@ -22,6 +23,7 @@ pub(super) struct Contact {
     /// When the last successful heartbeat was sent.
     pub(super) renewed_at: Duration,
     pub(super) window: CongestionWindow,
+    pub(super) starts: PendingStarts,
     /// When the loop last ran.
     awake_at: Duration,
     /// Until then, other nodes may not have noticed the end of an outage.
@@ -29,11 +31,12 @@ pub(super) struct Contact {
 }
 
 impl Contact {
-    pub(super) fn new(timing: Timing, now: Duration) -> Self {
+    pub(super) fn new(timing: Timing, now: Duration, starts: PendingStarts) -> Self {
         Self {
             lease_asked: timing.lease(),
             renewed_at: Duration::ZERO,
             window: CongestionWindow::OPEN,
+            starts,
             awake_at: now,
             recovering_until: now,
         }
@@ -57,15 +60,17 @@ impl Worker {
             work_id: work_id.to_string(),
             token: lease.token().to_owned(),
         };
+        let (started, others): (Vec<_>, Vec<_>) =
+            self.held.iter().partition(|(id, _)| self.contact.starts.has(id));
+        let path = format!("/work/heartbeat?started={}", started.len());
         let heartbeat = work::Heartbeat {
             node_id: self.config.node_id.to_string(),
-            claims: self.held.iter().map(claim).collect(),
+            claims: started.into_iter().chain(others).map(claim).collect(),
             lease_seconds: length.as_secs_f64(),
         };
         let (client, wait) = (self.client.clone(), self.timing.request_wait());
         self.renewing = Some(self.tasks.spawn(async move {
-            let reply =
-                tokio::time::timeout(wait, client.post("/work/heartbeat", &heartbeat)).await;
+            let reply = tokio::time::timeout(wait, client.post(&path, &heartbeat)).await;
             let reply = match reply {
                 Ok(Ok(renewed)) => Some(renewed),
                 Ok(Err(error)) => {
@@ -99,6 +104,7 @@ impl Worker {
             return self.note_outage();
         };
         self.contact.renewed_at = sent;
+        self.contact.starts.settle(renewed.started);
         // An item that came meanwhile may have little of its lease left.
         let is_complete = self.held.values().all(|lease| lease.was_held_at(sent));
         if self.renew_at <= sent {

@@ -21,6 +21,7 @@ use super::lease::{Holding, Timing};
 use super::process::DISCONNECTED_MAX;
 use super::reply::{ClusterReply, send, with_jitter};
 use super::spool::{Kept, Spool};
+use super::starts::StartSender;
 
 /// First and longest pause between two tries. A new leader is there within a second.
 const RETRY_FIRST: Duration = Duration::from_millis(50);
@@ -48,6 +49,7 @@ pub(super) struct Reporter {
     timing: Timing,
     spool: Spool,
     completions: Completions,
+    pub(super) starts: StartSender,
 }
 
 impl Success {
@@ -65,12 +67,12 @@ impl Reporter {
     pub(super) fn new(
         client: Client,
         node: &NodeId,
-        clock: Clock,
-        timing: Timing,
+        (clock, timing): (Clock, Timing),
         spool: Spool,
+        starts: StartSender,
     ) -> Self {
         let completions = Completions::new(client.clone(), clock, timing);
-        Self { node_id: node.as_str().into(), client, clock, timing, spool, completions }
+        Self { node_id: node.as_str().into(), client, clock, timing, spool, completions, starts }
     }
 
     pub(super) fn timing(&self) -> Timing {

@@ -92,7 +92,8 @@ async fn each_role_is_refused_all_changes_but_its_own() {
             let is_own = own.iter().any(|own| path.starts_with(own))
                 && !path.ends_with("identities/{node_id}")
                 && path != "/notify/quiet"
-                && path != "/data/{digest}/store";
+                && path != "/data/{digest}/store"
+                && path != "/data/{digest}/fetchers/{node_id}";
             assert_eq!(is_refused, !is_own, "{role}: {line}");
         }
         for path in

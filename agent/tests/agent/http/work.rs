@@ -55,6 +55,23 @@ async fn an_item_lives_and_stale_holders_are_fenced() {
 }
 
 #[tokio::test]
+async fn a_heartbeat_starts_its_first_claims_unless_they_are_fenced() {
+    let agent = start("--slots 0").await;
+    let mut claims = Vec::new();
+    for node in ["a", "a", "b"] {
+        let work_id = add(&agent, json!({})).await;
+        claims.push(json!({ "work_id": work_id, "token": claim(&agent, node).await.1 }));
+    }
+    let beat = json!({ "node_id": "a", "claims": claims });
+    for (named, all_count, running) in [(0, false, 0), (1, true, 1), (1, true, 1), (3, false, 2)] {
+        let reply = agent.post(&format!("/work/heartbeat?started={named}"), &beat).await.ok();
+        assert_eq!(reply["started"] == true, all_count, "{reply}");
+        assert_eq!(agent.get("/raft/work").await.ok()["stats"]["running"], running);
+    }
+    agent.stop().await;
+}
+
+#[tokio::test]
 async fn the_holder_of_a_cancelled_item_hears_of_it_at_once() {
     let agent = start("--slots 0").await;
     let work_id = add(&agent, json!({})).await;

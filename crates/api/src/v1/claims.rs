@@ -16,8 +16,8 @@ use ringrift_node::settings::config::WAITS_MAX;
 use ringrift_wire::problem::Problem;
 use ringrift_wire::warm::{ProgramsNeeded, ProgramsQuery};
 use ringrift_wire::work::{
-    Change, Claim, ClaimOutcome, ClaimQuery, Claimed, Heartbeat, HeldClaim, Renewed, Stops,
-    StopsQuery,
+    Change, Claim, ClaimOutcome, ClaimQuery, Claimed, Heartbeat, HeartbeatQuery, HeldClaim,
+    Renewed, Stops, StopsQuery,
 };
 
 use crate::middleware::body::{JsonBody, UrlQuery};
@@ -59,11 +59,13 @@ pub(crate) async fn claim(
 /// Renews all claims of a node at once, and names those that it no longer holds.
 #[utoipa::path(
     post, path = "/work/heartbeat", operation_id = "work_heartbeat", tag = "work",
+    params(HeartbeatQuery),
     request_body = Heartbeat,
     responses((status = 200, body = Renewed), (status = "default", body = Problem))
 )]
 pub(crate) async fn heartbeat(
     State(requests): State<Arc<Requests>>,
+    UrlQuery(HeartbeatQuery { started }): UrlQuery<HeartbeatQuery>,
     JsonBody(Heartbeat { node_id, claims, lease_seconds }): JsonBody<Heartbeat>,
 ) -> Answer<Renewed> {
     let most = limits::HEARTBEAT_CLAIMS_MAX;
@@ -82,16 +84,36 @@ pub(crate) async fn heartbeat(
         claims: held.clone(),
         lease: convert::span("lease_seconds", lease_seconds)?,
     };
-    match requests.commit(command).await.map_err(convert::wire_field)? {
+    let (replica, mut commands) = (requests.replica()?, vec![command]);
+    replica.read(|machine| {
+        // The start of a lost claim would free what its process still uses, or be beyond the caller's rights.
+        let is_held = |(id, token): &&(WorkId, Token)| {
+            machine
+                .item(*id)
+                .and_then(|it| it.state.lease())
+                .is_some_and(|it| it.token == *token && it.node == node)
+        };
+        let starts = held.iter().take(started.min(limits::BATCH_ITEMS_MAX - 1)).filter(is_held);
+        commands.extend(starts.map(|&(work_id, token)| Command::Start { work_id, token }));
+    });
+    let mut replies = requests.commit_each(commands).await?.into_iter();
+    let reply = replies.next().ok_or_else(|| Failure::internal("a heartbeat got no reply"))?;
+    let started = started > 0 && replies.flatten().count() == started;
+    match reply.map_err(|refusal| convert::wire_field(refusal.into()))? {
         Reply::Renewed { renewed, lost } => {
             let lost = lost.iter().map(ToString::to_string).collect();
             // The leader has just applied the heartbeat, so it knows the time.
-            let must_give_back = requests.replica()?.read(|machine| machine.must_give_back(&node));
-            requests
-                .replica()?
-                .read(|machine| held.retain(|(id, token)| machine.is_in_grace(*id, *token)));
+            let must_give_back = replica.read(|machine| machine.must_give_back(&node));
+            replica.read(|machine| held.retain(|(id, token)| machine.is_in_grace(*id, *token)));
             let in_grace = held.iter().map(|(id, _)| id.to_string()).collect();
-            Ok(Json(Renewed { status: Change::Renewed, renewed, lost, must_give_back, in_grace }))
+            Ok(Json(Renewed {
+                status: Change::Renewed,
+                renewed,
+                lost,
+                must_give_back,
+                in_grace,
+                started,
+            }))
         }
         other => Err(Failure::unexpected(&other)),
     }
@@ -143,7 +165,9 @@ pub(crate) async fn stops(
     let pause = STOPS_PAUSE.max(STOPS_PAUSE_PER_WAIT * u32::try_from(waits).unwrap_or(0));
     let found = async {
         loop {
-            tokio::time::sleep(pause).await;
+            // All requests look at the same moments, so that they wake the threads together.
+            let excess = (requests.clock.monotonic() + pause).as_nanos() % STOPS_PAUSE.as_nanos();
+            tokio::time::sleep(pause - Duration::from_nanos(excess.try_into().unwrap_or(0))).await;
             let claims = look();
             if !claims.is_empty() {
                 return claims;

@@ -23,7 +23,7 @@ use ringrift_node::requests::convert::data::blob_status;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
 use ringrift_wire::data::{
-    BlobName, BlobPage, BlobStatus, BlobsQuery, Compared, DataReport, Digests, OnDisk,
+    BlobName, BlobPage, BlobStatus, BlobsQuery, Compared, DataReport, Digests, Feeder, OnDisk,
     QueueUploads, Stored, SyncQuery, Synced, UploadQuery,
 };
 use ringrift_wire::problem::{Code, Problem};
@@ -345,19 +345,46 @@ pub(crate) async fn blocks(
     Ok(octets(app.port.data.blocks(digest(&text)?).await?))
 }
 
+/// For agents: a node begins to fetch a blob of this one, and learns from whom.
+#[utoipa::path(
+    post, path = "/data/{digest}/fetchers/{node_id}", operation_id = "data_feeder", tag = "data",
+    params(("digest" = String, Path, description = "The blob."), ("node_id" = String, Path, description = "The node.")),
+    responses((status = 200, body = Feeder), (status = "default", body = Problem))
+)]
+pub(crate) async fn feeder(
+    State(app): State<AppState>,
+    Path((text, node)): Path<(String, String)>,
+) -> Answer<Feeder> {
+    let feeder = app.port.data.feeder_for(digest(&text)?, &convert::id("node_id", &node)?);
+    Ok(Json(Feeder { node_id: feeder.map(String::from) }))
+}
+
+#[derive(serde::Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct BlockQuery {
+    /// The caller checks the bytes, so this agent does not. It may still be fetching the blob itself.
+    #[serde(default)]
+    unchecked: bool,
+}
+
 /// For agents: one block of a blob on this one.
 #[utoipa::path(
     get, path = "/data/{digest}/blocks/{number}", operation_id = "data_block", tag = "data",
-    params(("digest" = String, Path, description = "The blob."), ("number" = u64, Path, description = "The block, from 0.")),
+    params(("digest" = String, Path, description = "The blob."), ("number" = u64, Path, description = "The block, from 0."), BlockQuery),
     responses((status = 200, body = String, content_type = "application/octet-stream"), (status = "default", body = Problem))
 )]
 pub(crate) async fn block(
     State(app): State<AppState>,
     Path((text, number)): Path<(String, String)>,
+    UrlQuery(BlockQuery { unchecked }): UrlQuery<BlockQuery>,
 ) -> Result<Response, Failure> {
     let number = number
         .parse()
         .map_err(|error| Failure::invalid("number", format!("is not valid: {error}")))?;
+    if unchecked {
+        let content = app.port.data.unchecked_block(digest(&text)?, number).await?;
+        return Ok(octets(Body::from_stream(content)));
+    }
     let block = app.port.data.block(digest(&text)?, number).await?;
     block.map(octets).ok_or_else(|| {
         Failure::problem(Code::NotFound, format!("the blob has no block {number}")).at("number")

@@ -98,6 +98,10 @@ impl Lifeguard {
         self.figures.doubt = (self.figures.doubt + 1).min(DOUBT_MAX);
     }
 
+    pub(super) fn has_reply(&self) -> bool {
+        self.probe.as_ref().is_some_and(|it| it.has_reply)
+    }
+
     pub(super) fn is_udp_blocked(&self, member: &Identity) -> bool {
         self.tcp_probes.get(&member.key()).is_some_and(|probes| *probes >= TCP_PROBES_MIN)
     }

@@ -60,6 +60,10 @@ impl Swim {
         self.foca.num_members()
     }
 
+    pub(super) fn is_quiet(&self) -> bool {
+        self.foca.updates_backlog() == 0 && self.guard.has_reply()
+    }
+
     pub(super) fn figures(&self) -> SwimFigures {
         self.guard.figures
     }

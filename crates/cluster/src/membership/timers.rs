@@ -59,10 +59,13 @@ impl Timers {
         self.by_subject.insert(subject, timer);
     }
 
-    /// When the first timer comes due.
+    /// When the shell must wake. While its member [is quiet](super::Membership::is_quiet), the timers of gossip and of
+    /// indirect probes would do nothing, so they wait for another cause.
     #[must_use]
-    pub fn next_due(&self) -> Option<Duration> {
-        self.by_time.first_key_value().map(|((due, _), ())| *due)
+    pub fn next_due(&self, is_quiet: bool) -> Option<Duration> {
+        let may_wait =
+            |subject| is_quiet && matches!(subject, Subject::Gossip | Subject::IndirectProbe);
+        self.by_time.keys().find(|(_, subject)| !may_wait(*subject)).map(|(due, _)| *due)
     }
 
     /// Removes and returns the first timer that is due by `now`.

@@ -133,6 +133,12 @@ impl Machine {
         queues
     }
 
+    /// The number of nodes with known capacity.
+    #[must_use]
+    pub fn node_count(&self) -> usize {
+        self.facts.capacities.len()
+    }
+
     /// Nodes with known capacity, and how much of it is reserved.
     pub fn capacities(&self) -> impl Iterator<Item = (&NodeId, &ReportedCapacity, Reserved)> {
         self.capacities_in(..)

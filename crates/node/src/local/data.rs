@@ -4,12 +4,14 @@
 
 mod archive;
 mod blocks;
+mod feeders;
 mod fetch;
 mod handover;
 mod place;
 mod remote;
 mod safe_copies;
 mod store;
+mod transfer;
 mod trees;
 mod upload;
 
@@ -48,7 +50,7 @@ use crate::requests::failure::Failure;
 use crate::requests::relay::Relay;
 use crate::settings::config::Config;
 
-/// Blocks that are served at once, and as many that are fetched. Each takes 4 MiB of memory.
+/// Blocks that are checked at once, and as many that are fetched. A check takes 4 MiB of memory.
 const BLOCKS_AT_ONCE_MAX: usize = 8;
 /// Blocks of one blob, and blobs of one list or directory, that are on their way at once.
 const AT_ONCE_MAX: usize = 4;
@@ -144,6 +146,8 @@ struct DataState {
     safe_copies: Option<Mutex<SafeCopies>>,
     placing: Placing,
     uploads: StoreUploads,
+    downloads: transfer::Downloads,
+    feed_trees: Mutex<feeders::FeedTrees>,
 }
 
 /// One task at a time fetches or removes a blob.
@@ -217,6 +221,8 @@ impl Data {
             safe_copies: config.is_temporary().then(Mutex::default),
             placing: Placing::new(config),
             uploads: StoreUploads::new(),
+            downloads: transfer::Downloads::default(),
+            feed_trees: Mutex::default(),
         }))
     }
 
@@ -325,9 +331,10 @@ impl Data {
             NewBlocks::default(),
             expected.filter(|it| it.starts_with("sha256:")).map(|_| Context::new(&SHA256)),
         );
+        // A buffer that grows would read a file in many small parts, each on another thread.
+        let mut block = Vec::with_capacity(blocks::BLOCK_LENGTH);
         for number in 0..=BLOB_BYTES_MAX / BLOCK_BYTES {
-            // A buffer that grows would read a file in many small parts, each on another thread.
-            let mut block = Vec::with_capacity(blocks::BLOCK_LENGTH);
+            block.clear();
             let partial = Arc::clone(partial);
             tokio::time::timeout(
                 BLOCK_TIMEOUT,
@@ -337,12 +344,12 @@ impl Data {
             .map_err(io::Error::other)??;
             source.check_quota(hashes.0.bytes() + block.len() as u64)?;
             let is_last = (block.len() as u64) < BLOCK_BYTES;
-            hashes = self
+            (hashes, block) = self
                 .on_disk(move |store| {
                     store.check_room(block.len() as u64, percent)?;
                     hashes.0.add(&block);
                     hashes.1.iter_mut().for_each(|sha256| sha256.update(&block));
-                    partial.write(number, &block).map(|()| hashes)
+                    partial.write(number, &block).map(|()| (hashes, block))
                 })
                 .await?;
             if is_last {

@@ -25,8 +25,12 @@ use crate::net::peers::Peers;
 use crate::requests::{Requests, convert};
 use crate::settings::config::Config;
 
-/// Time between two rounds. News reaches 250 nodes in about eight of them.
+/// Time between two rounds.
 const ROUND_PAUSE: Duration = Duration::from_secs(5);
+/// Beyond so many members, only replicas are partners. News then needs few rounds, so clients can make them rarely.
+const FEW_MEMBERS: usize = 16;
+/// Each round costs a TLS handshake, and the replicas together get three a second.
+const CLIENT_PAUSE_PER_MEMBER: Duration = Duration::from_millis(333);
 /// In larger clusters no facts are exchanged, since each message names all nodes.
 const NODES_MAX: usize = 250;
 
@@ -68,9 +72,17 @@ impl SharedFacts {
             let _ended = self.requests.joining.clone().wait_for(Option::is_none).await.is_err();
             loop {
                 self.round().await;
-                tokio::time::sleep(ROUND_PAUSE).await;
+                tokio::time::sleep(self.pause()).await;
             }
         })
+    }
+
+    fn pause(&self) -> Duration {
+        let members = self.requests.gossip.count_living().min(NODES_MAX);
+        match self.requests.consensus {
+            Some(_) => ROUND_PAUSE,
+            None => ROUND_PAUSE.max(CLIENT_PAUSE_PER_MEMBER * members.try_into().unwrap_or(0)),
+        }
     }
 
     /// Measures this node, and exchanges facts with one member.
@@ -115,6 +127,9 @@ impl SharedFacts {
         members.retain(|member| member.state == State::Alive);
         members
             .retain(|member| member.link != Link::Relay && member.node_id != self.requests.node_id);
+        if members.len() > FEW_MEMBERS {
+            members.retain(|member| member.raft_address.is_some());
+        }
         let at = usize::try_from(getrandom::u32().ok()?).ok()?.checked_rem(members.len())?;
         Some(members.swap_remove(at).http_address)
     }

@@ -81,6 +81,7 @@ pub const ROUTES: &[Route] = &[
     route("GET", "/data/{digest}", &[ViewInQueue, NodeData, Runner], Harmless),
     route("GET", "/data/{digest}/blocks", &[Peer], Harmless),
     route("GET", "/data/{digest}/blocks/{number}", &[Peer], Harmless),
+    route("POST", "/data/{digest}/fetchers/{node_id}", &[Peer], Harmless),
     route("GET", "/data/{digest}/content", &[ViewInQueue, NodeData, Runner], Harmless),
     route("PUT", "/data/{digest}/name", &[SubmitInQueue], Harmless),
     route("GET", "/data/{digest}/parts", &[View], Harmless),

@@ -35,6 +35,9 @@ pub(super) async fn stop(
 /// Tells the cluster of an attempt that takes its time. Completes only if this node does not hold the item any more.
 async fn refusal(work_id: WorkId, holding: &Holding, reporter: &Reporter) -> Cause {
     tokio::time::sleep(ANNOUNCED_AFTER).await;
+    if reporter.starts.send(work_id).await {
+        return std::future::pending().await;
+    }
     let (reporter, holding) = (reporter.clone(), holding.clone());
     // The attempt may end meanwhile. A request that is given up costs its connection, and the next one a handshake.
     let told = tokio::spawn(async move { reporter.start(work_id, &holding).await });

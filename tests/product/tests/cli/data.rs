@@ -98,6 +98,29 @@ async fn requests_for_a_copy_that_is_on_its_way_leave_room_for_other_copies() {
 }
 
 #[tokio::test]
+async fn a_node_passes_on_the_blocks_of_a_blob_that_it_is_still_fetching() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = three_agents(dir.path(), &["--data-rate=1".to_owned()]).await;
+    let (file, bytes) = large_file(dir.path());
+    let (digest, [_, _, third]) = put(&cluster, &file).await;
+    let client = client(std::slice::from_ref(&cluster.agents[third].http)).unwrap();
+    let [sync, first] =
+        ["sync", "blocks/0?unchecked=true"].map(|it| format!("/data/{digest}/{it}"));
+    let passed_on = wait_for("the first block", AGREE_LIMIT, || async {
+        let mut block = Vec::new();
+        let sent =
+            client.download(&first, |piece| std::io::Write::write_all(&mut block, piece)).await;
+        Ok(sent.ok().map(|_| block))
+    });
+    tokio::select! {
+        synced = client.post::<_, Value>(&sync, &()) => panic!("no block came before {synced:?}"),
+        block = passed_on => assert!(block.unwrap() == bytes[..4 << 20]),
+    }
+    let blobs = dir.path().join(&cluster.agents[third].node_id).join("data/blobs");
+    assert!(!blobs.join(&digest[7..]).exists());
+}
+
+#[tokio::test]
 async fn tasks_on_any_node_read_the_outputs_of_others() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = three_agents(dir.path(), &[]).await;

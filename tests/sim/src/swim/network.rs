@@ -182,7 +182,12 @@ impl Network {
             node.membership.step(self.now, input);
         self.fault = self.fault.take().or(fault);
         timers.into_iter().for_each(|timer| node.timers.insert(timer));
-        let due = node.timers.next_due().unwrap_or(Duration::MAX).min(node.tick_at).max(self.now);
+        let due = node
+            .timers
+            .next_due(node.membership.is_quiet())
+            .unwrap_or(Duration::MAX)
+            .min(node.tick_at)
+            .max(self.now);
         if due < node.wake_at {
             node.wake_at = due;
             self.plan(due, number, Happening::Wake);

@@ -18,7 +18,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio_util::io::{ReaderStream, StreamReader};
 
 use super::blocks::{BLOCK_BYTES, Blocks, NewBlocks};
-use super::store::Store;
+use super::store::{PageCache, Store};
 use super::{Data, DataError, Source};
 use crate::net::gossip::Member;
 
@@ -126,7 +126,7 @@ impl Data {
         // The leader has credentials, so workers need none. A copy on its disk makes the transfer resumable.
         let leader = self.other_leader().await?.ok_or(cause)?;
         match self.ask_until_done(&leader, id, "sync").await {
-            Ok(()) => self.copy_from(id, vec![leader]).await,
+            Ok(()) => self.copy_from(id, vec![leader], PageCache::Keep).await,
             Err(maybe_full) => {
                 self.download(self.stream_from(&leader, id).await.ok_or(maybe_full)?, id).await
             }
@@ -151,6 +151,7 @@ impl Data {
             Ok(piece)
         });
         let content = StreamReader::new(Box::pin(paced));
+        let _only_writer = self.0.downloads.writers.take(id).await;
         let partial = Arc::new(self.on_disk(move |store| store.partial(id.digits())).await?);
         let error = match self.receive(content, Source::Upload(None), &partial).await {
             Ok(blocks) if blocks.id() == id => {

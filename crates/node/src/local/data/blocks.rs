@@ -9,7 +9,7 @@ use blake3::hazmat::{
 };
 use ringrift_core::data::BlobId;
 
-/// A power of two, as the tree needs. One block is one request, and stays in memory until it is checked.
+/// A power of two, as the tree needs. One block is one request.
 pub(super) const BLOCK_LENGTH: usize = 4 << 20;
 pub(super) const BLOCK_BYTES: u64 = BLOCK_LENGTH as u64;
 /// A tebibyte. Its list of hashes has 8 MiB.
@@ -71,13 +71,21 @@ impl Blocks {
 
     /// Whether these bytes are the block of this number.
     pub(super) fn has(&self, number: u64, block: &[u8]) -> bool {
-        if number >= self.count() || block.len() as u64 != self.length(number) {
-            return false;
-        }
-        match usize::try_from(number).ok().and_then(|at| self.hashes.get(at)) {
-            Some(wanted) => *wanted == hash(number, block),
-            None => blake3::hash(block) == self.id.0,
-        }
+        self.fits(number, block.len() as u64)
+            && self.has_hashed(number, hasher(number).update(block))
+    }
+
+    /// The same for the bytes that went into a [`hasher`].
+    pub(super) fn has_hashed(&self, number: u64, hasher: &Hasher) -> bool {
+        self.fits(number, hasher.count())
+            && match usize::try_from(number).ok().and_then(|at| self.hashes.get(at)) {
+                Some(wanted) => *wanted == hasher.finalize_non_root(),
+                None => hasher.finalize() == self.id.0,
+            }
+    }
+
+    fn fits(&self, number: u64, bytes: u64) -> bool {
+        number < self.count() && bytes == self.length(number)
     }
 }
 
@@ -95,7 +103,7 @@ impl NewBlocks {
     pub(super) fn add(&mut self, block: &[u8]) {
         self.of_first.get_or_insert_with(|| BlobId(blake3::hash(block).into()));
         if !block.is_empty() {
-            self.hashes.push(hash(self.bytes / BLOCK_BYTES, block));
+            self.hashes.push(hasher(self.bytes / BLOCK_BYTES).update(block).finalize_non_root());
         }
         self.bytes += block.len() as u64;
     }
@@ -115,8 +123,11 @@ impl NewBlocks {
     }
 }
 
-fn hash(number: u64, block: &[u8]) -> ChainingValue {
-    Hasher::new().set_input_offset(number * BLOCK_BYTES).update(block).finalize_non_root()
+/// Hashes one block. It must get no more than [`BLOCK_BYTES`].
+pub(super) fn hasher(number: u64) -> Hasher {
+    let mut hasher = Hasher::new();
+    hasher.set_input_offset(number * BLOCK_BYTES);
+    hasher
 }
 
 /// `None` for fewer than two blocks.

@@ -1,7 +1,4 @@
 //! Brings blobs to this node, and asks other nodes to fetch theirs.
-//!
-//! Example: a model has 30 blocks and three holders. Four blocks are on their way at once, each from the next holder. A block that
-//! does not come, or is wrong, is asked of the others.
 
 use std::io;
 use std::path::PathBuf;
@@ -25,15 +22,13 @@ use ringrift_worker::{Input, InputError, TaskData};
 use tokio::time::timeout;
 use tokio_util::io::StreamReader;
 
-use super::blocks::{BLOCK_LENGTH, Blocks};
-use super::store::Store;
-use super::{
-    AT_ONCE_MAX, Data, DataError, SYNC_ROUNDS_MAX, SYNC_WAIT, Source, Ways, insist, trees,
-};
+use super::blocks::BLOCK_LENGTH;
+use super::store::PageCache;
+use super::{Data, DataError, SYNC_ROUNDS_MAX, SYNC_WAIT, Source, Ways, insist, trees};
 use crate::net::gossip::{Link, Member, State};
 use crate::net::peers::{CALL_TIMEOUT, REPLY_BYTES_MAX};
 
-type CallError = Box<dyn std::error::Error + Send + Sync>;
+pub(super) type CallError = Box<dyn std::error::Error + Send + Sync>;
 
 impl Data {
     /// Sends a request without a body to another node. The body of the reply has no timeout yet.
@@ -62,7 +57,12 @@ impl Data {
     }
 
     /// The body of a successful call. It may take any time while bytes arrive, since many blocks may share a slow link.
-    async fn ask(&self, member: &Member, method: Method, path: &str) -> Result<Bytes, String> {
+    pub(super) async fn ask(
+        &self,
+        member: &Member,
+        method: Method,
+        path: &str,
+    ) -> Result<Bytes, String> {
         let exchange = async {
             let ((status, mut pieces), mut body) =
                 (self.call(member, method, path).await?, Vec::<u8>::new());
@@ -214,7 +214,7 @@ impl Data {
     /// Brings a blob to this node, unless it is here. The caller does not wait until the catalog knows the new copy.
     pub fn fetch(&self, id: BlobId) -> BoxFuture<'_, Result<PathBuf, DataError>> {
         Box::pin(async move {
-            if self.copy_to_disk(id).await? {
+            if self.copy_to_disk(id, PageCache::Keep).await? {
                 let (place, data) =
                     (Arc::clone(&self.0.reports).acquire_owned().await, self.clone());
                 tokio::spawn(async move {
@@ -227,14 +227,14 @@ impl Data {
     }
 
     /// Returns whether the catalog should learn of a new copy.
-    async fn copy_to_disk(&self, id: BlobId) -> Result<bool, DataError> {
+    async fn copy_to_disk(&self, id: BlobId, cache: PageCache) -> Result<bool, DataError> {
         let _alone = self.0.locks.take(id).await;
         if self.0.store.bytes(id).is_some() {
             return Ok(false);
         }
         let from_holders = async {
             let (holders, has_room) = self.sources(id).await?;
-            self.copy_from(id, holders).await.map(|()| has_room)
+            self.copy_from(id, holders, cache).await.map(|()| has_room)
         };
         match from_holders.await {
             Err(cause @ (DataError::Lost(_) | DataError::Unavailable(_))) => {
@@ -242,59 +242,6 @@ impl Data {
             }
             outcome => outcome,
         }
-    }
-
-    pub(super) async fn copy_from(
-        &self,
-        id: BlobId,
-        holders: Vec<Member>,
-    ) -> Result<(), DataError> {
-        let blocks = self
-            .ask_holders(&holders, 0, &format!("/data/{id}/blocks"), |list| Blocks::read(id, &list))
-            .await?;
-        let (blocks, percent) = (Arc::new(blocks), self.0.disk_limit);
-        let (partial, missing) = self
-            .on_disk({
-                let blocks = Arc::clone(&blocks);
-                move |store| {
-                    let partial = store.partial(id.digits())?;
-                    let missing = partial.missing(&blocks);
-                    store.check_room(
-                        missing.iter().map(|number| blocks.length(*number)).sum(),
-                        percent,
-                    )?;
-                    Ok((Arc::new(partial), missing))
-                }
-            })
-            .await?;
-        let one = |(turn, number): (usize, u64)| {
-            let (holders, blocks, partial) = (&holders, &blocks, Arc::clone(&partial));
-            async move {
-                self.pace(blocks.length(number)).await;
-                let _place = self.0.fetching.acquire().await;
-                let path = format!("/data/{id}/blocks/{number}");
-                let block = self
-                    .ask_holders(holders, turn, &path, |block| {
-                        blocks.has(number, &block).then_some(block)
-                    })
-                    .await?;
-                // Other fetches and tasks fill the disk too.
-                let write = move |store: &Store| {
-                    store
-                        .check_room(block.len() as u64, percent)
-                        .inspect_err(|_full| partial.discard())?;
-                    partial.write(number, &block)
-                };
-                Ok::<_, DataError>(self.on_disk(write).await?)
-            }
-        };
-        futures::stream::iter(missing)
-            .enumerate()
-            .map(Ok)
-            .try_for_each_concurrent(AT_ONCE_MAX, one)
-            .await?;
-        self.on_disk(move |store| store.keep(&partial, &blocks)).await?;
-        Ok(())
     }
 
     /// Lets a node fetch a blob. Returns whether it has it within some seconds.
@@ -337,7 +284,8 @@ impl Data {
         let copy = tokio::spawn(async move {
             let _held = (turn, place);
             // The catalog may not know a copy that was here before.
-            let should_report = data.0.store.bytes(id).is_some() || data.copy_to_disk(id).await?;
+            let should_report =
+                data.0.store.bytes(id).is_some() || data.copy_to_disk(id, PageCache::Free).await?;
             if should_report { data.report(vec![id]).await } else { Ok(()) }
         });
         copy.await.map_err(io::Error::other)?

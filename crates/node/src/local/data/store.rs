@@ -11,6 +11,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read as _, Seek as _};
+use std::num::NonZeroU64;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use ringrift_core::limits;
 use ringrift_core::time::{Moment, Span};
 use ringrift_system::data_dir::{sync_directory, write_durably};
 use ringrift_system::disk;
+use rustix::fs::{Advice, fadvise};
 
 use super::blocks::{BLOCK_BYTES, Blocks, NewBlocks};
 
@@ -213,6 +215,15 @@ impl Store {
     }
 }
 
+/// The fate of a blob's pages once they are on the disk.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum PageCache {
+    /// It is about to be read.
+    Keep,
+    /// It is a spare copy, and must not displace the data of tasks.
+    Free,
+}
+
 /// A blob on its way. It keeps no open file, since a program cannot start while it is open for writing.
 #[derive(Debug)]
 pub(super) struct Partial {
@@ -220,12 +231,33 @@ pub(super) struct Partial {
 }
 
 impl Partial {
+    pub(super) fn open_to_read(&self) -> io::Result<File> {
+        File::open(&self.path)
+    }
+
     fn open(&self) -> io::Result<File> {
         File::options().read(true).write(true).open(&self.path)
     }
 
     pub(super) fn write(&self, number: u64, block: &[u8]) -> io::Result<()> {
-        self.open()?.write_all_at(block, number * BLOCK_BYTES)
+        self.write_at(number * BLOCK_BYTES, block)?;
+        self.start_flush(number, PageCache::Keep);
+        Ok(())
+    }
+
+    pub(super) fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.open()?.write_all_at(bytes, offset)
+    }
+
+    /// Lets the disk write a block while the next ones arrive. This advice starts that, and frees only pages that are clean.
+    pub(super) fn start_flush(&self, number: u64, cache: PageCache) {
+        let first = match cache {
+            PageCache::Keep => number,
+            PageCache::Free => 0,
+        };
+        let length = NonZeroU64::new((number + 1 - first) * BLOCK_BYTES);
+        let _only_advice =
+            self.open().map(|file| fadvise(file, first * BLOCK_BYTES, length, Advice::DontNeed));
     }
 
     /// The numbers of the blocks that it lacks.

@@ -145,7 +145,7 @@ impl Detector {
 
     fn pause(&self) -> Duration {
         let seeds = self.seeds.next_at().filter(|_| self.may_look_up());
-        let due = [self.timers.next_due(), seeds];
+        let due = [self.timers.next_due(self.machine.is_quiet()), seeds];
         due.into_iter().flatten().fold(self.tick_at, Duration::min).saturating_sub(self.now())
     }
 
