@@ -150,13 +150,13 @@ impl Requests {
     /// Returns the commands of a request as the log gets them, if the cluster takes them now.
     fn checked(&self, mut commands: Vec<Command>) -> Result<Vec<Command>, Failure> {
         let replica = self.replica()?;
-        let format = replica.read(Machine::format);
-        commands.iter_mut().for_each(|it| it.fit_to(format));
         if self.check_format(&commands).is_err() {
             // A new cluster gets its name and its format by one log entry. That may have happened since the first check.
             if replica.read(|machine| machine.cluster_id().is_empty()) {
                 return Err(Failure::leaderless("the cluster is just starting; try again"));
             }
+            let format = replica.read(Machine::format);
+            commands.iter_mut().for_each(|it| it.fit_to(format));
             self.check_format(&commands)
                 .map_err(|text| Failure::problem(Code::Unsupported, text))?;
         }

@@ -85,17 +85,12 @@ pub(crate) async fn heartbeat(
         lease: convert::span("lease_seconds", lease_seconds)?,
     };
     let (replica, mut commands) = (requests.replica()?, vec![command]);
-    replica.read(|machine| {
+    for &(work_id, token) in held.iter().take(started.min(limits::BATCH_ITEMS_MAX - 1)) {
         // The start of a lost claim would free what its process still uses, or be beyond the caller's rights.
-        let is_held = |(id, token): &&(WorkId, Token)| {
-            machine
-                .item(*id)
-                .and_then(|it| it.state.lease())
-                .is_some_and(|it| it.token == *token && it.node == node)
-        };
-        let starts = held.iter().take(started.min(limits::BATCH_ITEMS_MAX - 1)).filter(is_held);
-        commands.extend(starts.map(|&(work_id, token)| Command::Start { work_id, token }));
-    });
+        if replica.read(|it| it.lease_under(work_id, token).is_some_and(|it| it.node == node)) {
+            commands.push(Command::Start { work_id, token });
+        }
+    }
     let mut replies = requests.commit_each(commands).await?.into_iter();
     let reply = replies.next().ok_or_else(|| Failure::internal("a heartbeat got no reply"))?;
     let started = started > 0 && replies.flatten().count() == started;

@@ -50,7 +50,7 @@ use crate::requests::failure::Failure;
 use crate::requests::relay::Relay;
 use crate::settings::config::Config;
 
-/// Blocks that are checked at once, and as many that are fetched. A check takes 4 MiB of memory.
+/// Blocks that are read at once, and as many that are fetched. A check takes 4 MiB of memory.
 const BLOCKS_AT_ONCE_MAX: usize = 8;
 /// Blocks of one blob, and blobs of one list or directory, that are on their way at once.
 const AT_ONCE_MAX: usize = 4;

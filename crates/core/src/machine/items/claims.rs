@@ -207,6 +207,12 @@ impl Machine {
         self.held_under(id, token)
     }
 
+    /// The lease of an item that is held under this token, as of the last command.
+    #[must_use]
+    pub fn lease_under(&self, id: WorkId, token: Token) -> Option<&Lease> {
+        self.item(id)?.state.lease().filter(|it| it.token == token)
+    }
+
     /// The lease of an item that is held under this token, now. A lapsed claim is reinstated first.
     pub(in crate::machine) fn held_under(
         &mut self,

@@ -39,9 +39,8 @@ impl Machine {
     #[must_use]
     pub fn setting_up(&self, run: &RunId, only: Option<&NodeId>) -> Option<Reason> {
         let mut all = self.provenance(run)?.setups.iter().filter(|(node, (id, token))| {
-            let lease = || self.item(*id)?.state.lease();
             only.is_none_or(|only| only == *node)
-                && lease().is_some_and(|it| it.token == *token && it.started.is_none())
+                && self.lease_under(*id, *token).is_some_and(|it| it.started.is_none())
         });
         let (node, (work_id, _)) = all.next()?;
         Some(Reason::SettingUp { node: node.clone(), work_id: *work_id, others: all.count() })

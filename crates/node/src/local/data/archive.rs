@@ -134,9 +134,7 @@ impl Data {
     }
 
     async fn stream_from(&self, member: &Member, id: BlobId) -> Option<Content> {
-        let (status, content) =
-            self.call(member, Method::GET, &format!("/data/{id}/content")).await.ok()?;
-        status.is_success().then_some(content)
+        self.call(member, Method::GET, &format!("/data/{id}/content")).await.ok()
     }
 
     async fn open_stored(&self, bucket: &Bucket, id: BlobId) -> Result<Content, DataError> {

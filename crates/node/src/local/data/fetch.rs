@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
-use axum::http::{Method, Request, StatusCode};
+use axum::http::{Method, Request};
 use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_client::chunks;
@@ -31,13 +31,13 @@ use crate::net::peers::{CALL_TIMEOUT, REPLY_BYTES_MAX};
 pub(super) type CallError = Box<dyn std::error::Error + Send + Sync>;
 
 impl Data {
-    /// Sends a request without a body to another node. The body of the reply has no timeout yet.
+    /// Sends a request without a body to another node. The body of a successful reply has no timeout yet.
     pub(super) async fn call(
         &self,
         member: &Member,
         method: Method,
         path: &str,
-    ) -> Result<(StatusCode, Content), CallError> {
+    ) -> Result<Content, CallError> {
         let Ways { peers, relay, .. } = &*self.ways();
         let exchange = async {
             if member.link == Link::Relay {
@@ -51,40 +51,28 @@ impl Data {
             let (peers, longest) = (peers.any_node(), SYNC_WAIT * SYNC_ROUNDS_MAX);
             let reply =
                 peers.send(method, &member.http_address, path, |it| it.timeout(longest)).await?;
-            Ok((reply.status(), reply.bytes_stream().map_err(io::Error::other).boxed()))
+            Ok::<_, CallError>((
+                reply.status(),
+                reply.bytes_stream().map_err(io::Error::other).boxed(),
+            ))
         };
-        timeout(CALL_TIMEOUT, exchange).await?
+        let (status, content) = timeout(CALL_TIMEOUT, exchange).await??;
+        if status.is_success() {
+            return Ok(content);
+        }
+        let problem = serde_json::from_slice::<Problem>(&collect(content).await?);
+        Err(problem.map_or_else(|_| status.to_string(), |it| it.error).into())
     }
 
-    /// The body of a successful call. It may take any time while bytes arrive, since many blocks may share a slow link.
+    /// The body of a successful call.
     pub(super) async fn ask(
         &self,
         member: &Member,
         method: Method,
         path: &str,
     ) -> Result<Bytes, String> {
-        let exchange = async {
-            let ((status, mut pieces), mut body) =
-                (self.call(member, method, path).await?, Vec::<u8>::new());
-            while let Some(piece) = timeout(CALL_TIMEOUT, pieces.try_next()).await?? {
-                // A longer reply is a block. Growing by steps would copy it again and again, into fresh pages.
-                if (1..BLOCK_LENGTH).contains(&body.capacity()) {
-                    body.reserve_exact(BLOCK_LENGTH - body.len());
-                }
-                body.extend_from_slice(&piece);
-                if body.len() > REPLY_BYTES_MAX {
-                    return Err(CallError::from("the reply is too long"));
-                }
-            }
-            Ok((status, body))
-        };
-        let problem = match exchange.await {
-            Ok((status, body)) if status.is_success() => return Ok(body.into()),
-            Ok((status, body)) => serde_json::from_slice::<Problem>(&body)
-                .map_or_else(|_| status.to_string(), |it| it.error),
-            Err(error) => error.to_string(),
-        };
-        Err(format!("{}: {problem}", member.node_id))
+        let exchange = async { collect(self.call(member, method, path).await?).await };
+        exchange.await.map_err(|problem| format!("{}: {problem}", member.node_id))
     }
 
     /// Asks one holder after the other, from `turn` on, until a reply passes the check.
@@ -96,7 +84,7 @@ impl Data {
         check: impl Fn(Bytes) -> Option<T>,
     ) -> Result<T, DataError> {
         let mut problem = "no holder is alive".to_owned();
-        for holder in holders.iter().cycle().skip(turn % holders.len().max(1)).take(holders.len()) {
+        for holder in in_turn(holders, turn) {
             match self.ask(holder, Method::GET, path).await.map(&check) {
                 Ok(Some(checked)) => return Ok(checked),
                 Ok(None) => problem = format!("{} sent wrong bytes", holder.node_id),
@@ -290,6 +278,27 @@ impl Data {
         });
         copy.await.map_err(io::Error::other)?
     }
+}
+
+/// Each holder once, from `turn` on.
+pub(super) fn in_turn(holders: &[Member], turn: usize) -> impl Iterator<Item = &Member> {
+    holders.iter().cycle().skip(turn % holders.len().max(1)).take(holders.len())
+}
+
+/// It may take any time while bytes arrive, since many blocks may share a slow link.
+async fn collect(mut pieces: Content) -> Result<Bytes, CallError> {
+    let mut body = Vec::<u8>::new();
+    while let Some(piece) = timeout(CALL_TIMEOUT, pieces.try_next()).await?? {
+        // A longer reply is a block. Growing by steps would copy it again and again, into fresh pages.
+        if (1..BLOCK_LENGTH).contains(&body.capacity()) {
+            body.reserve_exact(BLOCK_LENGTH - body.len());
+        }
+        body.extend_from_slice(&piece);
+        if body.len() > REPLY_BYTES_MAX {
+            return Err("the reply is too long".into());
+        }
+    }
+    Ok(body.into())
 }
 
 impl From<DataError> for InputError {

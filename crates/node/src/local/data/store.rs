@@ -23,7 +23,7 @@ use ringrift_system::data_dir::{sync_directory, write_durably};
 use ringrift_system::disk;
 use rustix::fs::{Advice, fadvise};
 
-use super::blocks::{BLOCK_BYTES, Blocks, NewBlocks};
+use super::blocks::{BLOCK_BYTES, BLOCK_LENGTH, Blocks, NewBlocks};
 
 /// A write leaves this much free, for the log of the agent.
 const SPARE_BYTES: u64 = 256 << 20;
@@ -241,7 +241,9 @@ impl Partial {
 
     pub(super) fn write(&self, number: u64, block: &[u8]) -> io::Result<()> {
         self.write_at(number * BLOCK_BYTES, block)?;
-        self.start_flush(number, PageCache::Keep);
+        if block.len() == BLOCK_LENGTH {
+            self.start_flush(number, PageCache::Keep);
+        }
         Ok(())
     }
 

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use tokio_util::io::StreamReader;
 
 use super::blocks::{BLOCK_BYTES, Blocks, hasher};
-use super::fetch::CallError;
+use super::fetch::{CallError, in_turn};
 use super::store::{PageCache, Partial};
 use super::{AT_ONCE_MAX, BlobLocks, Data, DataError};
 use crate::net::gossip::Member;
@@ -81,7 +81,7 @@ impl Data {
                 }
             }
             let mut problem = String::new();
-            for holder in holders.iter().cycle().skip(turn % holders.len()).take(holders.len()) {
+            for holder in in_turn(holders, turn) {
                 match self.copy_block(download, number, holder, CALL_TIMEOUT).await? {
                     Ok(()) => return Ok(()),
                     Err(cause) => problem = format!("{}: {cause}", holder.node_id),
@@ -127,8 +127,7 @@ impl Data {
             timeout(patience, self.call(source, Method::GET, &format!("{path}?unchecked=true")))
                 .await;
         let mut content = match reply.unwrap_or_else(|late| Err(late.into())) {
-            Ok((status, content)) if status.is_success() => StreamReader::new(content),
-            Ok((status, _)) => return Ok(Err(status.to_string().into())),
+            Ok(content) => StreamReader::new(content),
             Err(error) => return Ok(Err(error)),
         };
         let (length, percent) = (download.blocks.length(number), self.0.disk_limit);
@@ -185,7 +184,22 @@ impl Data {
             let left = file.metadata()?.len().saturating_sub(start).min(BLOCK_BYTES);
             Ok((file, left))
         });
-        Ok(futures::stream::try_unfold(opened.await?, next_piece).boxed())
+        let data = self.clone();
+        let next = move |(file, left)| data.clone().next_piece(file, left);
+        Ok(futures::stream::try_unfold(opened.await?, next).boxed())
+    }
+
+    async fn next_piece(self, file: File, left: u64) -> io::Result<Option<(Bytes, (File, u64))>> {
+        if left == 0 {
+            return Ok(None);
+        }
+        let _place = self.0.serving.acquire().await;
+        let read = tokio::task::spawn_blocking(move || {
+            let mut piece = piece_for(left);
+            let bytes = rustix::io::read(&file, spare_capacity(&mut piece))? as u64;
+            Ok((bytes > 0).then(|| (piece.into(), (file, left.saturating_sub(bytes)))))
+        });
+        read.await?
     }
 }
 
@@ -203,16 +217,4 @@ async fn fill(
     while piece.len() < piece.capacity() && timeout(patience, content.read_buf(piece)).await?? > 0 {
     }
     Ok(())
-}
-
-async fn next_piece((file, left): (File, u64)) -> io::Result<Option<(Bytes, (File, u64))>> {
-    if left == 0 {
-        return Ok(None);
-    }
-    let read = tokio::task::spawn_blocking(move || {
-        let mut piece = piece_for(left);
-        let bytes = rustix::io::read(&file, spare_capacity(&mut piece))? as u64;
-        Ok((bytes > 0).then(|| (piece.into(), (file, left.saturating_sub(bytes)))))
-    });
-    read.await?
 }
