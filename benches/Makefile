@@ -1,7 +1,7 @@
 # The root's Makefile includes this file. Run its targets from there.
 
 ##@ Benchmarks
-.PHONY: bench bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages kills bench-docs
+.PHONY: bench bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages kills bench-docs drivers
 
 bench: bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages kills ## all seven benchmarks
 
@@ -12,9 +12,8 @@ bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part,
 	@RINGRIFT_PEERS_DIR=$$(benches/queue/build-peers) $(RELEASE)/ringrift-bench $(BENCH)
 	@$(if $(BENCH),,$(RELEASE)/ringrift-bench --docs docs)
 
-bench-tasks: wheel ## programs, functions and transfers beside HyperQueue, Ray, GNU parallel and the last release, then their page
+bench-tasks: wheel drivers ## programs, functions and transfers beside HyperQueue, Ray, GNU parallel and the last release, then their page
 	@tests/scripts/packages python3-venv parallel
-	packaging/build-static $(MACHINE) --example programs -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-worker
 	@tests/scripts/programs/run $(TARGET)/wheel benches/peers.py docs/benchmarks/tasks.md $(STATIC)/examples/programs
 
 bench-games: wheel ## one-second games of Stockfish through three agents, beside the game runner alone and FASTCHESS=PATH, then their page
@@ -26,9 +25,8 @@ bench-training: wheel debug ## the delays of a Training, the errors of its gate,
 	packaging/build-static $(MACHINE) --bins -p hexzero
 	@tests/scripts/programs/run $(TARGET)/wheel benches/training.py docs/benchmarks/training.md $(DEBUG)/demo $(abspath $(STATIC))
 
-bench-fleet: wheel ## up to 2,000 simulated workers under faults, 400 real agents in overload, 100 in a burst and beside HyperQueue, then their page
+bench-fleet: wheel drivers ## up to 2,000 simulated workers under faults, 400 real agents in overload, 100 in a burst and beside HyperQueue, then their page
 	@tests/scripts/packages python3-venv
-	packaging/build-static $(MACHINE) --example fleet -p ringrift-agent -p ringrift-cli -p ringrift-match
 	@tests/scripts/programs/run $(TARGET)/wheel benches/fleet.py docs/benchmarks/fleet.md $(STATIC)/examples/fleet
 
 bench-pages: test-wheel ## the time and the size of large pages, and the cost of 200 open ones, then their page
@@ -41,3 +39,6 @@ kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes,
 bench-docs: ## docs/benchmarks.md and its plots, from the figures of the last bench
 	cargo build --release -p ringrift-bench
 	@$(RELEASE)/ringrift-bench --docs docs
+
+drivers:
+	packaging/build-static $(MACHINE) --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-drivers

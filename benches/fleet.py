@@ -38,7 +38,7 @@ def of_sizes(measure: Measure, sizes: list[int], kind: str = "workers") -> dict[
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("page", type=Path)
-    parser.add_argument("driver", type=Path, help="the example `fleet` of ringrift-agent")
+    parser.add_argument("driver", type=Path, help="the program `fleet` of benches/drivers")
     parser.add_argument("--workers", type=int, nargs="*", default=[20, 200, 1000, 2000], help="simulated workers")
     parser.add_argument("--reserving", type=int, nargs="*", default=[1000], help="such workers with spare slots")
     parser.add_argument("--burst", type=int, nargs="*", default=[100], help="real agents, idle and then filled")

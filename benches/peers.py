@@ -171,7 +171,7 @@ def of_shell(figures: Figures, _folder: Path) -> None:
 
 
 def of_node(figures: Figures, example: str) -> None:
-    """The time on a node alone, by `crates/worker/examples/programs.rs`."""
+    """The time on a node alone, by `drivers/src/bin/programs.rs`."""
     with tempfile.TemporaryDirectory(prefix="bench") as folder:
         clock = f"{folder}/now"
         subprocess.run(["cc", "-static", "-O2", "-o", clock, Path(__file__).with_name("now.c")], check=True)

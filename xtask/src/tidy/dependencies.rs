@@ -144,6 +144,7 @@ const FREE: &[&str] = &[
     "ringrift-bench",
     "ringrift-chaos",
     "ringrift-demo",
+    "ringrift-drivers",
     "ringrift-features",
     "ringrift-harness",
     "ringrift-model",
