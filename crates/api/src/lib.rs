@@ -42,6 +42,7 @@ use tokio::sync::{Mutex, Semaphore};
 use tower_http::catch_panic::CatchPanicLayer;
 
 pub use crate::compat::claims::renew_legacy_claims;
+use crate::middleware::shallow::shallow;
 use crate::middleware::{auth, forward, observe, reply};
 use crate::pages::login;
 use crate::stream::Streams;
@@ -171,13 +172,13 @@ pub fn service(app: &AppState) -> Router {
     let _ = app.port.openapi.set(LazyLock::new(complete));
     let pages = routes::pages(app, router.clone().with_state(app.clone()));
     router
-        .route_layer(from_fn(pages::instead))
+        .route_layer(shallow(from_fn(pages::instead)))
         .merge(pages)
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
         .layer(CatchPanicLayer::custom(reply::of_panic))
-        .layer(from_fn_with_state(app.clone(), auth::check_host))
-        .layer(from_fn_with_state(app.clone(), observe::request))
+        .layer(shallow(from_fn_with_state(app.clone(), auth::check_host)))
+        .layer(shallow(from_fn_with_state(app.clone(), observe::request)))
         .with_state(app.clone())
 }
 

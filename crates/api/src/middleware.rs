@@ -5,4 +5,5 @@ pub(crate) mod body;
 pub(crate) mod forward;
 pub(crate) mod observe;
 pub(crate) mod reply;
+pub(crate) mod shallow;
 pub(crate) mod shares;

@@ -16,6 +16,7 @@ use crate::AppState;
 use crate::compat::{
     self, abtests, election, evaluations, gauntlet, jobs, layer, loop_views, nodes, tournament,
 };
+use crate::middleware::shallow::shallow;
 use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
@@ -47,7 +48,7 @@ impl RouteTable {
     }
 
     fn leader(&self, methods: Methods) -> Methods {
-        let forward = from_fn_with_state(self.app.clone(), forward::to_leader);
+        let forward = shallow(from_fn_with_state(self.app.clone(), forward::to_leader));
         self.local(self.confine(methods).map(|it| it.route_layer(forward)))
     }
 
@@ -58,7 +59,7 @@ impl RouteTable {
 
     /// As `leader`, for a path whose legacy callers wait for their games.
     fn evaluation(&self, methods: Methods) -> Methods {
-        let forward = from_fn_with_state(self.app.clone(), forward::to_leader);
+        let forward = shallow(from_fn_with_state(self.app.clone(), forward::to_leader));
         let wait = from_fn_with_state(self.app.clone(), evaluations::until_played);
         let confined = self.confine(self.legacy(methods));
         self.local(confined.map(|it| it.route_layer(forward).route_layer(wait)))
@@ -78,7 +79,8 @@ impl RouteTable {
         if paths.paths.iter().all(|(path, item)| is_open(path, item)) {
             return methods;
         }
-        methods.map(|it| it.route_layer(from_fn_with_state(self.app.clone(), auth::demand)))
+        methods
+            .map(|it| it.route_layer(shallow(from_fn_with_state(self.app.clone(), auth::demand))))
     }
 }
 

@@ -120,7 +120,6 @@ async fn lead_to_answer(
     body: Bytes,
     next: Next,
 ) -> Result<Response, Failure> {
-    let repeat = routes::rules(parts.method.as_str(), parts.uri.path()).repeat;
     let is_in_session = parts.headers.contains_key(SESSION_HEADER);
     let mut since = app.requests.clock.monotonic();
     let hops = hops(&parts.headers);
@@ -149,6 +148,7 @@ async fn lead_to_answer(
                 obstacle = format!("the request passed through {hops} agents");
             }
             Whereabouts::There(address) => {
+                let repeat = routes::rules(parts.method.as_str(), parts.uri.path()).repeat;
                 // A request that waits there waits here too.
                 let waits = observe::asks_to_wait(&parts, &body);
                 let _place = waits.then(|| app.requests.place_to_wait()).transpose()?;
