@@ -40,6 +40,7 @@ use self::failure::Failure;
 use self::lock::LockWaits;
 use self::session::SessionSlot;
 use crate::net::gossip::Gossip;
+use crate::net::peers::Peers;
 use crate::requests::metrics::Metrics;
 
 /// Carries requests out on this agent.
@@ -227,8 +228,12 @@ impl Requests {
     }
 
     /// The HTTP address of a random living replica, else of the agent that takes the requests of this one.
-    pub(crate) fn any_replica(&self) -> Option<String> {
+    /// Those with an open connection are preferred.
+    pub(crate) fn any_replica(&self, peers: &Peers) -> Option<String> {
         let mut alive = self.replicas_alive();
+        let connected =
+            Vec::from_iter(alive.extract_if(.., |it| peers.is_connected(&it.http_address)));
+        let mut alive = if connected.is_empty() { alive } else { connected };
         let at = usize::try_from(getrandom::u32().ok()?).ok()?.checked_rem(alive.len());
         at.map(|at| alive.swap_remove(at).http_address).or_else(|| self.upstream.clone())
     }

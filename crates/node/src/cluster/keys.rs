@@ -99,9 +99,9 @@ async fn follow_replicas(
             known.iter().cloned().chain(replicas.map(|it| it.http_address)).collect();
         let in_turn = turn.checked_rem(all.len()).and_then(|at| all.get(at)).cloned();
         let address = if has_failed {
-            in_turn.or(requests.any_replica())
+            in_turn.or(requests.any_replica(peers))
         } else {
-            requests.any_replica().or(in_turn)
+            requests.any_replica(peers).or(in_turn)
         };
         let Some(address) = address else { break };
         let asked = requests.clock.monotonic();

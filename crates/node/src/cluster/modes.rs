@@ -69,7 +69,7 @@ async fn follow_replicas(requests: &Requests, peers: &Peers) {
     let suspects_replica = || !requests.gossip.replicas(State::Suspected).is_empty();
     loop {
         let asked = requests.clock.monotonic();
-        let told = match requests.any_replica() {
+        let told = match requests.any_replica(peers) {
             Some(address) => ask(peers, &address).await,
             None => None,
         };

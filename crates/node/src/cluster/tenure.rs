@@ -27,7 +27,7 @@ use crate::settings::config::Config;
 /// Time between two reports, and the timeout of one. A new leader waits ten seconds for them.
 const REPORT_INTERVAL: Duration = Duration::from_secs(3);
 /// Clients report less often for each so many members, to spare the leader.
-const MEMBERS_PER_INTERVAL: usize = 100;
+const MEMBERS_PER_INTERVAL: usize = 25;
 /// A client learns of `drain --leave` within so many intervals.
 const INTERVALS_MAX: u32 = 10;
 /// Time between two steps of leaving. A provider's notice may be half a minute.

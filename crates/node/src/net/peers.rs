@@ -101,20 +101,34 @@ impl Peers {
         address: &str,
         path: &str,
     ) -> Result<Option<T>, Revoked> {
-        let reply = match self.send(Method::GET, address, path, |it| it.timeout(ASK_TIMEOUT)).await
-        {
+        let reply = match self.get_soon(address, path).await {
             Ok(reply) => reply,
             // The other agent has proved itself by then. Anybody could send an alert during the handshake.
             Err(Lost::Unanswered(cause)) if cause.ends_with(REVOKED_ALERT) => return Err(Revoked),
             Err(_) => return Ok(None),
         };
         let is_success = reply.status().is_success();
-        let body = collect_reply(reply).await.unwrap_or_default();
+        let body = reply.into_body();
         if is_success {
             return Ok(serde_json::from_slice(&body).ok());
         }
         let field = serde_json::from_slice::<Problem>(&body).ok().and_then(|it| it.field);
         if field.as_deref() == Some(REVOKED_FIELD) { Err(Revoked) } else { Ok(None) }
+    }
+
+    async fn get_soon(&self, address: &str, path: &str) -> Result<WholeReply, Lost> {
+        if self.is_connected(address) {
+            let shared = self.forward(Method::GET, address, path, HeaderMap::new(), Bytes::new());
+            let reply = tokio::time::timeout(ASK_TIMEOUT, shared).await;
+            return reply.map_err(|elapsed| Lost::Unanswered(elapsed.to_string()))?;
+        }
+        whole_reply(self.send(Method::GET, address, path, |it| it.timeout(ASK_TIMEOUT)).await?)
+            .await
+    }
+
+    /// Whether a question to this address needs no handshake.
+    pub(crate) fn is_connected(&self, address: &str) -> bool {
+        self.shared.is_open(address)
     }
 
     /// Calls with the certificate that comes from the authenticator's secret.

@@ -60,6 +60,13 @@ impl SharedConnections {
         Self { trust, connect_timeout, connections: Mutex::default() }
     }
 
+    pub(super) fn is_open(&self, address: &str) -> bool {
+        let connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        connections.get(address).is_some_and(|it| {
+            matches!(&*it.state.borrow(), ConnectionState::Open(sender) if !sender.is_closed())
+        })
+    }
+
     /// The connection to an address, which is begun if there is none.
     pub(super) fn to(&self, address: &str) -> watch::Receiver<ConnectionState> {
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
