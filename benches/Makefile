@@ -14,7 +14,7 @@ bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part,
 
 bench-tasks: wheel drivers ## programs, functions and transfers beside HyperQueue, Ray, GNU parallel and the last release, then their page
 	@tests/scripts/packages python3-venv parallel
-	@tests/scripts/programs/run $(TARGET)/wheel benches/peers.py docs/benchmarks/tasks.md $(STATIC)/examples/programs
+	@tests/scripts/programs/run $(TARGET)/wheel benches/peers.py docs/benchmarks/tasks.md $(STATIC)/programs
 
 bench-games: wheel ## one-second games of Stockfish through three agents, beside the game runner alone and FASTCHESS=PATH, then their page
 	@tests/scripts/packages python3-venv stockfish
@@ -27,7 +27,7 @@ bench-training: wheel debug ## the delays of a Training, the errors of its gate,
 
 bench-fleet: wheel drivers ## up to 2,000 simulated workers under faults, 400 real agents in overload, 100 in a burst and beside HyperQueue, then their page
 	@tests/scripts/packages python3-venv
-	@tests/scripts/programs/run $(TARGET)/wheel benches/fleet.py docs/benchmarks/fleet.md $(STATIC)/examples/fleet
+	@tests/scripts/programs/run $(TARGET)/wheel benches/fleet.py docs/benchmarks/fleet.md $(STATIC)/fleet
 
 bench-pages: test-wheel ## the time and the size of large pages, and the cost of 200 open ones, then their page
 	@tests/scripts/programs/run $(TARGET)/test-wheel benches/pages.py docs/benchmarks/pages.md
