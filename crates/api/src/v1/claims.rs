@@ -85,11 +85,15 @@ pub(crate) async fn heartbeat(
         lease: convert::span("lease_seconds", lease_seconds)?,
     };
     let (replica, mut commands) = (requests.replica()?, vec![command]);
-    for &(work_id, token) in held.iter().take(started.min(limits::BATCH_ITEMS_MAX - 1)) {
-        // The start of a lost claim would free what its process still uses, or be beyond the caller's rights.
-        if replica.read(|it| it.lease_under(work_id, token).is_some_and(|it| it.node == node)) {
-            commands.push(Command::Start { work_id, token });
-        }
+    if started > 0 {
+        replica.read(|machine| {
+            for &(work_id, token) in held.iter().take(started.min(limits::BATCH_ITEMS_MAX - 1)) {
+                // The start of a lost claim would free what its process still uses, or be beyond the caller's rights.
+                if machine.lease_under(work_id, token).is_some_and(|it| it.node == node) {
+                    commands.push(Command::Start { work_id, token });
+                }
+            }
+        });
     }
     let mut replies = requests.commit_each(commands).await?.into_iter();
     let reply = replies.next().ok_or_else(|| Failure::internal("a heartbeat got no reply"))?;

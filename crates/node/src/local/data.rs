@@ -136,7 +136,7 @@ struct DataState {
     disk_limit: u8,
     /// Mebibytes a second, and the time at which the next block may be fetched.
     pace: Option<(NonZeroU32, Mutex<Duration>)>,
-    serving: Semaphore,
+    serving: Arc<Semaphore>,
     fetching: Semaphore,
     syncs: Arc<Semaphore>,
     reports: Arc<Semaphore>,
@@ -211,7 +211,7 @@ impl Data {
             disk_limit,
             bucket: config.store.bucket.clone(),
             pace: config.data_rate.map(|rate| (rate, Mutex::default())),
-            serving: Semaphore::new(BLOCKS_AT_ONCE_MAX),
+            serving: Arc::new(Semaphore::new(BLOCKS_AT_ONCE_MAX)),
             fetching: Semaphore::new(BLOCKS_AT_ONCE_MAX),
             syncs: Arc::new(Semaphore::new(SYNCS_MAX)),
             reports: Arc::new(Semaphore::new(REPORTS_MAX)),

@@ -193,8 +193,10 @@ impl Data {
         if left == 0 {
             return Ok(None);
         }
-        let _place = self.0.serving.acquire().await;
+        let place = Arc::clone(&self.0.serving).acquire_owned().await;
         let read = tokio::task::spawn_blocking(move || {
+            // Held here, since a stalled receiver stops polling this future.
+            let _place = place;
             let mut piece = piece_for(left);
             let bytes = rustix::io::read(&file, spare_capacity(&mut piece))? as u64;
             Ok((bytes > 0).then(|| (piece.into(), (file, left.saturating_sub(bytes)))))
