@@ -33,6 +33,7 @@ pub(crate) mod reuse;
 mod successor;
 mod supervisor;
 mod trash;
+mod tree;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -406,7 +407,7 @@ async fn end(
     if !is_gone {
         // Not the arguments: they may hold secrets.
         let log = attempt.log.display();
-        tracing::error!(%log, "a killed attempt still exists; it hangs in the kernel");
+        tracing::error!(%log, "a killed attempt still exists; it hangs in the kernel, or the machine is overloaded");
     }
     child.end_checkpoint(attempt, is_evicted);
     let (ending, captured, _inherited) = child.finish(attempt).await;

@@ -12,7 +12,7 @@ use ringrift_embedded::Embedded;
 use ringrift_supervisor::{Inbox, Order, Report, Successor, pack};
 use ringrift_system::clock::since_boot;
 use ringrift_wire::warm::TrainingPart;
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::process::Child;
@@ -20,6 +20,7 @@ use tokio::process::Child;
 use super::checkpoint::{CheckpointDir, CheckpointRoot};
 use super::idle::IdlePrograms;
 use super::pod_memory::{MemoryLevel, PodMemory};
+use super::tree::groups_in_session;
 use super::{Attempt, DISCONNECTED_MAX, Interruption, KILL_WAIT_MAX};
 
 /// Idle residents end when less than this part of the memory is free.
@@ -319,44 +320,24 @@ impl Supervisor {
 
     /// Kills this process and its programs, without waiting. For a supervisor that died or hangs.
     pub(super) fn kill(mut self) {
-        let session = self.pid().and_then(|id| i32::try_from(id).ok());
-        // First the supervisor, so that it starts no further program.
-        if let Some(process) = &mut self.process {
-            let _gone = process.start_kill();
+        // Stopped, it starts no further program, and keeps its descendants.
+        if let Some(pid) = self.pid().and_then(|id| Pid::from_raw(id.try_into().ok()?)) {
+            let _gone = kill_process(pid, Signal::STOP);
         }
         // The reported group serves only if an earlier agent started the supervisor: a program runs before its report, and
         // its number may belong to others after its end.
-        for group in session.map_or_else(|| Vec::from_iter(self.group), groups_in_session) {
+        for group in self.pid().map_or_else(|| Vec::from_iter(self.group), groups_in_session) {
             let _gone = kill_process_group(group, Signal::KILL);
         }
+        if let Some(process) = &mut self.process {
+            let _gone = process.start_kill();
+        }
     }
-}
-
-/// The process groups of a session. The kernel does not give its number to others while it has a process.
-fn groups_in_session(session: i32) -> Vec<Pid> {
-    let group_of = |entry: std::fs::DirEntry| {
-        let (group, its_session) = group_and_session(&entry.path())?;
-        Pid::from_raw(group).filter(|_| its_session == session)
-    };
-    std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(group_of).collect()
-}
-
-/// Reads a process's directory in `/proc`. A group or session that began outside this PID namespace is 0, which
-/// rustix's `getsid` cannot return.
-fn group_and_session(process: &Path) -> Option<(i32, i32)> {
-    let stat = std::fs::read(process.join("stat")).ok()?;
-    // The name of a program may hold any bytes. After it come its state, its parent, its group and its session.
-    let stat = String::from_utf8_lossy(&stat);
-    let mut numbers = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(2);
-    let mut next = || numbers.next()?.parse().ok();
-    Some((next()?, next()?))
 }
 
 #[cfg(test)]
 mod tests {
     use std::os::unix::process::ExitStatusExt as _;
-
-    use rustix::process::kill_process;
 
     use super::*;
 

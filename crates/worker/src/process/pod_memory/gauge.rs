@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::process::tree::family;
+
 /// The directory, the limit and the count of kills in a container's cgroup, for versions 2 and 1.
 const LAYOUTS: [[&str; 3]; 2] = [
     ["", "memory.max", "memory.events"],
@@ -10,8 +12,6 @@ const LAYOUTS: [[&str; 3]; 2] = [
 ];
 /// Fields of `memory.stat`. They include shared memory, and exclude cached files and lazily freed pages.
 const UNRECLAIMABLE: [&str; 4] = ["active_anon", "inactive_anon", "unevictable", "pagetables"];
-/// A supervisor kills a task with more processes.
-const PROCESSES_MAX: usize = 4_096;
 
 /// The source of the figures.
 #[derive(Debug)]
@@ -84,17 +84,7 @@ pub(super) fn resident(top: u32) -> u64 {
 }
 
 fn of_tree(top: u32, file: &str, fields: &[&str]) -> u64 {
-    let (mut waiting, mut kibibytes) = (vec![top.to_string()], 0);
-    for _ in 0..PROCESSES_MAX {
-        let Some(process) = waiting.pop().map(|pid| Path::new("/proc").join(pid)) else { break };
-        kibibytes += sum(&process.join(file), fields);
-        for thread in fs::read_dir(process.join("task")).into_iter().flatten().flatten() {
-            waiting.extend(
-                text(&thread.path().join("children")).split_whitespace().map(str::to_owned),
-            );
-        }
-    }
-    kibibytes << 10
+    family(top).iter().map(|process| sum(&process.join(file), fields)).sum::<u64>() << 10
 }
 
 /// Adds up the lines of a file that begin with one of these names.

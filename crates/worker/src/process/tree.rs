@@ -1,0 +1,95 @@
+//! Finds the processes of a task, as their directories in `/proc`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use rustix::process::Pid;
+
+/// A supervisor kills a task with more processes.
+const PROCESSES_MAX: usize = 4_096;
+
+/// A process and its descendants, up to the limit. Some kernels list no descendants.
+pub(super) fn family(top: u32) -> Vec<PathBuf> {
+    let (mut waiting, mut found) = (vec![top.to_string()], Vec::new());
+    while let Some(pid) = waiting.pop().filter(|_| found.len() < PROCESSES_MAX) {
+        let process = Path::new("/proc").join(pid);
+        for thread in fs::read_dir(process.join("task")).into_iter().flatten().flatten() {
+            let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
+            waiting.extend(children.split_whitespace().map(str::to_owned));
+        }
+        found.push(process);
+    }
+    found
+}
+
+/// The process groups in the session of a supervisor. The kernel does not give its number to others while it has a process.
+pub(super) fn groups_in_session(supervisor: u32) -> Vec<Pid> {
+    let group_of = |process: PathBuf| {
+        let stat = Stat::of(&process).filter(|it| it.session == supervisor)?;
+        Pid::from_raw(stat.group)
+    };
+    candidates(supervisor).into_iter().filter_map(group_of).collect()
+}
+
+/// A living supervisor adopts the orphans of its session. Overload makes many supervisors late, and a search of the whole
+/// machine for each would keep it overloaded.
+fn candidates(supervisor: u32) -> Vec<PathBuf> {
+    let found = family(supervisor);
+    let is_complete = found.len() < PROCESSES_MAX
+        && Path::new("/proc/thread-self/children").exists()
+        // A process that ends or forks meanwhile can hide others.
+        && family(supervisor) == found
+        && found.first().and_then(|it| Stat::of(it)).is_some_and(|it| it.is_alive);
+    if is_complete {
+        return found;
+    }
+    fs::read_dir("/proc").into_iter().flatten().flatten().map(|it| it.path()).collect()
+}
+
+/// A group or session that began outside this PID namespace is 0, which rustix's `getsid` cannot return.
+struct Stat {
+    is_alive: bool,
+    group: i32,
+    session: u32,
+}
+
+impl Stat {
+    fn of(process: &Path) -> Option<Self> {
+        let stat = fs::read(process.join("stat")).ok()?;
+        // The name of a program may hold any bytes. After it come its state, its parent, its group and its session.
+        let stat = String::from_utf8_lossy(&stat);
+        let mut fields = stat.rsplit_once(')')?.1.split_ascii_whitespace();
+        Some(Self {
+            is_alive: !matches!(fields.next()?, "Z" | "X"),
+            group: fields.nth(1)?.parse().ok()?,
+            session: fields.next()?.parse().ok()?,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read as _;
+    use std::process::{Command, Stdio};
+
+    use super::*;
+
+    #[test]
+    fn the_machine_is_searched_only_for_the_orphans_of_a_dead_supervisor() {
+        let mut supervisor = Command::new("setsid")
+            .args(["bash", "-c", "set -m; cat & echo; wait"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let (pid, _keeps_cat_alive) = (supervisor.id(), supervisor.stdin.take());
+        supervisor.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        assert_eq!(candidates(pid).len(), 2);
+        let groups = groups_in_session(pid);
+        assert_eq!(groups.len(), 2);
+
+        supervisor.kill().unwrap();
+        supervisor.wait().unwrap();
+        assert_eq!(groups_in_session(pid), groups[1..]);
+    }
+}
