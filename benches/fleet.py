@@ -49,10 +49,11 @@ def main() -> None:
     page = PAGE.format(cpus=os.cpu_count(), model=model[1] if model else os.uname().machine)
     simulated = partial(fleet_workers.measure, driver=args.driver)
     reserving = of_sizes(partial(simulated, reserves=True), args.reserving, "reserving")
+    slow = of_sizes(partial(fleet_agents.overload, niceness=fleet_agents.SLOW_NICENESS), args.agents, "slow workers")
     for text, measurements in [
         (fleet_workers.METHOD, of_sizes(simulated, args.workers) | reserving),
         (fleet_agents.BURST_METHOD, of_sizes(fleet_agents.burst, args.burst)),
-        (fleet_agents.OVERLOAD_METHOD, of_sizes(fleet_agents.overload, args.agents)),
+        (fleet_agents.OVERLOAD_METHOD, of_sizes(fleet_agents.overload, args.agents) | slow),
         (fleet_agents.PEER_METHOD, of_sizes(fleet_agents.beside_hyperqueue, args.peers)),
     ]:
         columns = {}

@@ -19,6 +19,7 @@ SETTLE_SECONDS = 5
 # Two leases.
 ONSET_SECONDS = 60
 RUN_SECONDS_MAX = 900
+SLOW_NICENESS = 19
 IDLE_SECONDS = 60
 PEER_SLOTS = 2
 PEER_WAVES = 15
@@ -34,7 +35,8 @@ OVERLOAD_METHOD = f"""## Overload
 
 Real agents with SWIM and {OVERLOAD_SLOTS} slots each run {WAVES} waves of `sleep {TASK_SECONDS}`, which saturates \
 the machine. Ideally that takes {WAVES * TASK_SECONDS} s. `ringrift status` is run every two seconds. The voters \
-get no larger share of the CPUs than any worker. The first {ONSET_SECONDS} s are the onset, and the run is followed \
+get no larger share of the CPUs than any worker, except that slow workers run under `nice -n {SLOW_NICENESS}`. \
+The first {ONSET_SECONDS} s are the onset, and the run is followed \
 to its end, for at most {RUN_SECONDS_MAX} s.
 """
 PEER_METHOD = f"""## Beside HyperQueue
@@ -45,11 +47,11 @@ the last end. RingRift's workers are whole agents. Those of HyperQueue's Python 
 
 
 @contextlib.contextmanager
-def cluster(home: Path, size: int, slots: int) -> Iterator[Agents]:
+def cluster(home: Path, size: int, slots: int, niceness: int = 0) -> Iterator[Agents]:
     clients: list[subprocess.Popen[bytes]] = []
     with Agents(home, slots=0) as voters, (home / "clients.log").open("ab") as log:
-        command = [str(voters.program), "--client", f"--join={','.join(voters.addresses)}", f"--slots={slots}"]
-        command += ["--listen=127.0.0.1:0", "--swim-port=0", "--disk-limit=100", "--log=warn"]
+        command = ["nice", f"-n{niceness}", str(voters.program), "--client", f"--join={','.join(voters.addresses)}"]
+        command += [f"--slots={slots}", "--listen=127.0.0.1:0", "--swim-port=0", "--disk-limit=100", "--log=warn"]
         try:
             while len(clients) < size:
                 for number in range(len(clients), min(len(clients) + GROUP, size)):
@@ -140,9 +142,9 @@ def burst(home: Path, size: int) -> dict[str, str]:
     }
 
 
-def overload(home: Path, size: int) -> dict[str, str]:
+def overload(home: Path, size: int, niceness: int = 0) -> dict[str, str]:
     count = size * OVERLOAD_SLOTS * WAVES
-    with cluster(home, size, OVERLOAD_SLOTS) as voters:
+    with cluster(home, size, OVERLOAD_SLOTS, niceness) as voters:
         time.sleep(2 * SETTLE_SECONDS)
         begin, idle = time.monotonic(), idle_seconds()
         time.sleep(SETTLE_SECONDS)

@@ -21,6 +21,7 @@ from typing import Any, Callable, Dict, List, Optional, Tuple
 
 import transfers
 from nodes import NODES, SLOTS, Agents, processor_seconds, stolen_seconds, wait_for
+from offline import evaluate_offline, keep_ray_local
 
 TURNS = 5
 PROGRAMS = 4_000
@@ -139,8 +140,12 @@ def of_hyperqueue(figures: Figures, folder: Path) -> None:
         figures.setdefault(("calls", "HyperQueue"), []).append(calls)
 
 
-def of_ray(figures: Figures, folder: Path) -> None:
-    transfers.keep_ray_local(folder)
+def of_ray(figures: Figures, _folder: Path) -> None:
+    figures.update(evaluate_offline("peers", "alone(on_ray)"))
+
+
+def on_ray(figures: Figures, folder: Path) -> None:
+    keep_ray_local(folder)
     import ray
 
     ray.init(num_cpus=NODES * SLOTS, include_dashboard=False, log_to_driver=False, _temp_dir=str(folder))

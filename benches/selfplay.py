@@ -7,10 +7,8 @@ from __future__ import annotations
 
 import argparse
 import multiprocessing
-import os
 import shutil
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -21,7 +19,7 @@ from typing import Any, Callable
 import numpy as np
 import torch
 from nodes import NODES, SLOTS, Agents, wait_for
-from transfers import keep_ray_local
+from offline import evaluate_offline, keep_ray_local
 
 HERE = Path(__file__).resolve().parent
 EXAMPLE = HERE.parent / "examples/openspiel"
@@ -78,13 +76,7 @@ def of_multiprocessing(generations: int, games: int) -> tuple[float, int]:
 
 
 def of_ray(generations: int, games: int) -> tuple[float, int]:
-    """Ray runs in a network namespace with only a loopback interface, since its ports have no authentication."""
-    code = f"import selfplay; print(*selfplay.on_ray_actors({generations}, {games}))"
-    command = ["unshare", "--net", *(["--map-root-user"] if os.geteuid() else [])]
-    command += ["sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-c", code]
-    env = {**os.environ, "PYTHONPATH": f"{HERE}:{os.environ['PYTHONPATH']}"}
-    seconds, positions = subprocess.check_output(command, env=env, text=True, timeout=WAIT_SECONDS).split()[-2:]
-    return float(seconds), int(positions)
+    return evaluate_offline("selfplay", f"on_ray_actors({generations}, {games})")
 
 
 class Player:

@@ -22,6 +22,7 @@ from typing import Any, Callable
 from unittest import mock
 
 from nodes import NODES, SLOTS, Agents, processor_seconds
+from offline import evaluate_offline, keep_ray_local
 
 import ringrift
 
@@ -164,12 +165,6 @@ def time_release(scale: float) -> Seconds:
         return alone(functools.partial(of_release, programs), scale)
 
 
-def keep_ray_local(home: Path) -> None:
-    """Call this before importing Ray. Without the file it queries cloud metadata, even if usage statistics are off."""
-    (home / "ray_bootstrap_config.yaml").write_text("{}")
-    os.environ.update(HOME=str(home), RAY_USAGE_STATS_ENABLED="0", RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER="0")
-
-
 def of_ray(directory: Path, scale: float) -> Seconds:
     keep_ray_local(directory)
     os.environ["RAY_TMPDIR"] = str(directory)
@@ -251,7 +246,10 @@ def row(title: str, ours: list[float], name: str, theirs: list[float], aim: str)
 
 def section(turns: int, scale: float = 1.0) -> str:
     """Measures the systems in turns, and returns Markdown."""
-    rounds = [[alone(measure, scale) for measure in (of_ringrift, of_ray, of_blob)] for _ in range(turns)]
+    rounds = [
+        [alone(of_ringrift, scale), evaluate_offline("transfers", f"alone(of_ray, {scale})"), alone(of_blob, scale)]
+        for _ in range(turns)
+    ]
     ours, rays, blobs = ({key: [turn[key] for turn in system] for key in system[0]} for system in zip(*rounds))
     released = [time_release(scale) for _ in range(min(turns, RELEASE_ROUNDS))]
 

@@ -113,6 +113,12 @@ fn slow_members_stay_and_blame_no_others() {
 }
 
 #[test]
+fn three_fast_members_blame_none_of_many_slow_ones() {
+    let figures = simulate(SwimArgs { slow: 0.97, kills: 0, ..HUNDRED }).unwrap();
+    assert_eq!((figures.false_down_slow, figures.false_down_healthy), (0, 0), "{figures:?}");
+}
+
+#[test]
 fn an_overloaded_cluster_makes_few_calls_and_is_quick_again_afterwards() {
     let mut network = Network::of(1, &[Mode::Swim; 40]);
     network.nodes.values_mut().for_each(|node| node.slowness = Duration::from_millis(400));
