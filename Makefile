@@ -17,6 +17,8 @@ FORMAT = cargo fmt --all -- --config group_imports=StdExternalCrate
 DEMO_BUILD = cargo build --profile demo --no-default-features --features ringrift-embedded/without-gpu-probe \
 	-p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-demo -p ringrift-embedded -p hexzero \
 	--bin ringrift-agent --bin ringrift --bin ringrift-match
+# With the installed programs in the selection, other packages share their optimised dependencies.
+STATIC_BUILD = packaging/build-static $(MACHINE) -p ringrift-agent -p ringrift-cli -p ringrift-match
 # The tests on Kubernetes measure the static programs. They need no optimised build of their own.
 LONG_TESTS = RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) tests/scripts/cargo-tool cargo-nextest nextest run -p ringrift-product --no-capture
 
@@ -66,7 +68,7 @@ site: ## the documents as a site, in target/site
 	@packaging/site $(TARGET)/site
 
 ##@ Longer checks
-.PHONY: verify test-full sim chaos jax spot soak gossip slurm systemd browser receivers installs empty-root
+.PHONY: verify test-full sim chaos jax spot soak gossip slurm systemd browser receivers releases installs empty-root
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
 	@tests/scripts/all verify
@@ -75,15 +77,16 @@ test-full: ## test, then the slow ones: Kubernetes, network namespaces, the brow
 	@tests/scripts/all full $(STAGES)
 
 sim: ## the core, consensus under it, and blobs with their backups, in seeded worlds; SEEDS=200
-	cargo run --release -p ringrift-sim -- queue --seeds 0..$(SEEDS)
-	cargo run --release -p ringrift-sim -- data --seeds 0..$(SEEDS)
+	$(STATIC_BUILD) -p ringrift-sim --bin ringrift-sim
+	$(STATIC)/ringrift-sim queue --seeds 0..$(SEEDS)
+	$(STATIC)/ringrift-sim data --seeds 0..$(SEEDS)
 
 chaos: ## real agents under faults and load, ten minutes each with three and five, then switches of the modes and losses of voters; CHAOS="--minutes 1 --agents 3 --seed 7"
 	@tests/scripts/packages util-linux mount e2fsprogs iproute2 nftables
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-chaos
-	@$(RELEASE)/ringrift-chaos $(CHAOS)
-	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
-	@$(if $(CHAOS),,$(RELEASE)/ringrift-chaos --agents 7 --voters 3 --minutes 5 --turnover 8)
+	$(STATIC_BUILD) -p ringrift-chaos --bins
+	@$(STATIC)/ringrift-chaos $(CHAOS)
+	@$(if $(CHAOS),,$(STATIC)/ringrift-chaos --agents 3 --minutes 5 --rate 10000 --switches 10)
+	@$(if $(CHAOS),,$(STATIC)/ringrift-chaos --agents 7 --voters 3 --minutes 5 --turnover 8)
 
 jax: test-wheel ## three generations of examples/pgx, AlphaZero in JAX, on three agents
 	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/demo_jax.py
@@ -115,6 +118,10 @@ browser: test-wheel ## each page in Chromium, with axe-core; writes docs/pages/*
 receivers: test-wheel ## notifications over TLS, their signatures, and the alarm of a cluster without a majority
 	@tests/scripts/packages openssl
 	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/receivers.py
+
+releases: wheel ## the data, backups, examples and Python programs of every release, on the current programs
+	@tests/scripts/packages python3-venv
+	@tests/scripts/programs/run $(TARGET)/wheel tests/scripts/programs/releases.py
 
 installs: wheel ## install the wheel and the git URL, by pip and uv, and run a first Job with each
 	@tests/scripts/install $(TARGET)/wheel
@@ -149,7 +156,7 @@ debug: ## all programs as the tests use them, in target/debug
 	cargo build --profile test --workspace --bins
 
 static:
-	packaging/build-static $(MACHINE) --bins -p ringrift-agent -p ringrift-cli -p ringrift-match
+	$(STATIC_BUILD) --bins
 
 test-wheel: debug
 	@tests/scripts/packages python3-venv

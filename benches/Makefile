@@ -13,7 +13,7 @@ bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part,
 	@$(if $(BENCH),,$(RELEASE)/ringrift-bench --docs docs)
 
 bench-tasks: wheel drivers ## programs, functions and transfers beside HyperQueue, Ray, GNU parallel and the last release, then their page
-	@tests/scripts/packages python3-venv parallel
+	@tests/scripts/packages python3-venv parallel util-linux iproute2
 	@tests/scripts/programs/run $(TARGET)/wheel benches/peers.py docs/benchmarks/tasks.md $(STATIC)/programs
 
 bench-games: wheel ## one-second games of Stockfish through three agents, beside the game runner alone and FASTCHESS=PATH, then their page
@@ -41,4 +41,4 @@ bench-docs: ## docs/benchmarks.md and its plots, from the figures of the last be
 	@$(RELEASE)/ringrift-bench --docs docs
 
 drivers:
-	packaging/build-static $(MACHINE) --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-drivers
+	$(STATIC_BUILD) -p ringrift-drivers --bins
