@@ -5,11 +5,11 @@
 
 bench: bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages kills ## all seven benchmarks
 
-bench-queue: ## the queue beside etcd, NATS and RabbitMQ, then its page; a part, no page: BENCH="--only ours --part failover"
+bench-queue: static ## the queue beside etcd, NATS and RabbitMQ, then its page; a part, no page: BENCH="--only ours --part failover"
 	@tests/scripts/packages rabbitmq-server
 	@benches/queue/build-peers >/dev/null
-	cargo build --release --bins -p ringrift-agent -p ringrift-cli -p ringrift-match -p ringrift-bench --features ringrift-bench/peers
-	@RINGRIFT_PEERS_DIR=$$(benches/queue/build-peers) $(RELEASE)/ringrift-bench $(BENCH)
+	cargo build --release -p ringrift-bench --features peers
+	@RINGRIFT_BIN_DIR=$(abspath $(STATIC)) RINGRIFT_PEERS_DIR=$$(benches/queue/build-peers) $(RELEASE)/ringrift-bench $(BENCH)
 	@$(if $(BENCH),,$(RELEASE)/ringrift-bench --docs docs)
 
 bench-tasks: wheel drivers ## programs, functions and transfers beside HyperQueue, Ray, GNU parallel and the last release, then their page
@@ -29,8 +29,8 @@ bench-fleet: wheel drivers ## up to 2,000 simulated workers under faults, 400 re
 	@tests/scripts/packages python3-venv
 	@tests/scripts/programs/run $(TARGET)/wheel benches/fleet.py docs/benchmarks/fleet.md $(STATIC)/fleet
 
-bench-pages: test-wheel ## the time and the size of large pages, and the cost of 200 open ones, then their page
-	@tests/scripts/programs/run $(TARGET)/test-wheel benches/pages.py docs/benchmarks/pages.md
+bench-pages: wheel ## the time and the size of large pages, and the cost of 200 open ones, then their page
+	@tests/scripts/programs/run $(TARGET)/wheel benches/pages.py docs/benchmarks/pages.md
 
 kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, supervisors and programs get SIGKILL; KILLS="--minutes 5"
 	@tests/scripts/packages python3-venv

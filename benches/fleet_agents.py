@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from figures import rounded
 from nodes import NODES, Agents, processor_seconds, wait_for
 
 OVERLOAD_SLOTS = 8
@@ -99,10 +100,10 @@ def watch(voters: Agents, count: int, seconds: float) -> dict[str, str]:
         "tasks done by its end, and failed": f"{done:,} of {count:,}, {failed:,}",
         "tasks stopped for lack of a heartbeat": f"{news.count('no heartbeat succeeded'):,}",
         "living agents declared failed": f"{news.count('had declared this agent failed'):,}",
-        "new TCP connections a second": f"{(connections_opened() - connections) / took:,.0f}",
-        "CPUs of all voters": f"{(processor_seconds(pids) - used) / took:.2f}",
+        "new TCP connections a second": rounded((connections_opened() - connections) / took),
+        "CPUs of all voters": rounded((processor_seconds(pids) - used) / took),
         "new leaders": str(leaders_elected(voters) - elected),
-        "slowest `status`, and its errors": f"{slowest:.1f} s, {errors} of {calls}",
+        "slowest `status`, and its errors": f"{rounded(slowest)} s, {errors} of {calls}",
     }
 
 
@@ -135,10 +136,10 @@ def burst(home: Path, size: int) -> dict[str, str]:
         took, times = time.time() - begin, start_times(starts)
     first_wave = [at for at in times if at < times[0] + TASK_SECONDS]
     return {
-        "CPU time of an idle agent, each second": f"{1000 * idle:.2f} ms",
+        "CPU time of an idle agent, each second": f"{rounded(1000 * idle)} ms",
         "Slots filled before the first task ends": f"{len(first_wave):,} of {slots:,}",
-        "The last of them after": f"{first_wave[-1] - begin:.1f} s",
-        "All waves": f"{took:.1f} s",
+        "The last of them after": f"{rounded(first_wave[-1] - begin)} s",
+        "All waves": f"{rounded(took)} s",
     }
 
 
@@ -167,7 +168,7 @@ def beside_hyperqueue(home: Path, size: int) -> dict[str, str]:
         times = start_times(starts)
         starts.unlink()
         assert len(times) >= count, "some tasks did not run"
-        return f"{PEER_WAVES / (max(times) + 1 - min(times)):.1%}"
+        return f"{PEER_WAVES / (max(times) + 1 - min(times)):.0%}"
 
     with cluster(home, size, PEER_SLOTS) as voters:
         time.sleep(SETTLE_SECONDS)

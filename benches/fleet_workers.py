@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from figures import rounded
 from nodes import Agents, processor_seconds, wait_for
 from pages import Reader
 
@@ -119,11 +120,11 @@ class Window:
         process = Path(f"/proc/{fleet.voters.running[leader].pid}")
         peak, files = (process / "status").read_text().split("VmHWM:")[1].split()[0], os.listdir(process / "fd")
         figures = {
-            "slots busy": f"{busy / SLOTS / fleet.size:.1%}",
-            "tasks a second": f"{done / seconds:.0f}",
+            "slots busy": f"{busy / SLOTS / fleet.size:.0%}",
+            "tasks a second": rounded(done / seconds),
             "tasks stopped on living workers": str(sum(it.stopped for it in samples)),
-            "claim latency, median and p99": f"{claims[49]:,.0f} and {claims[98]:,.0f} ms",
-            "leader's CPUs, and time per task": f"{used / seconds:.2f}, {1000 * used / done:.2f} ms",
+            "claim latency, median and p99": f"{rounded(claims[49])} and {rounded(claims[98])} ms",
+            "leader's CPUs, and time per task": f"{rounded(used / seconds)}, {rounded(1000 * used / done)} ms",
             "leader's peak memory, and open files": f"{int(peak) // 1024} MiB, {len(files):,}",
             "elections": str(raft_status(fleet.voters)["term"] - self.term),
         }
@@ -135,14 +136,14 @@ def views(voters: Agents, leader: int) -> dict[str, str]:
     for command in ["status", "nodes"]:
         begin = time.monotonic()
         voters.type(command).check_returncode()
-        figures[f"`ringrift {command}`"] = f"{time.monotonic() - begin:.2f} s"
+        figures[f"`ringrift {command}`"] = f"{rounded(time.monotonic() - begin)} s"
     begin = time.monotonic()
     for path in ["/status", "/raft/work", "/runs", "/nodes"]:
         voters.client._agents.get(path)
-    figures["The requests of one refresh of `ringrift top`"] = f"{time.monotonic() - begin:.2f} s"
+    figures["The requests of one refresh of `ringrift top`"] = f"{rounded(time.monotonic() - begin)} s"
     for path in ["/metrics", "/dashboard", "/ui/nodes", "/ui/runs/fleet"]:
         seconds, size = Reader(voters, leader, path).load()
-        figures[f"`{path}`"] = f"{seconds:.2f} s, {size // 1024:,} KiB"
+        figures[f"`{path}`"] = f"{rounded(seconds)} s, {size // 1024:,} KiB"
     return figures
 
 
@@ -157,7 +158,7 @@ def measure(home: Path, size: int, driver: Path, *, reserves: bool = False) -> d
             time.sleep(STEADY_SECONDS)
             figures = window.figures("Steady")
             all_used = sum(fleet.cpu_seconds()) - sum(window.before)
-            figures["Steady: CPUs of all voters and workers"] = f"{all_used / (time.monotonic() - window.begin):.2f}"
+            figures["Steady: CPUs of all voters and workers"] = rounded(all_used / (time.monotonic() - window.begin))
             wait_for("all workers are members", 90, lambda: voters.client.status()["alive_peers"] == size + 3)
             figures |= views(voters, fleet.leader())
 

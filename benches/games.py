@@ -20,6 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Callable, Dict, Iterator, List, Set, Tuple
 
+from figures import rounded
 from nodes import NODES, SLOTS, Agents, stolen_seconds
 
 TURNS = 2
@@ -103,8 +104,8 @@ def moves(pgn: str) -> Set[str]:
 def page(rates: Dict[str, List[float]], stolen: float) -> str:
     def row(title: str) -> str:
         turns = [own / other for own, other in zip(rates[title], rates[ALONE])]
-        figures = " | ".join(f"{pick(rates[title]):.2f}" for pick in (statistics.median, min, max))
-        return f"| {title} | {figures} | {statistics.median(turns):.2f} ({min(turns):.2f} to {max(turns):.2f}) |"
+        figures = " | ".join(rounded(pick(rates[title])) for pick in (statistics.median, min, max))
+        return f"| {title} | {figures} | {rounded(statistics.median(turns))} ({rounded(min(turns))} to {rounded(max(turns))}) |"
 
     said = subprocess.run([STOCKFISH], input="quit\n", capture_output=True, text=True, check=True).stdout
     rows = "\n".join(map(row, rates))
@@ -116,7 +117,7 @@ def page(rates: Dict[str, List[float]], stolen: float) -> str:
 in {TURNS} rounds on one machine with {SLOTS} CPUs. CPU steal time was {stolen:.0%}. All setups played the \
 same games. The tournaments ran on {NODES} agents. They are timed from the start of the command to its end, including the engine check.
 
-A game took {AT_ONCE / statistics.median(rates[ALONE]):.1f} s. With games of a second or more, the goal is {GOAL} of the runner alone.
+A game took {rounded(AT_ONCE / statistics.median(rates[ALONE]))} s. With games of a second or more, the goal is {GOAL} of the runner alone.
 
 |  | games/s: median | min | max | relative to the runner alone (range) |
 |---|---|---|---|---|

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import List, Sequence, Tuple
 
 import loops
+from figures import rounded
 from nodes import NODES, SLOTS, Agents, processor_seconds, wait_for
 
 PAIRS = 10_000
@@ -73,7 +74,7 @@ def main() -> None:
         for name, title in [("pairs", "a gauntlet with {done:,} pairs"), ("tasks", "a Job of {total:,} tasks, {done:,} of them done")]:
             reader = Reader(agents, 1, f"/ui/runs/{name}")
             seconds, sizes = zip(*(reader.load() for _ in range(50)))
-            figure = f"median {1_000 * statistics.median(seconds):.1f} ms, at most {1_000 * max(seconds):.1f} ms; {max(sizes) / 1_000:.1f} KB"
+            figure = f"median {rounded(1_000 * statistics.median(seconds))} ms, at most {rounded(1_000 * max(seconds))} ms; {max(sizes) / 1_000:.1f} KB"
             rows.append((f"the page of {title.format(**agents.client.run(name).status())}", figure))
         idle, followers, leader = zip(*([load_of_leader(agents, nodes) for nodes in ([], [1, 2], [0])] for _ in range(TURNS)))
         rows.append(("the leader without open pages", spread(idle)))
@@ -87,7 +88,7 @@ def main() -> None:
 
 `make bench-pages` writes this page. Do not edit it.
 
-{NODES} agents on one machine with {SLOTS} CPUs, using a test build that is less optimised than a release. Both runs are suspended \
+{NODES} agents on one machine with {SLOTS} CPUs. Both runs are suspended \
 during the measurement. The browsers show {len(PATHS)} different pages, each refreshed every {PAUSE_SECONDS} s.
 
 | Measurement | Result |

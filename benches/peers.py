@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
 import transfers
+from figures import rounded
 from nodes import NODES, SLOTS, Agents, processor_seconds, stolen_seconds, wait_for
 from offline import evaluate_offline, keep_ray_local
 
@@ -187,17 +188,17 @@ def of_node(figures: Figures, example: str) -> None:
                 figures.setdefault(("start", f"{until}, {title}"), []).append(int(micros) / 1_000)
 
 
-def table(figures: Figures, part: str, unit: str, digits: int) -> str:
+def table(figures: Figures, part: str, unit: str) -> str:
     rows = {title: values for (of, title), values in figures.items() if of == part}
     peer = rows.get("HyperQueue")
     header = ["", f"{unit}: median", "min", "max", *(["relative to HyperQueue (range)"] if peer else [])]
     lines = [f"| {' | '.join(header)} |", "|---" * len(header) + "|"]
     for title, values in sorted(rows.items(), key=lambda row: -statistics.median(row[1])):
-        cells = [f"{value:,.{digits}f}" for value in (statistics.median(values), min(values), max(values))]
+        cells = [rounded(value) for value in (statistics.median(values), min(values), max(values))]
         if peer:
             turns = [own / other for own, other in zip(values, peer)]
             ratio = statistics.median(values) / statistics.median(peer)
-            cells.append(f"{ratio:.1f} times ({min(turns):.1f} to {max(turns):.1f})")
+            cells.append(f"{rounded(ratio)} times ({rounded(min(turns))} to {rounded(max(turns))})")
         lines.append(f"| {title} | {' | '.join(cells)} |")
     return "\n".join(lines)
 
@@ -219,29 +220,29 @@ its long-lived workers.
 
 `/bin/true`, {PROGRAMS:,} times (a quarter as many for GNU parallel):
 
-{table(figures, "programs", "tasks a second", 0)}
+{table(figures, "programs", "tasks a second")}
 
 CPU time of agents and supervisors per task, excluding the program's own:
 
-{table(figures, "processor", "milliseconds", 2)}
+{table(figures, "processor", "milliseconds")}
 
 Launch latency on a node with a free slot, one task at a time, excluding the queue. The static program reads the clock when it starts:
 
-{table(figures, "start", "milliseconds", 2)}
+{table(figures, "start", "milliseconds")}
 
 ## Busy nodes
 
 Write latency while every slot has a task, for {BUSY_SECONDS} s. A busy task has {SPINNERS} spinning processes, so \
 {NODES * SLOTS * SPINNERS} of them share {SLOTS} CPUs with the agents. After each write, an agent named the same leader and three live nodes.
 
-{table(figures, "busy", "milliseconds", 0)}
+{table(figures, "busy", "milliseconds")}
 
 ## Functions
 
 {CALLS:,} calls of a Python function that squares a number. HyperQueue starts Python for each, so it made {SLOW}. \
 The row for lines of JSON uses a long-lived worker (`--persistent`) that replies with a constant.
 
-{table(figures, "calls", "calls a second", 0)}
+{table(figures, "calls", "calls a second")}
 """
 
 

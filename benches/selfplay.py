@@ -18,6 +18,7 @@ from typing import Any, Callable
 
 import numpy as np
 import torch
+from figures import rounded
 from nodes import NODES, SLOTS, Agents, wait_for
 from offline import evaluate_offline, keep_ray_local
 
@@ -139,7 +140,8 @@ def main() -> None:
     ours = statistics.median(rates["RingRift"])
     for name, each in rates.items():
         rate, positions = statistics.median(each), statistics.median(it[name][1] / it[name][0] for it in rounds)
-        print(f"| {name} | {rate:,.0f} | {each} | {positions:.0f} | {ours / rate:.2f} |")
+        listed = "; ".join(map(rounded, each))
+        print(f"| {name} | {rounded(rate)} | {listed} | {rounded(positions)} | {rounded(ours / rate)} |")
 
 
 if __name__ == "__main__":

@@ -20,6 +20,7 @@ from typing import Callable, Dict, Iterator, List, Tuple
 import league
 import loops
 import ringrift
+from figures import rounded
 from nodes import NODES, SLOTS, Agents, stolen_seconds
 
 GENERATIONS = 100
@@ -41,7 +42,7 @@ def timed(call: Callable[[], object]) -> float:
 
 def spread(seconds: List[float]) -> str:
     high = sorted(seconds)[math.ceil(0.99 * len(seconds)) - 1]
-    return f"median {1_000 * statistics.median(seconds):.1f} ms, p99 {1_000 * high:.1f} ms of {len(seconds)}"
+    return f"median {rounded(1_000 * statistics.median(seconds))} ms, p99 {rounded(1_000 * high)} ms of {len(seconds)}"
 
 
 def times(trace: Path) -> Dict[Tuple[str, int], List[Tuple[float, float]]]:

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any, Callable
 from unittest import mock
 
+from figures import rounded
 from nodes import NODES, SLOTS, Agents, processor_seconds
 from offline import evaluate_offline, keep_ray_local
 
@@ -238,10 +239,13 @@ def alone(measure: Callable[[Path, float], Seconds], scale: float) -> Seconds:
             return process.submit(measure, Path(directory), scale).result()
 
 
+def spread(times: list[float]) -> str:
+    return f"{rounded(statistics.median(times))} ({rounded(min(times))} to {rounded(max(times))})"
+
+
 def row(title: str, ours: list[float], name: str, theirs: list[float], aim: str) -> str:
-    cells = [f"{statistics.median(times):.2f} ({min(times):.2f} to {max(times):.2f})" for times in (ours, theirs)]
     ratio = statistics.median(ours) / statistics.median(theirs)
-    return f"| {title} | {cells[0]} | {name}: {cells[1]} | {ratio:.2f} | {aim} |"
+    return f"| {title} | {spread(ours)} | {name}: {spread(theirs)} | {rounded(ratio)} | {aim} |"
 
 
 def section(turns: int, scale: float = 1.0) -> str:
@@ -281,8 +285,8 @@ RingRift starts Python and imports NumPy in each run.
 {beside_release("calls", "at most 0.1")}
 {row(f"{round(BLOB_MB * scale)} MB on {BLOB_NODES} nodes", blobs["blob"], "`cp`, `sync`", blobs["cp"], "at most 1.3")}
 
-The agents spent {statistics.median(blobs["cpu"]):.1f} CPU seconds on that blob. \
-The peak resident memory of an agent was {max(blobs["memory"]):.0f} MiB; the aim is under 100.
+The agents spent {rounded(statistics.median(blobs["cpu"]))} CPU seconds on that blob. \
+The peak resident memory of an agent was {rounded(max(blobs["memory"]))} MiB; the aim is under 100.
 """
 
 
