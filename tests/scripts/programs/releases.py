@@ -134,6 +134,9 @@ def check(cluster, replies):
     for question, before in replies.items():
         now = leaves(cluster.get(question))
         before.pop("/log_index", None)
+        # This text for people gained the contestants' limits with format 10.
+        if cluster.release.format == 9 and question in ("get gauntlet", "get tournament"):
+            del before["/command"]
         assert {path: now.get(path) for path in before} == before, question
     if cluster.release.format:
         cluster.type("data get", (cluster.home / "digest").read_text(), "copy")
