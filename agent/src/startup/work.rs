@@ -138,5 +138,5 @@ impl Work {
 fn own_client(authenticator: &Authenticator, listen: SocketAddr) -> Result<Client, RunError> {
     let own = own_address(listen).to_string();
     // Each report of a worker carries the token of its claim, which tells repeats apart.
-    Ok(Client::of_agent(&[own], authenticator.trust(), WORKER_TIMEOUT)?.without_sessions())
+    Ok(Client::of_own_agent(&own, authenticator.trust(), WORKER_TIMEOUT)?.without_sessions())
 }

@@ -49,6 +49,8 @@ use crate::multiplex;
 /// Time for the first byte, for each half of the TLS handshake, and for the head of each request. It is also how long
 /// an unused connection stays open; our own clients close theirs a little sooner.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same for a caller with a certificate of the cluster. An agent keeps its connections to itself nearly as long.
+const CERTIFIED_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// After a secret was withdrawn, requests of callers that may have used it get this much time. Then they are cut
 /// off.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -136,12 +138,12 @@ pub fn serve_runner(
 ) -> BoxFuture<'static, hyper::Result<()>> {
     let io: Box<dyn Socket> = Box::new(stream);
     let service = service_fn(handler(crate::v1::logs::of_runner(spool), None));
-    Box::pin(http1_builder().serve_connection(TokioIo::new(io), service))
+    Box::pin(http1_builder(REQUEST_TIMEOUT).serve_connection(TokioIo::new(io), service))
 }
 
-fn http1_builder() -> http1::Builder {
+fn http1_builder(idle_timeout: Duration) -> http1::Builder {
     let mut builder = http1::Builder::new();
-    builder.timer(TokioTimer::new()).header_read_timeout(REQUEST_TIMEOUT);
+    builder.timer(TokioTimer::new()).header_read_timeout(idle_timeout);
     builder
 }
 
@@ -194,7 +196,7 @@ impl Listener {
             return Ok(());
         }
         if first != [TLS_HANDSHAKE] {
-            return self.requests(Box::new(stream), person).await;
+            return self.requests(Box::new(stream), person, REQUEST_TIMEOUT).await;
         }
         let greeting = LazyConfigAcceptor::new(Acceptor::default(), stream);
         let greeted = tokio::time::timeout(REQUEST_TIMEOUT, greeting).await??;
@@ -211,7 +213,9 @@ impl Listener {
             }
             return Ok(());
         }
-        self.requests(Box::new(stream), caller).await
+        let is_certified = caller.certificate != Certificate::None;
+        let idle_timeout = if is_certified { CERTIFIED_IDLE_TIMEOUT } else { REQUEST_TIMEOUT };
+        self.requests(Box::new(stream), caller, idle_timeout).await
     }
 
     /// Serves a stream that this agent has opened itself. The replica has shown its certificate then.
@@ -227,6 +231,7 @@ impl Listener {
                 place,
                 share: Arc::default(),
             },
+            REQUEST_TIMEOUT,
         )
         .await
     }
@@ -282,9 +287,14 @@ impl Listener {
         Ok((stream, Caller { certificate, is_encrypted: true, ..caller }))
     }
 
-    async fn requests(self, io: Box<dyn Socket>, caller: Caller) -> io::Result<()> {
+    async fn requests(
+        self,
+        io: Box<dyn Socket>,
+        caller: Caller,
+        idle_timeout: Duration,
+    ) -> io::Result<()> {
         let service = service_fn(handler(self.service.clone(), Some(caller.clone())));
-        let connection = http1_builder()
+        let connection = http1_builder(idle_timeout)
             .max_buf_size(HEAD_BYTES_MAX)
             .serve_connection(TokioIo::new(io), service)
             .with_upgrades();

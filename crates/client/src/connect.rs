@@ -10,7 +10,10 @@ use ringrift_trust::{Secrets, Trust, TrustError};
 
 /// An unused connection is closed by its client after this time. Agents close it a little later, so that
 /// a request never meets a connection that is just being closed.
-const IDLE_MAX: Duration = Duration::from_secs(8);
+pub(crate) const IDLE_MAX: Duration = Duration::from_secs(8);
+/// The same for an agent's connections to itself. They outlast the pauses between its periodic reports, each of
+/// which would cost a TLS handshake.
+pub(crate) const OWN_IDLE_MAX: Duration = Duration::from_secs(45);
 
 /// The cause when an agent is there, and one side does not accept the other's certificate.
 pub const OTHER_SECRET: &str = "it has another secret";

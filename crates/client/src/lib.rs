@@ -161,7 +161,7 @@ impl Client {
         let url = |address: &String| connect::url(address, trust.is_some());
         let urls = addresses.iter().map(url).collect();
         let token = trust.as_ref().map(|trust| trust.secrets().token().to_owned());
-        Self::of(urls, trust.as_ref(), token, timeout)
+        Self::of(urls, trust.as_ref(), token, timeout, connect::IDLE_MAX)
     }
 
     /// A client by which an agent calls others, `host:port` each. Both sides know each other by their
@@ -175,7 +175,25 @@ impl Client {
         timeout: Duration,
     ) -> Result<Self, ClientError> {
         let urls = addresses.iter().map(|address| format!("https://{address}")).collect();
-        Self::of(urls, Some(trust), None, timeout)
+        Self::of(urls, Some(trust), None, timeout, connect::IDLE_MAX)
+    }
+
+    /// As [`Client::of_agent`], for an agent that calls itself.
+    ///
+    /// # Errors
+    /// As [`Client::of_agent`].
+    pub fn of_own_agent(
+        address: &str,
+        trust: &Trust,
+        timeout: Duration,
+    ) -> Result<Self, ClientError> {
+        Self::of(
+            [format!("https://{address}")].into(),
+            Some(trust),
+            None,
+            timeout,
+            connect::OWN_IDLE_MAX,
+        )
     }
 
     fn of(
@@ -183,6 +201,7 @@ impl Client {
         trust: Option<&Trust>,
         token: Option<String>,
         timeout: Duration,
+        idle_max: Duration,
     ) -> Result<Self, ClientError> {
         let unreachable =
             |cause: String| ClientError::Unreachable { tried: addresses.join(", "), cause };
@@ -190,7 +209,11 @@ impl Client {
             return Err(unreachable("no address was given".to_owned()));
         }
         let http = connect::http(trust).map_err(|error| unreachable(error.to_string()))?;
-        let http = http.connect_timeout(CONNECT_TIMEOUT).timeout(timeout).build();
+        let http = http
+            .connect_timeout(CONNECT_TIMEOUT)
+            .timeout(timeout)
+            .pool_idle_timeout(idle_max)
+            .build();
         let http = http.map_err(|error| unreachable(error.to_string()))?;
         Ok(Self {
             http,

@@ -7,13 +7,14 @@ use std::time::Duration;
 use futures::future::join_all;
 use reqwest::Method;
 use ringrift_auth::Authenticator;
+use ringrift_client::Client;
 use ringrift_cluster::breaker::Circuit;
 use ringrift_node::net::gossip::Profile;
 use ringrift_node::net::peers::{Lost, Peers};
 use ringrift_system::clock::Clock;
 use ringrift_trust::tls::{Callers, agent_name, trusts_nobody};
 use ringrift_trust::{Secrets, Trust};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
@@ -116,5 +117,25 @@ async fn only_a_caller_with_a_certificate_may_multiplex() {
         let connecting = TlsConnector::from(Arc::new(tls)).connect(agent_name(), stream);
         // A server of HTTP/2 sends its settings first.
         assert_eq!(connecting.await.unwrap().read_u8().await.is_ok(), has_certificate);
+    }
+}
+
+#[tokio::test]
+async fn an_agents_connection_to_itself_outlasts_that_of_a_silent_stranger() {
+    let (agent, proxy) = (start(FLAGS).await, TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let at = proxy.local_addr().unwrap().to_string();
+    let client = Client::of_own_agent(&at, &trust(), Duration::from_secs(30)).unwrap();
+    let one_connection = async {
+        let (mut near, _) = proxy.accept().await?;
+        copy_bidirectional(&mut near, &mut TcpStream::connect(&agent.address).await?).await
+    };
+    let two_calls = async {
+        client.get::<Value>("/health").await.unwrap();
+        TcpStream::connect(&agent.address).await.unwrap().read_u8().await.unwrap_err();
+        client.get::<Value>("/health").await.unwrap();
+    };
+    tokio::select! {
+        ended = one_connection => panic!("the connection was closed: {ended:?}"),
+        () = two_calls => {}
     }
 }

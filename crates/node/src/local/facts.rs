@@ -29,7 +29,7 @@ use crate::settings::config::Config;
 const ROUND_PAUSE: Duration = Duration::from_secs(5);
 /// Beyond so many members, only replicas are partners. News then needs few rounds, so clients can make them rarely.
 const FEW_MEMBERS: usize = 16;
-/// Each round costs a TLS handshake, and the replicas together get three a second.
+/// The replicas together get three rounds a second.
 const CLIENT_PAUSE_PER_MEMBER: Duration = Duration::from_millis(333);
 /// In larger clusters no facts are exchanged, since each message names all nodes.
 const NODES_MAX: usize = 250;
@@ -120,8 +120,12 @@ impl SharedFacts {
 
     fn partner(&self) -> Option<String> {
         // Suspected members count, or overload would start the exchange in a large cluster.
-        if self.requests.gossip.count_living() > NODES_MAX {
+        let living = self.requests.gossip.count_living();
+        if living > NODES_MAX {
             return None;
+        }
+        if living > FEW_MEMBERS && self.requests.consensus.is_none() {
+            return self.requests.any_replica(&self.peers);
         }
         let mut members = self.requests.gossip.members();
         members.retain(|member| member.state == State::Alive);
@@ -137,8 +141,8 @@ impl SharedFacts {
     /// The first call fetches the facts that this agent lacks. The second sends those that the partner lacks.
     async fn exchange_with(&self, address: &str) -> anyhow::Result<()> {
         let (exchange, calls) = (self.exchange().await?, &self.requests.gossip.calls);
-        let news = calls.call(address, "/gossip/facts", &exchange.opening().await?).await?;
-        calls.call(address, "/gossip/facts", &exchange.reply_to(&news).await?).await?;
+        let news = calls.call_shared(address, "/gossip/facts", &exchange.opening().await?).await?;
+        calls.call_shared(address, "/gossip/facts", &exchange.reply_to(&news).await?).await?;
         Ok(())
     }
 

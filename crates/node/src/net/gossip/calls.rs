@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use hyper::HeaderMap;
 use reqwest::Method;
 use tokio::sync::mpsc;
 
@@ -48,8 +49,27 @@ impl SealedCalls {
         let reply = self.peers.send_ignoring_breaker(Method::POST, address, path, |it| {
             it.timeout(TIMEOUT).body(sealed)
         });
-        let reply = collect_reply(reply.await?.error_for_status()?).await?;
-        self.open(&reply).ok_or_else(|| Lost::Unanswered("the reply has no valid seal".to_owned()))
+        self.open_reply(&collect_reply(reply.await?.error_for_status()?).await?)
+    }
+
+    /// As [`SealedCalls::call`], but over the multiplexed connection if one is open, which saves a handshake.
+    pub async fn call_shared(
+        &self,
+        address: &str,
+        path: &str,
+        message: &[u8],
+    ) -> Result<Vec<u8>, Lost> {
+        if !self.peers.is_connected(address) {
+            return self.call(address, path, message).await;
+        }
+        let sealed = self.seal(message).into();
+        let reply = self.peers.forward(Method::POST, address, path, HeaderMap::new(), sealed);
+        let reply = tokio::time::timeout(TIMEOUT, reply).await;
+        self.open_reply(reply.map_err(|elapsed| Lost::Unanswered(elapsed.to_string()))??.body())
+    }
+
+    fn open_reply(&self, sealed: &[u8]) -> Result<Vec<u8>, Lost> {
+        self.open(sealed).ok_or_else(|| Lost::Unanswered("the reply has no valid seal".to_owned()))
     }
 
     /// Makes the calls of the detector, and gives it the replies. Returns when the detector and its calls have ended.
