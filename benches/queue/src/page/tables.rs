@@ -29,7 +29,12 @@ fn measured(report: &Report) -> Vec<(&'static str, &Measured)> {
     systems.filter_map(|(key, measured)| Some((name(key), measured?))).collect()
 }
 
-/// 12345.678 as `12,346`, 3.14159 as `3.14`: three digits, and no false precision.
+/// A measurement has two significant digits, since runs of the same code differ by a tenth or more.
+fn rounded(value: f64) -> String {
+    number(format!("{value:.1e}").parse().unwrap_or(value))
+}
+
+/// 12345.678 as `12,346`, 3.14159 as `3.14`.
 pub(super) fn number(value: f64) -> String {
     let decimals = match value.abs() {
         size if size >= 100.0 => 0,
@@ -75,8 +80,8 @@ pub(super) fn origin(report: &Report) -> String {
             machine.memory_mib,
             machine.kernel,
             machine.filesystem,
-            number(machine.fdatasync_ms),
-            number(machine.load_before),
+            rounded(machine.fdatasync_ms),
+            rounded(machine.load_before),
         );
     }
     text.push_str("\nAll nodes of a system, and the clients, share one machine.\n\n");
@@ -125,11 +130,11 @@ fn throughput(report: &Report) -> Option<Section> {
     cells.extend(titles.iter().map(String::as_str));
     let mut table = head(&cells);
     for (name, values) in &rows {
-        let values = values.iter().map(|value| value.map_or_else(missing, number));
+        let values = values.iter().map(|value| value.map_or_else(missing, rounded));
         table.push_str(&row([(*name).to_owned()].into_iter().chain(values)));
     }
     if !report.ratio_to_best_peer.is_empty() {
-        let ratio = |key| report.ratio_to_best_peer.get(key).map(|ratio| format!("{ratio:.2} ×"));
+        let ratio = |key| report.ratio_to_best_peer.get(key).map(|ratio| format!("{ratio:.1} ×"));
         let ratios = keys.iter().map(|key| ratio(key).unwrap_or_else(missing));
         table.push_str(&row(["RingRift to the best peer".to_owned()].into_iter().chain(ratios)));
     }
@@ -188,13 +193,13 @@ fn latency(report: &Report) -> Option<Section> {
             let Some(at) = system.latency_ms.get(&rate.to_string()) else { continue };
             let quantiles = [at.all.p50, at.all.p99, at.all.p999];
             let kinds =
-                [&at.enqueue, &at.claim, &at.complete].map(|kind: &Quantiles| number(kind.p99));
+                [&at.enqueue, &at.claim, &at.complete].map(|kind: &Quantiles| rounded(kind.p99));
             let kept = if at.sustained {
                 "yes".to_owned()
             } else {
-                format!("no: {}/s", number(at.achieved))
+                format!("no: {} %", (100.0 * at.achieved / f64::from(rate)).floor())
             };
-            let cells = [name.to_owned()].into_iter().chain(quantiles.map(number)).chain(kinds);
+            let cells = [name.to_owned()].into_iter().chain(quantiles.map(rounded)).chain(kinds);
             let elections = at.elections.map_or(String::new(), |elections| match at.seconds {
                 0 => elections.to_string(),
                 seconds => format!("{elections} in {} s", number(f64::from(seconds))),
@@ -226,7 +231,7 @@ fn submit(report: &Report) -> Option<Section> {
     let empty = table.len();
     for (name, system) in measured(report) {
         let Some(waits) = &system.submit_to_start_ms else { continue };
-        let values = [waits.p50, waits.p99, waits.p999, waits.max].map(number);
+        let values = [waits.p50, waits.p99, waits.p999, waits.max].map(rounded);
         table.push_str(&row([name.to_owned()].into_iter().chain(values)));
     }
     (table.len() > empty).then(|| Section {
@@ -251,7 +256,7 @@ fn failover(report: &Report) -> Option<Section> {
     for (name, system) in measured(report) {
         let Some(failover) = &system.failover_ms else { continue };
         let (fresh, next) = (&failover.fresh, &failover.next_claim);
-        let values = [fresh.p50, fresh.p99, fresh.max, next.p50, next.p99].map(number);
+        let values = [fresh.p50, fresh.p99, fresh.max, next.p50, next.p99].map(rounded);
         let cells = [name.to_owned(), fresh.count.to_string()].into_iter().chain(values);
         table.push_str(&row(cells.chain([failover.not_recovered.to_string()])));
         let count = fresh.values.len().max(1);
@@ -280,7 +285,7 @@ fn leave(report: &Report) -> Option<Section> {
     let empty = table.len();
     for (name, system) in measured(report) {
         let Some(leaves) = &system.leave_ms else { continue };
-        let values = [leaves.p50, leaves.p99, leaves.max].map(number);
+        let values = [leaves.p50, leaves.p99, leaves.max].map(rounded);
         let cells = [name.to_owned(), leaves.count.to_string()].into_iter().chain(values);
         table.push_str(&row(cells));
     }
@@ -308,7 +313,6 @@ fn depth(report: &Report) -> Option<Section> {
         for point in &system.depth {
             let cycle = &point.cycle_ms;
             let values = [
-                length(point.depth),
                 point.cycles_per_s,
                 cycle.p50,
                 cycle.p99,
@@ -316,8 +320,10 @@ fn depth(report: &Report) -> Option<Section> {
                 point.leader_mib,
                 point.restart_s,
             ];
-            let snapshot = point.snapshot.as_ref().map_or_else(missing, |it| number(it.ms));
-            let cells = [name.to_owned()].into_iter().chain(values.map(number));
+            let snapshot = point.snapshot.as_ref().map_or_else(missing, |it| rounded(it.ms));
+            let cells = [name.to_owned(), number(length(point.depth))]
+                .into_iter()
+                .chain(values.map(rounded));
             table.push_str(&row(cells.chain([snapshot])));
         }
         let points = system.depth.iter().map(|point| (length(point.depth), point.cycles_per_s));
@@ -342,8 +348,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_have_three_digits_and_their_thousands_apart() {
-        let numbers = [0.123_4, 3.0, 12.34, 999.6, 1_234.5, 1_234_567.0].map(number);
-        assert_eq!(numbers, ["0.12", "3", "12.3", "1,000", "1,234", "1,234,567"]);
+    fn measurements_have_two_digits_and_their_thousands_apart() {
+        let numbers = [0.123_4, 3.0, 12.34, 999.6, 1_234.5, 1_234_567.0].map(rounded);
+        assert_eq!(numbers, ["0.12", "3", "12", "1,000", "1,200", "1,200,000"]);
     }
 }
