@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -50,6 +51,8 @@ the last end. RingRift's workers are whole agents. Those of HyperQueue's Python 
 @contextlib.contextmanager
 def cluster(home: Path, size: int, slots: int, niceness: int = 0) -> Iterator[Agents]:
     clients: list[subprocess.Popen[bytes]] = []
+    # As in an activated environment. Each agent probes `python3`, and a version manager's shim is far slower.
+    env = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     with Agents(home, slots=0) as voters, (home / "clients.log").open("ab") as log:
         command = ["nice", f"-n{niceness}", str(voters.program), "--client", f"--join={','.join(voters.addresses)}"]
         command += [f"--slots={slots}", "--listen=127.0.0.1:0", "--swim-port=0", "--disk-limit=100", "--log=warn"]
@@ -57,7 +60,7 @@ def cluster(home: Path, size: int, slots: int, niceness: int = 0) -> Iterator[Ag
             while len(clients) < size:
                 for number in range(len(clients), min(len(clients) + GROUP, size)):
                     own = [f"--token-file={voters.token}", f"--node-id=w{number}", f"--data-dir={home}/w{number}"]
-                    clients.append(subprocess.Popen(command + own, stdout=log, stderr=log))
+                    clients.append(subprocess.Popen(command + own, stdout=log, stderr=log, env=env))
                 wait_for("the agents join", 240, lambda: len(voters.client.status()["peers"]) >= NODES + len(clients))
             yield voters
         finally:

@@ -24,34 +24,51 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
 const REPLY_BYTES_MAX: u64 = 256 * 1024;
 /// An interpreter is asked for its module path again after this time. Its packages are listed afresh for each report.
 const INTERPRETER_TTL: Duration = Duration::from_secs(60);
+/// Within a run, a probe is repeated only after so many times its duration, or it would keep a slow node overloaded.
+const PROBE_BACKOFF: u32 = 60;
 /// Shorter than an edit and a commit take.
 const GIT_TTL: Duration = Duration::from_secs(1);
 /// The variables that choose an interpreter and its modules begin with these.
 const PYTHON_VARIABLES: [&str; 7] =
     ["PATH", "PY", "HOME", "VIRTUAL_ENV", "CONDA", "UV_", "RINGRIFT_LOCAL"];
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Interpreter {
     version: String,
     program: PathBuf,
     prefix: PathBuf,
     module_path: Vec<PathBuf>,
-    asked: Duration,
     changed: Option<(i64, i64)>,
+}
+
+#[derive(Debug, Clone)]
+struct Probe {
+    asked: Duration,
+    took: Duration,
+    found: Option<Arc<Interpreter>>,
+}
+
+impl Probe {
+    fn is_fresh(&self, now: Duration, is_recheck: bool) -> bool {
+        let age = now.saturating_sub(self.asked);
+        self.found.is_some() && age < INTERPRETER_TTL
+            || is_recheck && age < self.took * PROBE_BACKOFF
+    }
 }
 
 /// The interpreters that tasks have used lately, so that a short run starts no further one.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Interpreters(Arc<Mutex<BTreeMap<String, Arc<Interpreter>>>>);
+pub(crate) struct Interpreters(Arc<Mutex<BTreeMap<String, Probe>>>);
 
 impl Interpreters {
     /// The Python and the packages of a task; `None` if it has no Python.
     pub(crate) async fn environment(
         &self,
         attempt: &Attempt,
-        now: Duration,
+        is_recheck: bool,
+        clock: impl Fn() -> Duration,
     ) -> Option<Environment> {
-        let task = attempt.clone();
+        let (task, now) = (attempt.clone(), clock());
         let program = spawn_blocking(move || python_of(&task)).await.ok()?;
         let variables = attempt
             .env
@@ -60,14 +77,20 @@ impl Interpreters {
         let key = format!("{:?}", (&program, &attempt.cwd, Vec::from_iter(variables)));
         let known = {
             let mut all = self.0.lock().await;
-            all.retain(|_, it| now.saturating_sub(it.asked) < INTERPRETER_TTL);
-            all.get(&key).cloned()
+            all.retain(|_, it| it.is_fresh(now, true));
+            all.get(&key).filter(|it| it.is_fresh(now, is_recheck)).map(|it| it.found.clone())
         };
         let python = match known {
-            Some(known) if last_change(&known.program).await == known.changed => known,
-            Some(_) | None => Arc::new(Interpreter::ask(&program, attempt, now).await?),
+            Some(None) => return None,
+            Some(Some(known)) if last_change(&known.program).await == known.changed => known,
+            Some(Some(_)) | None => {
+                let found = Interpreter::ask(&program, attempt).await.map(Arc::new);
+                let probe =
+                    Probe { asked: now, took: clock().saturating_sub(now), found: found.clone() };
+                self.0.lock().await.insert(key, probe);
+                found?
+            }
         };
-        self.0.lock().await.insert(key, Arc::clone(&python));
         let list = move || Environment {
             python: Some(python.version.clone()),
             packages: python.packages(),
@@ -78,7 +101,7 @@ impl Interpreters {
 }
 
 impl Interpreter {
-    async fn ask(program: &Path, attempt: &Attempt, asked: Duration) -> Option<Self> {
+    async fn ask(program: &Path, attempt: &Attempt) -> Option<Self> {
         let reply = output(program, &["-c", PROBE], attempt).await?;
         let mut lines = reply.lines();
         let version = lines
@@ -92,7 +115,6 @@ impl Interpreter {
             program,
             prefix,
             module_path: lines.map(PathBuf::from).collect(),
-            asked,
             changed,
         })
     }
@@ -235,6 +257,19 @@ async fn last_change(path: &Path) -> Option<(i64, i64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_slow_probe_is_repeated_for_a_new_run_but_not_every_minute() {
+        let (asked, seconds) = (Duration::ZERO, Duration::from_secs);
+        for found in [None, Some(Arc::default())] {
+            let slow = Probe { asked, took: seconds(20), found };
+            assert!(slow.is_fresh(seconds(61), true));
+            assert!(!slow.is_fresh(seconds(1_200), true));
+            assert!(!slow.is_fresh(seconds(61), false));
+            assert_eq!(slow.is_fresh(seconds(30), false), slow.found.is_some());
+            assert!(!Probe { took: seconds(1), ..slow }.is_fresh(seconds(61), true));
+        }
+    }
 
     #[test]
     fn the_name_of_a_record_tells_the_package() {

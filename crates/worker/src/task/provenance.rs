@@ -71,7 +71,7 @@ fn look(prepared: &Prepared, now: Duration, context: TaskContext<'_>) -> Option<
         Some((known, _)) => return Some(known.clone()),
         None => (now, None),
     };
-    let look = Look { first, last: now, report: report(prepared, accepted, context) };
+    let look = Look { first, last: now, report: report(prepared, accepted, first < now, context) };
     tokio::spawn(look.report.clone());
     looks.retain(|_, it| now < it.last + RECHECK_AFTER * PERIODS_KEPT);
     looks.insert(key, look.clone());
@@ -81,6 +81,7 @@ fn look(prepared: &Prepared, now: Duration, context: TaskContext<'_>) -> Option<
 fn report(
     Prepared { item, attempt, note, .. }: &Prepared,
     accepted: Option<AcceptedReport>,
+    is_recheck: bool,
     context: TaskContext<'_>,
 ) -> Report {
     // The packages of a node say nothing about compiled engines.
@@ -98,7 +99,7 @@ fn report(
     let report = async move {
         let python = async {
             if may_use_python {
-                interpreters.environment(&attempt, reporter.now()).await
+                interpreters.environment(&attempt, is_recheck, || reporter.now()).await
             } else {
                 None
             }
