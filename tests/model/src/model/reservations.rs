@@ -34,7 +34,7 @@ pub(super) struct Walk {
     own: Vec<u64>,
     /// Those that did not fit, with the room that is kept for them.
     kept: Vec<(u64, Demand, Room)>,
-    /// The other rows that did not fit, and whether their line has tried to reserve the node.
+    /// The other rows that did not fit, and whether their line has had the one try to reserve the node that format 10 allows.
     passed: Vec<(Row, bool)>,
 }
 
@@ -111,7 +111,7 @@ impl Walk {
             {
                 continue;
             }
-            self.passed[at].1 = true;
+            self.passed[at].1 = model.format < 11;
             let line = self
                 .queued
                 .iter()

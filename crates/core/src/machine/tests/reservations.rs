@@ -189,3 +189,15 @@ fn an_array_reserves_as_many_nodes_as_its_queue_may_use() {
     assert_eq!(prefetch(&mut bench, "b"), [WorkId(32)]);
     assert_eq!(reserved(&bench), ["a"]);
 }
+
+#[test]
+fn a_second_large_item_is_not_overtaken_later_in_the_same_claim() {
+    for (format, granted, nodes) in [(FORMAT_10, 2, &["a"][..]), (FORMAT, 1, &["a", "b"])] {
+        let (mut bench, held) = busy(format, &["a", "b"], ONE_CPU);
+        bench.enqueue(vec![sized(ALL_CPUS, 50), sized(ONE_CPU, 50), sized(ALL_CPUS, 50)]);
+        assert_eq!(prefetch(&mut bench, "a"), []);
+        bench.complete(held[3]).unwrap();
+        assert_eq!(prefetch(&mut bench, "b").len(), granted);
+        assert_eq!(reserved(&bench), nodes);
+    }
+}

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use super::{Contender, Head, Merge, Rest, suits};
-use crate::command::{Claim, FORMAT_10};
+use crate::command::{Claim, FORMAT_10, FORMAT_11};
 use crate::id::{NodeId, WorkId};
 use crate::limits;
 use crate::machine::Machine;
@@ -20,6 +20,16 @@ use crate::queue::resources::{Demand, Reserved};
 
 /// Lines without room that are compared with one item before it is granted. Thousands may wait.
 const PASSED_COMPARED_MAX: usize = 64;
+
+/// The outcome of searching a line for an item that may reserve the node.
+enum LineSearch {
+    Found(WorkId),
+    /// The rest of the line comes after the compared item, but may precede a later one of the same claim.
+    Later {
+        head: Head,
+        ahead: u64,
+    },
+}
 
 /// The reservations of the claimer's node during one claim.
 #[derive(Default)]
@@ -32,8 +42,8 @@ pub(super) struct Reserving<'a> {
     pending: Vec<Contender<'a>>,
     /// The demands for which room is set aside.
     set_aside: Vec<&'a Demand>,
-    /// The heads of lines that did not fit, in order.
-    passed: Vec<Contender<'a>>,
+    /// The heads of lines that did not fit, in order, and how many items ahead of each have other nodes.
+    passed: Vec<(Contender<'a>, u64)>,
     /// Computed on first use, since it reads the reservations of all nodes.
     fully_reserved: Option<BTreeSet<WorkId>>,
 }
@@ -96,7 +106,7 @@ impl<'a> Merge<'a> {
         if item.has_reservation {
             self.set_aside(item.demand);
         } else if self.reserving.node.is_some() {
-            self.reserving.passed.push(item);
+            self.reserving.passed.push((item, 0));
         }
     }
 
@@ -111,7 +121,7 @@ impl<'a> Merge<'a> {
     pub(super) fn reserve_before(&mut self, next: &Contender<'_>) -> bool {
         let mut at = 0;
         while at < PASSED_COMPARED_MAX
-            && let Some(passed) = self.reserving.passed.get(at).copied()
+            && let Some((passed, ahead)) = self.reserving.passed.get(at).copied()
         {
             let is_eligible =
                 !self.reserving.set_aside.contains(&passed.demand) && self.could_hold(&passed, 1);
@@ -120,10 +130,18 @@ impl<'a> Merge<'a> {
                 continue;
             }
             self.reserving.passed.remove(at);
-            if is_eligible && let Some(id) = self.first_without_node(&passed, next) {
-                self.reserving.items.push(id);
-                self.set_aside(passed.demand);
-                return true;
+            match is_eligible.then(|| self.first_without_node(&passed, ahead, next)).flatten() {
+                Some(LineSearch::Found(id)) => {
+                    self.reserving.items.push(id);
+                    self.set_aside(passed.demand);
+                    return true;
+                }
+                // Logs of format 10 must replay to the same grants.
+                Some(LineSearch::Later { head, ahead }) if self.facts.format >= FORMAT_11 => {
+                    self.reserving.passed.insert(at, (Contender { head, ..passed }, ahead));
+                    at += 1;
+                }
+                Some(LineSearch::Later { .. }) | None => {}
             }
         }
         false
@@ -142,12 +160,13 @@ impl<'a> Merge<'a> {
     fn first_without_node(
         &mut self,
         passed: &Contender<'_>,
+        searched: u64,
         next: &Contender<'_>,
-    ) -> Option<WorkId> {
+    ) -> Option<LineSearch> {
         let ((machine, node), now) = (self.reserving.node?, self.facts.now);
         let next_turn = (self.lanes[next.lane].level(now, 0), next.lane);
         let mut head = passed.head;
-        for ahead in 0..limits::RESERVATION_DEPTH as u64 {
+        for ahead in searched..limits::RESERVATION_DEPTH as u64 {
             let is_earlier = if head.band() != next.head.band() || next.has_reservation {
                 head.band() < next.head.band()
             } else if passed.lane == next.lane {
@@ -155,13 +174,16 @@ impl<'a> Merge<'a> {
             } else {
                 (self.lanes[passed.lane].level(now, ahead), passed.lane) < next_turn
             };
-            if !is_earlier || !self.could_hold(passed, ahead + 1) {
+            if !is_earlier {
+                return Some(LineSearch::Later { head, ahead });
+            }
+            if !self.could_hold(passed, ahead + 1) {
                 return None;
             }
             machine.startable(head.id, node)?;
             let Reserving { items, fully_reserved, .. } = &mut self.reserving;
             if !fully_reserved.get_or_insert_with(|| machine.fully_reserved()).contains(&head.id) {
-                return Some(head.id);
+                return Some(LineSearch::Found(head.id));
             }
             let lane = &mut self.lanes[passed.lane];
             let mut rest = core::iter::from_fn(|| lane.lines[head.line].next(&machine.facts));
