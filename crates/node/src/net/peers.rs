@@ -101,7 +101,8 @@ impl Peers {
         address: &str,
         path: &str,
     ) -> Result<Option<T>, Revoked> {
-        let reply = match self.get_soon(address, path).await {
+        let asked = self.call_within(ASK_TIMEOUT, Method::GET, address, path, Bytes::new());
+        let reply = match asked.await {
             Ok(reply) => reply,
             // The other agent has proved itself by then. Anybody could send an alert during the handshake.
             Err(Lost::Unanswered(cause)) if cause.ends_with(REVOKED_ALERT) => return Err(Revoked),
@@ -116,13 +117,21 @@ impl Peers {
         if field.as_deref() == Some(REVOKED_FIELD) { Err(Revoked) } else { Ok(None) }
     }
 
-    async fn get_soon(&self, address: &str, path: &str) -> Result<WholeReply, Lost> {
+    /// Sends a request over the multiplexed connection if one is open, which saves a handshake. It opens none.
+    pub(crate) async fn call_within(
+        &self,
+        timeout: Duration,
+        method: Method,
+        address: &str,
+        path: &str,
+        body: Bytes,
+    ) -> Result<WholeReply, Lost> {
         if self.is_connected(address) {
-            let shared = self.forward(Method::GET, address, path, HeaderMap::new(), Bytes::new());
-            let reply = tokio::time::timeout(ASK_TIMEOUT, shared).await;
+            let shared = self.forward(method, address, path, HeaderMap::new(), body);
+            let reply = tokio::time::timeout(timeout, shared).await;
             return reply.map_err(|elapsed| Lost::Unanswered(elapsed.to_string()))?;
         }
-        whole_reply(self.send(Method::GET, address, path, |it| it.timeout(ASK_TIMEOUT)).await?)
+        whole_reply(self.send(method, address, path, |it| it.timeout(timeout).body(body)).await?)
             .await
     }
 

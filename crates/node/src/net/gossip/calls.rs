@@ -5,13 +5,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use hyper::HeaderMap;
 use reqwest::Method;
 use tokio::sync::mpsc;
 
 use super::envelope::Envelope;
 use super::inbox::{GossipSender, Request};
-use crate::net::peers::{Lost, Peers, collect_reply};
+use crate::net::peers::{Lost, Peers, WholeReply, whole_reply};
 
 /// Calls of the detector that are on their way, and as many that wait. Further ones are lost, as on a bad network.
 pub(super) const CALLS_MAX: usize = 64;
@@ -49,27 +48,27 @@ impl SealedCalls {
         let reply = self.peers.send_ignoring_breaker(Method::POST, address, path, |it| {
             it.timeout(TIMEOUT).body(sealed)
         });
-        self.open_reply(&collect_reply(reply.await?.error_for_status()?).await?)
+        self.open_reply(&whole_reply(reply.await?).await?)
     }
 
-    /// As [`SealedCalls::call`], but over the multiplexed connection if one is open, which saves a handshake.
+    /// As [`SealedCalls::call`], for a message that can wait: it uses an open connection, and respects the circuit breaker.
     pub async fn call_shared(
         &self,
         address: &str,
         path: &str,
         message: &[u8],
     ) -> Result<Vec<u8>, Lost> {
-        if !self.peers.is_connected(address) {
-            return self.call(address, path, message).await;
-        }
         let sealed = self.seal(message).into();
-        let reply = self.peers.forward(Method::POST, address, path, HeaderMap::new(), sealed);
-        let reply = tokio::time::timeout(TIMEOUT, reply).await;
-        self.open_reply(reply.map_err(|elapsed| Lost::Unanswered(elapsed.to_string()))??.body())
+        let reply = self.peers.call_within(TIMEOUT, Method::POST, address, path, sealed);
+        self.open_reply(&reply.await?)
     }
 
-    fn open_reply(&self, sealed: &[u8]) -> Result<Vec<u8>, Lost> {
-        self.open(sealed).ok_or_else(|| Lost::Unanswered("the reply has no valid seal".to_owned()))
+    fn open_reply(&self, reply: &WholeReply) -> Result<Vec<u8>, Lost> {
+        if !reply.status().is_success() {
+            return Err(Lost::Unanswered(format!("it replied with {}", reply.status())));
+        }
+        self.open(reply.body())
+            .ok_or_else(|| Lost::Unanswered("the reply has no valid seal".to_owned()))
     }
 
     /// Makes the calls of the detector, and gives it the replies. Returns when the detector and its calls have ended.
