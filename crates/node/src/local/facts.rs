@@ -124,16 +124,14 @@ impl SharedFacts {
         if living > NODES_MAX {
             return None;
         }
-        if living > FEW_MEMBERS && self.requests.consensus.is_none() {
-            return self.requests.any_replica(&self.peers);
-        }
-        let mut members = self.requests.gossip.members();
+        let mut members = match (living > FEW_MEMBERS, &self.requests.consensus) {
+            (true, None) => return self.requests.any_replica(&self.peers),
+            (true, Some(_)) => self.requests.replicas_alive(),
+            (false, _) => self.requests.gossip.members(),
+        };
         members.retain(|member| member.state == State::Alive);
         members
             .retain(|member| member.link != Link::Relay && member.node_id != self.requests.node_id);
-        if members.len() > FEW_MEMBERS {
-            members.retain(|member| member.raft_address.is_some());
-        }
         let at = usize::try_from(getrandom::u32().ok()?).ok()?.checked_rem(members.len())?;
         Some(members.swap_remove(at).http_address)
     }
