@@ -25,7 +25,7 @@ use crate::machine::{Raft, Shared, position_of};
 use crate::network::link::{Caller, Link};
 use crate::type_config::{LogId, Vote};
 use crate::wire::{Purpose, Request, Response};
-use crate::{Leadership, Member, ProposeError};
+use crate::{Leadership, Member, ProposeError, raft_state};
 
 /// Largest number of readers that wait for the next round; further ones wait outside. More than one agent
 /// serves requests at the same time.
@@ -197,7 +197,7 @@ impl Rounds {
     /// Reads this leader's state from the Raft core in one step.
     async fn leader(&self) -> Result<LeaderState, ProposeError> {
         let this = self.caller.raft_id();
-        let look = self.raft.with_raft_state(move |state| {
+        let look = raft_state::read(&self.raft, move |state| {
             let vote = *state.vote_ref();
             let members = state.membership_state.effective();
             let address = |(id, member): (&u64, &Member)| (*id, member.clone());

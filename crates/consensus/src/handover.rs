@@ -13,7 +13,7 @@ use ringrift_core::id::NodeId;
 use crate::network::link::Link;
 use crate::type_config::{LeaderId, LogId, RaftMetrics, Vote};
 use crate::wire::{Purpose, Request};
-use crate::{Consensus, Member, ProposeError, TransferError};
+use crate::{Consensus, Member, ProposeError, TransferError, raft_state};
 
 /// Timeout for a successor to take over. Among healthy voters this takes a few milliseconds, and up to
 /// three disk flushes on busy ones. No proposals are accepted meanwhile, so a failing successor must not
@@ -134,7 +134,7 @@ impl Consensus {
         let Some(member) = metrics.membership_config.get_node(&heir) else {
             return false;
         };
-        let last = self.inner.raft.with_raft_state(|state| state.log_ids.last().copied());
+        let last = raft_state::read(&self.inner.raft, |state| state.log_ids.last().copied());
         let Ok(last) = in_time(CORE_TIMEOUT, last).await else {
             return false;
         };
@@ -161,7 +161,7 @@ impl Consensus {
     pub(super) async fn yield_to(&self, heir: u64) -> Result<Option<Vote>, ProposeError> {
         let raft = &self.inner.raft;
         let state =
-            raft.with_raft_state(|state| (*state.vote_ref(), state.log_ids.last().copied()));
+            raft_state::read(raft, |state| (*state.vote_ref(), state.log_ids.last().copied()));
         let (vote, last_log_id) = in_time(CORE_TIMEOUT, state).await?;
         if vote.leader_id.node_id != self.inner.raft_id {
             return Ok(None);

@@ -34,6 +34,7 @@ mod port;
 mod presence;
 mod promise;
 mod propose;
+mod raft_state;
 pub mod restore;
 mod room;
 mod round_trips;

@@ -12,7 +12,7 @@ use crate::log::LogStore;
 use crate::machine::{Raft, Shared};
 use crate::network::link::Caller;
 use crate::promise::{Forgotten, Promise};
-use crate::{Consensus, ConsensusError, Inner, identity, runtime};
+use crate::{Consensus, ConsensusError, Inner, identity, raft_state, runtime};
 
 /// Timeout for asking a member. A running member replies within milliseconds; an unreachable machine delays
 /// the start by this time.
@@ -95,7 +95,7 @@ impl OwnWord {
             return Ok(());
         };
         let this = self.raft_id;
-        let others = raft.with_raft_state(move |state| {
+        let others = raft_state::read(raft, move |state| {
             let members = state.membership_state.effective().nodes();
             let others = members.filter(|(id, _)| **id != this);
             others.map(|(_, member)| member.clone()).collect::<Vec<_>>()

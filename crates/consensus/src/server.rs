@@ -24,6 +24,7 @@ use crate::network::refusals::BEFORE_OWN_CLUSTER;
 use crate::own_word::OwnWord;
 use crate::plausible::Plausible;
 use crate::promise::Promise;
+use crate::raft_state;
 use crate::room::Room;
 use crate::server::receive::Arrivals;
 use crate::transport::{Handshake, Listener, Stream};
@@ -247,7 +248,7 @@ impl Service {
 
     /// The current vote of the Raft core. The one in the metrics may be older.
     async fn vote(&self) -> Result<Vote, Fatal<TypeConfig>> {
-        self.raft.with_raft_state(|state| *state.vote_ref()).await
+        raft_state::read(&self.raft, |state| *state.vote_ref()).await
     }
 
     /// Replies to any request except a part of a snapshot, which depends on the previous parts.

@@ -12,12 +12,12 @@ use ringrift_core::mode::Protocol;
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::mpsc;
 
-use crate::Member;
 use crate::hint::{Campaign, Hints, Probe, TermView, Verdict, verdict};
 use crate::machine::Raft;
 use crate::network::link::{Caller, Link};
 use crate::type_config::{LeaderId, LogId, Vote};
 use crate::wire::{Incoming, Purpose, Request, Response, VoteRequest};
+use crate::{Member, raft_state};
 
 /// Largest number of closed connections that wait to be checked. A leader has two connections to each
 /// follower. If one is dropped here, the election timeout still works.
@@ -109,7 +109,7 @@ async fn probe(knocking: impl Future<Output = io::Result<()>>) -> Probe {
 
 /// Starts an election when it is this agent's turn.
 async fn stand(raft: &Raft, caller: &Arc<Caller>, campaign: Campaign) {
-    let Ok(own) = raft.with_raft_state(|state| state.log_ids.last().copied()).await else {
+    let Ok(own) = raft_state::read(raft, |state| state.log_ids.last().copied()).await else {
         return;
     };
     let others = ask_for_logs(raft, caller, campaign, own).await;
