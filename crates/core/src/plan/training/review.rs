@@ -146,9 +146,9 @@ impl Planner<'_> {
 
     /// The first signal by which the newest settled generation stands out.
     fn drift(&self) -> Option<Signal> {
-        let value = |generation: &Generation, signal| match (signal, generation.model) {
-            (Signal::Overfit, model) => {
-                Some(model?.holdout_loss_ppm? as f64 / model?.loss_ppm?.max(1) as f64)
+        let value = |generation: &Generation, signal| match (signal, generation.losses()) {
+            (Signal::Overfit, [loss, holdout_loss]) => {
+                Some(holdout_loss? / loss.filter(|it| *it > 0.0)?).filter(|it| it.is_finite())
             }
             (_, _) => results::signal(generation.played.as_ref()?, signal),
         };

@@ -144,6 +144,26 @@ fn a_generation_that_stands_out_lets_the_players_explore() {
     assert_eq!(world.variable("t.g8.play", "EXPLORATION_FACTOR"), "1.500");
 }
 
+#[test]
+fn overfitting_is_found_however_the_losses_are_reported() {
+    for (usual, overfit, is_found) in [
+        (r#","loss":1,"holdout_loss":1.1"#, r#","loss":1,"holdout_loss":3"#, true),
+        (r#","loss":1,"holdout_loss":1.1"#, r#","loss_ppm":1e6,"holdout_loss_ppm":3e6"#, true),
+        (r#","loss":1,"holdout_loss":1.1"#, r#","loss":0.5,"holdout_loss":0.55"#, false),
+        // The ratio of losses that can be zero or negative says nothing.
+        (r#","loss":-1,"holdout_loss":-1"#, r#","loss":-0.01,"holdout_loss":-1"#, false),
+    ] {
+        let mut world =
+            Loop::new(reacting(Reactions { quality: true, ..Reactions::default() }, 0, 8), 4);
+        world.reports[1] = usual;
+        world.until(|it| it.settled == 6);
+        world.reports[1] = overfit;
+        world.rest();
+        let found = world.findings().contains(&(7, Finding::Drift(Signal::Overfit)));
+        assert_eq!(found, is_found, "{overfit}");
+    }
+}
+
 /// Plays one generation of 24 shards on three nodes.
 fn checked(react: Reactions, wrong: Option<(&'static str, u32)>) -> Loop {
     let mut spec = TrainingSpec { games: 240, ..reacting(react, 0, 1) };
