@@ -51,7 +51,7 @@ pub(crate) struct Backup {
     /// The file; it must not exist yet.
     #[arg(required_unless_present = "store")]
     pub(crate) file: Option<PathBuf>,
-    /// The blobs in the file. Essential are named blobs, champions, recent models, the games of pairs, and the blobs of unfinished runs.
+    /// The blobs in the file. Essential are named blobs, champions, recent models, checkpoints, the games of pairs, and the blobs of unfinished runs.
     #[arg(long, value_name = "WHICH", default_value = "essential", value_parser = ["essential", "all", "none"])]
     pub(crate) blobs: String,
     /// Back up to the agents' object store, with all blobs, and wait until that is complete.

@@ -44,7 +44,7 @@ pub struct Head {
 pub enum BlobChoice {
     /// Only the replicated state.
     None,
-    /// Named blobs, champions, recent models, the games of pairs, and the blobs of unfinished runs.
+    /// Named blobs, champions, recent models, checkpoints, the games of pairs, and the blobs of unfinished runs.
     Essential,
     /// Also the games of Trainings and the blobs of ended runs.
     All,

@@ -12,7 +12,7 @@ pub struct AcquireLock {
     /// owners to exclude each other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
-    /// Seconds after which the lock is released automatically, 1 to 3,600.
+    /// Seconds after which the lock is released automatically, from 0.1 to a day.
     #[serde(default = "ttl_seconds")]
     pub ttl_seconds: f64,
     /// Seconds to wait while another owner holds the lock, at most 60. Waiting owners get the lock in the

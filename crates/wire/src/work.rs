@@ -435,7 +435,7 @@ pub struct Complete {
     pub work_id: String,
     /// Token of the claim.
     pub token: String,
-    /// The result. It must be a [`crate::pair::PairReport`] if the item is a pair of a run.
+    /// The result. If the item is a pair of a run, it must be the report of a game runner.
     #[serde(default)]
     #[schema(value_type = Object)]
     pub result: ExactJson,

@@ -169,7 +169,7 @@ class AsyncTrainingRun(Threaded[TrainingRun]):
 
 
 class AsyncClient(Threaded[Client]):
-    """A `Client` with coroutines: the same arguments, methods and errors."""
+    """A `Client` with coroutines: the same arguments and errors. It lacks `calls`, `executor` and `register_joblib`."""
 
     def __init__(
         self,

@@ -110,7 +110,7 @@ pub enum Condition {
 }
 
 /// Body of `POST /work/add_array`: many items that differ only in their index. When one is claimed, its
-/// `config` gets the field `array_index`.
+/// `config` gets the field `array_index`; one with `argv` gets the variable `RINGRIFT_INDEX` instead.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddArray {

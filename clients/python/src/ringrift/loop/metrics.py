@@ -9,7 +9,7 @@ from typing import Any
 from ..problem import invalid
 
 METRICS_MAX = 256
-"""The agents keep so many numbers of one result."""
+"""With the longest names, so many numbers still fit into one result."""
 COUNTS = ("games", "positions", "first_wins", "repeats")
 RESERVED = ("output", "outputs", "state")
 """The agent adds the digests of files under these names."""

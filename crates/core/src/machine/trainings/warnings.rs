@@ -107,7 +107,7 @@ fn impassable_gate(training: &Training) -> Option<String> {
 fn missing_positions(training: &Training) -> Option<String> {
     let (number, played) =
         training.numbered().rev().find_map(|(number, it)| Some((number, it.played.as_ref()?)))?;
-    played.lacks_positions.then(|| format!("a player of g{number} reported no positions, so each of its games counts as one; write {{\"positions\": N}} to the file RINGRIFT_RESULT"))
+    played.lacks_positions.then(|| format!("a player of g{number} reported no positions, so each of its games counts as one; put {{\"positions\": N}} into its result: the file RINGRIFT_RESULT, a reply, or step.log in Python"))
 }
 
 fn missing_metrics(training: &Training) -> Option<String> {
