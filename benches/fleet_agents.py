@@ -18,6 +18,8 @@ OVERLOAD_SLOTS = 8
 WAVES = 3
 TASK_SECONDS = 10
 SETTLE_SECONDS = 5
+# Hundreds of agents that have just joined exchange their facts for 10 s or more, and saturate the machine.
+JOINED_SECONDS = 40
 # Two leases.
 ONSET_SECONDS = 60
 RUN_SECONDS_MAX = 900
@@ -149,7 +151,7 @@ def burst(home: Path, size: int) -> dict[str, str]:
 def overload(home: Path, size: int, niceness: int = 0) -> dict[str, str]:
     count = size * OVERLOAD_SLOTS * WAVES
     with cluster(home, size, OVERLOAD_SLOTS, niceness) as voters:
-        time.sleep(2 * SETTLE_SECONDS)
+        time.sleep(JOINED_SECONDS)
         begin, idle = time.monotonic(), idle_seconds()
         time.sleep(SETTLE_SECONDS)
         busy = 1 - (idle_seconds() - idle) / (time.monotonic() - begin)
