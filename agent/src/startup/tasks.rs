@@ -28,6 +28,8 @@ const WORKER_STOP_TIMEOUT: Duration =
 const OFFER_STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Requests in progress end within this time, or are cut off.
 pub(super) const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+/// For a synced write of a small file on a busy disk.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Pause after the addresses of other agents were kept.
 const PEERS_PAUSE: Duration = Duration::from_secs(5);
@@ -97,6 +99,8 @@ pub(super) async fn stop_service(
             "streams did not close; continuing without them"
         );
     }
+    // Aborting it would leave its write behind, which holds the directory's lock.
+    tasks.wait_for(Part::Keeping, WRITE_TIMEOUT).await;
     tasks.end().await;
 }
 

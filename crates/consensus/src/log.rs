@@ -9,7 +9,6 @@ mod journal;
 pub(super) mod wal;
 
 use std::fmt::Debug;
-use std::fs::{File, TryLockError};
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::path::Path;
@@ -18,6 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockWriteGuard, m
 use bytes::Bytes;
 use futures::stream::{self, Stream, TryStreamExt as _};
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
+use ringrift_system::lock::FileLock;
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::entry::Proposal;
@@ -96,17 +96,11 @@ pub(super) trait OwnedLog: Log {
     fn belong_to(&mut self, raft_id: u64) -> io::Result<()>;
 }
 
-/// Locks the directory of a log for as long as the returned file is open.
-fn lock_directory(path: &Path) -> io::Result<File> {
-    let lock = File::create(path.join("lock"))?;
-    match lock.try_lock() {
-        Ok(()) => Ok(lock),
-        Err(TryLockError::WouldBlock) => {
-            let text = format!("the raft log {} is in use by another process", path.display());
-            Err(io::Error::new(io::ErrorKind::ResourceBusy, text))
-        }
-        Err(TryLockError::Error(error)) => Err(error),
-    }
+fn lock_directory(path: &Path) -> io::Result<FileLock> {
+    FileLock::try_acquire(&path.join("lock"))?.ok_or_else(|| {
+        let text = format!("the raft log {} is in use by another process", path.display());
+        io::Error::new(io::ErrorKind::ResourceBusy, text)
+    })
 }
 
 /// A shared log: openraft's writer and its readers hold the same one.

@@ -1,13 +1,15 @@
 //! The directory that an agent owns: its name, its generation, and a lock so that two agents never
 //! share it.
 
-use std::fs::{self, File, Permissions, TryLockError};
+use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use ringrift_spec::id::{IdError, NodeId};
 use ringrift_trust::secret::{PEERS_FILE, TOKEN_FILE};
+
+use crate::lock::FileLock;
 
 /// Held for as long as the agent runs; the operating system frees it when the process ends.
 const LOCK_FILE: &str = "lock";
@@ -90,7 +92,7 @@ pub enum DataDirError {
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
-    _lock: File,
+    _lock: FileLock,
 }
 
 impl DataDir {
@@ -106,18 +108,9 @@ impl DataDir {
         let path = path.canonicalize().map_err(disk("find", path))?;
         close_to_others(&path).map_err(disk("inspect", &path))?;
         let lock_path = path.join(LOCK_FILE);
-        let lock = File::options()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .open(&lock_path)
-            .map_err(disk("open", &lock_path))?;
-        match lock.try_lock() {
-            Ok(()) => Ok(Self { path, _lock: lock }),
-            Err(TryLockError::WouldBlock) => Err(DataDirError::InUse { path }),
-            Err(TryLockError::Error(source)) => {
-                Err(DataDirError::Disk { what: "lock", path: lock_path, source })
-            }
+        match FileLock::try_acquire(&lock_path).map_err(disk("lock", &lock_path))? {
+            Some(lock) => Ok(Self { path, _lock: lock }),
+            None => Err(DataDirError::InUse { path }),
         }
     }
 

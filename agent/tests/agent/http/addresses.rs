@@ -1,10 +1,13 @@
 //! Mapped ports, cloned disks, and a second cluster with the same secret.
 
+use std::time::Duration;
+
 use clap::Parser as _;
 use ringrift_agent::startup::Agent;
 use ringrift_node::settings::args::Args;
 use ringrift_node::settings::config::Config;
 use ringrift_system::clock::Clock;
+use ringrift_system::data_dir::DataDir;
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpStream};
@@ -112,4 +115,24 @@ async fn a_second_cluster_at_the_address_of_a_member_is_reported_by_both() {
     warns_of(&a, &empty).await;
     empty.stop().await;
     a.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_waits_for_a_slow_write_of_addresses() {
+    let disk = TempDir::new().unwrap();
+    // The write blocks until the pipe has a reader.
+    let pipe = disk.path().join("peers.partial");
+    assert!(tokio::process::Command::new("mkfifo").arg(&pipe).status().await.unwrap().success());
+    let a = launch("--slots 0", disk).await;
+    a.until_healthy().await;
+    let stopped = async {
+        let disk = a.stop().await;
+        (DataDir::open(disk.path()).map(drop), disk)
+    };
+    let slow_disk = async {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        tokio::fs::read(&pipe).await.unwrap()
+    };
+    let ((reopened, _disk), written) = tokio::join!(stopped, slow_disk);
+    assert!(reopened.is_ok() && !written.is_empty(), "{reopened:?}");
 }

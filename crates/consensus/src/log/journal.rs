@@ -5,7 +5,7 @@
 
 mod tables;
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use ringrift_system::lock::FileLock;
 
 use self::tables::Tables;
 use crate::log::index::{Index, LogEntry, LogSummary, PayloadPlace, Record};
@@ -38,7 +39,7 @@ pub(crate) struct Journal {
     durable: Arc<AtomicU64>,
     /// How far entries are committed, to be written with the next append.
     committed: Option<LogId>,
-    _lock: File,
+    _lock: FileLock,
 }
 
 /// Changes that go to the disk together.

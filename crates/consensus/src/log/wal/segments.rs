@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use ringrift_system::lock::FileLock;
 use rustix::fs::statvfs;
 
 use crate::log::lock_directory;
@@ -37,7 +38,7 @@ pub(super) struct Segments {
     open: Mutex<Open>,
     filler: Mutex<Option<JoinHandle<()>>>,
     closing: AtomicBool,
-    _lock: File,
+    _lock: FileLock,
 }
 
 #[derive(Debug, Default)]
