@@ -29,7 +29,6 @@ STOCKFISH = "/usr/games/stockfish"
 PLAYERS = {"strong": 8_000, "weak": 4_000}
 AT_ONCE = min(SLOTS, NODES)
 PAIRS = 12 * AT_ONCE
-GOAL = 0.97
 ALONE = "the game runner alone"
 FASTCHESS = os.environ.get("FASTCHESS")
 
@@ -117,7 +116,7 @@ def page(rates: Dict[str, List[float]], stolen: float) -> str:
 in {TURNS} rounds on one machine with {SLOTS} CPUs. CPU steal time was {stolen:.0%}. All setups played the \
 same games. The tournaments ran on {NODES} agents. They are timed from the start of the command to its end, including the engine check.
 
-A game took {rounded(AT_ONCE / statistics.median(rates[ALONE]))} s. With games of a second or more, the goal is {GOAL} of the runner alone.
+A game took {rounded(AT_ONCE / statistics.median(rates[ALONE]))} s.
 
 |  | games/s: median | min | max | relative to the runner alone (range) |
 |---|---|---|---|---|

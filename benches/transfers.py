@@ -243,9 +243,9 @@ def spread(times: list[float]) -> str:
     return f"{rounded(statistics.median(times))} ({rounded(min(times))} to {rounded(max(times))})"
 
 
-def row(title: str, ours: list[float], name: str, theirs: list[float], aim: str) -> str:
+def row(title: str, ours: list[float], name: str, theirs: list[float]) -> str:
     ratio = statistics.median(ours) / statistics.median(theirs)
-    return f"| {title} | {spread(ours)} | {name}: {spread(theirs)} | {rounded(ratio)} | {aim} |"
+    return f"| {title} | {spread(ours)} | {name}: {spread(theirs)} | {rounded(ratio)} |"
 
 
 def section(turns: int, scale: float = 1.0) -> str:
@@ -257,8 +257,8 @@ def section(turns: int, scale: float = 1.0) -> str:
     ours, rays, blobs = ({key: [turn[key] for turn in system] for key in system[0]} for system in zip(*rounds))
     released = [time_release(scale) for _ in range(min(turns, RELEASE_ROUNDS))]
 
-    def beside_release(key: str, aim: str) -> str:
-        return row("The same", ours[key], "the last release", [turn[key] for turn in released], aim)
+    def beside_release(key: str) -> str:
+        return row("The same", ours[key], "the last release", [turn[key] for turn in released])
 
     project = f"First result of a {PROJECT_FILES * FILE_BYTES * scale / 1e6:g} MB project"
     arrays = f"Sums of {round(ARRAYS * scale):,} arrays of"
@@ -270,23 +270,23 @@ Here Ray has {NODES} nodes too. The project's time includes \
 connecting a new client, which is when Ray uploads its `working_dir`. For the arrays, Ray reuses warm workers, while \
 RingRift starts Python and imports NumPy in each run.
 
-| | RingRift | compared with | ratio | aim |
-|---|---|---|---|---|
-{row(f"{project}, fresh nodes", ours["fresh"], "Ray", rays["fresh"], "at most 1")}
-{row(f"{project}, after an edit", ours["edit"], "Ray", rays["edit"], "at most 0.33")}
-{row("The same with `-e .`", ours["editable"], "Ray, which installs nothing", rays["edit"], "at most 0.33")}
-{row(f"{arrays} 8 KB", ours["8 KB"], "Ray", rays["8 KB"], "at most 0.5")}
-{row(f"{arrays} 1 MB", ours["1 MB"], "Ray", rays["1 MB"], "none")}
-{row(small, ours["doubled 8 KB"], "Ray", rays["doubled 8 KB"], "at most 0.5")}
-{beside_release("doubled 8 KB", "none")}
-{row(large, ours["doubled 1 MB"], "Ray", rays["doubled 1 MB"], "at most 2")}
-{beside_release("doubled 1 MB", "at most 0.2")}
-{row(f"{round(SINGLE_CALLS * scale)} calls, one after another", ours["calls"], "Ray", rays["calls"], "at most 4")}
-{beside_release("calls", "at most 0.1")}
-{row(f"{round(BLOB_MB * scale)} MB on {BLOB_NODES} nodes", blobs["blob"], "`cp`, `sync`", blobs["cp"], "at most 1.3")}
+| | RingRift | compared with | ratio |
+|---|---|---|---|
+{row(f"{project}, fresh nodes", ours["fresh"], "Ray", rays["fresh"])}
+{row(f"{project}, after an edit", ours["edit"], "Ray", rays["edit"])}
+{row("The same with `-e .`", ours["editable"], "Ray, which installs nothing", rays["edit"])}
+{row(f"{arrays} 8 KB", ours["8 KB"], "Ray", rays["8 KB"])}
+{row(f"{arrays} 1 MB", ours["1 MB"], "Ray", rays["1 MB"])}
+{row(small, ours["doubled 8 KB"], "Ray", rays["doubled 8 KB"])}
+{beside_release("doubled 8 KB")}
+{row(large, ours["doubled 1 MB"], "Ray", rays["doubled 1 MB"])}
+{beside_release("doubled 1 MB")}
+{row(f"{round(SINGLE_CALLS * scale)} calls, one after another", ours["calls"], "Ray", rays["calls"])}
+{beside_release("calls")}
+{row(f"{round(BLOB_MB * scale)} MB on {BLOB_NODES} nodes", blobs["blob"], "`cp`, `sync`", blobs["cp"])}
 
 The agents spent {rounded(statistics.median(blobs["cpu"]))} CPU seconds on that blob. \
-The peak resident memory of an agent was {rounded(max(blobs["memory"]))} MiB; the aim is under 100.
+The peak resident memory of an agent was {rounded(max(blobs["memory"]))} MiB.
 """
 
 
