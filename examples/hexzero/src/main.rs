@@ -95,12 +95,9 @@ fn train(flags: &Flags) -> Outcome<String> {
     let (holdout, _) =
         examine(&state.weights, &samples[samples.len().saturating_sub(HOLDOUT_POSITIONS)..]);
     let [loss, holdout] = [state.train(&samples, flags.number("--samples")?), holdout]
-        .map(|[moves, value]| (moves + value) * 1e6);
+        .map(|[moves, value]| moves + value);
     flags.write(&state.to_bytes())?;
-    Ok(format!(
-        r#"{{"steps":{},"loss_ppm":{loss:.0},"holdout_loss_ppm":{holdout:.0}}}"#,
-        state.steps
-    ))
+    Ok(format!(r#"{{"steps":{},"loss":{loss:.6},"holdout_loss":{holdout:.6}}}"#, state.steps))
 }
 
 fn serve_pairs() -> Outcome<()> {
