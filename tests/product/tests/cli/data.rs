@@ -95,6 +95,10 @@ async fn requests_for_a_copy_that_is_on_its_way_leave_room_for_other_copies() {
     let synced = typed(&agent.http, &format!("data sync {digest} {}", agent.node_id)).await;
     assert!(synced.status.success(), "{synced:?}");
     assert!(dir.path().join(&agent.node_id).join("data/blobs").join(&digest[7..]).exists());
+    let beyond = format!("/data/{digest}/blocks/{}?unchecked=true", u64::MAX);
+    let mut block = Vec::new();
+    client.download(&beyond, |piece| std::io::Write::write_all(&mut block, piece)).await.unwrap();
+    assert!(block.is_empty());
 }
 
 #[tokio::test]

@@ -167,6 +167,7 @@ impl Data {
     }
 
     /// A block for a node that checks it. If the blob is on its way here, this waits for that block.
+    /// Beyond the end of the file it is empty, so that the other node notices a truncated copy.
     pub async fn unchecked_block(&self, id: BlobId, number: u64) -> Result<Content, DataError> {
         let download = self.0.downloads.running().get(&id).cloned().unwrap_or_default();
         if let Some(mut missing) = download.upgrade().map(|it| it.missing.subscribe()) {
@@ -180,9 +181,11 @@ impl Data {
         let opened = self.on_disk(move |store| {
             let partial = download.upgrade().and_then(|it| it.partial.open_to_read().ok());
             let mut file = partial.map_or_else(|| File::open(store.path(id)), Ok)?;
-            let start = file.seek(io::SeekFrom::Start(number.saturating_mul(BLOCK_BYTES)))?;
-            let left = file.metadata()?.len().saturating_sub(start).min(BLOCK_BYTES);
-            Ok((file, left))
+            let length = file.metadata()?.len();
+            // A file system refuses offsets beyond its largest file.
+            let start = number.saturating_mul(BLOCK_BYTES).min(length);
+            file.seek(io::SeekFrom::Start(start))?;
+            Ok((file, (length - start).min(BLOCK_BYTES)))
         });
         let data = self.clone();
         let next = move |(file, left)| data.clone().next_piece(file, left);
