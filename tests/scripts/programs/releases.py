@@ -109,14 +109,25 @@ def leaves(value, path=""):
     return {at: leaf for key, member in members for at, leaf in leaves(member, f"{path}/{key}").items()}
 
 
+def short_run(release, kind):
+    """The release's engine is not optimised. The command line of format 0 reads no manifests."""
+    if release.format:
+        example = (release.source / f"examples/{kind}.yaml").read_text()
+        return re.sub(r"(nodes|pairsMax|pliesMax): \d+", r"\1: 20", example)
+    a, b = ({"name": name, "argv": ["own"], "limit": {"nodes": 20}} for name in "ab")
+    specs = {
+        "gauntlet": {"candidate": a, "baselines": [b], "stop": {"pairs_min": 10, "pairs_max": 20}},
+        "tournament": {"contestants": [a, b], "pairs": 4},
+    }
+    return json.dumps({"spec": {kind: specs[kind] | {"play": {"plies_max": 20}}}})
+
+
 def store(cluster):
     """Leaves finished and active work behind. Returns the replies that must stay."""
     cluster.type("submit --run-id sweep --count 5 --wait -- sh -c", 'echo "{\\"index\\": $RINGRIFT_INDEX}"')
     questions = ["get sweep"]
     for kind in ["gauntlet", "tournament"]:
-        example = (cluster.release.source / f"examples/{kind}.yaml").read_text()
-        # The release's engine is not optimised.
-        (cluster.home / "short.yaml").write_text(re.sub(r"(nodes|pairsMax|pliesMax): \d+", r"\1: 20", example))
+        (cluster.home / "short.yaml").write_text(short_run(cluster.release, kind))
         cluster.type(f"submit --run-id {kind} --wait --file short.yaml")
         questions.append(f"get {kind}")
     if cluster.release.format:
@@ -137,6 +148,9 @@ def check(cluster, replies):
         # This text for people gained the contestants' limits with format 10.
         if cluster.release.format == 9 and question in ("get gauntlet", "get tournament"):
             del before["/command"]
+        # And this one gained the confidence interval with format 9.
+        if cluster.release.format == 0 and question == "get gauntlet":
+            assert now["/message"].startswith(before.pop("/message").rpartition(",")[0])
         assert {path: now.get(path) for path in before} == before, question
     if cluster.release.format:
         cluster.type("data get", (cluster.home / "digest").read_text(), "copy")
