@@ -50,6 +50,11 @@ mod beyond_ci {
     use super::*;
 
     #[test]
+    fn pools_start_from_a_pushed_image() {
+        Lab::run(None, first_day::the_readme_pushes_an_image_and_runs_it).unwrap();
+    }
+
+    #[test]
     fn pools_are_fast_and_lose_nothing() {
         Lab::run(None, |lab| {
             first_day::install(lab)?;
@@ -160,7 +165,13 @@ mod beyond_ci {
 
     #[test]
     fn day_two_has_an_upgrade_and_its_way_back() {
-        Lab::run(Some("previous"), day_two::an_upgrade_and_back_under_load_with_helm_3).unwrap();
+        let previous = include_str!("../../previous").trim();
+        Lab::run(Some(previous), day_two::an_upgrade_and_back_under_load_with_helm_3).unwrap();
+    }
+
+    #[test]
+    fn day_two_has_an_upgrade_that_skips_a_release() {
+        Lab::run(Some(day_two::FORMAT_9), day_two::an_upgrade_from_format_9).unwrap();
     }
 
     #[test]

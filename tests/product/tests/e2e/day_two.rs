@@ -1,11 +1,12 @@
 //! An administrator changes a cluster that is at work.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::e2e::faults::{ends_whole, under_way};
 use crate::e2e::lab::{Checked, IMAGE, LIMIT, Lab};
 
-/// The chart of the version before this one, and its image: `tests/scripts/image/build-for-day-two` makes both.
+pub(crate) const FORMAT_9: &str = "ef9f38eaec1ac6ea7dcff3a01f13452b6e62cca5";
+/// The chart of an earlier release, and its image from `tests/scripts/image/build-for-day-two`.
 const PREVIOUS: &str = "\"$STATE/previous/charts/ringrift\" --values \"$STATE/previous/tests/cluster/values.yaml\" --set image.tag=previous";
 const PRESENT: &str = "charts/ringrift --values tests/scripts/cluster/values.yaml";
 pub(crate) const RELEASE: &str = "--namespace ringrift --wait --timeout 240s";
@@ -13,15 +14,43 @@ pub(crate) const RELEASE: &str = "--namespace ringrift --wait --timeout 240s";
 const ASK: &str = "curl --silent --fail --retry 20 --retry-all-errors --retry-delay 1 --header 'Authorization: Bearer end-to-end' \
     http://$(kubectl get pod --namespace ringrift ringrift-voter-0 --output jsonpath={.status.podIP}):8770";
 
-/// The previous version has its own token and the separate chart of CRDs. Each task of the load has one attempt.
-pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<()> {
+/// Installs a release with its own token and the separate chart of CRDs. Returns the verdict of its example.
+fn install_release(lab: &Lab, commit: &str) -> Checked<Value> {
     lab.shell(&format!(
-        "mkdir $STATE/previous; git archive $(cat tests/previous) charts examples tests/cluster | tar --extract --directory $STATE/previous
+        "mkdir $STATE/previous; git archive {commit} charts examples tests/cluster | tar --extract --directory $STATE/previous
          helm3 install ringrift-crds $STATE/previous/charts/ringrift-crds
          helm3 install ringrift {PREVIOUS} {RELEASE} --create-namespace
          anna apply --filename $STATE/previous/examples/gauntlet.yaml"
     ))?;
-    let verdict = lab.complete("rrg/nodes-2000")?["verdict"].clone();
+    Ok(lab.complete("rrg/nodes-2000")?["verdict"].clone())
+}
+
+fn upgrade() -> String {
+    format!(
+        "helm3 upgrade ringrift charts/ringrift {RELEASE} --reset-then-reuse-values --set image.tag=dev
+         helm3 upgrade ringrift-crds charts/ringrift-crds"
+    )
+}
+
+/// Follows the upgrade page while a Job runs.
+pub(crate) fn an_upgrade_from_format_9(lab: &Lab) -> Checked<()> {
+    let verdict = install_release(lab, FORMAT_9)?;
+    let run = under_way(lab, "load", "0.5", 1_200)?;
+    let page = std::fs::read_to_string(lab.root.join("docs/operations/upgrade.md"))?;
+    lab.show(page.split('`').find(|it| it.starts_with("kubectl delete ")).ok_or("no such step")?)?;
+    assert_eq!(lab.wait("rrj/load", LIMIT, |_| true)?["state"], "Running");
+    lab.show(&upgrade())?;
+    assert_eq!(lab.complete("rrj/load")?["runId"], run);
+    ends_whole(lab, "load", 1_200)?;
+    assert_eq!(lab.complete("rrg/nodes-2000")?["verdict"], verdict);
+    lab.shell("anna apply --filename examples/job.yaml --output name")
+        .and_then(|name| lab.complete(name.trim()))?;
+    lab.shell("helm3 test ringrift --namespace ringrift").map(drop)
+}
+
+/// Each task of the load has one attempt.
+pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<()> {
+    let verdict = install_release(lab, "$(cat tests/previous)")?;
     lab.warm_pool("idle", 1, 1)?;
     lab.apply(
         "Job",
@@ -32,10 +61,7 @@ pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<(
     let run = under_way(lab, "load", "0.2", 100_000)?;
     let runners = "anna get pods --selector ringrift.dev/pool=load --output name";
     let busy = lab.shell(runners)?;
-    let upgrade = format!(
-        "helm3 upgrade ringrift charts/ringrift {RELEASE} --reset-then-reuse-values --set image.tag=dev
-         helm3 upgrade ringrift-crds charts/ringrift-crds"
-    );
+    let upgrade = upgrade();
     let rollback = format!("helm3 rollback ringrift-crds; helm3 rollback ringrift {RELEASE}");
     for (number, (step, tag)) in
         [(&upgrade, "dev"), (&rollback, "previous"), (&upgrade, "dev")].into_iter().enumerate()

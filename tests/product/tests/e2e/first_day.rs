@@ -16,14 +16,14 @@ pub(crate) fn install(lab: &Lab) -> Checked<()> {
     Ok(())
 }
 
-/// With the chart's default values. Only `make push` is left out, since the nodes have the image.
-pub(crate) fn the_readme_and_the_notes_run_as_written(lab: &Lab) -> Checked<()> {
+/// With the chart's default values, after the shell commands `setup`.
+fn follow_the_readme(lab: &Lab, setup: &str) -> Checked<()> {
     lab.add_volumes()?;
     let readme = blocks(&lab.root, "README.md")?.into_iter();
     let readme: String =
         readme.filter(|block| block.place == "kubernetes").map(|block| block.commands).collect();
     let output =
-        lab.show(&format!(". tests/scripts/documents/operator; unset -f helm\n{readme}"))?;
+        lab.show(&format!(". tests/scripts/documents/operator; unset -f helm\n{setup}\n{readme}"))?;
     assert!(output.contains("\"leader_id\""));
     let status =
         lab.wait_in("default", "rrg/nodes-2000", LIMIT, |status| holds(status, "Finished"))?;
@@ -32,6 +32,28 @@ pub(crate) fn the_readme_and_the_notes_run_as_written(lab: &Lab) -> Checked<()> 
         status["results"]["eloLead"].as_str().ok_or("no Elo")?.parse::<f64>()? > 0.0,
         "{status}"
     );
+    Ok(())
+}
+
+/// The registry has no TLS. `make e2e` has built the image already.
+pub(crate) fn the_readme_pushes_an_image_and_runs_it(lab: &Lab) -> Checked<()> {
+    follow_the_readme(
+        lab,
+        r#"tests/scripts/image/start-registry $STATE
+           export REGISTRY=127.0.0.1:5000
+           curl --silent --fail --retry 10 --retry-connrefused $REGISTRY/v2/
+           make() { command make --assume-old=image "$@"; }"#,
+    )?;
+    let image = lab.shell(
+        "kubectl get pod --namespace ringrift ringrift-voter-0 --output jsonpath={.status.containerStatuses[0].imageID}",
+    )?;
+    assert!(image.starts_with("127.0.0.1:5000/ringrift@"), "{image}");
+    Ok(())
+}
+
+/// Only `make push` is left out, since the nodes have the image.
+pub(crate) fn the_readme_and_the_notes_run_as_written(lab: &Lab) -> Checked<()> {
+    follow_the_readme(lab, "")?;
 
     // The lab has the plugin already. The last command runs until it is stopped.
     let notes = lab.shell("helm get notes ringrift -n ringrift | grep '^  ' | grep -v '^  ln '")?;
