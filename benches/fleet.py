@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import os
-import re
 import tempfile
 from collections.abc import Callable
 from functools import partial
@@ -12,14 +10,15 @@ from pathlib import Path
 
 import fleet_agents
 import fleet_workers
+from figures import hardware
 
 Measure = Callable[[Path, int], dict[str, str]]
 
-PAGE = """# Large clusters
+PAGE = f"""# Large clusters
 
 `make bench-fleet` writes this page. Do not edit it.
 
-Three voters with default settings and all workers share one machine with {cpus} CPUs ({model}) and one disk. Each \
+Three voters with default settings and all workers share one machine with {hardware()} and one disk. Each \
 figure is from one run. [Scale](../design/scale.md) derives the limits of a cluster from them.
 """
 
@@ -45,8 +44,7 @@ def main() -> None:
     parser.add_argument("--agents", type=int, nargs="*", default=[400], help="real agents under overload")
     parser.add_argument("--peers", type=int, nargs="*", default=[100], help="real workers beside HyperQueue")
     args = parser.parse_args()
-    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
-    page = PAGE.format(cpus=os.cpu_count(), model=model[1] if model else os.uname().machine)
+    page = PAGE
     simulated = partial(fleet_workers.measure, driver=args.driver)
     reserving = of_sizes(partial(simulated, reserves=True), args.reserving, "reserving")
     slow = of_sizes(partial(fleet_agents.overload, niceness=fleet_agents.SLOW_NICENESS), args.agents, "slow workers")

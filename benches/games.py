@@ -20,7 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Callable, Dict, Iterator, List, Set, Tuple
 
-from figures import rounded
+from figures import hardware, rounded
 from nodes import NODES, SLOTS, Agents, stolen_seconds
 
 TURNS = 2
@@ -113,7 +113,7 @@ def page(rates: Dict[str, List[float]], stolen: float) -> str:
 `make bench-games` writes this page. Do not edit it.
 
 {said.split(" by ")[0]} with {PLAYERS["strong"]:,} nodes a move against {PLAYERS["weak"]:,}: {PAIRS} pairs, {AT_ONCE} at a time, \
-in {TURNS} rounds on one machine with {SLOTS} CPUs. CPU steal time was {stolen:.0%}. All setups played the \
+in {TURNS} rounds on one machine with {hardware()}. CPU steal time was {stolen:.0%}. All setups played the \
 same games. The tournaments ran on {NODES} agents. They are timed from the start of the command to its end, including the engine check.
 
 A game took {rounded(AT_ONCE / statistics.median(rates[ALONE]))} s.

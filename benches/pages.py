@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import List, Sequence, Tuple
 
 import loops
-from figures import rounded
-from nodes import NODES, SLOTS, Agents, processor_seconds, wait_for
+from figures import hardware, rounded
+from nodes import NODES, Agents, processor_seconds, wait_for
 
 PAIRS = 10_000
 TASKS = 1_000_000
@@ -88,7 +88,7 @@ def main() -> None:
 
 `make bench-pages` writes this page. Do not edit it.
 
-{NODES} agents on one machine with {SLOTS} CPUs. Both runs are suspended \
+{NODES} agents on one machine with {hardware()}. Both runs are suspended \
 during the measurement. The browsers show {len(PATHS)} different pages, each refreshed every {PAUSE_SECONDS} s.
 
 | Measurement | Result |

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
 import transfers
-from figures import rounded
+from figures import hardware, rounded
 from nodes import NODES, SLOTS, Agents, processor_seconds, stolen_seconds, wait_for
 from offline import evaluate_offline, keep_ray_local
 
@@ -209,7 +209,7 @@ def page(figures: Figures, stolen: float) -> str:
 
 `make bench-tasks` writes this page. Do not edit it.
 
-One machine with {SLOTS} CPUs; {versions}. Each system ran alone in {TURNS} rounds. RingRift and HyperQueue had \
+One machine with {hardware()}; {versions}. Each system ran alone in {TURNS} rounds. RingRift and HyperQueue had \
 {NODES} nodes of {SLOTS} slots; Ray and GNU parallel had as many slots on one node. RingRift writes each task to the disks of two agents before it counts; the others keep their tasks in memory.
 
 CPU steal time was {stolen:.0%}; above 5%, it distorts the comparison. \

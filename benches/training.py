@@ -20,7 +20,7 @@ from typing import Callable, Dict, Iterator, List, Tuple
 import league
 import loops
 import ringrift
-from figures import rounded
+from figures import hardware, rounded
 from nodes import NODES, SLOTS, Agents, stolen_seconds
 
 GENERATIONS = 100
@@ -160,7 +160,7 @@ def main() -> None:
 
 `make bench-training` writes this page. Do not edit it.
 
-{NODES} agents with one slot each, on one machine with {SLOTS} CPUs. CPU steal time was {share:.0%}. \
+{NODES} agents with one slot each, on one machine with {hardware()}. CPU steal time was {share:.0%}. \
 In the first table, except in the demo and the example, the programs are Python stubs, and their startup CPU time is not counted as overhead. \
 No file crosses a real network.
 
