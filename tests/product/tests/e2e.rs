@@ -165,8 +165,8 @@ mod beyond_ci {
 
     #[test]
     fn day_two_has_an_upgrade_and_its_way_back() {
-        let previous = include_str!("../../previous").trim();
-        Lab::run(Some(previous), day_two::an_upgrade_and_back_under_load_with_helm_3).unwrap();
+        Lab::run(Some(day_two::LAST_RELEASE), day_two::an_upgrade_and_back_under_load_with_helm_3)
+            .unwrap();
     }
 
     #[test]

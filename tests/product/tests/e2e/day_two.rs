@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use crate::e2e::faults::{ends_whole, under_way};
 use crate::e2e::lab::{Checked, IMAGE, LIMIT, Lab};
 
+pub(crate) const LAST_RELEASE: &str = include_str!("../../../previous").trim_ascii();
 pub(crate) const FORMAT_9: &str = "ef9f38eaec1ac6ea7dcff3a01f13452b6e62cca5";
 /// The chart of an earlier release, and its image from `tests/scripts/image/build-for-day-two`.
 const PREVIOUS: &str = "\"$STATE/previous/charts/ringrift\" --values \"$STATE/previous/tests/cluster/values.yaml\" --set image.tag=previous";
@@ -50,7 +51,7 @@ pub(crate) fn an_upgrade_from_format_9(lab: &Lab) -> Checked<()> {
 
 /// Each task of the load has one attempt.
 pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<()> {
-    let verdict = install_release(lab, "$(cat tests/previous)")?;
+    let verdict = install_release(lab, LAST_RELEASE)?;
     lab.warm_pool("idle", 1, 1)?;
     lab.apply(
         "Job",
