@@ -27,7 +27,7 @@ LONG_TESTS = RINGRIFT_IMAGE_PROGRAMS=$(abspath $(STATIC)) tests/scripts/cargo-to
 
 demo: ## three agents learn Hex while two of them are killed; SEED=7, GENERATIONS=40, SIDE=5 for a smaller board
 	@echo "This compiles RingRift, and then three local agents learn Hex while two of them are killed."
-	@echo "On two cores, that takes 10 to 15 minutes the first time, most of it for the build."
+	@echo "On two cores, that takes 4 to 12 minutes the first time, most of it for the build."
 	@$(DEMO_BUILD) --bin demo --bin hexzero $(if $(filter 5,$(SIDE)),--features hexzero/five)
 	@$(DEMO)/demo
 
