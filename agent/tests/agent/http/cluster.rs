@@ -277,6 +277,24 @@ async fn an_agent_that_waits_for_its_cluster_says_why() {
     lonely.stop().await;
 }
 
+/// The voters of the Helm chart all ask each other until the first has started the cluster.
+#[tokio::test]
+async fn agents_that_wait_for_each_other_do_not_quote_each_other() {
+    let waiting = async |address: &str| {
+        launch(&format!("--slots 0 --join {address}"), tempfile::TempDir::new().unwrap()).await
+    };
+    let first = waiting("127.0.0.1:9").await;
+    let second = waiting(&first.address).await;
+    let reason = until("the first has refused the second", || async {
+        let joining = second.get("/status").await.ok()["joining"].clone();
+        joining.as_str().filter(|reason| reason.contains("not part of")).map(str::to_owned)
+    })
+    .await;
+    assert_eq!(reason, format!("{}: that agent is not part of a cluster yet", first.address));
+    second.stop().await;
+    first.stop().await;
+}
+
 #[tokio::test]
 async fn bootstrap_starts_a_cluster_when_nobody_has_one() {
     let agent = start("--slots 0 --join 127.0.0.1:9 --bootstrap").await;

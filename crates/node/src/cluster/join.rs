@@ -283,7 +283,13 @@ impl Joiner {
                     for_good |= matches!(code, Some(Code::MemberRetired | Code::OtherCluster));
                     by_name |=
                         error.problem().is_some_and(|it| it.field.as_deref() == Some("node_id"));
-                    reasons.push(format!("{address}: {error}"));
+                    // Such a refusal quotes that agent's own reasons. Among agents that ask each other,
+                    // the text would multiply with each round.
+                    reasons.push(if code == Some(Code::NoCluster) {
+                        format!("{address}: that agent is not part of a cluster yet")
+                    } else {
+                        format!("{address}: {error}")
+                    });
                 }
             }
         }
