@@ -22,7 +22,7 @@ pub enum Role {
     Join,
     /// An agent with an identity: it works, gossips, and reports about its own node.
     Node,
-    /// A pod of a [pool]: it claims the items of that pool, and reports about itself.
+    /// A pod of a pool: it claims the items of that pool, and reports about itself.
     Runner,
     /// It asks for any number of identities, as the machines of one template do.
     JoinMany,
