@@ -101,9 +101,16 @@ def of_ringrift(machines: list[Machine]) -> float:
     attack(machines[9], machines)
 
     *others, last = machines
-    found = until_logged(others, rf"{FAILED} node={last.name}\b", lambda: last.process.send_signal(signal.SIGSTOP))
-    last.process.send_signal(signal.SIGCONT)
-    print(f"RingRift, SIGSTOP: all know after {found:.2f} s; back {all_alive(machines):.2f} s after SIGCONT")
+    no_udp = [f"ip {end} {last.address} ip protocol udp drop" for end in ("saddr", "daddr")]
+    for title, rules in [("SIGSTOP", []), ("SIGSTOP of an agent without UDP", no_udp)]:
+        firewall(*rules)
+        time.sleep(SETTLE_SECONDS)
+        all_alive(machines)
+        found = until_logged(others, rf"{FAILED} node={last.name}\b", lambda: last.process.send_signal(signal.SIGSTOP))
+        last.process.send_signal(signal.SIGCONT)
+        print(f"RingRift, {title}: all know after {found:.2f} s; back {all_alive(machines):.2f} s after SIGCONT")
+    firewall()
+    time.sleep(SETTLE_SECONDS)
 
     firewall("ip saddr 10.1.0.0/20 ip daddr 10.1.16.0/20 drop", "ip daddr 10.1.0.0/20 ip saddr 10.1.16.0/20 drop")
     failed = [14] * 16 + [16] * 14
