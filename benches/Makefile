@@ -9,6 +9,7 @@ bench-queue: static ## the queue beside etcd, NATS and RabbitMQ, then its page; 
 	@tests/scripts/packages rabbitmq-server
 	@benches/queue/build-peers >/dev/null
 	cargo build --release -p ringrift-bench --features peers
+	@$(if $(BENCH),,rm -f target/bench/queue.json)
 	@RINGRIFT_BIN_DIR=$(abspath $(STATIC)) RINGRIFT_PEERS_DIR=$$(benches/queue/build-peers) $(RELEASE)/ringrift-bench $(BENCH)
 	@$(if $(BENCH),,$(RELEASE)/ringrift-bench --docs docs)
 
