@@ -91,9 +91,9 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 jax: test-wheel ## three generations of examples/pgx, AlphaZero in JAX, on three agents
 	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/demo_jax.py
 
-spot: debug ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
+spot: static ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
 	@tests/scripts/packages python3
-	@tests/scripts/spot/run $(DEBUG) $(TARGET)/spot
+	@tests/scripts/spot/run $(STATIC) $(TARGET)/spot
 
 soak: wheel ## a Training for an hour, and whether memory or disk grow; MINUTES=60
 	@tests/scripts/packages python3-venv
