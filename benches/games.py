@@ -23,7 +23,7 @@ from typing import Callable, Dict, Iterator, List, Set, Tuple
 from figures import hardware, rounded
 from nodes import NODES, SLOTS, Agents, stolen_seconds
 
-TURNS = 2
+TURNS = 5
 SEED = 1
 STOCKFISH = "/usr/games/stockfish"
 PLAYERS = {"strong": 8_000, "weak": 4_000}

@@ -109,7 +109,7 @@ class Meter(threading.Thread):
     def run(self) -> None:
         begin = time.monotonic()
         while not self.is_over.wait(SAMPLE_SECONDS):
-            row = {"seconds": round(time.monotonic() - begin, 1)}
+            row: Dict[str, float] = {"seconds": round(time.monotonic() - begin)}
             for number, agent in enumerate(self.agents.running):
                 # An agent may have just been killed.
                 with contextlib.suppress(OSError, IndexError):
@@ -120,7 +120,7 @@ class Meter(threading.Thread):
 def usage(process: int) -> Tuple[float, int]:
     """The memory of a process in MiB, and the number of its open files."""
     status = Path(f"/proc/{process}/status").read_text()
-    return int(status.split("VmRSS:")[1].split()[0]) / 1_024, len(os.listdir(f"/proc/{process}/fd"))
+    return round(int(status.split("VmRSS:")[1].split()[0]) / 1_024), len(os.listdir(f"/proc/{process}/fd"))
 
 
 def has_grown(rests: List[Rest]) -> Optional[bool]:
@@ -227,7 +227,7 @@ def draw(rows: List[Dict[str, float]], out: Path) -> None:
         for number in range(NODES):
             name = f"n{number} {unit}"
             points = [(row["seconds"] / 60, row[name]) for row in rows if name in row]
-            plot.plot(*zip(*points), label=f"n{number}", linewidth=1)
+            plot.plot(*zip(*points), label=f"n{number}, never killed" if number == SPARED else f"n{number}", linewidth=1)
         plot.set_ylabel("memory, MiB" if unit == "MiB" else "open files")
         plot.set_ylim(bottom=0)
         plot.legend(loc="lower right")
