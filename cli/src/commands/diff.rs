@@ -155,7 +155,9 @@ fn facts(run: &Provenance) -> Values {
 }
 
 fn packages(run: &Provenance) -> Values {
-    let lists = run.environments.iter().map(|it| &it.environment.packages);
+    // Without a reply from Python, the packages are unknown rather than absent.
+    let known = run.environments.iter().filter(|it| it.environment.python.is_some());
+    let lists = known.map(|it| &it.environment.packages);
     let names = BTreeSet::from_iter(lists.clone().flat_map(BTreeMap::keys));
     let version = |list: &Values, name: &String| {
         (name.clone(), list.get(name).map_or("none", String::as_str).to_owned())

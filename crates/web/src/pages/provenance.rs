@@ -55,7 +55,8 @@ pub fn below(
 /// Those in which the environments differ come first.
 fn packages(own: &NodeEnvironment, all: &[NodeEnvironment], made: Made) -> Option<String> {
     let is_common = |(name, version)| {
-        all.iter().all(|it| it.environment.packages.get::<String>(name) == Some(version))
+        let mut known = all.iter().filter(|it| it.environment.python.is_some());
+        known.all(|it| it.environment.packages.get::<String>(name) == Some(version))
     };
     let sorted =
         BTreeSet::from_iter(own.environment.packages.iter().map(is_common).zip(own.requirements()));

@@ -124,9 +124,11 @@ fn flatten(path: &str, value: &Value, into: &mut BTreeMap<String, String>) {
 pub(super) fn warnings(machine: &Machine, id: &RunId) -> Vec<String> {
     let mut all = Vec::new();
     if let Some(record) = machine.provenance(id) {
-        let differing = record.groups.iter().find_map(|other| {
-            let first = record.groups.iter().find(|it| it.0.snapshot == other.0.snapshot)?;
-            difference(machine, [first, other])
+        let has_python =
+            |it: &Platform| machine.environment(it).is_some_and(|it| it.python.is_some());
+        let commits = pairs(&record.groups, |it| it.git.is_some()).find_map(commit_difference);
+        let differing = commits.or_else(|| {
+            pairs(&record.groups, has_python).find_map(|it| package_difference(machine, it))
         });
         all.extend(differing.map(|it| format!("{it}; see `ringrift get {id} --provenance`")));
         let setup = machine.run(id).map(|run| &run.spec.program().workspace.setup);
@@ -167,24 +169,40 @@ pub(super) fn warnings(machine: &Machine, id: &RunId) -> Vec<String> {
     all
 }
 
-fn difference(machine: &Machine, [(one, here), (other, there)]: [&NodeGroup; 2]) -> Option<String> {
+/// Pairs each group with the first one of its snapshot. A probe can fail, so only groups that know a fact are compared.
+fn pairs(
+    groups: &[NodeGroup],
+    knows: impl Fn(&Platform) -> bool + Copy,
+) -> impl Iterator<Item = [&NodeGroup; 2]> {
+    let known = groups.iter().filter(move |it| knows(&it.0));
+    known.clone().filter_map(move |other| {
+        Some([known.clone().find(|it| it.0.snapshot == other.0.snapshot)?, other])
+    })
+}
+
+fn commit_difference([(one, here), (other, there)]: [&NodeGroup; 2]) -> Option<String> {
     let (here, there) = (here.first()?, there.first()?);
-    let subject = |what| match here == there {
-        true => format!("the {what} changed during the run"),
-        false => format!("its nodes differ in their {what}"),
-    };
-    if let Some((a, b)) =
-        one.git.as_ref().zip(other.git.as_ref()).filter(|(a, b)| a.commit != b.commit)
-    {
-        return Some(format!(
-            "{}: {:.12} on {here}, {:.12} on {there}",
-            subject("commit"),
-            a.commit,
-            b.commit
-        ));
-    }
+    let (a, b) = (&one.git.as_ref()?.commit, &other.git.as_ref()?.commit);
+    (a != b).then(|| {
+        format!("{}: {a:.12} on {here}, {b:.12} on {there}", subject("commit", here == there))
+    })
+}
+
+fn package_difference(
+    machine: &Machine,
+    [(one, here), (other, there)]: [&NodeGroup; 2],
+) -> Option<String> {
+    let (here, there) = (here.first()?, there.first()?);
     let first = machine.environment(one).filter(|_| one.environment != other.environment)?;
     let (name, versions) = first.first_difference(machine.environment(other)?)?;
     let [a, b] = versions.map(|it| it.map_or("absent", String::as_str));
-    Some(format!("{}: {name:.64} is {a:.64} on {here}, {b:.64} on {there}", subject("packages")))
+    let subject = subject("packages", here == there);
+    Some(format!("{subject}: {name:.64} is {a:.64} on {here}, {b:.64} on {there}"))
+}
+
+fn subject(what: &str, is_one_node: bool) -> String {
+    match is_one_node {
+        true => format!("the {what} changed during the run"),
+        false => format!("its nodes differ in their {what}"),
+    }
 }

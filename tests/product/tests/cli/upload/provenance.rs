@@ -141,6 +141,27 @@ async fn packages_and_commits_are_recorded_and_compared() {
 }
 
 #[tokio::test]
+async fn a_failed_probe_neither_shows_nor_hides_a_change() {
+    let desk = Desk::new(&[("a", "1")]).await;
+    let submit = "ringrift submit --wait --env PYTHONPATH=$HOME/site --env PATH=$HOME/broken:$PATH";
+    let broken = format!(
+        "{COMMIT}; mkdir -p ~/site/net-1.dist-info ~/broken
+        printf '#!/bin/sh\\nkill -9 $$\\n' | tee ~/broken/python3 >~/broken/git; chmod +x ~/broken/*
+        {submit} --run-id r false"
+    );
+    desk.sh(&broken, 4, &[]).await;
+    let retry = "ringrift retry r --wait";
+    let mended = desk.sh(&format!("rm ~/broken/*; {retry}"), 4, &[]).await;
+    assert!(!mended.contains("changed"), "{mended}");
+    let compared = desk.sh(&format!("{submit} --run-id s true; ringrift diff r s"), 0, &[]).await;
+    assert!(!compared.contains("packages"), "{compared}");
+    let upgrade = format!("mv ~/site/net-1.dist-info ~/site/net-2.dist-info; {retry}");
+    desk.sh(&upgrade, 4, &["the packages changed during the run: net is 1"]).await;
+    let commit = format!("echo 2 >a; {COMMIT}; {retry}");
+    desk.sh(&commit, 4, &["the commit changed during the run"]).await;
+}
+
+#[tokio::test]
 async fn nodes_that_differ_in_their_packages_are_named() {
     let (state, project) = (tempfile::tempdir().unwrap(), project(&[]));
     let (_cluster, agent) = agents(state.path(), 2, 1, &[]).await;
