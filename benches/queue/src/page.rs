@@ -51,6 +51,17 @@ mod tests {
     use crate::load::quantiles::Distribution;
 
     #[test]
+    fn a_plot_rounds_like_its_table() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut report = Report::default();
+        let rates = [("64", 10_952.0), (crate::report::BATCHED, 96_341.0)];
+        report.place("ours").cycles_per_s = rates.map(|(key, rate)| (key.to_owned(), rate)).into();
+        write(&report, dir.path()).unwrap();
+        let plot = std::fs::read_to_string(dir.path().join("benchmarks/throughput.svg")).unwrap();
+        assert!(plot.contains("11,000") && !plot.contains("10,952"), "{plot}");
+    }
+
+    #[test]
     fn a_page_holds_what_was_measured_and_no_word_of_the_rest() {
         let dir = tempfile::tempdir().unwrap();
         assert!(write(&Report::default(), dir.path()).is_err());

@@ -20,7 +20,7 @@ use crate::clock;
 use crate::system::{Client, Failure, Payload, REQUEST_TIMEOUT};
 
 /// Runs at the rate before anything counts: connections, buffers and batches find their size.
-const WARM_UP: Duration = Duration::from_secs(2);
+pub(super) const WARM_UP: Duration = Duration::from_secs(2);
 /// Operations under way; beyond them the next ones wait, and their waiting counts.
 pub(crate) const OUTSTANDING_MAX: usize = 4_096;
 /// Items in the queue when it begins.

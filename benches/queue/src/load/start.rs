@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
+use super::open::WARM_UP;
 use super::pace::beats;
 use super::quantiles::{Latencies, Quantiles};
 use crate::clock;
@@ -21,17 +22,18 @@ const FAILED_SHARE_MAX: u32 = 100;
 /// How long one claim waits, and so how long items may still come after the last beat.
 const DRAIN: Duration = Duration::from_secs(2);
 
-/// Measures for `length`.
+/// Measures for `length`, after [`WARM_UP`] at the same rate.
 pub(crate) async fn measure<C: Client>(client: &C, length: Duration) -> Result<Quantiles, Failure> {
     let waits = Arc::new(Latencies::new()?);
     let stop = Arc::<AtomicBool>::default();
+    let begin = clock::now() + WARM_UP;
     let mut workers = JoinSet::new();
     for _ in 0..WORKERS {
         let (client, waits, stop) = (client.clone(), Arc::clone(&waits), Arc::clone(&stop));
         workers.spawn(async move {
             while !stop.load(Ordering::Relaxed) {
                 let claims = client.claim(1, DRAIN).await.unwrap_or_default();
-                for claim in &claims {
+                for claim in claims.iter().filter(|claim| claim.submitted() >= begin) {
                     waits.record(clock::now().saturating_sub(claim.submitted()));
                 }
                 if !claims.is_empty() {
@@ -40,7 +42,7 @@ pub(crate) async fn measure<C: Client>(client: &C, length: Duration) -> Result<Q
             }
         });
     }
-    let mut beats = beats(ITEMS_PER_S, length);
+    let mut beats = beats(ITEMS_PER_S, WARM_UP + length);
     let mut sends = JoinSet::new();
     while let Some(beat) = beats.recv().await {
         let client = client.clone();

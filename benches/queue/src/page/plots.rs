@@ -7,7 +7,7 @@ use plotters::coord::ranged1d::ValueFormatter;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 
-use super::tables::number;
+use super::tables::{number, rounded};
 use crate::system::Failure;
 
 /// Size of a plot in pixels.
@@ -250,7 +250,7 @@ where
             .into_text_style(canvas)
             .color(&INK)
             .pos(Pos::new(HPos::Center, VPos::Bottom));
-        canvas.draw(&Text::new(number(*y), (left, top - 8), style))?;
+        canvas.draw(&Text::new(rounded(*y), (left, top - 8), style))?;
     }
     Ok(())
 }

@@ -30,7 +30,7 @@ fn measured(report: &Report) -> Vec<(&'static str, &Measured)> {
 }
 
 /// A measurement has two significant digits, since runs of the same code differ by a tenth or more.
-fn rounded(value: f64) -> String {
+pub(super) fn rounded(value: f64) -> String {
     number(format!("{value:.1e}").parse().unwrap_or(value))
 }
 
