@@ -86,9 +86,11 @@ def fastchess(program: str, pairs: int, games: str) -> Played:
     """Plays the openings of these games. Like the game runner, it ends a game after 400 plies."""
     engines = [word for name, nodes in PLAYERS.items() for word in ("-engine", f"cmd={STOCKFISH}", f"name={name}", f"nodes={nodes}")]
     flags = f"-rounds {pairs} -repeat -concurrency {AT_ONCE} -maxmoves 196 -autosaveinterval 0"
-    files = "-openings file=book.pgn format=pgn plies=8 order=sequential -pgnout file=games.pgn min=true"
+    files = "-openings file=book.pgn format=pgn order=sequential -pgnout file=games.pgn min=true"
     with tempfile.TemporaryDirectory(prefix="bench") as folder:
-        Path(folder, "book.pgn").write_text("".join(f"[Event {game}" for game in games.split("[Event ")[1::2]))
+        # Versions of fastchess count `plies=` differently, so the book ends with the opening.
+        openings = (game.split("\n\n", 1)[1].rsplit("{book}", 1)[0].replace("{book}", "") for game in games.split("[Event ")[1::2])
+        Path(folder, "book.pgn").write_text("".join(f'[Event "?"]\n\n{opening}*\n\n' for opening in openings))
         begin = time.perf_counter()
         subprocess.run([program, *engines, *flags.split(), *files.split()], cwd=folder, check=True, stdout=subprocess.DEVNULL)
         return time.perf_counter() - begin, Path(folder, "games.pgn").read_text()
