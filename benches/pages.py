@@ -58,7 +58,8 @@ def load_of_leader(agents: Agents, nodes: List[int]) -> float:
 
 
 def spread(loads: Sequence[float]) -> str:
-    return f"median {statistics.median(loads):.1f} % of a core; {min(loads):.1f} to {max(loads):.1f} in {TURNS} rounds"
+    # Adding zero drops the sign of -0.0.
+    return f"median {round(statistics.median(loads), 1) + 0:.1f} % of a core; {min(loads):.1f} to {max(loads):.1f} in {TURNS} rounds"
 
 
 def main() -> None:
