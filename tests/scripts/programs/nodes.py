@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import os
 import signal
@@ -19,11 +20,19 @@ NODES = 3
 SLOTS = os.cpu_count() or 1
 START_SECONDS = 30
 
+# Far more than the agents that run at once, and far fewer than the kernel offers.
+given_ports: collections.deque[int] = collections.deque(maxlen=1_000)
+
 
 def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
+    """The kernel may offer a port again before its agent has bound it, so recent ones are passed over."""
+    while True:
+        with socket.socket() as probe:
+            probe.bind(("127.0.0.1", 0))
+            port = int(probe.getsockname()[1])
+        if port not in given_ports:
+            given_ports.append(port)
+            return port
 
 
 def wait_for(what: str, seconds: float, condition: Callable[[], bool]) -> None:
@@ -78,6 +87,17 @@ class Agents:
         self.running: List[subprocess.Popen[bytes]] = []
 
     def __enter__(self) -> Agents:
+        try:
+            self.start()
+        except BaseException:
+            for number, agent in enumerate(self.running):
+                if agent.poll() is not None:
+                    print(f"n{number} has exited:", (self.folder / f"{number}/log").read_text(), file=sys.stderr)
+            self.__exit__(None, None, None)
+            raise
+        return self
+
+    def start(self) -> None:
         for number in range(len(self.addresses)):
             (self.folder / str(number)).mkdir(parents=True)
             self.running.append(self.spawn(number))
@@ -85,7 +105,6 @@ class Agents:
         self.client = ringrift.Client(self.addresses, token_file=self.token)
         wait_for("all agents vote", START_SECONDS, lambda: self.client.status()["voters_alive"] >= NODES)
         wait_for("all agents join", START_SECONDS, lambda: len(self.client.alive_peers()) == len(self.addresses))
-        return self
 
     def __exit__(
         self, _kind: Optional[Type[BaseException]], _error: Optional[BaseException], _trace: Optional[TracebackType]
