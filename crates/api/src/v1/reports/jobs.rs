@@ -28,7 +28,7 @@ use crate::v1::stored::{self, JobBlobs};
 const SMALL_BYTES_MAX: u64 = 256 * 1024;
 /// Cached surveys of larger Jobs. One of a million tasks has 4 MB.
 const CACHED_MAX: usize = 16;
-/// An active Job is read again after this multiple of the time that it took, so its open page costs a twentieth of a CPU.
+/// An active Job is read again after this multiple of the time that it took, so its surveys cost a twentieth of a CPU.
 const PAUSE_FACTOR: u32 = 19;
 
 /// A Job at one moment.
