@@ -19,7 +19,7 @@ from typing import Any, Callable
 import numpy as np
 import torch
 from figures import rounded
-from nodes import NODES, SLOTS, Agents, wait_for
+from nodes import NODES, SLOTS, Agents
 from offline import evaluate_offline, keep_ray_local
 
 HERE = Path(__file__).resolve().parent
@@ -57,18 +57,13 @@ def by_script(submit: Submit, generations: int, games: int) -> tuple[float, int]
         weights = {name: tensor.numpy().copy() for name, tensor in net.state_dict().items()}
         return submit(weights, range(generation * shards, (generation + 1) * shards))
 
-    def learn(played: Iterable[np.ndarray]) -> None:
+    playing, ends = queue(0), []
+    for generation in range(1 + generations):
+        played, playing = playing, queue(generation + 1)
         window.append(np.concatenate(list(played)))
         zero.learn(net, adam, np.concatenate(window), REUSE * len(window[-1]), len(window))
-
-    learn(queue(0))
-    begin = time.perf_counter()
-    playing = queue(1)
-    for generation in range(2, generations + 1):
-        played, playing = playing, queue(generation)
-        learn(played)
-    learn(playing)
-    return time.perf_counter() - begin, sum(map(len, window[1:]))
+        ends.append(time.perf_counter())
+    return ends[-1] - ends[0], sum(map(len, window[1:]))
 
 
 def of_multiprocessing(generations: int, games: int) -> tuple[float, int]:
@@ -103,25 +98,25 @@ def on_ray_actors(generations: int, games: int) -> tuple[float, int]:
 
 
 def of_ringrift(generations: int, games: int) -> tuple[float, int]:
-    changes = {"games": games, "generations": 1, "rating.back": [], "rating.baselines": []}
+    # A Training that completes ends its programs, so this one goes on from before the measurement until after it.
+    changes = {"games": games, "generations": generations + 10, "rating.back": [], "rating.baselines": []}
     with tempfile.TemporaryDirectory(prefix="bench") as directory, Agents(Path(directory), slots=1) as agents:
         file = Path(shutil.copytree(EXAMPLE, Path(directory, "project")), "loop.py")
         # The first optimizer of a process imports for seconds. As in the scripts, that belongs to the warm-up.
         file.write_text(file.read_text() + "torch.optim.Adam([torch.zeros(1)])\n")
         training = agents.client.train(file, settings={**changes, "learning.reuse_milli": 1_000 * REUSE})
-        training.wait(timeout=WAIT_SECONDS)
-        begin = time.perf_counter()
-        training.resume(1 + generations)
-        training.wait(timeout=WAIT_SECONDS, generation=generations)
-        wait_for("the last model", WAIT_SECONDS, lambda: training.status()["settled"] > generations)
-        seconds = time.perf_counter() - begin
-        return seconds, sum(int(row["play/positions"]) for row in training.metrics() if row["generation"] > 1)
+        ends = []
+        for generation in (1, 1 + generations):
+            training.wait(timeout=WAIT_SECONDS, generation=generation)
+            ends.append(agents.client.run(f"{training.training_id}.g{generation}.train").status()["ended_at"])
+        measured = [row for row in training.metrics() if 1 < row["generation"] <= 1 + generations]
+        return ends[1] - ends[0], sum(int(row["play/positions"]) for row in measured)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=1)
-    parser.add_argument("--generations", type=int, default=5)
+    parser.add_argument("--generations", type=int, default=10)
     parser.add_argument("--shards", type=int, default=loop.games // loop.games_per_shard)
     given = parser.parse_args()
     games = given.shards * loop.games_per_shard
@@ -130,8 +125,9 @@ def main() -> None:
     rates = {name: [round(3_600 * given.generations * games / it[name][0]) for it in rounds] for name in systems}
     print(
         "## Self-play with PyTorch\n\n"
-        f"The research code of `examples/openspiel`, in {NODES} processes on {SLOTS} CPUs. After one generation to "
-        f"warm up, {given.generations} generations of {games} games are played and trained, without rating matches. "
+        f"The research code of `examples/openspiel`, in {NODES} processes on {SLOTS} CPUs. The time runs from the "
+        f"first trained model to the one {given.generations} generations of {games} games later. "
+        "There are no rating matches. "
         "The two scripts keep everything in memory; RingRift stores each shard, checkpoint and model on two agents. "
         "Its seeds differ from theirs, and so do the lengths of its games.\n\n"
         "| Loop | Games an hour, median | Each round | Positions a second | RingRift's games, relative |\n"
