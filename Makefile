@@ -93,7 +93,7 @@ jax: test-wheel ## three generations of examples/pgx, AlphaZero in JAX, on three
 
 spot: static ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
 	@tests/scripts/packages python3
-	@tests/scripts/spot/run $(STATIC) $(TARGET)/spot
+	@PYTHONPATH=tests/scripts/programs tests/scripts/spot/run $(STATIC) $(TARGET)/spot
 
 soak: wheel ## a Training for an hour, and whether memory or disk grow; MINUTES=60
 	@tests/scripts/packages python3-venv

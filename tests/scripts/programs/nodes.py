@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import collections
 import contextlib
 import os
 import signal
-import socket
 import subprocess
 import sys
 import time
@@ -15,24 +13,11 @@ from types import TracebackType
 from typing import Callable, Dict, List, Optional, Type
 
 import ringrift
+from ports import free_port
 
 NODES = 3
 SLOTS = os.cpu_count() or 1
 START_SECONDS = 30
-
-# Far more than the agents that run at once, and far fewer than the kernel offers.
-given_ports: collections.deque[int] = collections.deque(maxlen=1_000)
-
-
-def free_port() -> int:
-    """The kernel may offer a port again before its agent has bound it, so recent ones are passed over."""
-    while True:
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = int(probe.getsockname()[1])
-        if port not in given_ports:
-            given_ports.append(port)
-            return port
 
 
 def wait_for(what: str, seconds: float, condition: Callable[[], bool]) -> None:

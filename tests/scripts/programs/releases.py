@@ -11,7 +11,8 @@ from collections import namedtuple
 from pathlib import Path
 
 import pytest
-from nodes import NODES, free_port, wait_for
+from nodes import NODES, wait_for
+from ports import free_port
 
 ROOT = Path(__file__).resolve().parents[3]
 CURRENT = Path(os.environ.get("RINGRIFT_PROGRAMS") or Path(sys.executable).parent)

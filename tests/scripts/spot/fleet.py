@@ -4,9 +4,10 @@ import json
 import os
 import secrets
 import shutil
-import socket
 import subprocess
 import time
+
+from ports import free_port
 
 
 def wait_for(what, seconds, condition):
@@ -18,22 +19,10 @@ def wait_for(what, seconds, condition):
     return found
 
 
-def free_ports():
-    """Ports below those of outgoing connections, so that they stay free while an agent is away."""
-    for port in range(10_000 + os.getpid() % 50 * 100, 20_000):
-        with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
-            try:
-                tcp.bind(("127.0.0.1", port))
-                udp.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        yield port
-
-
 class Fleet:
     def __init__(self, programs, directory, flags):
         self.directory, self.flags = directory, flags
-        self.ports, self.machines, self.running = free_ports(), {}, {}
+        self.machines, self.running = {}, {}
         self.environment = {
             "PATH": f"{programs}:/usr/bin:{os.environ['PATH']}",
             "HOME": str(directory),
@@ -45,7 +34,7 @@ class Fleet:
 
     def rent(self, *flags):
         name = f"m{len(self.machines)}"
-        self.machines[name] = [next(self.ports) for _ in range(3)]
+        self.machines[name] = [free_port() for _ in range(3)]
         self.start(name, *flags)
         wait_for(f"{name} joins", 120, lambda: name in self.nodes())
         return name
