@@ -85,6 +85,8 @@ pub struct Survey {
     pub header: Vec<String>,
     /// Whether there are columns beyond [`columns::COLUMNS_MAX`], which the header lacks.
     pub has_more_columns: bool,
+    /// Whether it lacks values that were too large or unavailable.
+    pub is_partial: bool,
     pub(crate) sort: Sort,
     /// The successful tasks, sorted.
     pub(crate) order: Vec<u32>,
@@ -112,6 +114,7 @@ impl Survey {
         Self {
             header: columns::header(names, &ended.parameters.names),
             has_more_columns,
+            is_partial: ended.is_partial,
             sort,
             order: keys.iter().map(|(_, index)| *index).collect(),
             errors: errors::groups(ended),

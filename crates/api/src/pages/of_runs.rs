@@ -111,7 +111,7 @@ pub(crate) async fn csv(
     let job = app.requests.view_own(|machine| {
         JobCopy::of(machine, &id).ok_or_else(|| tasks::no_tasks(machine, &id))
     })??;
-    let file = app.port.surveys.csv(&app.requests, job.with_blobs(&app).await?).await?;
+    let file = app.port.surveys.csv(&app, job).await?;
     Ok(([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], file).into_response())
 }
 

@@ -53,7 +53,7 @@ pub(crate) struct Selection {
     pub(crate) sort: Sort,
     pub(crate) error: Option<u32>,
     pub(crate) page: usize,
-    /// Whether the page refreshes itself, and so may lag behind a large active Job.
+    /// Whether the page refreshes itself, unlike a report, and so may lag behind a large active Job.
     pub(crate) is_live: bool,
 }
 
@@ -77,10 +77,11 @@ impl RunView {
             Ok::<_, Failure>((status, run, job))
         })??;
         if let Some((job, running)) = job {
-            let job = job.with_blobs(app).await?;
-            let (ended, may_lag) = (Arc::clone(&job.ended), is_live && status.ended_at.is_none());
-            let survey = app.port.surveys.get(requests, job, sort, may_lag).await?;
-            return Ok(Self::Job(status, JobParts { ended, survey, running, error, page }));
+            let may_lag = is_live && status.ended_at.is_none();
+            let survey = app.port.surveys.get(app, job.clone(), sort, may_lag).await?;
+            let mut parts = JobParts { ended: Arc::default(), survey, running, error, page };
+            parts.ended = job.with_blobs(app, Some(parts.tasks_shown(!is_live))).await?.ended;
+            return Ok(Self::Job(status, parts));
         }
         if status.kind == RunKind::Training {
             let training =

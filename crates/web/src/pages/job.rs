@@ -8,9 +8,10 @@ use ringrift_wire::task::Task;
 use super::{commands, failures, results, run};
 use crate::figures::{amount, count, or_dash, part, percent, took};
 use crate::frame::{Made, Page};
+use crate::parts::pager::Pager;
 use crate::parts::table::{Cell, Table};
 use crate::parts::{Fact, Link, Part};
-use crate::survey::{EndedTasks, Survey};
+use crate::survey::{EndedTasks, ErrorGroup, Survey};
 
 /// Tasks and results of a Job for its page.
 #[derive(Debug, Clone, Default)]
@@ -27,17 +28,30 @@ pub struct JobParts {
     pub page: usize,
 }
 
+impl JobParts {
+    /// The tasks whose parameters or results the page reads from [`Self::ended`].
+    #[must_use]
+    pub fn tasks_shown(&self, is_report: bool) -> Vec<u32> {
+        let listed = self.group().map_or(&self.survey.order, |group| &group.tasks);
+        let rows = Pager::new(self.page, listed.len(), is_report).shown(listed);
+        rows.iter().copied().chain(self.running.iter().map(|task| task.index)).collect()
+    }
+
+    fn group(&self) -> Option<&ErrorGroup> {
+        let task = self.error?;
+        self.survey.errors.iter().find(|it| it.tasks.binary_search(&task).is_ok())
+    }
+}
+
 /// The page.
 #[must_use]
 pub fn page(run: &RunStatus, parts: &JobParts, made: Made) -> Page {
-    let (JobParts { ended, survey, running, error, page }, id) = (parts, run.run_id.as_str());
+    let (JobParts { ended, survey, running, page, .. }, id) = (parts, run.run_id.as_str());
     let lag = (survey.tasks() != ended.tasks.done.len() + ended.tasks.failed.len()).then(|| {
         let tasks = amount(survey.tasks() as u64, "ended task");
         Part::Note(format!("The tables cover {tasks}. While a large Job runs, they refresh less often than its counts."))
     });
-    let group = error
-        .and_then(|task| survey.errors.iter().find(|it| it.tasks.binary_search(&task).is_ok()));
-    if let Some(group) = group {
+    if let Some(group) = parts.group() {
         return run::head(run, answer(run), lead(run), made)
             .at([Link::new("Runs", "/ui/runs"), Link::run(id)], "Failed tasks")
             .with(lag)
@@ -55,12 +69,15 @@ pub fn page(run: &RunStatus, parts: &JobParts, made: Made) -> Page {
     let remark = format!("{} of {}", running.len(), count(run.running));
     let csv = (!ended.tasks.done.is_empty())
         .then(|| Link::new("Results as CSV", format!("/ui/runs/{id}/results.csv")));
+    let partial = (ended.is_partial || survey.is_partial).then(|| {
+        Part::Note(format!("Some values are too large for this page, or unavailable. ringrift results {id} --json prints whole results."))
+    });
     run::head_with(run, answer(run), lead(run), made, csv)
         .with([Part::Bar(percent(part(run.done, run.total))), Part::Facts(facts(run, made))])
         .with(lag)
         .with(failures::by_error(id, &survey.errors))
         .with(Table::new(columns, running.iter().map(row)).slim().under("Running tasks", remark))
-.with(ended.is_partial.then(|| Part::Note(format!("Some values are too large for this page, or unavailable. ringrift results {id} --json prints whole results."))))
+        .with(partial)
         .with(results::section(id, ended, survey, *page, made))
         .with(
             run.command

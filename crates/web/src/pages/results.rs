@@ -20,7 +20,7 @@ pub(super) fn section(
     page: usize,
     made: Made,
 ) -> Vec<Part> {
-    let Survey { header, has_more_columns, sort, order, errors: _ } = survey;
+    let Survey { header, has_more_columns, sort, order, .. } = survey;
     if order.is_empty() {
         return Vec::new();
     }

@@ -76,6 +76,37 @@ async fn stored_parameters_are_on_the_pages_and_in_the_download() {
     leader.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn stored_results_are_on_every_page_and_a_lost_one_hides_no_other() {
+    let agent = start("--slots 0").await;
+    let job = json!({ "argv": ["true"], "completions": 62 });
+    agent.post("/runs", &json!({ "run_id": "sweep", "spec": { "job": job } })).await.ok();
+    let stored = |blob: &str, bytes| json!({ "ringrift-result": format!("{blob}:0:{bytes}") });
+    for score in 0..60 {
+        let result = json!({ "score": score, "text": format!("text{score:02}") });
+        let blob = agent.post("/data", &result).await.ok();
+        let record = stored(blob["digest"].as_str().unwrap(), result.to_string().len());
+        end_task(&agent, Ok(record)).await;
+    }
+    let shown = async |path: &str| {
+        let page = open(&agent, path, "").await.text;
+        let scores = (0..100).filter(|score| page.contains(&format!("text{score:02}")));
+        (Vec::from_iter(scores), page.contains("or unavailable"))
+    };
+    let best = "/ui/runs/sweep?sort=score&order=desc";
+    assert_eq!(shown(best).await, (Vec::from_iter(10..60), false));
+    assert_eq!(shown(&format!("{best}&page=2")).await, (Vec::from_iter(0..10), false));
+    assert_eq!(shown("/ui/runs/sweep/report").await, (Vec::from_iter(0..60), false));
+    assert_eq!(shown("/ui/runs/sweep/results.csv").await, (Vec::from_iter(0..60), false));
+
+    end_task(&agent, Ok(stored(&format!("blake3:{:064}", 0), 2))).await;
+    end_task(&agent, Ok(json!({ "score": 99, "text": "text99" }))).await;
+    let expected = (Vec::from_iter((11..60).chain([99])), true);
+    until("the page catches up", || async { (shown(best).await == expected).then_some(()) }).await;
+    assert_eq!(open(&agent, "/ui/runs/sweep/results.csv", "").await.status, 400);
+    agent.stop().await;
+}
+
 #[tokio::test]
 async fn a_gauntlet_names_its_limits_and_options() {
     let agent = start("--slots 0").await;

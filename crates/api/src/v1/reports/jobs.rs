@@ -1,6 +1,6 @@
 //! Reads all tasks of a Job for its page and its CSV file, on a copy and off the request threads.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use ringrift_core::limits::{PAGED_RESULT_BYTES_MAX, TASK_ENDS_BYTES_MAX};
 use ringrift_core::machine::Machine;
 use ringrift_core::run::RunSpec;
 use ringrift_core::run::stored::StoredResult;
+use ringrift_core::run::tasks::{TaskEnd, Tasks};
 use ringrift_core::time::Moment;
 use ringrift_node::net::peers::REPLY_BYTES_MAX;
 use ringrift_node::requests::Requests;
@@ -31,12 +32,19 @@ const CACHED_MAX: usize = 16;
 /// An active Job is read again after this multiple of the time that it took, so its surveys cost a twentieth of a CPU.
 const PAUSE_FACTOR: u32 = 19;
 
+/// Orders the copies of a Job. One that lacks blobs is outdated once they are back.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Version {
+    of_run: u64,
+    has_all_blobs: bool,
+}
+
 /// A Job at one moment.
 #[derive(Clone)]
 pub(crate) struct JobCopy {
     /// A deleted run's id can be used again, so this includes the time of submission.
     identity: (RunId, Moment),
-    version: u64,
+    version: Version,
     pub(super) ended: Arc<EndedTasks>,
 }
 
@@ -52,20 +60,33 @@ impl JobCopy {
         };
         Some(Self {
             identity: (id.clone(), run.submitted),
-            version: run.version,
+            version: Version { of_run: run.version, has_all_blobs: true },
             ended: Arc::new(ended),
         })
     }
 
-    /// Fetches its stored rows, and as many bytes of stored results as a replica could hold itself.
-    pub(crate) async fn with_blobs(mut self, app: &AppState) -> Result<Self, Failure> {
+    fn is_small(&self) -> bool {
+        let EndedTasks { tasks, parameters, .. } = &*self.ended;
+        tasks.bytes <= SMALL_BYTES_MAX
+            && parameters.stored.is_none()
+            && !tasks.done.values().any(|end| stored_result(end).is_some())
+    }
+
+    /// Fetches the stored rows of these tasks, or of all ended ones, and as many bytes of their stored results as a
+    /// replica could hold itself.
+    pub(super) async fn with_blobs(
+        mut self,
+        app: &AppState,
+        tasks: Option<Vec<u32>>,
+    ) -> Result<Self, Failure> {
         let ended = Arc::clone(&self.ended);
         let search = stored::blocking(move || {
-            let (mut results, mut room, mut is_partial) =
-                (BTreeSet::new(), TASK_ENDS_BYTES_MAX, false);
-            for result in
-                ended.tasks.done.values().filter_map(|end| StoredResult::in_record(&end.text))
-            {
+            let (Tasks { done, failed, .. }, table) = (&ended.tasks, &ended.parameters.stored);
+            let (mut rows, mut results) = (BTreeMap::new(), BTreeSet::new());
+            let (mut room, mut is_partial) = (TASK_ENDS_BYTES_MAX, false);
+            for index in tasks.unwrap_or_else(|| done.keys().chain(failed.keys()).collect()) {
+                rows.extend(table.as_ref().and_then(|it| Some((it.locate(index)?.0, index))));
+                let Some(result) = done.get(&index).and_then(stored_result) else { continue };
                 if result.bytes > room.min(PAGED_RESULT_BYTES_MAX) {
                     is_partial = true;
                 } else {
@@ -73,33 +94,33 @@ impl JobCopy {
                     results.insert(result.blob);
                 }
             }
-            Ok((results, is_partial))
+            Ok((rows, results, is_partial))
         });
-        let ((results, is_partial), table) = (search.await?, self.ended.parameters.clone());
-        if results.is_empty() && !is_partial && table.stored.is_none() {
+        let (rows, results, is_partial) = search.await?;
+        if rows.is_empty() && results.is_empty() && !is_partial {
             return Ok(self);
         }
-        let rows = table.stored.clone().unwrap_or_default();
-        let mut blobs = JobBlobs::new(table);
-        let mut has_failed = blobs.fetch_results(app, results).await.is_err();
-        for (_, end) in &rows.blobs {
-            has_failed |= blobs.fetch_row(app, end.saturating_sub(1)).await.is_err();
+        let mut blobs = JobBlobs::new(self.ended.parameters.clone());
+        let mut has_all_blobs = blobs.fetch_results(app, results).await.is_ok();
+        for index in rows.into_values() {
+            has_all_blobs &= blobs.fetch_row(app, index).await.is_ok();
         }
-        if has_failed {
-            // Its survey must not count as current once the blobs are back.
-            self.version = 0;
-        }
+        self.version.has_all_blobs = has_all_blobs;
         let ended = Arc::make_mut(&mut self.ended);
         ended.stored = Some(Arc::new(blobs));
-        ended.is_partial = is_partial || has_failed;
+        ended.is_partial = is_partial || !has_all_blobs;
         Ok(self)
     }
+}
+
+fn stored_result(end: &TaskEnd) -> Option<StoredResult> {
+    StoredResult::in_record(&end.text)
 }
 
 #[derive(Clone)]
 struct CachedSurvey {
     key: ((RunId, Moment), Sort),
-    version: u64,
+    version: Version,
     renew_at: Duration,
     survey: Arc<Survey>,
 }
@@ -110,44 +131,51 @@ pub(crate) struct Surveys {
     cached: Arc<Mutex<VecDeque<CachedSurvey>>>,
     /// Allows one long pass at a time. [`Requests::compute`] would make all other pages wait for it.
     turn: Arc<tokio::sync::Mutex<()>>,
+    /// Allows one renewal in the background. Its fetches can be slow, so they do not hold the turn.
+    background: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Surveys {
     /// A caller that `may_lag` gets an older survey at once, while the next one is made in the background.
     pub(super) async fn get(
         &self,
-        requests: &Arc<Requests>,
+        app: &AppState,
         job: JobCopy,
         sort: Sort,
         may_lag: bool,
     ) -> Result<Arc<Survey>, Failure> {
-        if job.ended.tasks.bytes <= SMALL_BYTES_MAX && job.ended.stored.is_none() {
-            return requests.compute(move || Arc::new(Survey::of(&job.ended, sort))).await;
+        if job.is_small() {
+            return app.requests.compute(move || Arc::new(Survey::of(&job.ended, sort))).await;
         }
-        let (known, version, now) =
-            (self.find(&job, &sort), job.version, requests.clock.monotonic());
-        let (surveys, requests) = (self.clone(), Arc::clone(requests));
-        let renew = move || surveys.renew(&requests, &job, sort);
+        let (known, version) = (self.find(&job, &sort), job.version);
+        let renewal = self.clone().fetch_and_renew(app.clone(), job, sort);
         let Some(known) = known.filter(|it| may_lag || it.version >= version) else {
-            return self.in_turn(renew).await;
+            return renewal.await;
         };
         if known.version < version
-            && now >= known.renew_at
-            && let Ok(turn) = Arc::clone(&self.turn).try_lock_owned()
+            && app.requests.clock.monotonic() >= known.renew_at
+            && let Ok(place) = Arc::clone(&self.background).try_lock_owned()
         {
-            tokio::spawn(aside(move || (renew(), drop(turn)).0));
+            tokio::spawn(async move { (renewal.await, drop(place)).0 });
         }
         Ok(known.survey)
     }
 
     /// All results by index, as `ringrift results --csv` prints them.
-    pub(crate) async fn csv(
-        &self,
-        requests: &Arc<Requests>,
-        job: JobCopy,
-    ) -> Result<Vec<u8>, Failure> {
-        let survey = self.get(requests, job.clone(), Sort::default(), false).await?;
+    pub(crate) async fn csv(&self, app: &AppState, job: JobCopy) -> Result<Vec<u8>, Failure> {
+        let survey = self.get(app, job.clone(), Sort::default(), false).await?;
+        let job = job.with_blobs(app, None).await?;
         self.in_turn(move || write_csv(&job, &survey)).await?
+    }
+
+    async fn fetch_and_renew(
+        self,
+        app: AppState,
+        job: JobCopy,
+        sort: Sort,
+    ) -> Result<Arc<Survey>, Failure> {
+        let (job, surveys) = (job.with_blobs(&app, None).await?, self.clone());
+        self.in_turn(move || surveys.renew(&app.requests, &job, sort)).await
     }
 
     /// The turn stays with the work if the browser leaves.
@@ -197,7 +225,7 @@ fn write_csv(job: &JobCopy, survey: &Survey) -> Result<Vec<u8>, Failure> {
         );
         Failure::problem(Code::InvalidValue, text)
     };
-    if job.ended.is_partial {
+    if job.ended.is_partial || survey.is_partial {
         let text = format!(
             "some values are too large for this download, or unavailable; use `ringrift results {} --csv`",
             job.identity.0
