@@ -22,6 +22,8 @@ pub trait TaskValues: Debug + Send + Sync {
     fn parameters(&self, index: u32) -> Option<Row>;
     /// The result that a task's record stands for, with its parameters.
     fn result(&self, index: u32, record: &str) -> Option<TaskResult>;
+    /// Whether a value that was asked for was too large or unavailable.
+    fn has_gaps(&self) -> bool;
 }
 
 /// The ended tasks of a Job. A copy shares them with the state machine, so it is cheap and needs no lock.
@@ -33,11 +35,15 @@ pub struct EndedTasks {
     pub parameters: Parameters,
     /// For a Job with rows or results in blobs.
     pub stored: Option<Arc<dyn TaskValues>>,
-    /// Whether some of those are too large or unavailable.
-    pub is_partial: bool,
 }
 
 impl EndedTasks {
+    /// Whether the values that have been read so far are incomplete.
+    #[must_use]
+    pub fn is_partial(&self) -> bool {
+        self.stored.as_ref().is_some_and(|values| values.has_gaps())
+    }
+
     /// The successful tasks by index, each with its values by column.
     pub fn rows(&self) -> impl Iterator<Item = (u32, Fields)> {
         self.tasks.done.iter().map(|(index, end)| (index, self.row(index, end)))
@@ -111,13 +117,14 @@ impl Survey {
             }
         }
         keys.sort_unstable_by(|a, b| a.0.compare(&b.0, sort.is_descending).then(a.1.cmp(&b.1)));
+        let errors = errors::groups(ended);
         Self {
             header: columns::header(names, &ended.parameters.names),
             has_more_columns,
-            is_partial: ended.is_partial,
+            is_partial: ended.is_partial(),
             sort,
             order: keys.iter().map(|(_, index)| *index).collect(),
-            errors: errors::groups(ended),
+            errors,
         }
     }
 

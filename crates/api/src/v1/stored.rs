@@ -6,6 +6,7 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::StreamExt as _;
 use ringrift_consensus::aside;
@@ -43,11 +44,21 @@ pub(crate) struct JobBlobs {
     parameters: Parameters,
     rows: BTreeMap<BlobId, Arc<RowFile>>,
     results: BTreeMap<BlobId, PathBuf>,
+    has_gaps: AtomicBool,
 }
 
 impl JobBlobs {
     pub(crate) const fn new(parameters: Parameters) -> Self {
-        Self { parameters, rows: BTreeMap::new(), results: BTreeMap::new() }
+        Self {
+            parameters,
+            rows: BTreeMap::new(),
+            results: BTreeMap::new(),
+            has_gaps: AtomicBool::new(false),
+        }
+    }
+
+    pub(crate) fn fetched(&self) -> usize {
+        self.rows.len() + self.results.len()
     }
 
     fn locate(&self, index: u32) -> Option<(BlobId, u32)> {
@@ -132,10 +143,19 @@ impl JobBlobs {
 
 impl TaskValues for JobBlobs {
     fn parameters(&self, index: u32) -> Option<Row> {
-        self.read_row(index).ok()
+        let row = self.read_row(index).ok();
+        self.has_gaps.fetch_or(row.is_none(), Ordering::Relaxed);
+        row
     }
 
     fn result(&self, index: u32, record: &str) -> Option<TaskResult> {
-        self.read_result(index, record).ok()
+        let result = self.read_result(index, record).ok();
+        let is_missing = result.as_ref().is_none_or(|it| it.blob.is_some());
+        self.has_gaps.fetch_or(is_missing, Ordering::Relaxed);
+        result
+    }
+
+    fn has_gaps(&self) -> bool {
+        self.has_gaps.load(Ordering::Relaxed)
     }
 }

@@ -47,15 +47,18 @@ impl JobParts {
 #[must_use]
 pub fn page(run: &RunStatus, parts: &JobParts, made: Made) -> Page {
     let (JobParts { ended, survey, running, page, .. }, id) = (parts, run.run_id.as_str());
-    let lag = (survey.tasks() != ended.tasks.done.len() + ended.tasks.failed.len()).then(|| {
+    let (done, failed) = (ended.tasks.done.len(), ended.tasks.failed.len());
+    let lag = ((survey.order.len(), survey.tasks()) != (done, done + failed)).then(|| {
         let tasks = amount(survey.tasks() as u64, "ended task");
         Part::Note(format!("The tables cover {tasks}. While a large Job runs, they refresh less often than its counts."))
     });
     if let Some(group) = parts.group() {
+        let tasks = failures::of_group(id, ended, group, *page, made);
         return run::head(run, answer(run), lead(run), made)
             .at([Link::new("Runs", "/ui/runs"), Link::run(id)], "Failed tasks")
             .with(lag)
-            .with(failures::of_group(id, ended, group, *page, made));
+            .with(gaps(id, parts))
+            .with(tasks);
     }
     let row = |task: &Task| {
         [
@@ -69,16 +72,16 @@ pub fn page(run: &RunStatus, parts: &JobParts, made: Made) -> Page {
     let remark = format!("{} of {}", running.len(), count(run.running));
     let csv = (!ended.tasks.done.is_empty())
         .then(|| Link::new("Results as CSV", format!("/ui/runs/{id}/results.csv")));
-    let partial = (ended.is_partial || survey.is_partial).then(|| {
-        Part::Note(format!("Some values are too large for this page, or unavailable. ringrift results {id} --json prints whole results."))
-    });
+    let running =
+        Table::new(columns, running.iter().map(row)).slim().under("Running tasks", remark);
+    let results = results::section(id, ended, survey, *page, made);
     run::head_with(run, answer(run), lead(run), made, csv)
         .with([Part::Bar(percent(part(run.done, run.total))), Part::Facts(facts(run, made))])
         .with(lag)
         .with(failures::by_error(id, &survey.errors))
-        .with(Table::new(columns, running.iter().map(row)).slim().under("Running tasks", remark))
-        .with(partial)
-        .with(results::section(id, ended, survey, *page, made))
+        .with(running)
+        .with(gaps(id, parts))
+        .with(results)
         .with(
             run.command
                 .iter()
@@ -86,6 +89,13 @@ pub fn page(run: &RunStatus, parts: &JobParts, made: Made) -> Page {
         )
         .with(super::run::directory(run))
         .with(commands::of_run(run))
+}
+
+/// Call it after the tables have read their values.
+fn gaps(id: &str, parts: &JobParts) -> Option<Part> {
+    (parts.ended.is_partial() || parts.survey.is_partial).then(|| {
+        Part::Note(format!("Some values are too large for this page, or unavailable. They may be missing or out of order. ringrift results {id} --json prints whole results."))
+    })
 }
 
 fn answer(run: &RunStatus) -> String {

@@ -80,7 +80,10 @@ fn group(ended: &EndedTasks, tasks: Vec<u32>, otherwise: Likeness) -> Option<Err
     let is_same = ends().all(|end| end.text == first.text || error_of(end) == error);
     let mut parameters = Vec::from_iter(ended.parameters_of(*tasks.first()?).into_iter().map(Some));
     for index in &tasks {
-        for (shared, own) in parameters.iter_mut().zip(ended.parameters_of(*index)) {
+        let row = ended.parameters_of(*index);
+        // An unavailable row is empty, and then nothing is known to be shared.
+        parameters.truncate(row.len());
+        for (shared, own) in parameters.iter_mut().zip(row) {
             shared.take_if(|it| *it != own);
         }
     }

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use ringrift_core::id::WorkId;
 use ringrift_core::run::tasks::TaskEnd;
 use ringrift_core::time::{Moment, Span};
+use ringrift_wire::rows::Row;
+use ringrift_wire::task::TaskResult;
 
 use super::*;
-use crate::survey::{EndedTasks, Sort, Survey};
+use crate::survey::{EndedTasks, Sort, Survey, TaskValues};
 
 /// A Job whose tasks ended with these texts. Objects are results, and all others are errors.
 pub(super) fn ended(texts: impl IntoIterator<Item = impl Into<Box<str>>>) -> EndedTasks {
@@ -135,6 +137,29 @@ fn the_page_says_when_it_is_incomplete() {
     assert_says(&html(&wide), &["only 1000 of the columns"]);
     let current = sorted(&ended(["{}", "boom"]), "task", false);
     assert!(!html(&current).contains("The tables cover"));
+    let retried = JobParts { ended: Arc::new(ended(["{}", "{}"])), ..current.clone() };
+    assert_says(&html(&retried), &["The tables cover 2 ended tasks"]);
     let behind = JobParts { ended: Arc::new(ended(["{}", "boom", "{}"])), ..current };
     assert_says(&html(&behind), &["The tables cover 2 ended tasks"]);
+}
+
+#[test]
+fn unavailable_parameters_are_noted_and_not_called_common() {
+    #[derive(Debug)]
+    struct OnlyFirstRow;
+    impl TaskValues for OnlyFirstRow {
+        fn parameters(&self, index: u32) -> Option<Row> {
+            (index == 0).then(|| [("lr".to_owned(), "5".to_owned())].into_iter().collect())
+        }
+        fn result(&self, _: u32, _: &str) -> Option<TaskResult> {
+            None
+        }
+        fn has_gaps(&self) -> bool {
+            true
+        }
+    }
+    let ended = EndedTasks { stored: Some(Arc::new(OnlyFirstRow)), ..ended(["boom", "boom"]) };
+    let parts = sorted(&ended, "task", false);
+    assert_eq!(parts.survey.errors[0].shared, ["node gpu-3"]);
+    assert_says(&html(&JobParts { error: Some(0), ..parts }), &["lr=5", "or unavailable"]);
 }

@@ -107,6 +107,21 @@ async fn stored_results_are_on_every_page_and_a_lost_one_hides_no_other() {
     agent.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreadable_result_is_noted_on_the_page_and_stops_the_download() {
+    let agent = start("--slots 0").await;
+    agent
+        .post("/runs", &json!({ "run_id": "r", "spec": { "job": { "argv": ["true"] } } }))
+        .await
+        .ok();
+    let blob = agent.post("/data", &json!(7)).await.ok();
+    let beyond_its_end = format!("{}:0:99", blob["digest"].as_str().unwrap());
+    end_task(&agent, Ok(json!({ "ringrift-result": beyond_its_end }))).await;
+    assert_eq!(open(&agent, "/ui/runs/r/results.csv", "").await.status, 400);
+    assert!(open(&agent, "/ui/runs/r", "").await.text.contains("or unavailable"));
+    agent.stop().await;
+}
+
 #[tokio::test]
 async fn a_gauntlet_names_its_limits_and_options() {
     let agent = start("--slots 0").await;

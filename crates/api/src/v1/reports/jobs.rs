@@ -1,5 +1,6 @@
 //! Reads all tasks of a Job for its page and its CSV file, on a copy and off the request threads.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -32,11 +33,11 @@ const CACHED_MAX: usize = 16;
 /// An active Job is read again after this multiple of the time that it took, so its surveys cost a twentieth of a CPU.
 const PAUSE_FACTOR: u32 = 19;
 
-/// Orders the copies of a Job. One that lacks blobs is outdated once they are back.
+/// Orders the copies of a Job. One that lacks blobs is outdated once any of them is back.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Version {
     of_run: u64,
-    has_all_blobs: bool,
+    missing_blobs: Reverse<usize>,
 }
 
 /// A Job at one moment.
@@ -60,7 +61,7 @@ impl JobCopy {
         };
         Some(Self {
             identity: (id.clone(), run.submitted),
-            version: Version { of_run: run.version, has_all_blobs: true },
+            version: Version { of_run: run.version, missing_blobs: Reverse(0) },
             ended: Arc::new(ended),
         })
     }
@@ -83,32 +84,28 @@ impl JobCopy {
         let search = stored::blocking(move || {
             let (Tasks { done, failed, .. }, table) = (&ended.tasks, &ended.parameters.stored);
             let (mut rows, mut results) = (BTreeMap::new(), BTreeSet::new());
-            let (mut room, mut is_partial) = (TASK_ENDS_BYTES_MAX, false);
+            let (mut room, mut has_stored) = (TASK_ENDS_BYTES_MAX, table.is_some());
             for index in tasks.unwrap_or_else(|| done.keys().chain(failed.keys()).collect()) {
                 rows.extend(table.as_ref().and_then(|it| Some((it.locate(index)?.0, index))));
                 let Some(result) = done.get(&index).and_then(stored_result) else { continue };
-                if result.bytes > room.min(PAGED_RESULT_BYTES_MAX) {
-                    is_partial = true;
-                } else {
+                has_stored = true;
+                if result.bytes <= room.min(PAGED_RESULT_BYTES_MAX) {
                     room -= result.bytes;
                     results.insert(result.blob);
                 }
             }
-            Ok((rows, results, is_partial))
+            Ok(has_stored.then_some((rows, results)))
         });
-        let (rows, results, is_partial) = search.await?;
-        if rows.is_empty() && results.is_empty() && !is_partial {
-            return Ok(self);
-        }
-        let mut blobs = JobBlobs::new(self.ended.parameters.clone());
-        let mut has_all_blobs = blobs.fetch_results(app, results).await.is_ok();
+        let Some((rows, results)) = search.await? else { return Ok(self) };
+        let (mut blobs, wanted) =
+            (JobBlobs::new(self.ended.parameters.clone()), rows.len() + results.len());
+        // A blob that cannot be fetched leaves gaps, which the reader of its values notes.
+        blobs.fetch_results(app, results).await.ok();
         for index in rows.into_values() {
-            has_all_blobs &= blobs.fetch_row(app, index).await.is_ok();
+            blobs.fetch_row(app, index).await.ok();
         }
-        self.version.has_all_blobs = has_all_blobs;
-        let ended = Arc::make_mut(&mut self.ended);
-        ended.stored = Some(Arc::new(blobs));
-        ended.is_partial = is_partial || !has_all_blobs;
+        self.version.missing_blobs = Reverse(wanted - blobs.fetched());
+        Arc::make_mut(&mut self.ended).stored = Some(Arc::new(blobs));
         Ok(self)
     }
 }
@@ -122,6 +119,8 @@ struct CachedSurvey {
     key: ((RunId, Moment), Sort),
     version: Version,
     renew_at: Duration,
+    /// Allows one renewal in the background. Its fetches can be slow, so they do not hold the turn.
+    renewing: Arc<tokio::sync::Mutex<()>>,
     survey: Arc<Survey>,
 }
 
@@ -131,8 +130,6 @@ pub(crate) struct Surveys {
     cached: Arc<Mutex<VecDeque<CachedSurvey>>>,
     /// Allows one long pass at a time. [`Requests::compute`] would make all other pages wait for it.
     turn: Arc<tokio::sync::Mutex<()>>,
-    /// Allows one renewal in the background. Its fetches can be slow, so they do not hold the turn.
-    background: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Surveys {
@@ -154,7 +151,7 @@ impl Surveys {
         };
         if known.version < version
             && app.requests.clock.monotonic() >= known.renew_at
-            && let Ok(place) = Arc::clone(&self.background).try_lock_owned()
+            && let Ok(place) = known.renewing.try_lock_owned()
         {
             tokio::spawn(async move { (renewal.await, drop(place)).0 });
         }
@@ -202,6 +199,7 @@ impl Surveys {
             key,
             version: job.version,
             renew_at,
+            renewing: Arc::default(),
             survey: Arc::clone(&survey),
         });
         cached.truncate(CACHED_MAX);
@@ -225,13 +223,6 @@ fn write_csv(job: &JobCopy, survey: &Survey) -> Result<Vec<u8>, Failure> {
         );
         Failure::problem(Code::InvalidValue, text)
     };
-    if job.ended.is_partial || survey.is_partial {
-        let text = format!(
-            "some values are too large for this download, or unavailable; use `ringrift results {} --csv`",
-            job.identity.0
-        );
-        return Err(Failure::problem(Code::InvalidValue, text));
-    }
     if survey.has_more_columns {
         return Err(too_large(format!("{COLUMNS_MAX} columns"), "--json"));
     }
@@ -248,6 +239,13 @@ fn write_csv(job: &JobCopy, survey: &Survey) -> Result<Vec<u8>, Failure> {
         if file.get_ref().len() > REPLY_BYTES_MAX {
             return Err(too_large(format!("{} MiB", REPLY_BYTES_MAX >> 20), "--csv"));
         }
+    }
+    if job.ended.is_partial() || survey.is_partial {
+        let text = format!(
+            "some values are too large for this download, or unavailable; use `ringrift results {} --csv`",
+            job.identity.0
+        );
+        return Err(Failure::problem(Code::InvalidValue, text));
     }
     file.into_inner().map_err(unwritten)
 }
