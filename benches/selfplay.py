@@ -30,6 +30,8 @@ import zero  # noqa: E402
 from loop import loop  # noqa: E402
 
 REUSE = 4
+# Generations before the measurement. After the first, some processes may still be behind with their imports.
+WARM_UP = 3
 WAIT_SECONDS = 900
 
 Weights = dict[str, np.ndarray]
@@ -58,12 +60,12 @@ def by_script(submit: Submit, generations: int, games: int) -> tuple[float, int]
         return submit(weights, range(generation * shards, (generation + 1) * shards))
 
     playing, ends = queue(0), []
-    for generation in range(1 + generations):
+    for generation in range(WARM_UP + generations):
         played, playing = playing, queue(generation + 1)
         window.append(np.concatenate(list(played)))
         zero.learn(net, adam, np.concatenate(window), REUSE * len(window[-1]), len(window))
         ends.append(time.perf_counter())
-    return ends[-1] - ends[0], sum(map(len, window[1:]))
+    return ends[-1] - ends[WARM_UP - 1], sum(map(len, window[WARM_UP:]))
 
 
 def of_multiprocessing(generations: int, games: int) -> tuple[float, int]:
@@ -99,17 +101,17 @@ def on_ray_actors(generations: int, games: int) -> tuple[float, int]:
 
 def of_ringrift(generations: int, games: int) -> tuple[float, int]:
     # A Training that completes ends its programs, so this one goes on from before the measurement until after it.
-    changes = {"games": games, "generations": generations + 10, "rating.back": [], "rating.baselines": []}
+    changes = {"games": games, "generations": 2 * WARM_UP + generations, "rating.back": [], "rating.baselines": []}
     with tempfile.TemporaryDirectory(prefix="bench") as directory, Agents(Path(directory), slots=1) as agents:
         file = Path(shutil.copytree(EXAMPLE, Path(directory, "project")), "loop.py")
         # The first optimizer of a process imports for seconds. As in the scripts, that belongs to the warm-up.
         file.write_text(file.read_text() + "torch.optim.Adam([torch.zeros(1)])\n")
         training = agents.client.train(file, settings={**changes, "learning.reuse_milli": 1_000 * REUSE})
         ends = []
-        for generation in (1, 1 + generations):
+        for generation in (WARM_UP, WARM_UP + generations):
             training.wait(timeout=WAIT_SECONDS, generation=generation)
             ends.append(agents.client.run(f"{training.training_id}.g{generation}.train").status()["ended_at"])
-        measured = [row for row in training.metrics() if 1 < row["generation"] <= 1 + generations]
+        measured = [row for row in training.metrics() if WARM_UP < row["generation"] <= WARM_UP + generations]
         return ends[1] - ends[0], sum(int(row["play/positions"]) for row in measured)
 
 
@@ -125,10 +127,10 @@ def main() -> None:
     rates = {name: [round(3_600 * given.generations * games / it[name][0]) for it in rounds] for name in systems}
     print(
         "## Self-play with PyTorch\n\n"
-        f"The research code of `examples/openspiel`, in {NODES} processes on {SLOTS} CPUs. The time runs from the "
-        f"first trained model to the one {given.generations} generations of {games} games later. "
-        "There are no rating matches. "
-        "The two scripts keep everything in memory; RingRift stores each shard, checkpoint and model on two agents. "
+        f"The research code of `examples/openspiel`, with {NODES} players on {SLOTS} CPUs. After {WARM_UP} generations "
+        f"to warm up, {given.generations} generations of {games} games are played and trained, without rating matches. "
+        "The two scripts train in a further process and keep everything in memory. RingRift trains in a player's slot, "
+        "and stores each shard, checkpoint and model on two agents. "
         "Its seeds differ from theirs, and so do the lengths of its games.\n\n"
         "| Loop | Games an hour, median | Each round | Positions a second | RingRift's games, relative |\n"
         "|---|---|---|---|---|"
