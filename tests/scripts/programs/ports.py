@@ -1,11 +1,25 @@
 """Ports for agents on loopback."""
 
-import os
 import socket
+from collections.abc import Iterator
 
-# Below the ports of outgoing connections, so that they stay free while an agent is away, and below those of the Rust
-# tests. Programs that run at once begin at different places.
-untried = iter(range(10_000 + os.getpid() % 50 * 100, 18_000))
+# Below the ports of outgoing connections, so that they stay free while an agent is away, and below the Rust tests'.
+BLOCKS = range(10_000, 18_000, 100)
+
+
+def reserved_ports() -> Iterator[int]:
+    """An abstract socket keeps other processes off each block until this one ends."""
+    for first in BLOCKS:
+        with socket.socket(socket.AF_UNIX) as reservation:
+            try:
+                reservation.bind(f"\0ringrift-ports-{first}")
+            except OSError:
+                continue
+            reservation.detach()
+        yield from range(first, first + BLOCKS.step)
+
+
+untried = reserved_ports()
 
 
 def free_port() -> int:
