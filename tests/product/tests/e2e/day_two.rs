@@ -186,9 +186,10 @@ pub(crate) fn kueue_admits_pods_and_its_reason_is_on_the_job(lab: &Lab) -> Check
     lab.trouble("admitted", "KueueWaiting", "quota for cpu")?;
     quota("200m")?;
     lab.wait("rrj/admitted", LIMIT, |status| status["active"] == 1)?;
-    let pods = lab.show(
-        "anna get pods --selector kueue.x-k8s.io/managed; kubectl get workloads --namespace lab",
-    )?;
-    assert_eq!(pods.matches(" Running ").count(), 1, "the quota has room for one pod");
+    let pods = "anna get pods --selector kueue.x-k8s.io/managed";
+    lab.show(&format!("{pods}; kubectl get workloads --namespace lab"))?;
+    // A runner can take a task before its kubelet reports it as running, but not before it has a node.
+    let nodes = lab.shell(&format!("{pods} --output 'jsonpath={{.items[*].spec.nodeName}}'"))?;
+    assert_eq!(nodes.split_whitespace().count(), 1, "the quota has room for one pod");
     lab.complete("rrj/admitted").map(drop)
 }

@@ -41,10 +41,10 @@ pub(crate) fn a_killed_runner_costs_no_attempt(lab: &Lab) -> Checked<()> {
     let status = lab.wait("rrj/killed", LIMIT, |_| true)?;
     assert_eq!(status["state"], "Running", "the kill must come while the runners have work");
     lab.wait("rrj/killed", LIMIT, |status| status["state"] != "Running")?;
-    assert!(
-        lab.show("anna get pods --selector ringrift.dev/pool=killed")?.contains(" 1 ("),
-        "one runner was started again"
-    );
+    // The other runners can finish the Job before the kubelet reports the restart.
+    lab.wait_for_none(
+        "anna get pods --selector ringrift.dev/pool=killed | grep ' 1 (' >/dev/null",
+    )?;
     ends_whole(lab, "killed", TASKS)
 }
 
