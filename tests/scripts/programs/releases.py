@@ -20,9 +20,14 @@ COMMITS = {
     0: "379de6ec7c6e6392d97dbb856fce2894d77cb322",
     9: "ef9f38eaec1ac6ea7dcff3a01f13452b6e62cca5",
     10: "6e4895c2b72f453ed06c476ab765fca0d4ade2df",
+    11: "56ee2c205a5857727c595b79648e772659501475",
 }
 # The tests of each release's Python package that use a cluster.
-PYTHON_TESTS = {9: ["cluster"], 10: ["cluster", "data", "exact", "executor", "scripts", "training"]}
+PYTHON_TESTS = {
+    9: ["cluster"],
+    10: ["cluster", "data", "exact", "executor", "scripts", "training"],
+    11: ["attachment", "cluster", "data", "exact", "executor", "reuse", "scripts", "training", "variables"],
+}
 # Those tests also check the wording of an error, and the part at which a trainer resumes, which depends on time.
 UNPROMISED = {'"another secret")': '"different secret")', '"after part 2"': '"loading"'}
 SECRET = "the-secret-of-every-release"
@@ -183,7 +188,7 @@ def test_a_backup_is_restored(release, cluster, tmp_path):
         check(cluster, replies)
 
 
-@releases(since=max(COMMITS))
+@releases(since=10)
 def test_a_worker_keeps_its_leases_under_a_current_leader(release, cluster):
     leader = cluster.agent(CURRENT, 0, "disk", "--slots=0")
     with leader, cluster.agent(release.programs, 1, "disk", "--client", "--slots=2"):

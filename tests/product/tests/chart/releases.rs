@@ -94,6 +94,11 @@ async fn the_previous_release_upgrades_with_its_token_and_its_objects() -> Check
 }
 
 #[tokio::test]
+async fn the_release_of_format_10_upgrades_with_its_token_and_its_objects() -> Checked<()> {
+    upgrade_from("6e4895c2b72f453ed06c476ab765fca0d4ade2df").await
+}
+
+#[tokio::test]
 async fn the_release_of_format_9_upgrades_with_its_token_and_its_objects() -> Checked<()> {
     upgrade_from("ef9f38eaec1ac6ea7dcff3a01f13452b6e62cca5").await
 }

@@ -35,9 +35,10 @@ pub(super) async fn begin(user: &User) {
     fs::remove_file(project.join("task.sh")).unwrap();
 
     let released = fs::read_to_string(user.dir.join("clients/python/tests/scripts/heap/loop.py"));
-    let parts = "for part in step.parts(3):";
-    let held =
-        released.unwrap().replace(parts, &format!("{parts}{}", HOLD.replace("DIRECTORY", dir)));
+    let parts = "for part in step.parts(3, seconds=0):";
+    let released = released.unwrap();
+    assert!(released.contains(parts), "the release has another trainer");
+    let held = released.replace(parts, &format!("{parts}{}", HOLD.replace("DIRECTORY", dir)));
     fs::write(project.join("loop.py"), format!("import time\n{held}")).unwrap();
     start_training(user, "heap").await;
     check_round(user, 1).await;
