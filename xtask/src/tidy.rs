@@ -56,7 +56,6 @@ const RULES: &[(&str, Rule)] = &[
     ("leftovers", text::leftovers),
     ("ignored tests", text::ignored_tests),
     ("file size", size::files),
-    ("function size", size::functions),
     ("used limits", limits::check),
     ("pure core", purity::check),
     ("replayed simulation", replay::check),

@@ -49,17 +49,8 @@ impl Source {
 
     /// The lines with code, test modules left out.
     pub(crate) fn production_lines(&self) -> BTreeSet<usize> {
-        lines(self.production())
+        self.production().flat_map(|token| token.line..=token.last_line).collect()
     }
-
-    /// The lines with code.
-    pub(crate) fn code_lines(&self) -> BTreeSet<usize> {
-        lines(self.tokens.iter())
-    }
-}
-
-fn lines<'a>(tokens: impl Iterator<Item = &'a Token>) -> BTreeSet<usize> {
-    tokens.flat_map(|token| token.line..=token.last_line).collect()
 }
 
 fn flatten(stream: TokenStream, into: &mut Vec<Token>) {
@@ -138,6 +129,5 @@ mod tests {
     fn comments_and_blank_lines_are_no_code_and_strings_are() {
         let source = Source::parse(FILE).unwrap();
         assert_eq!(Vec::from_iter(source.production_lines()), [4, 5, 8, 9]);
-        assert_eq!(Vec::from_iter(source.code_lines()), [4, 5, 8, 9, 10, 11, 12, 13]);
     }
 }
