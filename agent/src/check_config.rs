@@ -68,7 +68,8 @@ pub fn print(parsed: ParsedArgs) -> Result<(), ConfigError> {
 
 fn line(setting: &Arg, parsed: &ParsedArgs) -> Option<String> {
     let ParsedArgs { args: _, command: _, matches: given, from_file } = parsed;
-    let (id, flag) = (setting.get_id().as_str(), setting.get_long()?);
+    let id = setting.get_id().as_str();
+    let flag = setting.get_long()?;
     if setting.is_hide_set() || id == "check_config" {
         return None;
     }

@@ -76,7 +76,8 @@ fn start(args: Args, hidden: io::Result<()>) -> Result<ExitCode, RunError> {
     if let Some(warning) = args.resources.warning() {
         tracing::warn!("{warning}");
     }
-    let (left, is_tethered) = (ExitCode::from(args.leave_exit_code), args.upstream.is_some());
+    let left = ExitCode::from(args.leave_exit_code);
+    let is_tethered = args.upstream.is_some();
     let mut config = Config::from_args(args)?;
     // Also after another version was installed, this is the one that runs.
     config.gpu_probe = Some("/proc/self/exe".into());

@@ -153,7 +153,8 @@ async fn run_items(
         Some(admitted) => admitted?,
         None => return Ok(()),
     }
-    let (clock, (gpu_tasks, ended)) = (Clock::start(), mpsc::channel(GPU_TASKS_MAX));
+    let clock = Clock::start();
+    let (gpu_tasks, ended) = mpsc::channel(GPU_TASKS_MAX);
     let (access, gpu_access) = watch::channel(None);
     let expected = args.gpus.filter(|_| !args.assume_gpus).unwrap_or(0);
     let gpu_probe = gpu_probe.map(|program| GpuProbe { program, devices: Vec::new(), expected });

@@ -175,7 +175,8 @@ pub(crate) fn until_signal<T>(
             signal(SignalKind::terminate()).map_err(|error| system("wait for SIGTERM", &error))?;
         let mut interrupt =
             signal(SignalKind::interrupt()).map_err(|error| system("wait for SIGINT", &error))?;
-        let (stop, for_good) = (CancellationToken::new(), CancellationToken::new());
+        let stop = CancellationToken::new();
+        let for_good = CancellationToken::new();
         let running = program(stop.clone(), for_good.clone());
         let interrupted_again = tokio::spawn(async move {
             tokio::select! {

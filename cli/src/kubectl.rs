@@ -145,10 +145,12 @@ fn open(
         )));
     };
     let mut parts = service.split_whitespace();
-    let (name, secret) = (parts.next().unwrap_or_default(), parts.next());
+    let name = parts.next().unwrap_or_default();
+    let secret = parts.next();
     // Forwarding to a Service needs the right to list all pods beside it.
     let mut targets = Vec::from_iter(parts.map(|pod| format!("pod/{pod}")));
-    let (has_self_service, mut login) = (!targets.is_empty(), None);
+    let has_self_service = !targets.is_empty();
+    let mut login = None;
     if let (Some(secret), None, None) = (secret, &connection.token, &connection.token_file) {
         let output = "--output=go-template={{.data.token | base64decode}}";
         let read = || kubectl.ask(&["get", "secret", secret, "--namespace", namespace, output]);
@@ -171,14 +173,17 @@ fn open(
     }
     let tunnel = Tunnel::open(kubectl, namespace, targets)?;
     // The secret and the peers of an agent on this machine belong to another cluster.
-    (connection.agents, connection.home, connection.xdg_state_home) =
-        (vec![tunnel.address.clone()], None, None);
+    connection.agents = vec![tunnel.address.clone()];
+    connection.home = None;
+    connection.xdg_state_home = None;
     Ok((tunnel, login))
 }
 
 /// Takes the [`FLAGS`] out of a command line, each as `--flag=value`. The command of a task begins after `--`.
 fn split(words: Vec<OsString>) -> (Vec<String>, Vec<OsString>) {
-    let (mut flags, mut rest, mut words) = (Vec::new(), Vec::new(), words.into_iter().peekable());
+    let mut flags = Vec::new();
+    let mut rest = Vec::new();
+    let mut words = words.into_iter().peekable();
     while let Some(word) = words.next() {
         // `logs -n 50` asks for the last lines.
         let is_number =

@@ -28,7 +28,8 @@ pub(crate) async fn put_table(
         job.each = table.to_rows();
     } else {
         let snapshot = job.upload.as_ref().and_then(|digest| digest.parse().ok());
-        (job.each, job.each_blobs) = (Vec::new(), upload(client, table, snapshot).await?);
+        job.each = Vec::new();
+        job.each_blobs = upload(client, table, snapshot).await?;
     }
     Ok(())
 }

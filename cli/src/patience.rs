@@ -27,7 +27,9 @@ mod tests {
     #[test]
     fn a_command_waits_for_busy_agents_and_not_for_another_secret() {
         let refused = |status, code| {
-            let (error, field, retry_after_seconds) = (String::new(), None, None);
+            let error = String::new();
+            let field = None;
+            let retry_after_seconds = None;
             let problem = Problem { error, status, code, field, retry_after_seconds };
             may_pass(&ClientError::Refused(Box::new(problem)))
         };
@@ -35,7 +37,8 @@ mod tests {
         assert!(refused(429, Code::Backpressure), "the leader is busy for a moment");
         assert!(!refused(401, Code::Unauthorized) && !refused(404, Code::RunUnknown));
         assert!(!refused(501, Code::Unsupported), "the agents will not learn it meanwhile");
-        let (tried, cause) = (String::new(), String::new());
+        let tried = String::new();
+        let cause = String::new();
         assert!(may_pass(&ClientError::Unreachable { tried, cause }));
     }
 }

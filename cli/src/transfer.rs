@@ -90,7 +90,8 @@ pub(crate) async fn get(client: &Client, id: BlobId, path: &Path) -> Result<(), 
         return Err(exists());
     }
     let status: BlobStatus = client.get(&format!("/data/{id}")).await?;
-    let (bar, into) = (bar("downloading"), std::path::absolute(path).map_err(failed)?);
+    let bar = bar("downloading");
+    let into = std::path::absolute(path).map_err(failed)?;
     announce(&bar, status.total_bytes());
     let parent = into.parent().unwrap_or(&into).to_owned();
     fs::create_dir_all(&parent).map_err(failed)?;
@@ -98,7 +99,8 @@ pub(crate) async fn get(client: &Client, id: BlobId, path: &Path) -> Result<(), 
     let Some(tree) = blob.reopen().and_then(StoredSnapshot::open).map_err(failed)? else {
         return if is_empty { Err(exists()) } else { keep(blob, &into, &parent).map_err(failed) };
     };
-    let (client, runtime) = (client.clone(), tokio::runtime::Handle::current());
+    let client = client.clone();
+    let runtime = tokio::runtime::Handle::current();
     let open = move |part| {
         runtime
             .block_on(download(&client, part, &parent, &bar))

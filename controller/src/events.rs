@@ -26,8 +26,8 @@ pub(crate) async fn publish<K: Stored>(
     [type_, reason, action]: [&str; 3],
     note: &str,
 ) {
-    let (stem, now) =
-        (String::from_iter(name_of(about).chars().take(STEM_CHARS_MAX)), context.clock.wall());
+    let stem = String::from_iter(name_of(about).chars().take(STEM_CHARS_MAX));
+    let now = context.clock.wall();
     let name = format!("{}.{:x}", stem.trim_end_matches(['.', '-']), now.as_nanosecond());
     let event = Event {
         metadata: ObjectMeta { name: Some(name), ..ObjectMeta::default() },

@@ -70,11 +70,13 @@ struct Keeper<'a> {
 
 /// Keeps all pools of this installation. Returns only if a watch ends.
 pub(crate) async fn keep(context: &Arc<Context>) {
-    let (kube, namespace) = (&context.kube, context.settings.watch_namespace.as_deref());
+    let kube = &context.kube;
+    let namespace = context.settings.watch_namespace.as_deref();
     let (pools, of_pools) = server::watch(server::within(kube, namespace), None);
     let (deployments, of_deployments) = server::watch(server::within(kube, namespace), Some(LABEL));
     let (pods, of_pods) = server::watch(server::within(kube, namespace), Some(LABEL));
-    let (lanes, permits) = (Lanes::new(), Arc::new(Semaphore::new(POOLS_AT_ONCE_MAX)));
+    let lanes = Lanes::new();
+    let permits = Arc::new(Semaphore::new(POOLS_AT_ONCE_MAX));
     let (events, memories, troubles, obstacles, keys_told) = Default::default();
     let keeper = Keeper {
         context,
@@ -158,8 +160,8 @@ impl Keeper<'_> {
             let name = full_name(&pool);
             let object =
                 ObjectRef::new(&deployment::name(&pool)).within(namespace_of(&pool.metadata));
-            let (load, pods) =
-                (loads.remove(&name).unwrap_or_default(), pods.remove(&name).unwrap_or_default());
+            let load = loads.remove(&name).unwrap_or_default();
+            let pods = pods.remove(&name).unwrap_or_default();
             let deployment = self.deployments.get(&object);
             Sight { deployment, pool, pods, load, outage: outage.clone() }
         };
@@ -175,7 +177,8 @@ impl Keeper<'_> {
 
     /// Begins the looks in each namespace whose last ones have ended, and takes in the results that come soon.
     async fn look_at(&mut self, sights: Vec<Sight>, cluster_id: String) {
-        let (mut memories, mut troubles) = (take(&mut self.memories), take(&mut self.troubles));
+        let mut memories = take(&mut self.memories);
+        let mut troubles = take(&mut self.troubles);
         let mut due: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for sight in sights {
             let metadata = &sight.pool.metadata;
@@ -186,7 +189,8 @@ impl Keeper<'_> {
                 due.entry(namespace_of(metadata).to_owned()).or_default().push((sight, memory));
             }
         }
-        let (context, permits) = (self.context.clone(), self.permits.clone());
+        let context = self.context.clone();
+        let permits = self.permits.clone();
         let preparations = self.events.preparations.clone();
         let round = Round { context, preparations, permits, cluster_id };
         for (namespace, pools) in due {

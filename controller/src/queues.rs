@@ -88,8 +88,10 @@ async fn look(
     has_turn: bool,
 ) -> Result<(), QueueError> {
     let api: Api<server::Metadata<WorkQueue>> = Api::all(context.kube.clone());
-    let (metadata, name) = (&object.metadata, name_of(&object.metadata));
-    let (path, is_deleted) = (format!("/queues/{name}"), metadata.deletion_timestamp.is_some());
+    let metadata = &object.metadata;
+    let name = name_of(&object.metadata);
+    let path = format!("/queues/{name}");
+    let is_deleted = metadata.deletion_timestamp.is_some();
     let wanted = if is_deleted { QueueSettings::default() } else { settings(&object.spec) };
     let refusal = match (is_deleted, server::is_held(metadata)) {
         (true, false) => return Ok(()),

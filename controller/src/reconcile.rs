@@ -157,7 +157,8 @@ fn is_live(metadata: &ObjectMeta) -> bool {
 /// Does what the object's state requires. The finalizer is set before anything is done, and removed after everything is undone.
 /// Metadata is enough for that, so an object that cannot be read can still be deleted.
 async fn attend<K: Kind>(Cached(object): &Cached<K>, runs: &Runs) -> Result<Action, LookError> {
-    let (metadata, context) = (object.meta(), &runs.context);
+    let metadata = object.meta();
+    let context = &runs.context;
     let run_id = run_id::<K>(metadata);
     let claim =
         object.0.as_ref().map_or(Claim::Free, |it| claim::claim_of(it, &context.installation));
@@ -232,7 +233,8 @@ async fn expire<K: Kind>(
 
 /// Claims the object or applies its run, and writes the result into the status.
 async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<Action, LookError> {
-    let (context, lost_runs) = (&runs.context, runs.context.settings.lost_runs);
+    let context = &runs.context;
+    let lost_runs = runs.context.settings.lost_runs;
     // It is read before the run, so a change during this look causes another one.
     let reports = context.reports.borrow().clone();
     let progress = match progress(object, claim, context).await {
@@ -265,7 +267,8 @@ async fn advance<K: Kind>(object: &K, claim: &Claim<'_>, runs: &Runs) -> Result<
         Err(StageError::Agents(error)) if !is_submitted => Err(LookError::Agents(error)),
         Err(StageError::Server(error)) => Err(error.into()),
         Ok(Progress::Applied(_)) | Err(_) => {
-            let (run_id, now) = (run_id::<K>(object.meta()), context.clock.monotonic());
+            let run_id = run_id::<K>(object.meta());
+            let now = context.clock.monotonic();
             Ok(Action::requeue(runs.turns.book(&run_id, object.meta().generation, pool, now)))
         }
     }

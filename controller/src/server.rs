@@ -144,7 +144,8 @@ pub(crate) fn watch<K: Stored>(
     let config = watcher::Config { label_selector: label.map(str::to_owned), ..watch_config() };
     let lighten = |Bare(mut object): Bare<K>| {
         let metadata = object.meta_mut();
-        (metadata.annotations, metadata.owner_references) = (None, None);
+        metadata.annotations = None;
+        metadata.owner_references = None;
         if let Some(labels) = &mut metadata.labels {
             labels.retain(|label, _| label == AUTOMATIC);
         }

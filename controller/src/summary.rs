@@ -33,7 +33,8 @@ impl<'a> Summing<'a> {
 
     /// Adds a condition with the reason and the sentence of the summary. `None` stands for unknown.
     pub(crate) fn tell(&mut self, type_: ConditionType, holds: Option<bool>) {
-        let (reason, message) = (self.summary.reason.clone(), self.summary.message.clone());
+        let reason = self.summary.reason.clone();
+        let message = self.summary.message.clone();
         self.add(type_, holds, reason.unwrap_or_default(), message.unwrap_or_default());
     }
 

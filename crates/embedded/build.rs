@@ -38,7 +38,8 @@ fn compile_c(source: &Path, name: &str) -> io::Result<()> {
 }
 
 fn build(workspace: &Path, name: &str, flags: &[&str]) -> io::Result<()> {
-    let (out, target) = (PathBuf::from(variable("OUT_DIR")?), variable("TARGET")?);
+    let out = PathBuf::from(variable("OUT_DIR")?);
+    let target = variable("TARGET")?;
     // The usual directories are locked by the cargo that waits for this. Clippy and each set of features have
     // their own `OUT_DIR`, and share this build.
     let built = out.join("../../embedded");

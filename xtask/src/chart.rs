@@ -34,7 +34,9 @@ pub(crate) fn run(check: bool) -> Result<(), String> {
 
 /// One row for each value. A value is on one line, and the comment before it begins with its full name.
 fn rows(values: &str) -> Result<String, String> {
-    let (mut rows, mut section, mut comment) = (String::new(), "", Vec::new());
+    let mut rows = String::new();
+    let mut section = "";
+    let mut comment = Vec::new();
     for line in values.lines() {
         if let Some(words) = line.trim_start().strip_prefix("# ") {
             comment.push(words);

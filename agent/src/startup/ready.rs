@@ -9,9 +9,11 @@ use ringrift_node::settings::config::{Advertised, Config};
 
 /// Says what the node offers and which commands to try, once it can reach the leader.
 pub(super) async fn announce(app: AppState, config: Config, mut offer: Offer, listen: SocketAddr) {
-    let (peers, own) = (&app.port.peers, &app.requests.node_id);
+    let peers = &app.port.peers;
+    let own = &app.requests.node_id;
     reachability::wait_for_leader(peers, own, config.join_addresses()).await;
-    let (offers, more) = (offer.in_words().await, how_to_grow(&config.advertise, listen));
+    let offers = offer.in_words().await;
+    let more = how_to_grow(&config.advertise, listen);
     tracing::info!("ready: offers {offers}. Try: ringrift submit --wait -- echo hello; {more}");
 }
 

@@ -69,11 +69,14 @@ struct Serving {
 impl Agent {
     pub(super) async fn serve(self, shutdown: &CancellationToken) -> Result<Exit, RunError> {
         let Self { config, base, mut service, work, mut identity } = self;
-        let (offer, idle_since) = (work.offer.clone(), work.idle_since());
+        let offer = work.offer.clone();
+        let idle_since = work.idle_since();
         let for_good = work.worker.end.for_good.clone();
-        let (mut working, work_stops) = (Tasks::default(), Stops::default());
+        let mut working = Tasks::default();
+        let work_stops = Stops::default();
         work.begin(&mut working, &work_stops, service.app.port.data.clone());
-        let (mut standby_from, mut is_invited) = (Duration::ZERO, false);
+        let mut standby_from = Duration::ZERO;
+        let mut is_invited = false;
         let (outcome, app, mut serving) = loop {
             let app = service.app.clone();
             let tenure = TenureWatch {
@@ -201,13 +204,15 @@ impl Service {
     fn begin(self, base: &Base, offer: &Offer, identity: Option<OwnIdentity>) -> Serving {
         let Self { app, config, listener, joiner, line } = self;
         let earlier_peers = joiner.earlier_peers.clone();
-        let (mut tasks, stops) = (Tasks::default(), Stops::default());
+        let mut tasks = Tasks::default();
+        let stops = Stops::default();
         let serving = ringrift_api::serve::serve(listener, app.clone(), stops.http.clone());
         tasks.spawn(Part::Http, async {
             serving.await.map_err(|error| system("serve HTTP", &error))
         });
         let refused = CancellationToken::new();
-        let (enough, stop) = (refused.clone(), stops.duties.clone());
+        let enough = refused.clone();
+        let stop = stops.duties.clone();
         let ready = ready::announce(app.clone(), config.clone(), offer.clone(), base.http_listen);
         tasks.spawn(Part::Joining, async move {
             match joiner.run(stop.clone()).await? {
@@ -216,19 +221,23 @@ impl Service {
             }
             Ok(())
         });
-        let (known, data_dir) = (config.join_addresses().to_vec(), Arc::clone(&base.data_dir));
+        let known = config.join_addresses().to_vec();
+        let data_dir = Arc::clone(&base.data_dir);
         tasks.spawn(
             Part::Keeping,
             tasks::keep(app.clone(), data_dir, (known, identity), stops.duties.clone()),
         );
         if let Some(consensus) = app.requests.consensus.clone() {
-            let (duties, gossip) = (consensus.clone(), app.requests.gossip.clone());
-            let (stop, relay) = (stops.duties.clone(), Arc::clone(&app.port.relay));
+            let duties = consensus.clone();
+            let gossip = app.requests.gossip.clone();
+            let stop = stops.duties.clone();
+            let relay = Arc::clone(&app.port.relay);
             tasks.spawn(Part::Duties, async move {
                 leader::run(duties, gossip, relay, stop).await;
                 Ok(())
             });
-            let (gossip, contacts) = (app.requests.gossip.clone(), config.join_addresses());
+            let gossip = app.requests.gossip.clone();
+            let contacts = config.join_addresses();
             let rediscovery = Rediscovery::new(consensus.clone(), gossip, contacts, earlier_peers);
             let stop = stops.duties.clone();
             tasks.spawn(Part::Rediscovery, async {

@@ -45,7 +45,8 @@ impl Work {
         authenticator: &Authenticator,
         chance: u64,
     ) -> Result<Self, RunError> {
-        let (clock, client) = (authenticator.clock(), own_client(authenticator, http)?);
+        let clock = authenticator.clock();
+        let client = own_client(authenticator, http)?;
         let (gpu_tasks, ended) = mpsc::channel(GPU_TASKS_MAX);
         let works = config.slots > 0;
         let probe = config.gpu_probe.clone().filter(|_| works);

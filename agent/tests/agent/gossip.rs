@@ -59,7 +59,9 @@ async fn expect(gossip: &Gossip, expected: &[(&str, State)]) {
 #[tokio::test]
 async fn three_find_each_other_one_dies_and_comes_back() {
     use State::{Alive, Failed};
-    let (a, b, c) = (start("a", "blue"), start("b", "blue"), start("c", "blue"));
+    let a = start("a", "blue");
+    let b = start("b", "blue");
+    let c = start("c", "blue");
     let seed = format!("localhost:{}", a.listen_address().port());
     b.join(vec![seed.clone()]).await;
     c.join(vec![seed.clone()]).await;
@@ -102,7 +104,8 @@ async fn three_find_each_other_one_dies_and_comes_back() {
 
 #[tokio::test]
 async fn another_cluster_is_not_heard_until_the_name_is_learnt() {
-    let (a, b) = (start("a", "blue"), start("b", ""));
+    let a = start("a", "blue");
+    let b = start("b", "");
     b.join(vec![a.listen_address().to_string()]).await;
     // `witness` joins after `b` has been calling, so its arrival shows that `a` is listening.
     let witness = start("w", "blue");

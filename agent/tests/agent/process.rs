@@ -218,7 +218,8 @@ async fn a_supervisor_that_was_killed_is_replaced_and_one_without_an_agent_ends(
     kill_process(Pid::from_raw(killed).unwrap(), Signal::KILL).unwrap();
     // Its files are closed when it is a zombie without other threads. Nobody has asked for this one yet, so its number is
     // still taken.
-    let (stat, threads) = (format!("/proc/{killed}/stat"), format!("/proc/{killed}/task"));
+    let stat = format!("/proc/{killed}/stat");
+    let threads = format!("/proc/{killed}/task");
     wait_until(|| {
         let is_zombie = std::fs::read_to_string(&stat).unwrap().contains(") Z ");
         is_zombie && std::fs::read_dir(&threads).map_or(0, Iterator::count) <= 1

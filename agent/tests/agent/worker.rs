@@ -417,7 +417,8 @@ async fn an_agent_that_stops_hands_its_items_back() {
     let bench = Bench::new(Span::seconds(30)).await;
     bench.give_shell("w1", STAYS);
     let pid = bench.running().await;
-    let (agent, address) = (bench.agent.clone(), bench.address);
+    let agent = bench.agent.clone();
+    let address = bench.address;
     bench.end().await;
     assert!(!PathBuf::from(format!("/proc/{pid}")).exists());
     let told = agent.with(|script| script.told.clone());
@@ -438,7 +439,8 @@ async fn a_drained_node_stops_what_runs_and_gives_it_back() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_agent_that_is_started_again_goes_on_with_what_runs() {
-    let (lease, root) = (Span::seconds(30), tempfile::tempdir().unwrap());
+    let lease = Span::seconds(30);
+    let root = tempfile::tempdir().unwrap();
     let first = Bench::restarted(lease, TIMEOUT, root, Agent::default()).await;
     first.give_shell(
         "w1",
@@ -467,7 +469,8 @@ async fn an_agent_that_is_started_again_goes_on_with_what_runs() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_programs_that_return_are_renewed_at_once() {
     // The next regular heartbeat is twenty minutes away.
-    let (lease, root) = (Span::seconds(3_600), tempfile::tempdir().unwrap());
+    let lease = Span::seconds(3_600);
+    let root = tempfile::tempdir().unwrap();
     let first = Bench::restarted(lease, TIMEOUT, root, Agent::default()).await;
     for name in ["w1", "w2"] {
         first.give_shell(name, &format!("echo > $OUTSIDE/{name}; exec sleep 600"));

@@ -98,7 +98,8 @@ async fn fill<C: Client>(client: &C, items: u64) -> Result<(), Failure> {
     let left = Arc::new(AtomicU64::new(items));
     let mut workers = JoinSet::new();
     for _ in 0..FILL_WORKERS {
-        let (client, left) = (client.clone(), Arc::clone(&left));
+        let client = client.clone();
+        let left = Arc::clone(&left);
         workers.spawn(async move {
             let take = |left: u64| (left > 0).then(|| left.saturating_sub(FILL_BATCH));
             while let Ok(before) = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take) {

@@ -109,7 +109,8 @@ async fn keep_asking<C: Client>(client: &C, probe: &Arc<Probe>, enough: impl Fn(
     while !enough(probe) {
         while asking.try_join_next().is_some() {}
         if asking.len() < PROBES_MAX {
-            let (client, probe) = (client.clone(), Arc::clone(probe));
+            let client = client.clone();
+            let probe = Arc::clone(probe);
             asking.spawn(async move {
                 if let Err(failure) = cycle(&client, 1, probe.as_ref()).await {
                     probe.failed(&failure);
@@ -126,7 +127,8 @@ pub(crate) async fn kills<S: System>(
     times: usize,
     mut tell: impl FnMut(usize, Duration),
 ) -> Result<Failover, Failure> {
-    let (mut fresh, mut claim) = (Vec::new(), Vec::new());
+    let mut fresh = Vec::new();
+    let mut claim = Vec::new();
     let mut failover = Failover::default();
     for time in 0..times {
         let leader = system.leader().await?;

@@ -88,8 +88,9 @@ impl AutoscaleFlags {
         {
             return Err(Failure::usage(format!("--name must begin a node's name: {error}")));
         }
-        let [start_timeout, idle_timeout, lost_timeout] =
-            [self.start_timeout, self.idle_timeout, self.lost_timeout].map(Span::from);
+        let start_timeout = Span::from(self.start_timeout);
+        let idle_timeout = Span::from(self.idle_timeout);
+        let lost_timeout = Span::from(self.lost_timeout);
         Ok(ScalePolicy {
             min,
             max,
@@ -128,7 +129,8 @@ pub(crate) async fn run(client: &Client, flags: &AutoscaleFlags) -> Result<ExitC
     let mut ticks = tokio::time::interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // This clock stands still during an outage, in which no machine can join or get work.
-    let (mut now, mut is_reachable) = (Moment(0), true);
+    let mut now = Moment(0);
+    let mut is_reachable = true;
     while flags.max > 0 || !scaler.is_empty() {
         ticks.tick().await;
         machines.reap(now, &mut scaler).map_err(in_directory)?;
@@ -142,7 +144,8 @@ pub(crate) async fn run(client: &Client, flags: &AutoscaleFlags) -> Result<ExitC
             }
             Err(error) => return Err(error.into()),
         };
-        (now, is_reachable) = (now.after(Span::from(POLL_INTERVAL)), true);
+        now = now.after(Span::from(POLL_INTERVAL));
+        is_reachable = true;
         let paused_until = scaler.paused_until();
         for action in
             scaler.step(now, waiting, |name| presence.get(name).copied().unwrap_or_default())

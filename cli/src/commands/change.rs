@@ -54,7 +54,8 @@ pub(crate) async fn update(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let Update { run_id, parallelism, priority } = args;
-    let (parallelism, priority) = (*parallelism, *priority);
+    let parallelism = *parallelism;
+    let priority = *priority;
     let change = ChangeRun { parallelism, priority, ..ChangeRun::default() };
     let status = send(client, run_id, &change).await?;
     let RunStatus { parallelism, priority, .. } = &status;

@@ -41,8 +41,8 @@ pub(crate) struct Doctor {
 }
 
 pub(crate) async fn run(client: &Client, flags: Doctor, json: bool) -> Result<ExitCode, Failure> {
-    let (mut findings, is_default) =
-        (flags.installation.clone(), client.address().ends_with(DEFAULT_AGENT));
+    let mut findings = flags.installation.clone();
+    let is_default = client.address().ends_with(DEFAULT_AGENT);
     if flags.local {
         return print(of_machine(&flags).await, json);
     }

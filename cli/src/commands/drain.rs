@@ -105,7 +105,8 @@ async fn look_at(client: &Client, node_id: &str) -> Result<(bool, Option<u64>), 
 
 /// An agent that has left has removed its drain and stopped. One of the two alone is a failure.
 async fn until_left(client: &Client, node_id: &str, is_last: bool) -> Result<(), Failure> {
-    let (mut looks_apart, mut looks_idle) = (0, 0);
+    let mut looks_apart = 0;
+    let mut looks_idle = 0;
     loop {
         let problem = match look_at(client, node_id).await {
             Ok((false, None)) => return Ok(()),

@@ -68,7 +68,8 @@ pub(crate) async fn run(client: &Client, args: Elo, json: bool) -> Result<ExitCo
     if args.runs.is_empty() && args.files.is_empty() && args.pool.is_none() {
         return cluster::list(client, args.forget, json).await;
     }
-    let (mut tally, mut runs) = (Tally::default(), BTreeSet::new());
+    let mut tally = Tally::default();
+    let mut runs = BTreeSet::new();
     if let Some(pool) = &args.pool {
         cluster::download(client, pool, &mut tally).await?;
     }

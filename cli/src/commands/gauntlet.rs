@@ -164,10 +164,13 @@ pub(crate) async fn run(
         None => (None, None, None, Spelling::default()),
     };
     let run_id = args.run.run_id.clone().or(id).unwrap_or_else(|| submit::fresh_id("gauntlet"));
-    let (detach, again, expect) = (args.run.watch.detach, args.run.again, args.expect.clone());
+    let detach = args.run.watch.detach;
+    let again = args.run.again;
+    let expect = args.expect.clone();
     let queue = args.run.queue.clone().or(queue).unwrap_or_else(default_queue);
     let recorder = games::GameRecorder::open(&args.run.watch)?;
-    let (files, path) = (args.run.files.clone(), args.file.clone());
+    let files = args.run.files.clone();
+    let path = args.file.clone();
     let mut spec = spec(args, given)?;
     let contestants = std::iter::once(&mut spec.candidate).chain(&mut spec.baselines).collect();
     files.apply(client, &mut spec.play, contestants, path.as_deref()).await?;
@@ -195,7 +198,8 @@ pub(crate) async fn run(
 async fn extend(client: &Client, args: GauntletExtend, json: bool) -> Result<ExitCode, Failure> {
     let GauntletExtend { run_id, pairs_max, watch, expect } = args;
     let recorder = games::GameRecorder::open(&watch)?;
-    let (path, body) = (format!("/runs/{run_id}/extend"), ExtendRun { pairs_max, owner: None });
+    let path = format!("/runs/{run_id}/extend");
+    let body = ExtendRun { pairs_max, owner: None };
     let status: RunStatus = client.post(&path, &body).await?;
     if !watch.detach {
         return recorder.during(client, &run_id, verdict(client, &run_id, expect, json)).await;

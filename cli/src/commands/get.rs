@@ -132,7 +132,8 @@ fn history(checkpoints: &[CheckpointStatus]) -> Option<String> {
 }
 
 fn used(AttemptUsage { cpu_seconds, peak_memory_bytes, output_bytes }: AttemptUsage) -> String {
-    let (cpu, memory) = (output::took(cpu_seconds), HumanBytes(peak_memory_bytes));
+    let cpu = output::took(cpu_seconds);
+    let memory = HumanBytes(peak_memory_bytes);
     format!(
         "{cpu} of CPU time, {memory} of memory at its peak, {} of output",
         HumanBytes(output_bytes)

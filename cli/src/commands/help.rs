@@ -93,7 +93,8 @@ fn with_examples(command: Command, parent: &str) -> Command {
 /// The template replaces clap's list of commands. Hiding them instead would also remove them from
 /// completions and manual pages.
 fn template(command: &Command) -> String {
-    let (header, literal) = (command.get_styles().get_header(), command.get_styles().get_literal());
+    let header = command.get_styles().get_header();
+    let literal = command.get_styles().get_literal();
     let width = command.get_subcommands().map(|it| it.get_name().len()).max().unwrap_or(0);
     let mut text = String::from("{before-help}{about-with-newline}\n{usage-heading} {usage}\n");
     for &(heading, names) in GROUPS {

@@ -147,8 +147,8 @@ pub(crate) async fn run(client: &Client, args: &Logs, json: bool) -> Result<Exit
 
 /// The same flags for the step of a Training or an Optimization that most needs a look.
 async fn of_step(client: &Client, args: &Logs) -> Result<Logs, Failure> {
-    let (list, prefix) =
-        (client.get::<RunList>(&format!("/runs?limit={PAGE}")).await?, format!("{}.g", args.id));
+    let list = client.get::<RunList>(&format!("/runs?limit={PAGE}")).await?;
+    let prefix = format!("{}.g", args.id);
     let steps = list.runs.into_iter().rev().filter(|it| it.run_id.starts_with(&prefix));
     let rank = |it: &RunStatus| {
         let has_failed = it.phase == Phase::Failed || it.phase == Phase::Active && it.failed > 0;
@@ -227,7 +227,9 @@ async fn of_run(
     if args.attempt.is_some() {
         return Err(Failure::usage(format!("--attempt is for one task, such as {one}")));
     }
-    let (mut next, mut missing, mut gap) = (Some(0), 0, None);
+    let mut next = Some(0);
+    let mut missing = 0;
+    let mut gap = None;
     while let Some(offset) = next {
         let (logs, after) = if has_games {
             pairs(client, args, offset).await?
@@ -269,8 +271,10 @@ async fn of_run(
 /// Prints new output until the task has ended.
 async fn follow(client: &Client, args: &Logs) -> Result<ExitCode, Failure> {
     await_item(client, &args.id).await?;
-    let (mut output, mut tail) = (Followed::new(&args.id, args.stream()), args.tail);
-    let (mut gap, mut setup_tail) = (None, args.tail);
+    let mut output = Followed::new(&args.id, args.stream());
+    let mut tail = args.tail;
+    let mut gap = None;
+    let mut setup_tail = args.tail;
     loop {
         let fresh = output.look(client).await;
         output::task_errors(last_lines(&output.of_setup(client).await, setup_tail.take()));

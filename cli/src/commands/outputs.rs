@@ -74,7 +74,8 @@ async fn list(
     failed: bool,
 ) -> Result<BTreeMap<PathBuf, BlobId>, Failure> {
     let which = if failed { "&failed=true" } else { "" };
-    let (mut outputs, mut next) = (BTreeMap::new(), Some(0));
+    let mut outputs = BTreeMap::new();
+    let mut next = Some(0);
     while let Some(offset) = next {
         let page: OutputPage =
             client.get(&format!("/runs/{run}/outputs?offset={offset}{which}")).await?;

@@ -172,7 +172,8 @@ async fn all(
         return Ok(ExitCode::SUCCESS);
     }
     let more = if driven.more { "; there are more, so repeat the command" } else { "" };
-    let (count, refused) = (driven.work_ids.len(), driven.refused);
+    let count = driven.work_ids.len();
+    let refused = driven.refused;
     output::line(&format!("{count} work items are pending again, {refused} were refused{more}"));
     Ok(ExitCode::SUCCESS)
 }

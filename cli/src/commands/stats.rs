@@ -153,7 +153,8 @@ fn test_of(
 }
 
 fn of_record(counts: &[u32], model: SprtModel, flags: &TestFlags) -> Result<Sheet, Failure> {
-    let (test, hypotheses) = (test_of(model, flags)?, [flags.elo0, flags.elo1]);
+    let test = test_of(model, flags)?;
+    let hypotheses = [flags.elo0, flags.elo1];
     let mut sheet = Sheet::new(&[("figure", 0), ("value", 3), ("lower", 3), ("upper", 3)]);
     let is_empty = counts.iter().all(|count| *count == 0);
     match (<[u32; 5]>::try_from(counts), <[u32; 3]>::try_from(counts)) {

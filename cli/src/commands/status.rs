@@ -149,7 +149,8 @@ fn print_work(stats: &WorkStats, status: &Status) {
 fn print_agents(status: &Status) {
     let mut table = output::table(&["agent", "state", "part", "http", "swim", "raft", "facts"]);
     let is_brief = output::is_terminal() && status.alive_peers as usize > TERMINAL_ROWS_MAX;
-    let (mut gone, mut healthy) = (Vec::new(), 0);
+    let mut gone = Vec::new();
+    let mut healthy = 0;
     for (id, peer) in &status.peers {
         let part = part_in_log(status, id, peer);
         if part.is_none() && peer.state == PeerState::Failed {

@@ -161,10 +161,11 @@ async fn send_file(
     args: &SubmitFlags,
     json: bool,
 ) -> Result<ExitCode, Failure> {
-    let (mut runs, mut ids) = (Vec::new(), BTreeSet::new());
+    let mut runs = Vec::new();
+    let mut ids = BTreeSet::new();
     for file in RunFile::read_all(path)? {
-        let (spelling, submit) =
-            (file.spelling.clone(), with_flags(client, file, path, args).await?);
+        let spelling = file.spelling.clone();
+        let submit = with_flags(client, file, path, args).await?;
         if !ids.insert(submit.run_id.clone()) {
             let cause = format!("two documents would have the run id {}", submit.run_id);
             return Err(file::unreadable(path, &cause));
@@ -292,7 +293,8 @@ fn code_again(before: &Uploaded, Submit { run_id, spec, .. }: &Submit) -> Option
 
 /// An equal spec may stand for another program by now.
 fn check_repeat(status: &RunStatus) -> Result<(), Failure> {
-    let (run_id, replaced) = (&status.run_id, staleness::replaced_files(status).join(", "));
+    let run_id = &status.run_id;
+    let replaced = staleness::replaced_files(status).join(", ");
     if !replaced.is_empty() {
         return Err(Failure::failed(format!(
             "run {run_id} exists with another build of {replaced}; watch it with `ringrift wait {run_id}`. To test this \

@@ -79,7 +79,8 @@ pub(crate) async fn list(client: &Client, args: &Tasks, json: bool) -> Result<Ex
         None => (args.run_id.as_str(), "0", PAGE),
     };
     let mut table = None;
-    let (mut rows, mut next) = (0, Some(first.to_owned()));
+    let mut rows = 0;
+    let mut next = Some(first.to_owned());
     while let Some(offset) = next {
         let path = format!("/runs/{run}/tasks?limit={limit}&offset={offset}{filter}");
         let page: TaskPage = client.get(&path).await?;
@@ -174,7 +175,8 @@ pub(crate) async fn results(
     }
     // The columns are known only at the end. Asking twice needs less memory than a million results.
     let mut names = BTreeSet::new();
-    let (mut count, mut without_json) = (0, 0);
+    let mut count = 0;
+    let mut without_json = 0;
     let parameters = each(client, run_id, |result| {
         count += 1;
         without_json += usize::from(result.contains_key("output_tail"));
@@ -234,7 +236,8 @@ async fn note_missing(client: &Client, run_id: &str) -> Result<ExitCode, Failure
 
 async fn csv(client: &Client, run_id: &str, header: &[&str], is_raw: bool) -> Result<(), Failure> {
     let mut table = csv::Writer::from_writer(io::stdout().lock());
-    let (mut formulas, is_terminal) = (0, output::is_terminal());
+    let mut formulas = 0;
+    let is_terminal = output::is_terminal();
     let mut write = |mut row: Vec<String>| {
         for cell in &mut row {
             if !is_raw && spreadsheet::is_formula(cell) {
@@ -278,11 +281,13 @@ async fn each(
     run_id: &str,
     mut take: impl FnMut(Fields) -> Result<bool, Failure>,
 ) -> Result<Vec<String>, Failure> {
-    let (mut next, mut parameters) = (Some(0), Vec::new());
+    let mut next = Some(0);
+    let mut parameters = Vec::new();
     while let Some(offset) = next {
         let path = format!("/runs/{run_id}/results?limit={PAGE}&offset={offset}");
         let page: ResultPage = client.get(&path).await?;
-        (next, parameters) = (page.next_offset, page.parameters);
+        next = page.next_offset;
+        parameters = page.parameters;
         for result in page.results {
             let row = large::whole(client, result, &parameters).await?.row(&parameters);
             if !take(row)? {

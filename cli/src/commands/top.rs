@@ -76,7 +76,8 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
         // A look that is on its way when a key comes is begun again; keys are rare.
         let is_shown =
             view.problem.is_some() || view.look.as_ref().is_some_and(|it| it.pane == view.pane);
-        let (pane, pause) = (view.pane.clone(), if is_shown { PERIOD } else { Duration::ZERO });
+        let pane = view.pane.clone();
+        let pause = if is_shown { PERIOD } else { Duration::ZERO };
         let marks = view.look.as_ref().map(|look| look.marks.clone()).unwrap_or_default();
         let look = async {
             tokio::time::sleep(pause).await;
@@ -164,7 +165,8 @@ impl Screen {
             KeyCode::PageUp => *first = first.saturating_sub(*height),
             KeyCode::Char('/') => self.input = Input::Filter,
             _ => {
-                let (before, wish) = (self.pane.clone(), self.obey(code));
+                let before = self.pane.clone();
+                let wish = self.obey(code);
                 if self.pane != before {
                     self.viewport = Viewport::default();
                 }

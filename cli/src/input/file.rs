@@ -152,7 +152,8 @@ impl Document {
 /// forbids `---` at the start of a line within a document.
 fn documents(path: &Path) -> Result<Vec<Document>, Failure> {
     let text = text::read(path, FILE_BYTES_MAX).map_err(|cause| unreadable(path, &cause))?;
-    let (mut documents, mut has_begun) = (Vec::<Document>::new(), false);
+    let mut documents = Vec::<Document>::new();
+    let mut has_begun = false;
     for (number, line) in text::lines(&text) {
         let after_marker =
             line.strip_prefix("---").filter(|it| it.is_empty() || it.starts_with([' ', '\t']));

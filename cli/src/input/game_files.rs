@@ -41,8 +41,8 @@ impl GameFiles {
         let Self { openings, mut program, revisions, unpinned } = self;
         play.unpinned.extend(unpinned);
         if let Some(directory) = program.upload.as_deref().filter(|_| !revisions.is_empty()) {
-            let (project, setup) =
-                (Project::open(directory)?, program.setup.clone().or_else(|| play.setup.clone()));
+            let project = Project::open(directory)?;
+            let setup = program.setup.clone().or_else(|| play.setup.clone());
             let exports = Exports::new(&project, setup, &revisions, &mut contestants);
             let exports =
                 exports.map_err(|cause| Failure::usage(format!("--revision: {cause}")))?;

@@ -134,7 +134,8 @@ impl ProgramFlags {
         if let Some(gate) = spec.gate.as_mut().map(|it| &mut it.play) {
             Openings::default().apply(client, gate, Some(file)).await?;
             if self.upload.is_some() {
-                (gate.cwd, gate.upload) = (None, None);
+                gate.cwd = None;
+                gate.upload = None;
             } else if gate.upload.is_some() {
                 Self::default().apply(client, gate.into(), source).await?;
             }
@@ -149,7 +150,8 @@ impl ProgramFlags {
         source: SpecSource<'_>,
     ) -> Result<Option<PathBuf>, Failure> {
         let Self { cwd, scratch, upload, setup, output, labels, env, secrets } = self;
-        let (mut upload, of_file) = (upload.clone(), fields.upload.take());
+        let mut upload = upload.clone();
+        let of_file = fields.upload.take();
         match source {
             _ if upload.is_some() => *fields.cwd = None,
             _ if *scratch || cwd.is_some() => {

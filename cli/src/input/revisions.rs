@@ -123,7 +123,8 @@ impl<'a> Exports<'a> {
 
     fn add_working_tree(&mut self) -> Result<String, String> {
         if self.directories.insert(WORKING_TREE.to_owned()) {
-            let (from, into) = (&self.project.root, self.root.path().join(WORKING_TREE));
+            let from = &self.project.root;
+            let into = self.root.path().join(WORKING_TREE);
             ringrift_snapshot::copy(from, &self.project.selection(), &into, None)
                 .map_err(|error| format!("cannot copy {}: {error}", from.display()))?;
         }

@@ -84,7 +84,8 @@ fn names<'a>(header: &'a Record<'_>, wanted: &[&'a str]) -> Result<Vec<&'a str>,
 
 fn check_shape(record: &Record<'_>, names: &[&str]) -> Result<(), String> {
     record.check_quotes()?;
-    let (cells, columns) = (record.cells.len(), names.len());
+    let cells = record.cells.len();
+    let columns = names.len();
     if cells < columns {
         return Err(format!("it has only {cells} of the header's {columns} cells"));
     }

@@ -74,7 +74,8 @@ fn decode(bytes: Vec<u8>) -> Result<String, String> {
 fn decode_as(encoding: &'static Encoding, bytes: &[u8]) -> Result<String, String> {
     let (text, is_malformed) = encoding.decode_with_bom_removal(bytes);
     if is_malformed {
-        let (line, name) = (line_of(char::REPLACEMENT_CHARACTER, &text), encoding.name());
+        let line = line_of(char::REPLACEMENT_CHARACTER, &text);
+        let name = encoding.name();
         return Err(format!("line {line}: it is not valid {name}; save the file as UTF-8"));
     }
     Ok(text.into_owned())

@@ -118,7 +118,8 @@ impl Tunnel {
             let started = forwarder.start(&targets[0], "");
             targets.rotate_left(1);
             let Ok((address, output)) = started.map_err(|it| cause = it) else { continue };
-            let ((running, given_up), keeper) = (oneshot::channel(), Arc::clone(&forwarder));
+            let (running, given_up) = oneshot::channel();
+            let keeper = Arc::clone(&forwarder);
             let port = address.rsplit(':').next().unwrap_or_default().to_owned();
             std::thread::spawn(move || {
                 keeper.keep(output, &targets, &port);

@@ -174,7 +174,8 @@ const fn decision(matchup: &MatchupStatus) -> &'static str {
 /// How exactly a match-up without a decision is known: `new v old: known to ± 73 Elo after 30 pairs; ± 10 would take
 /// about 1600`. `None` when the test decided, or when the interval has no ends.
 fn precision(matchup: &MatchupStatus) -> Option<String> {
-    let (lower, upper) = (matchup.elo_lower?, matchup.elo_upper?);
+    let lower = matchup.elo_lower?;
+    let upper = matchup.elo_upper?;
     if matches!(matchup.decision, Some(Decision::AcceptH0 | Decision::AcceptH1))
         || matchup.pairs_used == 0
     {
@@ -196,7 +197,8 @@ fn precision(matchup: &MatchupStatus) -> Option<String> {
 
 /// The state of the test with its bounds, such as `1.87 (-2.94, 2.94)`; `None` without a test.
 pub(crate) fn llr(matchup: &MatchupStatus) -> Option<String> {
-    let (llr, [low, high]) = (matchup.llr?, matchup.llr_bounds?);
+    let llr = matchup.llr?;
+    let [low, high] = matchup.llr_bounds?;
     Some(format!("{llr:.2} ({low:.2}, {high:.2})"))
 }
 

@@ -67,7 +67,8 @@ impl<'a, S: DeserializeOwned> Follower<'a, S> {
         let Concerns { troubles, runs } = (self.concerns)(&status);
         troubles.iter().filter(|it| !self.told.contains(*it)).for_each(|it| output::note(it));
         let standstill = standstill(runs);
-        (self.still, self.told) = (standstill.as_ref().map_or(0, |_| self.still + 1), troubles);
+        self.still = standstill.as_ref().map_or(0, |_| self.still + 1);
+        self.told = troubles;
         standstill.filter(|_| self.still == STILL_LOOKS).inspect(|reasons| output::note(reasons));
         Ok(status)
     }

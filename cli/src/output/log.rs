@@ -91,7 +91,8 @@ impl Followed {
         if matches!(&read, Err(ClientError::Refused(problem)) if problem.code == Code::UnknownField)
         {
             output::note("an older agent mixes the task's standard error into its standard output");
-            (self.stdout.stream, self.stderr) = (None, None);
+            self.stdout.stream = None;
+            self.stderr = None;
             read = self.read(client).await;
         }
         // A refusal below 500 means that there is no log, as before the first output.

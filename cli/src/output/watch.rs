@@ -82,7 +82,8 @@ async fn follow(client: &Client, run_id: &str, quiet: bool) -> Result<RunStatus,
     let mut client = client.clone();
     let mut view = View::open(quiet);
     let mut output = Followed::as_if_local(run_id);
-    let (mut silent, mut warnings) = (0, EngineWarnings::default());
+    let mut silent = 0;
+    let mut warnings = EngineWarnings::default();
     loop {
         match client.run(run_id).await {
             Ok(status) => {
@@ -261,7 +262,8 @@ impl View {
     fn tell_setup(&mut self, status: &RunStatus) {
         let setup = status.waits.iter().find(|it| it.reason == PendingReason::SettingUp);
         if let Some(setup) = setup.filter(|_| !self.quiet && !self.told_setup) {
-            (self.told_setup, self.reason) = (true, setup.reason.to_string());
+            self.told_setup = true;
+            self.reason = setup.reason.to_string();
             self.complain(&format!("{}: {}", status.run_id, setup.message));
         }
     }

@@ -125,8 +125,11 @@ pub(super) fn build(
     let mut base = base.unwrap_or_default();
     let containers = base.spec.iter_mut().flat_map(|spec| &mut spec.containers);
     for container in containers.filter(|container| container.name == CONTAINER) {
-        (container.image, container.command, container.args) = (None, None, None);
-        (container.image_pull_policy, container.termination_message_policy) = (None, None);
+        container.image = None;
+        container.command = None;
+        container.args = None;
+        container.image_pull_policy = None;
+        container.termination_message_policy = None;
     }
     merge(&mut template, json!(base));
     add_shared_memory(&mut template["spec"]);

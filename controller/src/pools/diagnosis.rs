@@ -68,7 +68,8 @@ pub(super) fn recent_kill(pods: &[Arc<SeenPod>], now: Timestamp) -> Option<Troub
 
 /// Kubernetes may not know of a broken GPU, and then it leaves the pod where it is.
 fn of_gpu(sight: &Sight, pod: &SeenPod) -> Option<Trouble> {
-    let (name, fault) = (name_of(&pod.metadata), sight.gpu_fault_of(pod)?);
+    let name = name_of(&pod.metadata);
+    let fault = sight.gpu_fault_of(pod)?;
     let message = format!(
         "no GPU of the pod {name} works: {fault}; if the pod lacks the driver, set the pool's runtimeClassName or the \
          chart's runners.gpuRuntimeClassName; otherwise mend it, or cordon its node and delete the pod"
@@ -91,7 +92,8 @@ fn missing_gpus(sight: &Sight) -> Option<Trouble> {
 
 /// The trouble of a pod that is starting. It stalls the pool only when the start takes so long that a person must look.
 fn of_start(pod: &SeenPod, preparations: &Preparations, now: Timestamp) -> Option<Trouble> {
-    let (name, known) = (name_of(&pod.metadata), preparations.trouble_of(pod, now));
+    let name = name_of(&pod.metadata);
+    let known = preparations.trouble_of(pod, now);
     if now.duration_since(pod.starting_since?).as_mins() < START_MINUTES_MAX {
         return known;
     }

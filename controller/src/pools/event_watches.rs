@@ -42,7 +42,8 @@ impl EventWatches {
         self.watches.retain(|namespace, _| running.contains(namespace.as_str()));
         for namespace in running {
             self.watches.entry(namespace.to_owned()).or_insert_with(|| {
-                let (kube, found) = (context.kube.clone(), Arc::clone(&self.preparations));
+                let kube = context.kube.clone();
+                let found = Arc::clone(&self.preparations);
                 let watch = follow(kube, namespace.to_owned(), all.clone(), found);
                 AbortOnDropHandle::new(tokio::spawn(watch))
             });

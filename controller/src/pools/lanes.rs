@@ -42,8 +42,8 @@ impl<T: Send + 'static> Lanes<T> {
 
     /// Waits for the recent tasks, and returns the results of all tasks that have ended.
     pub(super) async fn gather(&mut self) -> Vec<T> {
-        let (mut deadline, mut results) =
-            (std::pin::pin!(tokio::time::sleep(WAIT_MAX)), Vec::new());
+        let mut deadline = std::pin::pin!(tokio::time::sleep(WAIT_MAX));
+        let mut results = Vec::new();
         loop {
             let joined = if self.recent.is_empty() {
                 self.tasks.try_join_next()

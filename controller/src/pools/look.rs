@@ -147,7 +147,8 @@ async fn scale(
         }
         let deployments: Api<Bare<SeenDeployment>> =
             Api::namespaced(context.kube.clone(), namespace_of(&pool.metadata));
-        let (name, how) = (deployment::name(pool), PatchParams::apply(FIELD_MANAGER));
+        let name = deployment::name(pool);
+        let how = PatchParams::apply(FIELD_MANAGER);
         let replicas = Patch::Merge(json!({ "spec": { "replicas": plan.replicas } }));
         let written = match write {
             Write::Replicas => in_time(deployments.patch(&name, &how, &replicas)).await,

@@ -119,8 +119,8 @@ pub(super) struct Plan {
 /// they keep the programs of a Training. While the agents
 /// are away, a pool keeps its size unless it is suspended.
 pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
-    let (spec, PoolLoad { runs, slots, slots_untimed, work_ms, .. }) =
-        (&sight.pool.spec, &sight.load);
+    let spec = &sight.pool.spec;
+    let PoolLoad { runs, slots, slots_untimed, work_ms, .. } = &sight.load;
     let Runners { min, max, idle_seconds, start_together } = spec.runners;
     let held = sight.pods.iter().filter_map(|pod| sight.held_by(pod));
     let (ready, busy) =
@@ -133,7 +133,8 @@ pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
         start_together: whole(start_together),
     };
     if sight.outage.is_some() {
-        (memory.needed, memory.used) = (now, now);
+        memory.needed = now;
+        memory.used = now;
         let replicas = if sizing.max == 0 { 0 } else { sight.replicas() };
         let last = sight.pool.status.as_ref().map(|status| status.runners).unwrap_or_default();
         let [ready, busy] =
@@ -142,7 +143,8 @@ pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
     }
     let backlog =
         Backlog { runs: *runs, slots: *slots, slots_untimed: *slots_untimed, work: Span(*work_ms) };
-    let (needed, present) = (sizing.runners(&backlog, ready, busy), ready.min(sight.replicas()));
+    let needed = sizing.runners(&backlog, ready, busy);
+    let present = ready.min(sight.replicas());
     // The free slots of a drained pod are of no use to waiting work.
     let draining =
         sight.drained().filter(|pod| sight.held_by(pod) > Some(0)).fold(0, |pods, _| pods + 1);

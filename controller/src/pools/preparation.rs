@@ -74,13 +74,15 @@ impl Preparations {
         if event.regarding.as_ref().and_then(|it| it.uid.as_deref()) != Some(uid(pod)) {
             return;
         }
-        let (reason, (first, last)) = (event.reason.as_deref().unwrap_or_default(), times(event));
+        let reason = event.reason.as_deref().unwrap_or_default();
+        let (first, last) = times(event);
         let mut states = self.states();
         let state = states.entry(uid(pod).to_owned()).or_default();
         if DONE.contains(&reason) {
             state.done = state.done.max(Some(last));
         } else if FAILED.contains(&reason) {
-            let (name, note) = (name_of(&pod.metadata), event.note.as_deref().unwrap_or_default());
+            let name = name_of(&pod.metadata);
+            let note = event.note.as_deref().unwrap_or_default();
             let message = format!("the pod {name} cannot start: {note}");
             let cause = Trouble::new(Reason::PodsUnprepared, message);
             let failure = FailedStep { first, last, cause };

@@ -72,7 +72,9 @@ impl Rota {
                 let Some(replaced) = oldest.next() else { break };
                 *replaced = Shift { is_running: false, start: now + PAUSE_AFTER_TURN, errors: 0 };
             }
-            (shift.is_running, shift.start, self.next_starts) = (true, now, now + START_PERIOD);
+            shift.is_running = true;
+            shift.start = now;
+            self.next_starts = now + START_PERIOD;
         }
     }
 
@@ -100,7 +102,8 @@ mod tests {
     fn begins(count: usize, seconds: u64, fails: impl Fn(u64) -> bool) -> Vec<Vec<u64>> {
         let names: Vec<String> = (0..count).map(|number| format!("lab-{number:04}")).collect();
         let wanted = names.iter().map(String::as_str).collect();
-        let (mut rota, mut begins) = (Rota::default(), vec![Vec::new(); count]);
+        let mut rota = Rota::default();
+        let mut begins = vec![Vec::new(); count];
         let mut running: BTreeSet<String> = BTreeSet::new();
         for round in 0..seconds * 5 {
             let now = Duration::from_millis(round * 200);

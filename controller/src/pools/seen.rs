@@ -41,7 +41,8 @@ pub(super) struct SeenPod {
 
 impl From<Pod> for SeenPod {
     fn from(pod: Pod) -> Self {
-        let (labels, annotations) = (&pod.metadata.labels, &pod.metadata.annotations);
+        let labels = &pod.metadata.labels;
+        let annotations = &pod.metadata.annotations;
         let pending =
             pod.status.as_ref().filter(|status| status.phase.as_deref() == Some("Pending"));
         let trouble = trouble::of_pod(&pod);

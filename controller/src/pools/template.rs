@@ -33,8 +33,9 @@ pub(super) async fn of(
     has_runs: bool,
     known: &mut Option<KnownTemplate>,
 ) -> Result<Option<PodTemplateSpec>, Trouble> {
-    let (now, generation, own) =
-        (context.clock.monotonic(), pool.metadata.generation, &pool.spec.pod_template_name);
+    let now = context.clock.monotonic();
+    let generation = pool.metadata.generation;
+    let own = &pool.spec.pod_template_name;
     if let Some(known) = known.as_ref().filter(|it| it.generation == generation)
         && (now.saturating_sub(known.at) < READ_PERIOD || own.is_none() && !has_runs)
     {

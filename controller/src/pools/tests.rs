@@ -147,7 +147,9 @@ fn the_newest_failure_of_a_pod_counts_until_the_pod_is_prepared_or_gone() {
     let now = "2026-01-01T00:01:00Z".parse().unwrap();
     let found =
         |pod, events: &[_]| after_events(pod, events).trouble_of(pod, now).map(|it| it.message);
-    let (old, new, pulling) = ((1, "FailedAttachVolume"), (2, "FailedMount"), (3, "Pulling"));
+    let old = (1, "FailedAttachVolume");
+    let new = (2, "FailedMount");
+    let pulling = (3, "Pulling");
     for events in [[old, new], [new, old]] {
         assert_eq!(found(&pods[0], &events).unwrap(), "the pod p0 cannot start: event 2");
     }
@@ -179,7 +181,8 @@ fn only_a_failed_sandbox_counts_after_the_first_pull() {
     let pod = &sight(plain(), 1, &[starting("a", 0)], 1).pods[0];
     let now = "2026-01-01T00:01:00Z".parse().unwrap();
     let is_named = |events: &[_]| after_events(pod, events).trouble_of(pod, now).is_some();
-    let (pulled, sandbox) = ((1, "Pulled"), (2, "FailedCreatePodSandBox"));
+    let pulled = (1, "Pulled");
+    let sandbox = (2, "FailedCreatePodSandBox");
     assert!(is_named(&[pulled, sandbox]) && is_named(&[sandbox, pulled]));
     assert!(!is_named(&[pulled, sandbox, (3, "Pulling")]));
     assert!(!is_named(&[pulled, (2, "FailedMount")]));
@@ -238,7 +241,8 @@ fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_i
             "state": { "running": {} }, "lastState": { "terminated": end },
         });
         let pod = json!({ "status": { "containerStatuses": [container] } });
-        let (sight, now) = (sight(plain(), 1, &[(Some(1), pod)], 1), now.parse().unwrap());
+        let sight = sight(plain(), 1, &[(Some(1), pod)], 1);
+        let now = now.parse().unwrap();
         let plan = plan::plan(&sight, &mut Memory::new(Duration::ZERO), Duration::ZERO);
         assert_eq!(
             diagnosis::diagnose(&sight, &plan, &Preparations::default(), now),

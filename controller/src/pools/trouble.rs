@@ -34,7 +34,8 @@ impl Trouble {
 
 /// The troubles that the agents are told, by names such as `lab:gpu`. Namespaces take turns, so one cannot use up all places.
 pub(super) fn obstacles(troubles: &BTreeMap<String, Trouble>) -> PoolObstacles {
-    let (mut counts, mut in_turns) = (BTreeMap::<_, usize>::new(), BTreeMap::new());
+    let mut counts = BTreeMap::<_, usize>::new();
+    let mut in_turns = BTreeMap::new();
     for (pool, trouble) in troubles {
         let turn = counts.entry(pool.split(':').next()).or_default();
         *turn += 1;
@@ -116,7 +117,8 @@ pub(super) fn last_crash(pod: &Pod) -> Option<(Timestamp, Trouble)> {
 
 /// The time and the cause, if the node has ended the pod or has rejected it. The pod of a Deployment ends in no other way.
 fn eviction(pod: &Pod) -> Option<(Timestamp, Trouble)> {
-    let (name, status) = (name_of(&pod.metadata), pod.status.as_ref().filter(|_| has_ended(pod))?);
+    let name = name_of(&pod.metadata);
+    let status = pod.status.as_ref().filter(|_| has_ended(pod))?;
     // The kubelet often loses its message if the runner ends with status 0.
     let unknown = format!("`kubectl describe pod {name}` says why, for example too much disk");
     let cause = status.message.as_deref().map_or(unknown.as_str(), str::trim);

@@ -136,8 +136,8 @@ async fn update<K: Kind>(object: &K, run: &RunStatus, context: &Context) -> Resu
     let stale =
         freshness::stale_runners([&pool, &train_pool], context.clock.wall(), context).await?;
     let update = TrainingUpdate { spec: Some(*spec), patch: None, pool, train_pool };
-    let (path, order) =
-        (format!("/trainings/{}/orders", run.run_id), TrainingAction::Update(Box::new(update)));
+    let path = format!("/trainings/{}/orders", run.run_id);
+    let order = TrainingAction::Update(Box::new(update));
     match context.agents.post::<_, TrainingSummary>(&path, &order).await {
         Ok(summary) => info!(run_id = run.run_id, revision = summary.revision, "training updated"),
         Err(ClientError::Refused(mut problem)) if problem.field.is_some() => {

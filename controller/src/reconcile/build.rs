@@ -53,7 +53,8 @@ pub(super) fn build<K: Kind>(
     let namespace = namespace_of(object.meta()).to_owned();
     let label = object.meta().labels.as_ref().and_then(|labels| labels.get(KUEUE_QUEUE)).cloned();
     let kueue_queue = referenced.kueue_queue.or(label);
-    let (mut pool, mut train_pool) = (None, None);
+    let mut pool = None;
+    let mut train_pool = None;
     if let Some(image) = image.filter(|_| object.control().runner_pool_name.is_none()) {
         let grace_seconds = object.grace_seconds().and_then(|it| it.try_into().ok());
         let mut labels = object.meta().labels.clone().unwrap_or_default();

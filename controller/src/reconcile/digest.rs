@@ -167,7 +167,8 @@ pub(super) fn loss<'a>(before: &Status, finding: &'a Finding<'_>) -> Option<&'a 
 
 /// The status of an object that cannot be read: only one condition.
 pub(super) fn malformed(generation: Option<i64>, error: &str, now: Timestamp) -> Status {
-    let (before, message) = (Summary::default(), format!("the object cannot be read: {error}"));
+    let before = Summary::default();
+    let message = format!("the object cannot be read: {error}");
     let mut summing =
         Summing::new(&before, generation, (State::Pending, Reason::SpecInvalid, &message), now);
     summing.tell(ConditionType::Malformed, Some(true));

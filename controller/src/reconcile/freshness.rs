@@ -37,8 +37,8 @@ pub(super) async fn stale_runners(
     let mut stale = Vec::new();
     for pool in BTreeSet::from_iter(pools.into_iter().flatten()) {
         let runners = changeable(pool, context).await?;
-        let (namespace, mut changed) =
-            (pool.split(':').next().unwrap_or_default(), BTreeMap::new());
+        let namespace = pool.split(':').next().unwrap_or_default();
+        let mut changed = BTreeMap::new();
         for source in BTreeSet::from_iter(runners.values().flat_map(|it| &it.sources)) {
             let at = match source {
                 Source::Secret(name) => last_change::<Secret>(namespace, name, context).await,

@@ -242,8 +242,8 @@ impl Kind for Training {
     }
 
     fn take_for_trainer(&mut self) -> Option<(Resources, Vec<EnvVar>, Option<Placement>)> {
-        let (env, own) =
-            (take_sourced(&mut self.spec.0.train.program.env), self.spec.0.train.resources.clone());
+        let env = take_sourced(&mut self.spec.0.train.program.env);
+        let own = self.spec.0.train.resources.clone();
         let placement = self.spec.0.train.placement.take();
         (own.is_some() || !env.is_empty() || placement.is_some())
             .then(|| (own.unwrap_or_else(|| self.spec.0.control.resources.clone()), env, placement))

@@ -99,7 +99,8 @@ pub(super) async fn leave<K: Kind>(
     if is_live(metadata) || !is_held(metadata) {
         return Ok(Action::await_change());
     }
-    let (uid, now) = (metadata.uid.as_deref().unwrap_or_default(), runs.context.clock.monotonic());
+    let uid = metadata.uid.as_deref().unwrap_or_default();
+    let now = runs.context.clock.monotonic();
     let waited = runs.releases.failing_for(uid, now);
     if waited < OTHERS_DEADLINE {
         runs.releases.next(uid, now);

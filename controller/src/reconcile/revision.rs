@@ -49,7 +49,8 @@ pub(super) fn record<K: Kind>(
         run.reason = Some(RunFailure::NeedsAttention);
         run.message = format!("the changed spec is not applied: {refusal}; {}", run.message);
         if is_extended(object) {
-            (run.phase, run.ended_at) = (Phase::Active, None);
+            run.phase = Phase::Active;
+            run.ended_at = None;
         }
     }
     run.results.extend(object.generations().map(|_| (APPLIED.to_owned(), generation.to_string())));

@@ -34,8 +34,10 @@ pub(super) async fn write<K: Kind>(
     runs: &Runs,
     finding: &Finding<'_>,
 ) -> Result<bool, ServerError> {
-    let (metadata, context) = (object.meta(), &runs.context);
-    let (before, run_id) = (object.status().cloned().unwrap_or_default(), run_id::<K>(metadata));
+    let metadata = object.meta();
+    let context = &runs.context;
+    let before = object.status().cloned().unwrap_or_default();
+    let run_id = run_id::<K>(metadata);
     if condition(&before.summary, ConditionType::Malformed).is_some() {
         runs.told.forget(&run_id);
     }
@@ -112,7 +114,8 @@ pub(super) async fn tell_malformed<K: Kind>(
     metadata: &ObjectMeta,
     error: &str,
 ) -> Result<(), ServerError> {
-    let (name, run_id) = (server::name_of(metadata), run_id::<K>(metadata));
+    let name = server::name_of(metadata);
+    let run_id = run_id::<K>(metadata);
     let subject = format!("{:?} {error}", metadata.generation);
     if runs.told.knows(&run_id, &subject) {
         return Ok(());

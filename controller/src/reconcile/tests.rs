@@ -142,7 +142,8 @@ fn stored(status: &Status) -> Status {
 #[test]
 fn deadlines_count_from_the_end_of_a_suspension() {
     let mut control = gauntlet().spec.0.control;
-    (control.pending_deadline_seconds, control.active_deadline_seconds) = (Some(10), Some(100));
+    control.pending_deadline_seconds = Some(10);
+    control.active_deadline_seconds = Some(100);
     let begin = 1_700_000_000;
     let run = RunStatus { done: 0, failed: 0, running: 0, ..seen(Phase::Active) };
     let at = |second| Timestamp::from_second(begin + second).unwrap();
@@ -181,7 +182,8 @@ fn an_object_is_served_by_one_installation_with_one_cluster_of_agents() {
         message: "next".to_owned(),
         lost: lost.map(str::to_owned),
     };
-    let (ours, theirs) = (installation("a/ringrift"), installation("b/ringrift"));
+    let ours = installation("a/ringrift");
+    let theirs = installation("b/ringrift");
     assert_eq!(claim_of(&gauntlet(), &ours), Claim::Free);
     let first = told(&Status::default(), &Finding::Claimed(&claimed("ring", None)), 1);
     assert_eq!(first.summary.reason.as_deref(), Some("Submitting"));
@@ -214,7 +216,8 @@ fn an_installation_knows_the_runs_of_its_own_objects() {
 #[test]
 fn a_lost_run_is_told_once_and_holds_its_object_unless_told_otherwise() {
     let lost = || {
-        let (run_id, cluster_id) = ("r".to_owned(), "ring".to_owned());
+        let run_id = "r".to_owned();
+        let cluster_id = "ring".to_owned();
         StageError::Lost(apply::Lost { run_id, cluster_id })
     };
     let before = stored(&told(&Status::default(), &Finding::Seen(&seen(Phase::Active)), 5));

@@ -200,8 +200,8 @@ mod tests {
 
     #[test]
     fn a_kill_wakes_the_objects_of_its_pool_once_although_the_obstacle_is_the_same() {
-        let (turns, mut reports) =
-            (Turns::default(), with_obstacle("lab:gpu", "PodsUnschedulable"));
+        let turns = Turns::default();
+        let mut reports = with_obstacle("lab:gpu", "PodsUnschedulable");
         for woken in [1, 0] {
             turns.begin("job-a", &object(1), AT(0)).unwrap();
             turns.book("job-a", Some(1), Some(PoolSeen::new("lab:gpu", &reports)), AT(0));

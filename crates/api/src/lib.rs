@@ -111,7 +111,8 @@ impl AppState {
         offer: &Offer,
         data: Option<&Data>,
     ) -> Self {
-        let (own_client, gpus) = (offer.client.clone(), offer.gpus.clone());
+        let own_client = offer.client.clone();
+        let gpus = offer.gpus.clone();
         let requests = Arc::new(requests);
         let relay = Arc::<Relay>::default();
         let ways = Ways {

@@ -173,14 +173,12 @@ pub(crate) async fn show(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let (may_steer, may_drain) = (
-        routes::by_template("PATCH", "/runs/{run_id}").allows(&reader),
-        routes::by_template("PUT", "/nodes/{node_id}/drain").allows(&reader),
-    );
+    let may_steer = routes::by_template("PATCH", "/runs/{run_id}").allows(&reader);
+    let may_drain = routes::by_template("PUT", "/nodes/{node_id}/drain").allows(&reader);
     let is_refresh =
         request.method() == Method::GET && request.headers().contains_key(REFRESH_HEADER);
-    let (key, now) =
-        ((request.uri().to_string(), may_steer, may_drain), app.requests.clock.monotonic());
+    let key = (request.uri().to_string(), may_steer, may_drain);
+    let now = app.requests.clock.monotonic();
     let pages = || app.port.pages.pages.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some((_, page)) = pages().get(&key).filter(|(at, _)| is_refresh && now < *at + FRESH) {
         return Html(page.clone()).into_response();
@@ -205,7 +203,8 @@ pub(crate) async fn show(
 pub(crate) fn made(app: &AppState) -> Made {
     let replica = app.requests.consensus.as_ref();
     let changed = replica.and_then(|replica| {
-        let (last, now) = (*replica.last_event().borrow(), replica.next_moment());
+        let last = *replica.last_event().borrow();
+        let now = replica.next_moment();
         // The first event is the term of the first leader.
         let after = last.saturating_sub(NEWEST_EVENTS).max(1);
         let at = replica.read(|machine| {
@@ -250,7 +249,8 @@ async fn learn_claimers(AppState { requests, port }: &AppState) {
 
 /// Counts the things that need somebody, at most once in [`FRESH`].
 async fn count_needs(app: &AppState) -> [usize; 2] {
-    let (mut known, requests) = (app.port.pages.needs.lock().await, &app.requests);
+    let mut known = app.port.pages.needs.lock().await;
+    let requests = &app.requests;
     if let Some((_, needs)) = known.filter(|(at, _)| requests.clock.monotonic() < *at + FRESH) {
         return needs;
     }

@@ -182,7 +182,8 @@ impl Listener {
         SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
         // Taken before the secret is shown, so that no change of it is missed.
         let withdrawn = self.authenticator.withdrawal();
-        let (certificate, is_encrypted) = (Certificate::None, false);
+        let certificate = Certificate::None;
+        let is_encrypted = false;
         let person = Caller {
             certificate,
             is_encrypted,
@@ -220,7 +221,8 @@ impl Listener {
 
     /// Serves a stream that this agent has opened itself. The replica has shown its certificate then.
     async fn serve_replica(self, stream: reqwest::Upgraded, places: &Places) -> io::Result<()> {
-        let (place, withdrawn) = (Arc::new(places.enter().await), self.authenticator.withdrawal());
+        let place = Arc::new(places.enter().await);
+        let withdrawn = self.authenticator.withdrawal();
         place.keep();
         self.requests(
             Box::new(stream),
@@ -242,7 +244,8 @@ impl Listener {
         from: SocketAddr,
         caller: Caller,
     ) -> io::Result<()> {
-        let (accepted, socket) = (greeted.accepted, greeted.io.into_std()?);
+        let accepted = greeted.accepted;
+        let socket = greeted.io.into_std()?;
         let served = self.multiplex.runtime()?.spawn(async move {
             let greeted = StartHandshake::from_parts(accepted, TcpStream::from_std(socket)?);
             let (stream, caller) =

@@ -95,7 +95,8 @@ impl Authenticator {
     /// An authenticator over what is known already; it reads no file.
     #[must_use]
     pub fn of(trust: Trust, clock: Clock) -> Self {
-        let (withdrawal, turned_away) = (Arc::default(), Arc::default());
+        let withdrawal = Arc::default();
+        let turned_away = Arc::default();
         Self { trust, clock, file: None, asks_for_token: true, withdrawal, turned_away }
     }
 
@@ -165,7 +166,8 @@ impl Authenticator {
         let Some(file) = &self.file else {
             return;
         };
-        let (mut was_bad, mut owes_authorities) = (false, false);
+        let mut was_bad = false;
+        let mut owes_authorities = false;
         loop {
             tokio::time::sleep(REREAD_INTERVAL).await;
             match self.reread(file, data_dir, &mut owes_authorities) {
@@ -190,7 +192,8 @@ impl Authenticator {
         data_dir: &Path,
         owes_authorities: &mut bool,
     ) -> Result<bool, SecretFileError> {
-        let (before, now) = (self.trust.secrets(), source::read(file)?);
+        let before = self.trust.secrets();
+        let now = source::read(file)?;
         let withdraws = !now.keep(&before);
         let changed = self.trust.replace(now)?;
         if withdraws {

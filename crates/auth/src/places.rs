@@ -117,8 +117,9 @@ mod tests {
     #[tokio::test]
     async fn a_full_port_takes_the_place_of_the_oldest_stranger() {
         let places = Places::new(3, 3);
-        let (member, oldest, newer) =
-            (places.enter().await, places.enter().await, places.enter().await);
+        let member = places.enter().await;
+        let oldest = places.enter().await;
+        let newer = places.enter().await;
         member.keep();
         let mut next = std::pin::pin!(places.enter());
         assert!(next.as_mut().now_or_never().is_none(), "all places are taken");
@@ -131,7 +132,8 @@ mod tests {
     #[tokio::test]
     async fn strangers_get_no_more_than_their_part() {
         let places = Places::new(9, 1);
-        let [oldest, newer] = [places.enter().await, places.enter().await];
+        let oldest = places.enter().await;
+        let newer = places.enter().await;
         assert_eq!([&oldest, &newer].map(is_lost), [true, false]);
     }
 

@@ -37,7 +37,8 @@ fn the_first_start_makes_a_secret_that_only_its_user_reads() {
 
 #[test]
 fn who_joins_needs_the_secret_of_the_others() {
-    let (own, default) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    let own = TempDir::new().unwrap();
+    let default = TempDir::new().unwrap();
     let refused = start(&found(Some(default.path()), false), own.path()).unwrap_err();
     assert!(refused.to_string().contains("--token-file"), "{refused}");
     assert!(!own.path().join("token").exists());
@@ -67,7 +68,8 @@ async fn a_changed_file_is_read_again_and_a_bad_one_changes_nothing() {
     let file = directory.path().join("secret");
     fs::write(&file, "old").unwrap();
     let authenticator = start(&SecretSource::File(file.clone()), directory.path()).unwrap();
-    let (kept, data_dir) = (authenticator.clone(), directory.path().to_owned());
+    let kept = authenticator.clone();
+    let data_dir = directory.path().to_owned();
     let keeping = tokio::spawn(async move { kept.keep(&data_dir).await });
     let opened = authenticator.withdrawal();
     for (content, holds) in [("new\nold", "new\nold"), ("", "new\nold"), ("new", "new")] {

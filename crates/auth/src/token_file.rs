@@ -10,7 +10,8 @@ const OTHERS_READ: u32 = 0o004;
 /// Logs a warning if every user of this machine can read the token.
 pub(super) fn warn_if_open(path: &Path) {
     if let Some(mode) = open_mode(path) {
-        let (path, mode) = (path.display(), format!("{mode:o}"));
+        let path = path.display();
+        let mode = format!("{mode:o}");
         tracing::warn!(%path, mode, "every user of this machine can read the token; chmod it to 600");
     }
 }

@@ -499,7 +499,8 @@ impl Client {
         request: &Request<'_>,
     ) -> Result<InSession, ClientError> {
         let tries = self.addresses.len().max(TRIES_IN_SESSION_MIN);
-        let (mut was_sent, mut last) = (false, None);
+        let mut was_sent = false;
+        let mut last = None;
         for at in self.turns(tries) {
             match self.exchange(at, request, Some(place)).await {
                 Ok(reply) => match reply.refusal() {
@@ -529,7 +530,8 @@ impl Client {
 
     /// Returns the indexes of the addresses to try, beginning with the one that replied last.
     fn turns(&self, tries: usize) -> impl Iterator<Item = usize> + use<> {
-        let (first, count) = (self.preferred.load(Ordering::Relaxed), self.addresses.len().max(1));
+        let first = self.preferred.load(Ordering::Relaxed);
+        let count = self.addresses.len().max(1);
         (0..tries * self.rounds).map(move |turn| (first + turn) % count)
     }
 

@@ -285,7 +285,8 @@ mod tests {
 
     /// Steps once a second through phases of (seconds, waiting tasks of half a GPU, presence of all machines).
     fn history(policy: ScalePolicy, phases: &[(usize, u64, Presence)]) -> String {
-        let (mut scaler, mut log) = (Autoscaler::new(policy), Vec::new());
+        let mut scaler = Autoscaler::new(policy);
+        let mut log = Vec::new();
         let steps = phases.iter().flat_map(|it| core::iter::repeat_n((it.1, it.2), it.0));
         for (second, (slots, seen)) in (1..).zip(steps) {
             let now = Moment(second * 1_000);

@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn a_circuit_opens_lets_one_trial_through_and_closes() {
-        let (mut breakers, at) = (Breakers::default(), Duration::from_secs);
+        let mut breakers = Breakers::default();
+        let at = Duration::from_secs;
         for _ in 0..3 {
             assert!(breakers.allows("a", at(0)));
             breakers.record("a", true, at(0));

@@ -183,7 +183,8 @@ mod tests {
 
     #[test]
     fn one_break_begins_a_streak_again() {
-        let (mut streak, seconds) = (Streak::default(), Duration::from_secs);
+        let mut streak = Streak::default();
+        let seconds = Duration::from_secs;
         let looks = [(true, 0), (true, 29), (false, 30), (true, 31), (true, 60), (true, 61)];
         let lasted = looks.map(|(holds, at)| streak.lasts(holds, seconds(at), seconds(30)));
         assert_eq!(lasted, [false, false, false, false, false, true]);

@@ -59,7 +59,9 @@ mod tests {
 
     #[test]
     fn a_sync_is_complete_with_the_copies_and_not_with_the_loss_of_its_blobs() {
-        let (mut machine, mut copying, mut index) = (Machine::default(), Copying::default(), 0);
+        let mut machine = Machine::default();
+        let mut copying = Copying::default();
+        let mut index = 0;
         let mut look = |holder: &str, alive: [&str; 2]| {
             let change = DataChange::Hold {
                 node: holder.parse().unwrap(),

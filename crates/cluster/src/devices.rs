@@ -118,8 +118,10 @@ impl Devices {
         if record.run != run {
             record.others += 1;
             if record.run.is_empty() || record.others > OTHERS_MAX {
-                (record.run, record.before) = (run.to_string(), all);
-                (record.here, record.others) = (Outcomes::default(), 0);
+                record.run = run.to_string();
+                record.before = all;
+                record.here = Outcomes::default();
+                record.others = 0;
             }
             return false;
         }
@@ -167,7 +169,8 @@ impl DeviceRecord {
             elsewhere.ended + elsewhere.running,
             rest.0 / 60_000
         );
-        (self.sum, self.run) = (AFTER_REST, String::new());
+        self.sum = AFTER_REST;
+        self.run = String::new();
     }
 }
 
@@ -197,9 +200,10 @@ mod tests {
         tasks: usize,
         mut fails: impl FnMut(usize, &str) -> bool,
     ) -> BTreeMap<&'static str, u64> {
-        let (mut devices, mut all) = (Devices::default(), Outcomes::default());
-        all.running = names.len() as u64 - 1;
-        let (mut failed, mut found) = (BTreeMap::<_, u64>::new(), BTreeMap::new());
+        let mut devices = Devices::default();
+        let mut all = Outcomes { running: names.len() as u64 - 1, ..Outcomes::default() };
+        let mut failed = BTreeMap::<_, u64>::new();
+        let mut found = BTreeMap::new();
         for (number, device) in names.iter().copied().cycle().take(tasks).enumerate() {
             let has_failed = fails(number, device);
             all.ended += 1;
@@ -265,7 +269,8 @@ mod tests {
 
     #[test]
     fn a_device_rests_longer_each_time() {
-        let (mut devices, mut all) = (Devices::default(), Outcomes::default());
+        let mut devices = Devices::default();
+        let mut all = Outcomes::default();
         let mut fail = |devices: &mut Devices, now| {
             (1..40).find(|_| {
                 (all.ended, all.failed) = (all.ended + 11, all.failed + 1);

@@ -315,11 +315,13 @@ impl Membership {
         self.heartbeat_at = self.awake;
         if !self.profile.has_swim() {
             self.stop_swim();
-            (self.lacks_replica, self.fallback_until) = (false, Duration::ZERO);
+            self.lacks_replica = false;
+            self.fallback_until = Duration::ZERO;
         } else if !had_swim {
             // Others may remember that the SWIM of this generation has failed.
             self.own = self.own.next_generation();
-            (self.restart_at, self.lonely_call_at) = (self.awake, self.awake);
+            self.restart_at = self.awake;
+            self.lonely_call_at = self.awake;
         }
     }
 
@@ -528,8 +530,8 @@ mod tests {
     use super::*;
 
     fn member(number: u8) -> Membership {
-        let (name, swim) =
-            (format!("n{number}").parse().unwrap(), ([10, 0, 0, number], 7947).into());
+        let name = format!("n{number}").parse().unwrap();
+        let swim = ([10, 0, 0, number], 7947).into();
         let own =
             Identity::new(name, 1, swim, format!("h{number}:1"), Some(format!("h{number}:2")))
                 .unwrap();
@@ -544,7 +546,9 @@ mod tests {
 
     #[test]
     fn fuzzed_packets_and_calls_leave_a_member_running() {
-        let (mut one, mut other, now) = (member(1), member(2), Duration::ZERO);
+        let mut one = member(1);
+        let mut other = member(2);
+        let now = Duration::ZERO;
         let mut packets = one.step(now, Input::Join(other.identity().swim_address())).datagrams;
         packets.extend(other.step(now, Input::Datagram(&packets[0].1)).datagrams);
         let packets: Vec<_> = packets.into_iter().map(|(_, packet)| packet).collect();

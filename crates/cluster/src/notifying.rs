@@ -61,7 +61,8 @@ impl<'a> Waiting<'a> {
         let mut events = page.events;
         events.retain(|it| it.seq <= up_to);
         // A node that is back at once is worth no message.
-        let (mut gone, mut brief) = (BTreeMap::new(), BTreeSet::new());
+        let mut gone = BTreeMap::new();
+        let mut brief = BTreeSet::new();
         for recorded in &events {
             if let Event::NodeGone { node, claims: _ } = &recorded.event {
                 gone.insert(node, *recorded);
@@ -78,7 +79,8 @@ impl<'a> Waiting<'a> {
 
     /// The number of the last event that fits into one message.
     fn end_of_message(&self) -> u64 {
-        let (mut singles, mut bytes) = (0, 0);
+        let mut singles = 0;
+        let mut bytes = 0;
         for recorded in self.events.iter().filter(|it| is_never_summed(&it.event)) {
             singles += 1;
             if let Event::Note(note) = &recorded.event {

@@ -131,7 +131,8 @@ mod tests {
 
     #[test]
     fn while_the_voters_change_both_sets_need_a_majority_with_room() {
-        let (old, new) = (BTreeSet::from([1, 2, 3]), BTreeSet::from([1, 2, 4]));
+        let old = BTreeSet::from([1, 2, 3]);
+        let new = BTreeSet::from([1, 2, 4]);
         let low =
             |lows: &'static [u64]| move |id: u64| disk(if lows.contains(&id) { 'l' } else { 'r' });
         assert_eq!(admit([&old, &new], low(&[3, 4])), Ok(()));

@@ -75,7 +75,9 @@ mod tests {
 
     #[test]
     fn a_copy_is_safe_in_the_store_or_while_its_holder_votes() {
-        let (mut copies, id, at) = (SafeCopies::default(), BlobId([1; 32]), Duration::from_secs);
+        let mut copies = SafeCopies::default();
+        let id = BlobId([1; 32]);
+        let at = Duration::from_secs;
         copies.set_blobs(&[id].into());
         assert!(copies.due(at(0)).eq([id]));
         copies.learn(id, false, vec!["head".into()], at(0));

@@ -212,7 +212,8 @@ pub fn spare(
     rules: &Rules,
     staying: impl Iterator<Item = (Option<Span>, Option<u64>)>,
 ) -> Result<(), Obstacle> {
-    let (mut count, mut well) = (0_usize, 0_usize);
+    let mut count = 0_usize;
+    let mut well = 0_usize;
     for (silent_for, behind) in staying {
         count += 1;
         well += usize::from(rules.is_well(silent_for, behind));
@@ -270,7 +271,8 @@ fn staying<'a>(
 fn by_zone<'a>(
     voters: impl Iterator<Item = &'a MemberHealth>,
 ) -> (BTreeMap<&'a ZoneName, usize>, usize) {
-    let (mut counts, mut unsaid) = (BTreeMap::new(), 0);
+    let mut counts = BTreeMap::new();
+    let mut unsaid = 0;
     for voter in voters {
         match &voter.zone {
             Some(zone) => *counts.entry(zone).or_default() += 1,
@@ -294,7 +296,8 @@ fn worse_spread(
     learner: &MemberHealth,
 ) -> Option<Obstacle> {
     let replaced = staying(picture, Some(leaving)).chain(core::iter::once(learner));
-    let (before, after) = (together(voters(picture)), together(replaced));
+    let before = together(voters(picture));
+    let after = together(replaced);
     let worse = || Obstacle::WorseSpread {
         learner: learner.node_id.clone(),
         zone: learner.zone.clone(),

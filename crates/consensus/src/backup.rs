@@ -68,8 +68,8 @@ impl Consensus {
             self.must_be_in_step()?;
             let failed =
                 |cause: &dyn std::fmt::Display| BackupError::Failed { cause: cause.to_string() };
-            let (snapshots, frozen) =
-                (self.inner.snapshots.clone(), self.inner.shared.read(Replica::freeze));
+            let snapshots = self.inner.snapshots.clone();
+            let frozen = self.inner.shared.read(Replica::freeze);
             let position = frozen.applied.map(position_of).unwrap_or_default();
             let write = move || {
                 let (draft, bytes) = snapshots.write_draft(&frozen, snapshots.room())?;

@@ -161,7 +161,8 @@ impl Rounds {
         caller: Arc<Caller>,
         leadership: watch::Receiver<Leadership>,
     ) -> Self {
-        let (voters, asked) = (BTreeMap::new(), JoinSet::new());
+        let voters = BTreeMap::new();
+        let asked = JoinSet::new();
         Self { raft, shared, caller, leadership, round: 0, voters, asked }
     }
 
@@ -267,7 +268,9 @@ impl Rounds {
             return false;
         }
         voter.unanswered = voter.unanswered.saturating_add(1);
-        let (link, vote, round) = (Arc::clone(&voter.link), leader.vote, self.round);
+        let link = Arc::clone(&voter.link);
+        let vote = leader.vote;
+        let round = self.round;
         self.asked
             .spawn(async move { Answer { voter: id, round, stays: question(&link, vote).await } });
         true

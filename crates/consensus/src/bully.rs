@@ -144,7 +144,8 @@ impl Consensus {
         let lost = now.iter().filter(|(raft_id, _)| !then.contains_key(raft_id));
         let mut names: Vec<&str> = lost.map(|(_, voter)| voter.node_id.as_str()).collect();
         names.sort_unstable();
-        let (names, port) = (names.join(", "), if to == Protocol::Raft { "Raft" } else { "HTTP" });
+        let names = names.join(", ");
+        let port = if to == Protocol::Raft { "Raft" } else { "HTTP" };
         (!names.is_empty()).then(|| {
             format!("the leader does not reach {names} on the {port} port; open that port first")
         })

@@ -69,7 +69,8 @@ impl Consensus {
     /// Asks all members for the formats that they know. Call this on the leader only.
     pub fn next_format(&self) -> BoxFuture<'_, NextFormat> {
         Box::pin(async move {
-            let (present, mut common) = (self.read(Machine::format), self.inner.caller.format());
+            let present = self.read(Machine::format);
+            let mut common = self.inner.caller.format();
             if common <= present {
                 return NextFormat::None;
             }

@@ -242,7 +242,8 @@ fn read_backup(bytes: &[u8]) -> String {
     let file = directory.path().join("backup");
     fs::write(&file, bytes).unwrap();
     let head = backup::Reader::open(fs::File::open(&file).unwrap()).unwrap().head().clone();
-    let (file, node) = (fs::File::open(file).unwrap(), "node-b".parse().unwrap());
+    let file = fs::File::open(file).unwrap();
+    let node = "node-b".parse().unwrap();
     let restored = restore(file, directory.path(), &node, "anew", Moment(0)).unwrap();
     json(&(head, restored.cluster_id, restored.position, restored.unfinished))
 }

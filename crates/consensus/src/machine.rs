@@ -196,7 +196,8 @@ impl Shared {
     fn apply(&self, entries: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
         let mut answers: Vec<(ApplyResponder<TypeConfig>, Replies)> =
             Vec::with_capacity(entries.len());
-        let (mut signs, mut failure) = (None, None);
+        let mut signs = None;
+        let mut failure = None;
         // Decoded before the lock is taken: readers need not wait for that.
         let decoded: Vec<_> = entries
             .into_iter()
@@ -255,8 +256,8 @@ struct Signs {
 
 impl Signs {
     fn of(replica: &Replica) -> Self {
-        let (lines_moved, last_event) =
-            (replica.machine.lines_moved(), replica.machine.last_event());
+        let lines_moved = replica.machine.lines_moved();
+        let last_event = replica.machine.last_event();
         Self {
             applied: index_of(replica.applied),
             lines_moved,
@@ -414,7 +415,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
         let begun = self.shared.clock.monotonic();
         let frozen = Some(self.shared.read(Replica::freeze));
-        let (shared, snapshots) = (Arc::clone(&self.shared), self.snapshots.clone());
+        let shared = Arc::clone(&self.shared);
+        let snapshots = self.snapshots.clone();
         Builder { frozen, shared, snapshots, begun }
     }
 

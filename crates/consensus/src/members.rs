@@ -184,7 +184,8 @@ impl Consensus {
 
     /// Gives the vote of an agent's former raft id to its new one.
     async fn succeed(&self, former: u64, raft_id: u64) -> Result<Part, MembershipError> {
-        let (old, new) = (format!("{former:016x}"), format!("{raft_id:016x}"));
+        let old = format!("{former:016x}");
+        let new = format!("{raft_id:016x}");
         tracing::warn!(
             old,
             new,
@@ -268,7 +269,8 @@ impl Consensus {
         })?;
         let Identity { node_id, raft_id, format, cluster_id, initialized, .. } = identity.clone();
         if node_id != member.node_id {
-            let (expected, found) = (member.node_id.clone(), node_id);
+            let expected = member.node_id.clone();
+            let found = node_id;
             return Err(MembershipError::Impostor { address: address.clone(), expected, found });
         }
         let ours = self.membership().nodes().any(|(id, _)| *id == raft_id);

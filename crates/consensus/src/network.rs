@@ -174,7 +174,9 @@ impl Peer {
                 Err(RPCError::Network(NetworkError::from_string(reason)))
             }
             Err(CallError::Late) => {
-                let (id, target, timeout) = (self.caller.raft_id(), self.target, patience);
+                let id = self.caller.raft_id();
+                let target = self.target;
+                let timeout = patience;
                 Err(RPCError::Timeout(Timeout { action, id, target, timeout }))
             }
         }

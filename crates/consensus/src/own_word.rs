@@ -131,7 +131,8 @@ impl OwnWord {
         if self.forgotten.get().is_none() {
             return;
         }
-        let (directory, raft_id) = (self.directory.clone(), self.raft_id);
+        let directory = self.directory.clone();
+        let raft_id = self.raft_id;
         let renounced = runtime::aside(move || identity::renounce(&directory, raft_id)).await;
         if let Ok(Err(error)) = renounced {
             // The next start will ask the other members again.

@@ -116,7 +116,8 @@ impl Forgotten {
     /// Compares the promise that a member remembers with this agent's disk.
     pub(super) fn between(told_by: &NodeId, told: Option<Promise>, held: Promise) -> Option<Self> {
         let promised = told.filter(|promised| *promised > held)?;
-        let (promised, held) = (Box::new(promised), Box::new(held));
+        let promised = Box::new(promised);
+        let held = Box::new(held);
         Some(Self { told_by: told_by.clone(), promised, held })
     }
 }

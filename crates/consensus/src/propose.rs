@@ -94,7 +94,8 @@ impl Stamps {
     }
 
     fn now(&self) -> Moment {
-        let (leads, wall) = (self.hear_self(), self.wall());
+        let leads = self.hear_self();
+        let wall = self.wall();
         self.stamper().read(leads, self.shared.anchor(), self.shared.running(), wall)
     }
 
@@ -187,14 +188,17 @@ impl Proposer {
     pub(super) async fn propose(&self, commands: Vec<Command>) -> Result<Committed, ProposeError> {
         let items = commands.iter().map(items_of).sum::<usize>().max(1);
         if commands.len() > BATCH_ITEMS_MAX {
-            let (size, limit) = (commands.len(), BATCH_ITEMS_MAX);
+            let size = commands.len();
+            let limit = BATCH_ITEMS_MAX;
             return Err(ProposeError::TooLarge { what: "commands", size, limit });
         }
-        let (count, purpose) = (commands.len(), ProposalKind::of(&commands));
+        let count = commands.len();
+        let purpose = ProposalKind::of(&commands);
         let commands = Encoded::of(&commands).map_err(unwritable)?;
         let bytes = commands.len();
         if bytes > ENTRY_BYTES_MAX {
-            let (size, limit) = (bytes, ENTRY_BYTES_MAX);
+            let size = bytes;
+            let limit = ENTRY_BYTES_MAX;
             return Err(ProposeError::TooLarge { what: "bytes", size, limit });
         }
         let overloaded =
@@ -354,7 +358,8 @@ fn merge(
     held_back: &mut Option<Waiting>,
     backlog: &Backlog,
 ) -> Vec<Waiting> {
-    let (mut items, mut bytes) = (first.items, first.commands.len());
+    let mut items = first.items;
+    let mut bytes = first.commands.len();
     let mut merged = vec![first];
     // The queue is bounded, and so are the items: every proposal weighs at least one.
     while let Ok(next) = waiting.try_recv() {

@@ -183,7 +183,8 @@ pub fn go_on_alone(
     cluster_id: &str,
     now: Moment,
 ) -> Result<Restored, RestoreError> {
-    let (making, raft) = (data_dir.join(UNFINISHED), data_dir.join(FINISHED));
+    let making = data_dir.join(UNFINISHED);
+    let raft = data_dir.join(FINISHED);
     let disk = |what| in_directory(&making, what);
     // An earlier try may have ended while the copies changed places.
     let former = making.join(FORMER);

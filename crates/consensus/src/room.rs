@@ -157,7 +157,8 @@ impl DiskSpace {
     }
 
     fn say_reserved(&self, bytes: u64) {
-        let (mib, file) = (bytes / (1024 * 1024), self.reserve());
+        let mib = bytes / (1024 * 1024);
+        let file = self.reserve();
         tracing::info!(
             mib, file = %file.display(),
             "keeps disk space in reserve, so that running work can end on a full disk"
@@ -199,7 +200,8 @@ pub(super) fn is_full(error: &io::Error) -> bool {
 pub(super) fn prepare(directory: &Path) -> io::Result<()> {
     let disk = DiskSpace::under(directory.to_owned());
     let (all, free) = disk.bytes()?;
-    let (rules, is_reserved) = (Rules::of(all), disk.is_reserved());
+    let rules = Rules::of(all);
+    let is_reserved = disk.is_reserved();
     if rules.act(free, is_reserved) == ReserveAction::GiveUp {
         std::fs::remove_file(disk.reserve())?;
     } else if is_reserved {

@@ -137,7 +137,8 @@ async fn greet(
     let welcome = service.welcome(&hello).await;
     outgoing.send(wire::encode(&welcome)?).await?;
     if let Welcome::Refused(reason) = welcome {
-        let (peer, cluster) = (&hello.node_id, &hello.cluster_id);
+        let peer = &hello.node_id;
+        let cluster = &hello.cluster_id;
         if service.this.refusals.take_log_turn(service.shared.monotonic()) {
             tracing::warn!(%peer, %cluster, %reason, "raft peer refused");
         }
@@ -178,7 +179,8 @@ impl Service {
         }
         // A greeting has the same form in all formats.
         if hello.purpose != Purpose::Identify && hello.format > self.this.format() {
-            let (theirs, ours) = (hello.format, self.this.format());
+            let theirs = hello.format;
+            let ours = self.this.format();
             let text = format!(
                 "the caller's cluster uses format {theirs}, and this agent knows formats up to {ours}; start a later \
                  version of it"

@@ -137,7 +137,8 @@ async fn open_once(
     seat: &Seat,
 ) -> Result<Consensus, ConsensusError> {
     let Seat { disk: log, transport, raft_id, went_back: _, snapshot_entries, tail_entries } = seat;
-    let (snapshot_entries, tail_entries) = (*snapshot_entries, *tail_entries);
+    let snapshot_entries = *snapshot_entries;
+    let tail_entries = *tail_entries;
     let settings = openraft::Config {
         snapshot_policy: SnapshotPolicy::LogsSinceLast(snapshot_entries),
         max_in_snapshot_log_to_keep: tail_entries,
@@ -167,7 +168,8 @@ async fn open_once(
 /// A replica whose machine has what is committed behind its snapshot already.
 fn further(held: &Replica, log: &Disk) -> Replica {
     let mut machine = held.machine.clone();
-    let (applied, committed) = (held.applied, log.ends().committed);
+    let applied = held.applied;
+    let committed = log.ends().committed;
     if applied.is_some() {
         for entry in log.entries() {
             let log_id = Some(entry.name.to_log_id());

@@ -246,7 +246,8 @@ mod tests {
     fn quick_batches_that_are_applied_late_lose_no_time() {
         // A batch every 300 microseconds, each applied 5 ms after it was stamped, for 10 s.
         let mut stamper = Stamper::default();
-        let (mut applied, mut last) = (anchor(1_000_000, 0), LAST);
+        let mut applied = anchor(1_000_000, 0);
+        let mut last = LAST;
         for step in 0..33_333_u64 {
             let at = Duration::from_micros(300 * step);
             let wall = Moment(1_000_000 + u64::try_from(at.as_millis()).unwrap());

@@ -80,7 +80,8 @@ impl Consensus {
         let tls = Tls::new(authenticator);
         let tls = tls.map_err(|error| ConsensusError::Start { cause: error.to_string() })?;
         let transport = Arc::new(tls);
-        let (times, wish) = (config.modes.bully, config.modes.wish.consensus);
+        let times = config.modes.bully;
+        let wish = config.modes.wish.consensus;
         let consensus = Self::start(config, clock, Ground { settings, disk, transport }).await?;
         let inner = || Arc::downgrade(&consensus.inner);
         consensus.inner.watch_over([
@@ -189,7 +190,8 @@ impl ConsensusConfig {
 impl Inner {
     /// Begins to wake openraft when it is due, and to watch the disks and the length of the log.
     fn look_after_itself(self: &Arc<Self>, timing: Timing, snapshot_pause: Duration) {
-        let (raft, shared) = (self.raft.clone(), Arc::clone(&self.shared));
+        let raft = self.raft.clone();
+        let shared = Arc::clone(&self.shared);
         let ticking = ticks::steer(raft, shared, timing, Arc::clone(&self.is_silenced));
         self.watch_over([
             task(ticking),
@@ -348,7 +350,8 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_voter_that_lost_its_log_alone_does_not_start() {
         let directory = tempfile::tempdir().unwrap();
-        let (raft, kept) = (directory.path().join("raft"), directory.path().join("kept"));
+        let raft = directory.path().join("raft");
+        let kept = directory.path().join("kept");
         run(directory.path(), true).await;
         std::fs::rename(raft.join("log"), &kept).unwrap();
         refused(open(directory.path()).await, "is empty");
@@ -378,7 +381,8 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn the_log_of_another_is_refused() {
-        let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let one = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
         for directory in [&one, &other] {
             run(directory.path(), false).await;
         }

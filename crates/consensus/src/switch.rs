@@ -73,7 +73,8 @@ impl Consensus {
     /// Each switch gets a snapshot, since a start applies only the entries that the disk marks as committed. A replica that
     /// had forgotten the mode `hybrid` would not step in.
     async fn carry_out(&self, directory: PathBuf, state: ModeState) -> Result<(), String> {
-        let (done, to) = (self.protocol(), state.protocol());
+        let done = self.protocol();
+        let to = state.protocol();
         if done.files == to {
             if done.epoch != state.epoch {
                 self.write_snapshot(COMPACT_TIMEOUT).await.map_err(|error| error.to_string())?;
@@ -85,7 +86,8 @@ impl Consensus {
         let wait = self.inner.raft.wait(Some(PURGE_TIMEOUT));
         let _late =
             wait.metrics(|it| it.purged.is_some_and(|it| it.index >= upto), "a purge").await;
-        let (log, raft_id) = (self.inner.log.clone(), self.inner.raft_id);
+        let log = self.inner.log.clone();
+        let raft_id = self.inner.raft_id;
         let moved = runtime::aside(move || log.move_to(&directory, to, raft_id)).await;
         moved.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }
@@ -96,7 +98,8 @@ pub(super) async fn follow(inner: Weak<Inner>, directory: PathBuf) {
     let mut followed = None;
     while let Some(inner) = inner.upgrade() {
         let consensus = Consensus { inner };
-        let (mut mode, before) = (consensus.mode(), consensus.protocol());
+        let mut mode = consensus.mode();
+        let before = consensus.protocol();
         let state = *mode.borrow_and_update();
         // A replica that has stepped in by itself goes on until the log names another protocol than before.
         if followed.replace(state.protocol()).unwrap_or(before.files) != state.protocol() {

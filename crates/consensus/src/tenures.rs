@@ -65,7 +65,8 @@ impl Consensus {
     }
 
     pub(super) fn vacancy(&self, tenure: Tenure, zone: Option<&ZoneName>) -> Option<Vacancy> {
-        let (membership, policy) = (self.membership(), self.inner.voters);
+        let membership = self.membership();
+        let policy = self.inner.voters;
         let learners: Vec<u64> = membership.membership().non_write_voter_ids().collect();
         if has_room(tenure, membership.voter_ids().count(), learners.len(), policy.wanted.get()) {
             return Some(Vacancy::Free);

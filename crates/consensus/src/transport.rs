@@ -105,7 +105,8 @@ impl Transport for Tls {
     fn listen(&self, address: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
             let tcp = TcpListener::bind(address).await?;
-            let (acceptor, authenticator) = (self.acceptor.clone(), self.authenticator.clone());
+            let acceptor = self.acceptor.clone();
+            let authenticator = self.authenticator.clone();
             let listener: Box<dyn Listener> =
                 Box::new(TlsListener { tcp, acceptor, authenticator });
             Ok(listener)
@@ -127,7 +128,8 @@ impl Listener for TlsListener {
     fn accept(&self) -> BoxFuture<'_, io::Result<(Handshake, SocketAddr)>> {
         Box::pin(async move {
             let (stream, from) = self.tcp.accept().await?;
-            let (acceptor, authenticator) = (self.acceptor.clone(), self.authenticator.clone());
+            let acceptor = self.acceptor.clone();
+            let authenticator = self.authenticator.clone();
             let handshake: Handshake = Box::pin(async move {
                 be_prompt(&stream);
                 let withdrawn = authenticator.withdrawal();

@@ -155,7 +155,8 @@ impl Optimization {
 
     /// Ends a generation.
     pub(crate) fn learn(&mut self, search: SearchState) {
-        (self.learnt, self.search) = (self.learnt + 1, search);
+        self.learnt += 1;
+        self.search = search;
         if self.learnt.is_multiple_of(self.spec.generations.div_ceil(PATH_POINTS_MAX)) {
             self.path.push((self.learnt, self.search.values.clone()));
         }

@@ -62,7 +62,9 @@ pub fn next_command(run: &Run, room: u64, format: u16) -> Option<Command> {
         // Replicas plan the step again, so one task is enough here.
         Trial::Due | Trial::Over => plan(run, if replicas_plan { room.min(1) } else { room }),
     };
-    let (id, version, advance) = (run.id.clone(), run.version, advance?);
+    let id = run.id.clone();
+    let version = run.version;
+    let advance = advance?;
     if !replicas_plan {
         return Some(Command::AdvanceRun { run: id, version, advance });
     }

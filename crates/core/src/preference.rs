@@ -75,7 +75,10 @@ pub(crate) fn delay(needs: &BTreeSet<String>, node: &NodeId, catalog: &Catalog) 
     if among(needs).next().is_none() {
         return Span(0);
     }
-    let (own, mut named, mut unnamed, mut least) = (short(node), None, 0, 0);
+    let own = short(node);
+    let mut named = None;
+    let mut unnamed = 0;
+    let mut least = 0;
     for word in among(needs) {
         let mut parts = word.split(' ');
         match (parts.next(), parts.next(), parts.next().and_then(|it| it.parse::<u8>().ok())) {

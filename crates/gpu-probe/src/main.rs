@@ -77,7 +77,8 @@ fn absent(cause: &str) -> Inventory {
 }
 
 fn find(nvml: &Nvml) -> Result<Inventory, NvmlError> {
-    let (mut placed, mut unreachable) = (Vec::new(), Vec::new());
+    let mut placed = Vec::new();
+    let mut unreachable = Vec::new();
     let count = nvml.device_count()?;
     for index in 0..count {
         match nvml.device_by_index(index).and_then(place) {

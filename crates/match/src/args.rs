@@ -103,7 +103,8 @@ fn play_pair() -> ExitCode {
 
 /// When this process ends, its supervisor kills all that the engines have left, also outside of their process group.
 fn play_pairs() -> io::Result<()> {
-    let (mut tasks, mut warm) = (Tasks::of_standard_input(), None);
+    let mut tasks = Tasks::of_standard_input();
+    let mut warm = None;
     for number in 1..=WARM_PAIRS_MAX {
         let Some(payload) = tasks.next_payload()? else { break };
         let played = play(payload.to_string().as_bytes(), &mut warm);

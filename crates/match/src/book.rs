@@ -45,8 +45,10 @@ pub struct PreparedBook {
 /// The first line that gives no position in which a game can begin.
 pub fn prepare(source: impl Read, settings: BookSettings) -> Result<PreparedBook, String> {
     let BookSettings { variant, plies, text_bytes_max } = settings;
-    let (mut writer, mut seen, mut duplicates, mut plies_max) =
-        (BookWriter::new(), HashSet::new(), 0, 0);
+    let mut writer = BookWriter::new();
+    let mut seen = HashSet::new();
+    let mut duplicates = 0;
+    let mut plies_max = 0;
     let mut add = |opening: Game| {
         if !seen.insert(position_key(&opening)) {
             duplicates += 1;

@@ -140,9 +140,11 @@ impl Engine {
                 Limit::Clock { base_ms: WARM_UP_CLOCK_MS, increment_ms: 0, moves: 0 }
             }
         };
-        let (game, clock) = (out_of_book(self.variant), Clock::new(short, 0).unwrap_or_default());
+        let game = out_of_book(self.variant);
+        let clock = Clock::new(short, 0).unwrap_or_default();
         let usual = (self.limit, self.pipes.patience);
-        (self.limit, self.pipes.patience) = (short, self.pipes.first_patience());
+        self.limit = short;
+        self.pipes.patience = self.pipes.first_patience();
         let reply = self.new_game().and_then(|()| self.think(&game, [clock; 2], now()));
         (self.limit, self.pipes.patience) = usual;
         reply.map(drop)
@@ -196,7 +198,8 @@ impl Engine {
         };
         // Without a move time no reply is late, so there is nothing to excuse.
         let waits = allowed.map(|_| self.pipes.waits());
-        let (asked, mut info) = (now(), SearchInfo::default());
+        let asked = now();
+        let mut info = SearchInfo::default();
         self.pipes.send(&question)?;
         let (text, at) = match allowed {
             Some(allowed) => self.await_timed_move(allowed, &mut info)?,
@@ -278,7 +281,8 @@ impl Engine {
             let _ = self.pipes.send(&format!("force\nresult {result}"));
         }
         let errors = self.pipes.take_errors();
-        let (name, limit) = (&self.pipes.name, stored::Limit::from(self.limit));
+        let name = &self.pipes.name;
+        let limit = stored::Limit::from(self.limit);
         let ignored = std::mem::take(&mut self.effort).deviation(self.limit).map(|deviation| {
             format!(
                 "{name} seems to ignore the limit {limit}: it reports {deviation} for most moves"

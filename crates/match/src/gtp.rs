@@ -74,7 +74,8 @@ struct Seat {
 /// # Errors
 /// A line is no pair, or the agent has gone.
 pub fn serve(rules: GoRules) -> io::Result<()> {
-    let (mut tasks, mut room) = (Tasks::of_standard_input(), None);
+    let mut tasks = Tasks::of_standard_input();
+    let mut room = None;
     while let Some(payload) = tasks.next_payload()? {
         let mut pair: RunnerPair = serde_json::from_value(payload)?;
         if pair.seats.iter().flatten().any(|game| game.len() != 2) {
@@ -137,7 +138,8 @@ fn play(
 
 /// The points of an opening. Those of each colour are sorted, so that equal positions have equal moves.
 fn opening(rules: &GoRules, number: u64) -> Vec<String> {
-    let (inner, plies) = (u64::from(rules.size - 2), u32::from(rules.opening_plies));
+    let inner = u64::from(rules.size - 2);
+    let plies = u32::from(rules.opening_plies);
     let by_colour = [0, 1].map(|colour| {
         BTreeSet::from_iter(
             (colour..plies).step_by(2).map(|ply| opening::place(number, ply, inner * inner)),
@@ -197,7 +199,8 @@ impl From<Fault> for Stop {
 
 impl Board<'_> {
     fn play(mut self) -> Result<RunnerGame, Fault> {
-        let (mut cut_at_plies_max, mut score_disputed) = (false, false);
+        let mut cut_at_plies_max = false;
+        let mut score_disputed = false;
         let ((loser, margin), fault, detail) = match self.play_moves() {
             Ok(()) => {
                 let count = self.referee.demand("final_score")?;
@@ -278,8 +281,8 @@ impl Board<'_> {
     }
 
     fn make_move(&mut self) -> Result<(), Stop> {
-        let (mover, colour) =
-            ((self.moves.len() % 2) ^ self.first_colour, COLOURS[self.moves.len() % 2]);
+        let mover = (self.moves.len() % 2) ^ self.first_colour;
+        let colour = COLOURS[self.moves.len() % 2];
         let point = self.tell(mover, &format!("genmove {colour}"))?.to_ascii_uppercase();
         self.seats[mover].has_played = true;
         if point == RESIGN {

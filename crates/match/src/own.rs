@@ -135,7 +135,9 @@ impl Server {
 fn limits(arguments: &str, position: &Position) -> Limits {
     let mut limits = Limits::default();
     let white = position.is_white_to_move();
-    let (mut left, mut increment, mut moves) = (None, 0, MOVES_PLANNED);
+    let mut left = None;
+    let mut increment = 0;
+    let mut moves = MOVES_PLANNED;
     let mut words = arguments.split_ascii_whitespace();
     while let Some(word) = words.next() {
         match word {

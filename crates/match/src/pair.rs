@@ -160,7 +160,8 @@ fn can_play(spec: &PairSpec, player: u8) -> bool {
     let Ok(group) = Group::open(niceness(spec)) else { return false };
     let contestant = &spec.contestants[usize::from(player)];
     let clocks = [Clock::new(contestant.limit, 0).unwrap_or_default(); 2];
-    let (game, deadline) = (Game::new(spec.rules.variant), now() + game_budget(spec));
+    let game = Game::new(spec.rules.variant);
+    let deadline = now() + game_budget(spec);
     let reply = begin(&group, spec, contestant)
         .and_then(|mut engine| engine.think(&game, clocks, deadline));
     reply.is_ok()
@@ -248,7 +249,8 @@ impl<'a> Players<'a> {
             }
         }
         self.clocks = first_clocks(self.spec, number, game);
-        let (mut adjudicator, mut adjudication) = (Adjudicator::default(), None);
+        let mut adjudicator = Adjudicator::default();
+        let mut adjudication = None;
         let budget = game_budget(self.spec);
         let deadline = now() + budget;
         let mut spent = [Duration::ZERO; 2];

@@ -131,7 +131,8 @@ impl Requests {
         &self,
         results: Vec<Command>,
     ) -> Result<Vec<Result<Reply, Refusal>>, Failure> {
-        let (replica, count) = (self.replica()?, results.len());
+        let replica = self.replica()?;
+        let count = results.len();
         // A step brings new work, so it could make an overloaded leader refuse the results too.
         let has_room =
             count < limits::BATCH_ITEMS_MAX && replica.admit().is_ok() && !replica.is_crowded();
@@ -256,7 +257,9 @@ impl Requests {
         let away = voters.iter().map(|voter| &voter.node_id).filter(|name| !is_alive(name));
         let away: Vec<&str> = away.map(NodeId::as_str).collect();
         (!away.is_empty() && away.len() * 2 >= voters.len()).then(|| {
-            let (count, all, names) = (away.len(), voters.len(), away.join(", "));
+            let count = away.len();
+            let all = voters.len();
+            let names = away.join(", ");
             // Clients pass this text on, so it names the agent.
             let replicas = voters.iter().chain(&status.learners).map(|it| &it.node_id);
             let left: Vec<&str> = replicas.filter(|name| is_alive(name)).map(NodeId::as_str).collect();
@@ -282,7 +285,8 @@ impl Requests {
         }
         let alive = self.replicas_alive();
         for voter in consensus.status().voters {
-            let (name, old) = (&voter.node_id, &voter.raft_address);
+            let name = &voter.node_id;
+            let old = &voter.raft_address;
             let seen = alive.iter().find(|it| it.node_id == *name);
             if let Some(new) =
                 seen.and_then(|it| it.raft_address.as_ref()).filter(|new| *new != old)

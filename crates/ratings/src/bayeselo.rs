@@ -29,7 +29,8 @@ impl BayesElo {
     }
 
     fn of_weights([losses, draws, wins]: [f64; 3]) -> Option<Self> {
-        let (win_odds, loss_odds) = (wins / (losses + draws), losses / (wins + draws));
+        let win_odds = wins / (losses + draws);
+        let loss_odds = losses / (wins + draws);
         (wins > 0.0 && losses > 0.0).then(|| Self {
             elo: 200.0 * log10(win_odds / loss_odds),
             draw_elo: -200.0 * log10(win_odds * loss_odds),

@@ -86,7 +86,8 @@ pub fn fit(games: &[DatedGame], variance_per_day: f64) -> Result<Vec<DatedRating
         .flatten()
         .ok_or(PoolError::Diverges)?;
 
-    let (mut own, fitted) = (vec![0.0; strengths.len()], Strengths::new(&strengths));
+    let mut own = vec![0.0; strengths.len()];
+    let fitted = Strengths::new(&strengths);
     for (at, link) in
         links.iter().enumerate().filter(|(at, _)| matches!(terms[*at], Term::Games { .. }))
     {
@@ -110,7 +111,9 @@ fn with_other_days(own: &[f64], drifts: &[f64]) -> Vec<f64> {
     let through = |precision: f64, drift: f64| {
         if drift > 0.0 { precision * drift / (precision + drift) } else { 0.0 }
     };
-    let (mut totals, mut earlier, mut later) = (own.to_vec(), 0.0, 0.0);
+    let mut totals = own.to_vec();
+    let mut earlier = 0.0;
+    let mut later = 0.0;
     for (at, back) in (0..own.len()).zip((0..own.len()).rev()) {
         totals[at] += earlier;
         totals[back] += later;

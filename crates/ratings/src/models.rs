@@ -70,7 +70,8 @@ pub fn bayeselo(pool: &Pool, settings: BayesEloSettings) -> Result<Vec<f64>, Poo
     let handicap = exp(settings.draw_elo / ELO_SCALE);
     // The chance of a draw is in proportion to that of a win times that of a loss.
     let term = |at: usize, link: &Link, strengths: &Strengths<'_>| {
-        let ([losses, draws, wins], odds) = (results[at], strengths.odds(link));
+        let [losses, draws, wins] = results[at];
+        let odds = strengths.odds(link);
         let won = logistic(wins + draws, wins + draws, odds / handicap);
         let lost = logistic(0.0, losses + draws, odds * handicap);
         Slope { gradient: won.gradient + lost.gradient, curvature: won.curvature + lost.curvature }
@@ -84,8 +85,8 @@ pub fn bayeselo(pool: &Pool, settings: BayesEloSettings) -> Result<Vec<f64>, Poo
 /// # Errors
 /// [`PoolError::Diverges`] if a player won or lost all games, or if the weaker player never won one.
 pub fn davidson(pool: &Pool, fits_advantage: bool) -> Result<Davidson, PoolError> {
-    let ((links, results), is_free) =
-        (pool.single_results(), free(pool, fits_advantage && pool.shows_advantage()));
+    let (links, results) = pool.single_results();
+    let is_free = free(pool, fits_advantage && pool.shows_advantage());
     let chances = |difference: f64, log_weight: f64| {
         let weights = [-difference / 2.0, log_weight, difference / 2.0].map(exp);
         weights.map(|weight| weight / weights.iter().sum::<f64>())
@@ -93,8 +94,8 @@ pub fn davidson(pool: &Pool, fits_advantage: bool) -> Result<Davidson, PoolError
     // The best unknowns for a weight of draws, and the chances of each meeting with them.
     let fit = |log_weight: f64| {
         let term = |at: usize, link: &Link, strengths: &Strengths<'_>| {
-            let ([losses, draws, wins], [loss, draw, win]) =
-                (results[at], chances(strengths.difference(link), log_weight));
+            let [losses, draws, wins] = results[at];
+            let [loss, draw, win] = chances(strengths.difference(link), log_weight);
             let gradient = wins * (draw / 2.0 + loss)
                 - losses * (draw / 2.0 + win)
                 - draws * (win - loss) / 2.0;

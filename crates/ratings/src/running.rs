@@ -99,7 +99,8 @@ impl Glicko {
     #[must_use]
     pub fn after(self, games: &[(Self, f64)], tau: f64) -> Self {
         let variance_of = |it: Self| it.deviation * it.deviation / (ELO_SCALE * ELO_SCALE);
-        let (mut information, mut gain) = (0.0, 0.0);
+        let mut information = 0.0;
+        let mut gain = 0.0;
         for (other, score) in games {
             let weight = 1.0 / sqrt(1.0 + 3.0 * variance_of(*other) / (PI * PI));
             let expected = score_of_elo(weight * (self.rating - other.rating));
@@ -172,7 +173,8 @@ impl SkillSettings {
             sqrt(game.iter().map(|(skill, _)| self.variance(*skill) + self.beta * self.beta).sum());
         let updated = |&(own, rank): &(Skill, u32)| {
             let tied = |rank: u32| game.iter().filter(|other| other.1 == rank).count() as f64;
-            let (mut gain, mut information) = (1.0 / tied(rank), 0.0);
+            let mut gain = 1.0 / tied(rank);
+            let mut information = 0.0;
             for &(_, place) in game.iter().filter(|other| other.1 <= rank) {
                 let left = game.iter().filter(|other| other.1 >= place);
                 let chance =
@@ -180,7 +182,8 @@ impl SkillSettings {
                 gain -= chance / tied(place);
                 information += chance * (1.0 - chance) / tied(place);
             }
-            let (variance, share) = (self.variance(own), sqrt(self.variance(own)) / scale);
+            let variance = self.variance(own);
+            let share = sqrt(self.variance(own)) / scale;
             let left = (1.0 - share * share * share * information).max(VARIANCE_LEFT_MIN);
             Skill { mu: own.mu + variance / scale * gain, sigma: sqrt(variance * left) }
         };
@@ -200,8 +203,8 @@ impl SkillSettings {
         for neighbours in (0..SWEEPS).flat_map(|_| order.windows(2).chain(order.windows(2).rev())) {
             let sides = [(neighbours[0], 1, 1.0), (neighbours[1], 0, -1.0)];
             let others = sides.map(|(player, side, _)| {
-                let (prior, [precision, weighted]) =
-                    (self.variance(game[player].0) + noise, told[player][1 - side]);
+                let prior = self.variance(game[player].0) + noise;
+                let [precision, weighted] = told[player][1 - side];
                 let variance = 1.0 / (1.0 / prior + precision);
                 ((game[player].0.mu / prior + weighted) * variance, variance)
             });
@@ -219,8 +222,10 @@ impl SkillSettings {
             }
         }
         let updated = |((skill, _), [before, after]): (&(Skill, u32), [Belief; 2])| {
-            let (precision, weighted) = (before[0] + after[0], before[1] + after[1]);
-            let (kept, prior) = (1.0 / (1.0 + noise * precision), self.variance(*skill));
+            let precision = before[0] + after[0];
+            let weighted = before[1] + after[1];
+            let kept = 1.0 / (1.0 + noise * precision);
+            let prior = self.variance(*skill);
             let variance = 1.0 / (1.0 / prior + kept * precision);
             Skill { mu: (skill.mu / prior + kept * weighted) * variance, sigma: sqrt(variance) }
         };
@@ -234,12 +239,14 @@ fn truncated(mean: f64, margin: f64, is_draw: bool) -> (f64, f64) {
     // A draw is mirrored so that both ends lie in the lower tail, which keeps its digits.
     let (sign, upper) =
         if is_draw { (-copysign(1.0, mean), margin - fabs(mean)) } else { (1.0, mean - margin) };
-    let (mut chance, mut first, mut second) =
-        (below(upper), density(upper), upper * density(upper));
+    let mut chance = below(upper);
+    let mut first = density(upper);
+    let mut second = upper * density(upper);
     if is_draw {
         let lower = upper - 2.0 * margin;
-        (chance, first, second) =
-            (chance - below(lower), first - density(lower), second - lower * density(lower));
+        chance = chance - below(lower);
+        first = first - density(lower);
+        second = second - lower * density(lower);
     }
     if chance < f64::MIN_POSITIVE {
         return (-sign * upper, 1.0);

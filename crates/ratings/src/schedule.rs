@@ -25,7 +25,8 @@ pub fn circle_rounds(players: usize) -> Vec<Vec<[usize; 2]>> {
 /// cutechess they do not. `None` if there are more seeds than players.
 #[must_use]
 pub fn gauntlet(players: u32, seeds: u32, do_seeds_meet: bool) -> Option<u64> {
-    let (others, seeds) = (u64::from(players.checked_sub(seeds)?), u64::from(seeds));
+    let others = u64::from(players.checked_sub(seeds)?);
+    let seeds = u64::from(seeds);
     Some(seeds * others + if do_seeds_meet { seeds * seeds.saturating_sub(1) / 2 } else { 0 })
 }
 

@@ -38,7 +38,8 @@ fn every_small_pool_has_finite_ratings_or_an_error() {
 
 #[test]
 fn an_upset_of_any_size_leaves_finite_skills() {
-    let (settings, sure) = (SkillSettings::default(), |mu| Skill { mu, sigma: 1.0 });
+    let settings = SkillSettings::default();
+    let sure = |mu| Skill { mu, sigma: 1.0 };
     for ranks in [[0, 1], [1, 0], [0, 0]] {
         let game = [(sure(0.0), ranks[0]), (sure(1e4), ranks[1])];
         for after in [settings.trueskill(&game), settings.openskill(&game)] {

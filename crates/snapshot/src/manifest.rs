@@ -104,7 +104,8 @@ impl Manifest {
     /// Each entry must be new, and lie directly in the root or in a directory of the manifest. So no path passes through a link.
     fn check(&self) -> io::Result<()> {
         let is_name = |name: &[u8]| !matches!(name, b"" | b"." | b"..") && !name.contains(&0);
-        let (mut previous, mut directories) = (Path::new(""), vec![Path::new("")]);
+        let mut previous = Path::new("");
+        let mut directories = vec![Path::new("")];
         for entry in &self.entries {
             let path = entry.path();
             while directories.pop_if(|last| Some(*last) != path.parent()).is_some() {}

@@ -37,9 +37,12 @@ pub(crate) struct Files {
 impl Files {
     /// The slices of each part.
     pub(crate) fn cut(&self) -> Vec<Vec<Slice>> {
-        let (mut parts, mut pack, mut packed) = (Vec::new(), Vec::new(), 0);
+        let mut parts = Vec::new();
+        let mut pack = Vec::new();
+        let mut packed = 0;
         for (index, entry) in self.entries.iter().enumerate().filter(|(_, it)| it.bytes() > 0) {
-            let (bytes, is_small) = (entry.bytes(), entry.bytes() < PACK_BYTES);
+            let bytes = entry.bytes();
+            let is_small = entry.bytes() < PACK_BYTES;
             pack.extend(is_small.then_some((index, 0..bytes)));
             packed += bytes;
             let [a, b, c, d, ..] = *blake3::hash(&entry.path).as_bytes();

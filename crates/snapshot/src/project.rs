@@ -116,7 +116,8 @@ impl Walker<'_> {
             .map_err(at(directory))?;
         entries.sort_by_cached_key(fs::DirEntry::file_name);
         for entry in entries {
-            let (path, kind) = (entry.path(), entry.file_type()?);
+            let path = entry.path();
+            let kind = entry.file_type()?;
             let relative = path.strip_prefix(self.root).map_err(io::Error::other)?.to_owned();
             let is_tracked = self.tracked.contains(&path);
             match rules.judge(&path, kind, is_tracked) {
@@ -150,7 +151,8 @@ impl Walker<'_> {
         }
         // The rules of a repository end at another one.
         if top.parent().and_then(git::top_of).is_some() {
-            (rules.of_git, rules.inherited) = (Vec::new(), None);
+            rules.of_git = Vec::new();
+            rules.inherited = None;
         }
         let ask = |arguments: &[&str]| git::text(top, arguments).ok().map(|it| top.join(it));
         let exclude = ask(&["rev-parse", "--git-path", "info/exclude"])
@@ -220,7 +222,8 @@ fn read_rules(base: &Path, file: &Path) -> io::Result<Option<Rc<Gitignore>>> {
     if !file.is_file() {
         return Ok(None);
     }
-    let (bytes, mut rules) = (fs::read(file).map_err(at(file))?, GitignoreBuilder::new(base));
+    let bytes = fs::read(file).map_err(at(file))?;
+    let mut rules = GitignoreBuilder::new(base);
     let lines =
         bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).split(|byte| *byte == b'\n');
     for (number, line) in

@@ -47,7 +47,8 @@ impl Patterns {
     /// # Errors
     /// A pattern is malformed, or leads out of the directory.
     pub fn new(patterns: &[String]) -> Result<Self, String> {
-        let (mut globs, mut depth) = (GlobSetBuilder::new(), 0);
+        let mut globs = GlobSetBuilder::new();
+        let mut depth = 0;
         for pattern in patterns {
             let names: Vec<&str> =
                 pattern.split('/').filter(|name| !matches!(*name, "" | ".")).collect();
@@ -125,7 +126,8 @@ impl Selection {
             Self::Checkpoint { former } => [former, &[root.to_owned()][..]].concat(),
         };
         // Directories that do not match wait here until something in them does.
-        let (mut entries, mut parents) = (Vec::new(), Vec::<Entry>::new());
+        let mut entries = Vec::new();
+        let mut parents = Vec::<Entry>::new();
         for found in self.walk(root).filter(|it| !it.as_ref().is_ok_and(|it| it.depth() == 0)) {
             let found = found.map_err(io::Error::other)?;
             let relative = found.path().strip_prefix(root).map_err(io::Error::other)?;
@@ -149,7 +151,8 @@ impl Selection {
         let mut walk = WalkBuilder::new(root);
         walk.standard_filters(false).sort_by_file_name(|one, other| one.cmp(other));
         if let Self::Matching(patterns) = self {
-            let (patterns, root) = (patterns.clone(), root.to_owned());
+            let patterns = patterns.clone();
+            let root = root.to_owned();
             walk.filter_entry(move |it| {
                 it.depth() < patterns.depth
                     || it.path().strip_prefix(&root).is_ok_and(|path| patterns.select(path))

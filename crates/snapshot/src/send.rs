@@ -51,7 +51,8 @@ impl Snapshot {
             .collect();
         announce(blobs.iter().map(|blob| blob.bytes).sum());
         let one = |blob: Part| {
-            let (id, storing) = (blob.id, store(blob));
+            let id = blob.id;
+            let storing = store(blob);
             async move {
                 let is_same = storing.await.map_err(SendError::Cluster)? == id;
                 if is_same { Ok(()) } else { Err(SendError::Changed(changed())) }

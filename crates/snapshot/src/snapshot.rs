@@ -64,7 +64,8 @@ impl Snapshot {
         let order =
             is_project.then(|| times::order(&entries, &std::mem::take(&mut times))).transpose()?;
         let files = Arc::new(Files { root, owner, entries });
-        let (mut parts, mut inline) = (Vec::new(), Vec::new());
+        let mut parts = Vec::new();
+        let mut inline = Vec::new();
         for slices in files.cut() {
             if bytes <= INLINE_BYTES_MAX {
                 files.read(slices).read_to_end(&mut inline)?;

@@ -32,7 +32,8 @@ fn open(mut blob: impl Read) -> io::Result<Option<StoredSnapshot>> {
 }
 
 fn unpacked(snapshot: &Snapshot) -> TempDir {
-    let (into, tree) = (directory(&[]), open(snapshot.root.reader()).unwrap().unwrap());
+    let into = directory(&[]);
+    let tree = open(snapshot.root.reader()).unwrap().unwrap();
     let part = |id| Ok(snapshot.parts.iter().find(|it| it.id == id).unwrap().reader());
     tree.unpack(into.path(), Access::Writable(None), part).unwrap();
     into
@@ -167,7 +168,8 @@ fn a_manifest_cannot_lead_out_of_its_directory() {
 
 #[test]
 fn an_absolute_link_into_the_directory_becomes_relative() {
-    let (root, outside) = (directory(&[("a/9.pt", "x"), ("b/c/d", "")]), directory(&[]));
+    let root = directory(&[("a/9.pt", "x"), ("b/c/d", "")]);
+    let outside = directory(&[]);
     symlink(root.path(), outside.path().join("alias")).unwrap();
     let links = [
         ("best", root.path().join("a/9.pt"), "a/9.pt"),
@@ -217,7 +219,8 @@ fn a_project_holds_what_git_would_unless_its_own_rules_differ() {
 
 #[test]
 fn the_order_of_times_travels_beside_the_content_and_ends_in_the_past() {
-    let (root, names) = (directory(&[("a", ""), ("b", ""), ("c", "")]), ["a", "b", "c"]);
+    let root = directory(&[("a", ""), ("b", ""), ("c", "")]);
+    let names = ["a", "b", "c"];
     let [one, other] = [[1, 2, 3], [9_000_000_000, 5, 5]].map(|seconds| {
         for (name, seconds) in names.iter().zip(seconds) {
             let time = std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
@@ -226,7 +229,8 @@ fn the_order_of_times_travels_beside_the_content_and_ends_in_the_past() {
         Snapshot::take(root.path(), &Selection::project(root.path()).unwrap(), None).unwrap()
     });
     assert_eq!([one.id(), other.id()], [take(&root).id(); 2]);
-    let (copy, mut order) = (unpacked(&other), tempfile::tempfile().unwrap());
+    let copy = unpacked(&other);
+    let mut order = tempfile::tempfile().unwrap();
     io::copy(&mut other.times().unwrap().reader(), &mut order).unwrap();
     order.rewind().unwrap();
     open(other.root.reader()).unwrap().unwrap().restore_times(copy.path(), order).unwrap();

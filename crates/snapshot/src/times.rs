@@ -57,8 +57,8 @@ pub(crate) fn order(entries: &[Entry], times: &[Modified]) -> io::Result<Vec<u8>
 /// Gives the entries of a directory that has just been unpacked times in this order.
 pub(crate) fn restore_order(root: &Path, entries: &[Entry], order: &[u8]) -> io::Result<()> {
     let ranks: Vec<u32> = postcard::from_bytes(order).map_err(malformed)?;
-    let (metadata, count) =
-        (root.metadata()?, ranks.iter().max().map_or(1, |last| i64::from(*last) + 1));
+    let metadata = root.metadata()?;
+    let count = ranks.iter().max().map_or(1, |last| i64::from(*last) + 1);
     let time = |rank: u32| {
         let nanos = metadata.mtime_nsec() - (count - 1 - i64::from(rank)) * (SPREAD_NANOS / count);
         (metadata.mtime() + nanos.div_euclid(SECOND_NANOS), nanos.rem_euclid(SECOND_NANOS))

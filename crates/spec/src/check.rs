@@ -37,7 +37,8 @@ pub(crate) fn is_plain_file_name(name: &str) -> bool {
 /// Refuses a value outside of its range.
 pub fn within<T: PartialOrd + Display>(field: &str, value: T, range: RangeInclusive<T>) -> Checked {
     refuse_if(!range.contains(&value), field, || {
-        let (low, high) = (range.start(), range.end());
+        let low = range.start();
+        let high = range.end();
         format!("must be {low} to {high}, but is {value}")
     })
 }

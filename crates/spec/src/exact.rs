@@ -146,7 +146,8 @@ impl ExactJson {
 #[must_use]
 pub fn depth(json: &str) -> usize {
     let outside = segments(json).filter(|(segment, _)| !segment.starts_with('"'));
-    let (mut depth, mut deepest) = (0_usize, 0);
+    let mut depth = 0_usize;
+    let mut deepest = 0;
     for byte in outside.flat_map(|(segment, _)| segment.bytes()) {
         match byte {
             b'[' | b'{' => depth += 1,

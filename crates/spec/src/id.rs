@@ -243,7 +243,10 @@ impl FromStr for Token {
             || IdError::Token { text: text.chars().take(limits::NAME_BYTES_MAX).collect() };
         let mut parts = text.split('.');
         let mut next = || parts.next().and_then(|part| part.parse::<u64>().ok()).ok_or_else(refuse);
-        let (mode_epoch, term, index, n) = (next()?, next()?, next()?, next()?);
+        let mode_epoch = next()?;
+        let term = next()?;
+        let index = next()?;
+        let n = next()?;
         if parts.next().is_some() {
             return Err(refuse());
         }

@@ -30,7 +30,8 @@ const PRECISION: f64 = 1e-9;
 /// that it is below, use the [mirrored](Counts::mirrored) record and `1 - score`.
 #[must_use]
 pub fn log_evidence<const K: usize>(counts: &Counts<K>, score: f64) -> f64 {
-    let (scores, weights) = (Counts::<K>::scores(), counts.weights(0.0));
+    let scores = Counts::<K>::scores();
+    let weights = counts.weights(0.0);
     let stakes = BETS.map(|bet| {
         let bet = bet.min(LOSS_MAX / score);
         let outcomes = scores.iter().zip(&weights);

@@ -83,7 +83,8 @@ pub fn law_at(base: &[f64; 5], nelo: f64) -> [f64; 5] {
         let Moments { mean, variance } = moments(&scores, law);
         (mean - 0.5) / sqrt(2.0 * variance) * NELO_SCALE
     };
-    let (mut low, mut high) = (1e-3, 1e3);
+    let mut low = 1e-3;
+    let mut high = 1e3;
     for _ in 0..100 {
         let middle = f64::midpoint(low, high);
         if nelo_of(&tilted(middle)) < nelo { low = middle } else { high = middle }

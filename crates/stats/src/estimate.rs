@@ -65,7 +65,9 @@ impl Estimate {
     /// intervals, as scores, and does not shrink with the number of opponents. `None` if a record is empty.
     #[must_use]
     pub fn against_all<const K: usize>(records: &[Counts<K>]) -> Option<Self> {
-        let (mut score, mut lower, mut upper) = (0.0, 0.0, 0.0);
+        let mut score = 0.0;
+        let mut lower = 0.0;
+        let mut upper = 0.0;
         for record in records {
             let estimate = Self::fixed(record)?;
             score += record.score()?;

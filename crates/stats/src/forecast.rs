@@ -39,8 +39,10 @@ impl Test {
     #[must_use]
     pub fn forecast(&self, counts: &Pentanomial, [least, left]: [u32; 2]) -> Option<Forecast> {
         let llr = self.llr(counts).filter(|_| self.model == SprtModel::Normalized)?;
-        let (scale, width) = (core::f64::consts::SQRT_2 / NELO_SCALE, self.elo[1] - self.elo[0]);
-        let (variance, played) = (scale * width * scale * width, counts.total() as f64);
+        let scale = core::f64::consts::SQRT_2 / NELO_SCALE;
+        let width = self.elo[1] - self.elo[0];
+        let variance = scale * width * scale * width;
+        let played = counts.total() as f64;
         // An assumption counts as much as some pairs without a drift. Each gets the pairs that are then known, and its weight.
         let [near, far] =
             [(width, 1.0 - FAR_SHARE), (FAR_NELO.max(width), FAR_SHARE)].map(|(nelo, share)| {
@@ -48,8 +50,9 @@ impl Test {
                 let spread = played * variance * (1.0 + played / assumed);
                 (played + assumed, log(share) - (log(spread) + llr * llr / spread) / 2.0)
             });
-        let (mut chance, mut passed, far_share) =
-            (Chance::new(0), 0, 1.0 / (1.0 + exp(near.1 - far.1)));
+        let mut chance = Chance::new(0);
+        let mut passed = 0;
+        let far_share = 1.0 / (1.0 + exp(near.1 - far.1));
         let mut undecided = 0;
         let mut ends: [f64; ENDS as usize] = core::array::from_fn(|_| {
             let known = if chance.unit() < far_share { far.0 } else { near.0 };
@@ -102,10 +105,13 @@ mod tests {
         let test =
             Test::between(SprtModel::Normalized, [0.0, 60.0], Bounds::wald(0.05, 0.05)).unwrap();
         // For low and for high forecasts: their number, their sum, and the tests that passed.
-        let (mut groups, mut in_middle, mut chance) = ([[0.0_f64; 3]; 2], 0.0, Chance::new(1));
+        let mut groups = [[0.0_f64; 3]; 2];
+        let mut in_middle = 0.0;
+        let mut chance = Chance::new(1);
         for _ in 0..1_000 {
             let share = 0.5 + (30.0 + 60.0 * chance.normal()) / NELO_SCALE / 2.0;
-            let (mut counts, mut forecast) = (Pentanomial::default(), None);
+            let mut counts = Pentanomial::default();
+            let mut forecast = None;
             while counts.total() < 30 || test.status(&counts) == Status::Continue {
                 counts.add(
                     [(); 2].map(|()| if chance.unit() < share { Score::Win } else { Score::Loss }),
@@ -136,10 +142,9 @@ mod tests {
             Test::between(SprtModel::Normalized, [0.0, elo1], Bounds::wald(0.05, 0.05)).unwrap()
         };
         let strong: Pentanomial = [0, 4, 14, 24, 8].into();
-        let (usual, Forecast { pass, inconclusive, pairs }) = (
-            test(5.0).pairs_to_go(&strong).unwrap(),
-            test(5.0).forecast(&strong, [0, 100_000]).unwrap(),
-        );
+        let usual = test(5.0).pairs_to_go(&strong).unwrap();
+        let Forecast { pass, inconclusive, pairs } =
+            test(5.0).forecast(&strong, [0, 100_000]).unwrap();
         assert!(pass > 0.95 && pairs[1] < 2 * usual, "{pass} {pairs:?} {usual}");
         assert!(inconclusive < 0.01, "{inconclusive}");
         assert_eq!(

@@ -63,7 +63,8 @@ mod tests {
 
     #[test]
     fn only_the_odd_record_is_marked_unless_there_are_two() {
-        let (usual, odd) = ([10, 200, 580, 200, 10], [60, 350, 500, 85, 5]);
+        let usual = [10, 200, 580, 200, 10];
+        let odd = [60, 350, 500, 85, 5];
         assert_eq!(outliers(&[usual, odd, usual]), [1]);
         assert_eq!(outliers(&[usual, odd]), [0, 1]);
         assert!(outliers(&[odd]).is_empty());

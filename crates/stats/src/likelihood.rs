@@ -81,7 +81,8 @@ pub fn closed_form_llr<const K: usize>(model: SprtModel, elo: [f64; 2], counts: 
 /// The approximation of [`llr`] that takes the mean score as normal, for hypotheses in plain Elo. c-chess-cli uses it.
 #[must_use]
 pub fn normal_llr<const K: usize>(elo: [f64; 2], counts: &Counts<K>) -> f64 {
-    let (record, [lower, upper]) = (Record::new(counts), elo.map(score_of_elo));
+    let record = Record::new(counts);
+    let [lower, upper] = elo.map(score_of_elo);
     let observed = moments(&record.scores, &record.probabilities);
     record.total * (upper - lower) * (observed.mean - f64::midpoint(lower, upper))
         / observed.variance
@@ -139,7 +140,8 @@ impl<const K: usize> Record<K> {
     /// negative sign for the latter, both are a minimum.
     fn search_normalized(&self, target: f64) -> Option<f64> {
         let c = target / sqrt(1.0 + target * target);
-        let (smallest, largest) = (fabs(c) / (K - 1) as f64, 0.5);
+        let smallest = fabs(c) / (K - 1) as f64;
+        let largest = 0.5;
         let signed_cost = |place: f64| {
             let radius = smallest * pow(largest / smallest, place);
             let constraint = self.scores.map(|score| {
@@ -222,7 +224,8 @@ fn tilt<const K: usize>(probabilities: &[f64; K], distances: &[f64; K], start: f
     if !(smallest < 0.0 && largest > 0.0) {
         return None;
     }
-    let (mut low, mut high) = (-1.0 / largest, -1.0 / smallest);
+    let mut low = -1.0 / largest;
+    let mut high = -1.0 / smallest;
     if !(low.is_finite() && high.is_finite()) {
         return None;
     }
@@ -230,7 +233,8 @@ fn tilt<const K: usize>(probabilities: &[f64; K], distances: &[f64; K], start: f
     let mut theta = if start > low && start < high { start } else { 0.0 };
     let mut step = high - low;
     for _ in 0..ROOT_STEPS_MAX {
-        let (mut value, mut slope) = (0.0, 0.0);
+        let mut value = 0.0;
+        let mut slope = 0.0;
         for (p, x) in probabilities.iter().zip(distances) {
             let term = x / (1.0 + theta * x);
             value += p * term;

@@ -196,7 +196,8 @@ impl Matrix {
         others: &[impl AsRef<[f64]>],
         width: impl Fn(usize) -> usize,
     ) {
-        let (size, depth) = (self.size, others.len());
+        let size = self.size;
+        let depth = others.len();
         let mut strips = vec![[0.0; LANES]; width(size - 1).div_ceil(LANES) * depth];
         for (at, other) in others.iter().enumerate() {
             let parts = strips[at..].iter_mut().step_by(depth).zip(other.as_ref().chunks(LANES));
@@ -217,13 +218,15 @@ impl Matrix {
 
     /// The eigenvalues of a symmetric matrix, and the eigenvectors as rows, by Jacobi's method.
     pub(crate) fn eigen(mut self) -> (Vec<f64>, Self) {
-        let (size, mut vectors) = (self.size, Self::identity(self.size));
+        let size = self.size;
+        let mut vectors = Self::identity(self.size);
         for _ in 0..SWEEPS_MAX {
             let mut is_diagonal = true;
             for (one, other) in (0..size).flat_map(|other| (0..other).map(move |one| (one, other)))
             {
-                let (first, second, off) =
-                    (self[(one, one)], self[(other, other)], self[(one, other)]);
+                let first = self[(one, one)];
+                let second = self[(other, other)];
+                let off = self[(one, other)];
                 if fabs(off) <= f64::EPSILON * sqrt(fabs(first * second)) {
                     continue;
                 }
@@ -232,9 +235,10 @@ impl Matrix {
                 let tangent = copysign(1.0, cotangent) / (fabs(cotangent) + hypot(cotangent, 1.0));
                 let cosine = 1.0 / sqrt(1.0 + tangent * tangent);
                 let turn = |matrix: &mut Self, at, other_at| {
-                    let (a, b): (f64, f64) = (matrix[at], matrix[other_at]);
-                    (matrix[at], matrix[other_at]) =
-                        (cosine * (a - tangent * b), cosine * (b + tangent * a));
+                    let a: f64 = matrix[at];
+                    let b: f64 = matrix[other_at];
+                    matrix[at] = cosine * (a - tangent * b);
+                    matrix[other_at] = cosine * (b + tangent * a);
                 };
                 (0..size).for_each(|at| turn(&mut self, (at, one), (at, other)));
                 for at in 0..size {
@@ -262,8 +266,10 @@ mod tests {
 
     /// Positive definite, and larger than two blocks.
     fn random() -> Matrix {
-        let (size, mut chance) = (2 * BLOCK + 5, Chance::new(1));
-        let (mut factor, mut product) = (Matrix::zero(size), Matrix::zero(size));
+        let size = 2 * BLOCK + 5;
+        let mut chance = Chance::new(1);
+        let mut factor = Matrix::zero(size);
+        let mut product = Matrix::zero(size);
         cells(size).for_each(|at| factor[at] = chance.normal());
         cells(size).for_each(|at| product[at] = dot(factor.row(at.0), factor.row(at.1)));
         product
@@ -271,7 +277,8 @@ mod tests {
 
     #[test]
     fn a_matrix_times_its_inverse_is_the_identity() {
-        let (matrix, inverse) = (random(), random().inverse().unwrap());
+        let matrix = random();
+        let inverse = random().inverse().unwrap();
         for (row, column) in cells(matrix.size) {
             let product = dot(matrix.row(row), inverse.row(column));
             assert!((product - f64::from(row == column)).abs() < 1e-7);
@@ -281,7 +288,8 @@ mod tests {
 
     #[test]
     fn a_product_has_the_sums_of_its_definition() {
-        let (matrix, mut lower) = (random(), random());
+        let matrix = random();
+        let mut lower = random();
         let size = matrix.size;
         (0..size).for_each(|row| lower.row_mut(row)[row + 1..].fill(0.0));
         let product = matrix.times_lower(&lower);
@@ -294,8 +302,8 @@ mod tests {
     #[test]
     fn narrow_and_wide_vectors_give_the_same_bits() {
         let cells = random().cells;
-        let (factors, strips) =
-            (cells[..BLOCK * TILE].as_chunks().0, cells[..BLOCK * LANES].as_chunks().0);
+        let factors = cells[..BLOCK * TILE].as_chunks().0;
+        let strips = cells[..BLOCK * LANES].as_chunks().0;
         let [narrow, wide] = [Level::baseline(), Level::new()].map(|level| {
             let mut tile = [0.0; TILE * LANES];
             dispatch!(level, simd => add_tiles(simd, &mut tile, factors, strips));
@@ -306,7 +314,8 @@ mod tests {
 
     #[test]
     fn a_matrix_stretches_each_eigenvector_by_its_value() {
-        let (matrix, (values, vectors)) = (random(), random().eigen());
+        let matrix = random();
+        let (values, vectors) = random().eigen();
         for (at, value) in values.into_iter().enumerate() {
             let vector = vectors.row(at);
             assert!((dot(vector, vector) - 1.0).abs() < 1e-12);

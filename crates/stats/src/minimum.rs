@@ -14,13 +14,16 @@ pub(crate) fn least(function: impl Fn(f64) -> f64) -> Option<f64> {
         grid[i].is_finite() && grid[i] <= grid[i.saturating_sub(1)].min(grid[(i + 1).min(CELLS)])
     };
     let descend = |i: usize| {
-        let (mut place, mut value, mut step) = (i as f64, grid[i], 1.0);
+        let mut place = i as f64;
+        let mut value = grid[i];
+        let mut step = 1.0;
         for _ in 0..HALVINGS {
             step /= 2.0;
             for beside in [place - step, place + step] {
                 let there = at(beside);
                 if there < value {
-                    (place, value) = (beside, there);
+                    place = beside;
+                    value = there;
                 }
             }
         }

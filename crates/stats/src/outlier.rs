@@ -36,8 +36,10 @@ pub fn stands_out(usual: &[f64], values: &[f64], step: f64) -> bool {
 /// The chance that Student's t is further from 0 (Abramowitz and Stegun, 26.7.3 and 26.7.4).
 fn beyond(t: f64, freedom: u32) -> f64 {
     let angle = atan(t / sqrt(freedom.into()));
-    let (cosine, is_odd) = (cos(angle), freedom % 2 == 1);
-    let (mut term, mut sum) = (if is_odd { cosine } else { 1.0 }, 0.0);
+    let cosine = cos(angle);
+    let is_odd = freedom % 2 == 1;
+    let mut term = if is_odd { cosine } else { 1.0 };
+    let mut sum = 0.0;
     for power in (freedom % 2..freedom - 1).step_by(2) {
         sum += term;
         term *= cosine * cosine * f64::from(power + 1) / f64::from(power + 2);

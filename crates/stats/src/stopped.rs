@@ -45,7 +45,9 @@ impl Test {
             let limit = if excess(end.mean) > 0.0 { 1.0 - SCORE_MIN } else { SCORE_MIN };
             crossing(excess, end.mean, limit, end.error, PRECISION).and_then(elo_of_score)
         };
-        let [elo, lower, upper] = [0.5, 0.975, 0.025].map(elo_at);
+        let elo = elo_at(0.5);
+        let lower = elo_at(0.975);
+        let upper = elo_at(0.025);
         Estimate { elo, lower, upper, los: Some(end.worse(0.5)) }.for_any_record(counts)
     }
 }
@@ -76,7 +78,9 @@ impl End {
             SprtModel::Logistic => score_of_elo(elo),
             SprtModel::Normalized => 0.5 + elo / NELO_SCALE * per_game,
         });
-        let (level, gap, bounds) = (f64::midpoint(low, high), high - low, test.bounds);
+        let level = f64::midpoint(low, high);
+        let gap = high - low;
+        let bounds = test.bounds;
         let passed = units * gap * (record.mean - level) / record.variance;
         let ratio = passed.clamp(bounds.lower, bounds.upper);
         // A ratio beyond a bound was on it a little earlier.
@@ -105,7 +109,8 @@ impl End {
             variance,
             ratio,
         } = *self;
-        let (width, spread) = (upper - lower, sqrt(variance));
+        let width = upper - lower;
+        let spread = sqrt(variance);
         // Drift for each unit of variance.
         let drift = (score - level) / gap;
         // The share that starts at `source` and ends below the end (`side` 1) or above it (-1).

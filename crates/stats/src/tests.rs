@@ -206,7 +206,8 @@ fn a_larger_upper_hypothesis_never_needs_more_won_pairs() {
 #[test]
 fn a_hypothesis_beyond_the_allowed_range_has_a_fit() {
     // This record makes fastchess loop (issue 877) and fishtest raise.
-    let (record, far) = (Pentanomial::from([20, 0, 0, 0, 0]), [-1_500.0, -500.0]);
+    let record = Pentanomial::from([20, 0, 0, 0, 0]);
+    let far = [-1_500.0, -500.0];
     close("normalized", llr(Normalized, far, &record), -0.918143, 2e-4);
     close("logistic", llr(Logistic, far, &record), -1.0838, 2e-4);
     assert_eq!(llr(Normalized, [0.0, 5.0], &Pentanomial::default()), None);

@@ -40,7 +40,8 @@ impl Range {
                 0.0
             }
         };
-        let (low, high) = (lower - zone(lower), upper + zone(upper));
+        let low = lower - zone(lower);
+        let high = upper + zone(upper);
         let value = if value < low { 2.0 * low - value } else { value };
         let value = if value > high && (high - low).is_finite() {
             low + fmod(value - low, 2.0 * (high - low))

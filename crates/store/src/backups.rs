@@ -240,8 +240,8 @@ mod tests {
     async fn a_blob_is_needed_until_its_last_backup_expires() {
         let directory = tempfile::tempdir().unwrap();
         let bucket = Bucket::open(directory.path().to_str().unwrap()).unwrap();
-        let (first, second) =
-            (write(&bucket, &["c"], 1, A).await, write(&bucket, &["c"], 2, B).await);
+        let first = write(&bucket, &["c"], 1, A).await;
+        let second = write(&bucket, &["c"], 2, B).await;
         for (kept, unneeded) in [(2, vec![]), (1, vec![A])] {
             bucket.expire("c", kept).await.unwrap();
             assert_eq!(bucket.unneeded("c", vec![A, B]).await.unwrap(), unneeded);

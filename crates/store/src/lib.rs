@@ -219,7 +219,8 @@ async fn page<T>(request: impl Future<Output = object_store::Result<T>>) -> io::
 /// One line with the root cause, such as a refused connection, which the library's message omits.
 fn explained(error: object_store::Error) -> io::Error {
     let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
-    let (cause, mut text) = (causes.last().map(ToString::to_string), error.to_string());
+    let cause = causes.last().map(ToString::to_string);
+    let mut text = error.to_string();
     if let Some(cause) = cause.filter(|cause| !text.contains(cause)) {
         text = format!("{cause}: {text}");
     }

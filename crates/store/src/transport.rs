@@ -67,9 +67,11 @@ impl Transport {
         let request =
             self.uploader.request(head.method, head.uri.to_string()).headers(head.headers);
         let reply = request.body(in_pieces(body, progress)).send().await?;
-        let (status, headers) = (reply.status(), reply.headers().clone());
+        let status = reply.status();
+        let headers = reply.headers().clone();
         let mut response = HttpResponse::new(reply.bytes().await?.into());
-        (*response.status_mut(), *response.headers_mut()) = (status, headers);
+        *response.status_mut() = status;
+        *response.headers_mut() = headers;
         Ok(response)
     }
 }
@@ -150,7 +152,8 @@ mod tests {
     async fn put(mib_taken: usize) -> Result<u16, HttpErrorKind> {
         let socket = TcpSocket::new_v4().unwrap();
         socket.set_recv_buffer_size(1 << 18).and(socket.bind(([127, 0, 0, 1], 0).into())).unwrap();
-        let (address, listener) = (socket.local_addr().unwrap(), socket.listen(1).unwrap());
+        let address = socket.local_addr().unwrap();
+        let listener = socket.listen(1).unwrap();
         tokio::spawn(async move {
             let (mut connection, _) = listener.accept().await.unwrap();
             for _ in 0..mib_taken {

@@ -34,7 +34,8 @@ impl Agent {
 
     /// The agent at the other end of a socket that does not block.
     pub(crate) fn at(socket: UnixStream) -> Self {
-        let (inbox, outbox) = (Inbox::default(), Vec::new());
+        let inbox = Inbox::default();
+        let outbox = Vec::new();
         Self { socket, inbox, outbox, is_held_back: false, is_there: true }
     }
 

@@ -156,7 +156,8 @@ mod tests {
 
     #[test]
     fn a_flood_keeps_to_the_rate_and_its_gaps_are_counted() {
-        let (mut log, chunk) = (log(""), format!("{}\n", "x".repeat(1_000)).repeat(100));
+        let mut log = log("");
+        let chunk = format!("{}\n", "x".repeat(1_000)).repeat(100);
         for tenth in 0..=100 {
             log.add(Pipe::Stdout, chunk.as_bytes(), Duration::from_millis(tenth * 100));
         }

@@ -42,7 +42,8 @@ impl Eviction {
 
     pub(crate) fn observe(&mut self, now: Duration, is_signalled: bool, has_agent: bool) {
         if is_signalled {
-            (self.signalled, self.has_lost_agent) = (Some(now), false);
+            self.signalled = Some(now);
+            self.has_lost_agent = false;
         }
         let is_recent = self.signalled.is_some_and(|at| now < at.saturating_add(AGENT_WAIT));
         self.has_lost_agent |= is_recent && !has_agent;
@@ -50,7 +51,8 @@ impl Eviction {
 
     /// An agent that stops the task needs its true outcome, for the checkpoint.
     pub(crate) fn obey_agent(&mut self) {
-        (self.is_ordered, self.has_lost_agent) = (true, false);
+        self.is_ordered = true;
+        self.has_lost_agent = false;
     }
 
     /// Judges the task's outcome. `is_terminated` is whether SIGTERM has ended the program.

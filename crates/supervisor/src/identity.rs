@@ -47,7 +47,8 @@ pub(crate) fn become_program(words: impl Iterator<Item = OsString>) -> ExitCode 
     };
     let executed = change_user(uid, gid, groups).and_then(|()| execute(cwd, name, arguments));
     if let Err(error) = executed {
-        let (uid, name) = (uid.display(), name.display());
+        let uid = uid.display();
+        let name = name.display();
         let text = format!("ringrift-leash: cannot run {name} as user {uid}: {error}");
         let _nobody_reads = writeln!(io::stderr(), "{text}");
     }

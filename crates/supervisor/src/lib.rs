@@ -403,7 +403,8 @@ mod tests {
         let sent = [Order::KeepUntil(Duration::from_millis(1_500)), Order::AskToEnd, Order::Kill];
         let bytes: Vec<u8> = sent.iter().flat_map(|order| pack(order).unwrap()).collect();
         for part in [1, 3, bytes.len()] {
-            let (mut inbox, mut come) = (Inbox::default(), Vec::new());
+            let mut inbox = Inbox::default();
+            let mut come = Vec::new();
             for bytes in bytes.chunks(part) {
                 inbox.bytes().extend_from_slice(bytes);
                 while let Some(order) = inbox.take::<Order>().unwrap() {

@@ -102,7 +102,8 @@ mod tests {
             (format!("{long}\n{{}}\n"), String::new()),
             (format!("a{long}\n"), String::new()),
         ] {
-            let (mut line, mut file) = (LongLine::default(), Vec::new());
+            let mut line = LongLine::default();
+            let mut file = Vec::new();
             for change in output.as_bytes().chunks(1_000).flat_map(|chunk| line.push(chunk)) {
                 match change {
                     Spill::Create(bytes) => file = bytes,

@@ -149,7 +149,9 @@ impl Supervisor {
         let _same_score = watch::die_before_agent();
         // Otherwise lists of processes show the number of the open file that this program was started from.
         let _other_name = std::fs::write("/proc/self/comm", "ringrift-leash");
-        let (alarm, output, meter) = (Alarm::new()?, Output::new(), Meter::default());
+        let alarm = Alarm::new()?;
+        let output = Output::new();
+        let meter = Meter::default();
         let priority = Priority::lower();
         Ok(Self {
             alarm,
@@ -278,7 +280,8 @@ impl Supervisor {
         if name.contains('/') && !name.starts_with('/') {
             name = format!("{name} in {}", program.cwd.display());
         }
-        let (until, successor) = (program.task.until, program.task.successor.take());
+        let until = program.task.until;
+        let successor = program.task.successor.take();
         let started = self.begin(&mut program.task).and_then(|()| {
             if self.alarm.has_rung() {
                 return Err(rustix::io::Errno::TIME.into());
@@ -315,14 +318,16 @@ impl Supervisor {
         match &mut self.running {
             Some(running) if running.takes_tasks() => {
                 let group = running.tree.group();
-                (running.has_task, running.is_experienced) = (true, true);
+                running.has_task = true;
+                running.is_experienced = true;
                 running.watch.peak = 0;
                 running.streams.give(take(&mut task.input), task.reply.take().unwrap_or_default());
                 if !running.streams.is_open() {
                     // The program has closed its input. Its end is reported as that of one that has not read the task.
                     running.tree.kill();
                 }
-                let (until, successor) = (task.until, task.successor.take());
+                let until = task.until;
+                let successor = task.successor.take();
                 self.begin(&mut task)?;
                 self.legacy = successor.map(|successor| Legacy::new(successor, group, until));
             }

@@ -29,7 +29,8 @@ impl Meter {
         if self.begun.saturating_sub(self.read_at) > READING_AGE_MAX {
             let read =
                 if has_program { processes::processor_time } else { processes::time_of_ended };
-            (self.reading, self.read_at) = (read(), self.begun);
+            self.reading = read();
+            self.read_at = self.begun;
         }
     }
 

@@ -68,8 +68,10 @@ struct OpenLog {
 
 impl Output {
     pub(crate) fn new() -> Self {
-        let (stdout, stderr) = (Tail::default(), Tail::default());
-        let (log, cut_text) = (PathBuf::new(), String::new());
+        let stdout = Tail::default();
+        let stderr = Tail::default();
+        let log = PathBuf::new();
+        let cut_text = String::new();
         Self {
             stdout,
             stderr,
@@ -245,7 +247,8 @@ impl OpenLog {
             };
             let offset = u32::try_from(self.length).map_err(io::Error::other)?;
             switches.write_all(&offset.to_le_bytes())?;
-            (self.pipe, self.switches) = (pipe, Some(switches));
+            self.pipe = pipe;
+            self.switches = Some(switches);
         }
         self.length += bytes.len();
         self.file.write_all(bytes)

@@ -88,7 +88,9 @@ mod tests {
     fn a_reply_is_a_line_of_its_own_and_everything_else_is_output() {
         let text = "step 1\n{\"id\": \"w71\"}\nstill {\"id\": \"w7\"}\n{ \"id\" : \"w7\", \"result\": 3}\nend";
         for size in [1, 2, 7, text.len()] {
-            let (mut replies, mut output, mut found) = (of_w7(), Vec::new(), Vec::new());
+            let mut replies = of_w7();
+            let mut output = Vec::new();
+            let mut found = Vec::new();
             for bytes in text.as_bytes().chunks(size) {
                 found.extend(replies.find(bytes, &mut output));
             }
@@ -108,7 +110,9 @@ mod tests {
             (r#"{"result": {"id": "w7"}}"#, false),
             (r#"{"level": "info", "id": "w7"}"#, false),
         ] {
-            let (mut replies, mut output, line) = (of_w7(), Vec::new(), format!("{line}\n"));
+            let mut replies = of_w7();
+            let mut output = Vec::new();
+            let line = format!("{line}\n");
             let found =
                 line.as_bytes().chunks(3).find_map(|bytes| replies.find(bytes, &mut output));
             assert_eq!(found.is_some(), is_reply, "{line}");
@@ -119,7 +123,8 @@ mod tests {
     #[test]
     fn a_reply_that_is_too_long_is_cut() {
         let line = [b"{\"id\":\"w7\",", &[b'x'; 2 * LINE_BYTES_MAX][..], b"}\n"].concat();
-        let (mut replies, mut output) = (of_w7(), Vec::new());
+        let mut replies = of_w7();
+        let mut output = Vec::new();
         let replies = line.chunks(1_000).filter_map(|bytes| replies.find(bytes, &mut output));
         let lengths: Vec<usize> = replies.map(|reply| reply.len()).collect();
         assert_eq!((lengths, output.len()), (vec![LINE_BYTES_MAX], 0));

@@ -38,13 +38,15 @@ impl Streams {
         input: Vec<u8>,
         reply: Option<Vec<u8>>,
     ) -> io::Result<Self> {
-        let (stdin, stdout, stderr) =
-            (child.stdin.take(), child.stdout.take(), child.stderr.take());
+        let stdin = child.stdin.take();
+        let stdout = child.stdout.take();
+        let stderr = child.stderr.take();
         // This concerns our ends of the pipes only.
         stdin.as_ref().map_or(Ok(()), |pipe| ioctl_fionbio(pipe, true))?;
         stdout.as_ref().map_or(Ok(()), |pipe| ioctl_fionbio(pipe, true))?;
         stderr.as_ref().map_or(Ok(()), |pipe| ioctl_fionbio(pipe, true))?;
-        let (is_persistent, replies) = (reply.is_some(), reply.map(Replies::new));
+        let is_persistent = reply.is_some();
+        let replies = reply.map(Replies::new);
         let mut streams = Self {
             stdin,
             input,

@@ -53,7 +53,8 @@ impl Legacy {
 
     /// The first reports to it.
     pub(crate) fn words(&self) -> Vec<Report> {
-        let (note, group) = (self.successor.note.clone(), self.group);
+        let note = self.successor.note.clone();
+        let group = self.group;
         let returned = Report::Returned { note, group, has_ended: self.ended.is_some() };
         [Some(returned), self.ended.clone()].into_iter().flatten().collect()
     }

@@ -92,7 +92,8 @@ impl Trust {
     /// # Errors
     /// [`TrustError`] when the key or the certificate cannot be used.
     pub fn of_node(credentials: Credentials, chance: &[u8; 32]) -> Result<Self, TrustError> {
-        let (secrets, credentials) = (Secrets::of_chance(chance), Some(credentials));
+        let secrets = Secrets::of_chance(chance);
+        let credentials = Some(credentials);
         Self::of(Basis { secrets, credentials, standing: Standing::default() }, &[])
     }
 

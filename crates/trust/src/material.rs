@@ -74,7 +74,8 @@ impl Material {
         for pin in &pins {
             roots.add(anchor(pin)?).map_err(TrustError::of("a certificate authority"))?;
         }
-        let (roots, provider) = (Arc::new(roots), provider());
+        let roots = Arc::new(roots);
+        let provider = provider();
         let builder =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
         let callers = builder
@@ -135,7 +136,8 @@ fn authority_params(mark: &[u8; 8]) -> CertificateParams {
 
 /// A certificate with the name and the key of an authority. TLS reads only these two from it, so any key may sign it.
 fn anchor(pin: &Pin) -> Result<CertificateDer<'static>, TrustError> {
-    let (params, any_key) = (authority_params(&pin.mark), ed25519(&[0; 32])?);
+    let params = authority_params(&pin.mark);
+    let any_key = ed25519(&[0; 32])?;
     let signed =
         params.signed_by(&BareKey(&pin.key, &PKCS_ED25519), &Issuer::from_params(&params, any_key));
     Ok(signed.map_err(TrustError::of("a certificate authority"))?.into())

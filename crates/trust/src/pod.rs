@@ -158,7 +158,8 @@ mod tests {
     #[test]
     fn a_token_names_its_pod_until_it_expires() {
         let issuer = Issuer::generate();
-        let (token, keys) = (issuer.token("lab", "p-1", "pool"), issuer.keys().to_string());
+        let token = issuer.token("lab", "p-1", "pool");
+        let keys = issuer.keys().to_string();
         assert!(has_form(&token));
         let PodToken { namespace, pod, audience, .. } =
             PodToken::check(&token, &keys, NOW).unwrap();
@@ -189,7 +190,8 @@ mod tests {
     #[test]
     fn fuzzed_tokens_claims_and_keys_are_read_or_refused() {
         let issuer = Issuer::generate();
-        let (token, keys) = (issuer.token("lab", "p-1", "pool"), issuer.keys().to_string());
+        let token = issuer.token("lab", "p-1", "pool");
+        let keys = issuer.keys().to_string();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         ringrift_support::fuzz::check(&[&token], 2_000, |bytes| {
             PodToken::check(&text(bytes), &keys, NOW).is_ok()

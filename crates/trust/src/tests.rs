@@ -48,7 +48,8 @@ async fn know_each_other(one: &Trust, other: &Trust) -> bool {
 
 #[tokio::test]
 async fn agents_with_one_secret_talk_and_others_are_told_why_not() {
-    let (one, other) = (agent("blue"), agent("green"));
+    let one = agent("blue");
+    let other = agent("green");
     assert!(know_each_other(&one, &agent("blue")).await);
     let outcomes = talk(&one, &other, Callers::Agents).await;
     for outcome in outcomes {
@@ -58,7 +59,8 @@ async fn agents_with_one_secret_talk_and_others_are_told_why_not() {
 
 #[tokio::test]
 async fn a_secret_is_changed_agent_by_agent() {
-    let (first, second) = (agent("old"), agent("old"));
+    let first = agent("old");
+    let second = agent("old");
     // Both take the new one, then both use it, then both forget the old one.
     for step in ["old\nnew", "new\nold", "new"] {
         for changed in [&first, &second] {
@@ -164,7 +166,8 @@ async fn a_node_calls_agents_but_not_their_log_and_stands_in_for_none() {
 async fn an_identity_ends_with_its_certificate_or_its_revocation() {
     let holder = agent("blue");
     assert!(!gets_in(&holder, &node(&holder, 1_700_000_000).0).await);
-    let ((revoked, key), (other, _)) = (node(&holder, YEAR_2100), node(&holder, YEAR_2100));
+    let (revoked, key) = node(&holder, YEAR_2100);
+    let (other, _) = node(&holder, YEAR_2100);
     holder.set_standing(Standing { revoked: [key].into(), ..Standing::default() }).unwrap();
     assert!(!gets_in(&holder, &revoked).await && gets_in(&holder, &other).await);
 }
@@ -180,7 +183,8 @@ async fn a_token_knows_the_agents_of_its_cluster_and_is_no_secret() {
 
 #[test]
 fn each_generation_has_another_gossip_key() {
-    let (trust, first) = (agent("blue"), agent("blue").gossip_keys()[0]);
+    let trust = agent("blue");
+    let first = agent("blue").gossip_keys()[0];
     trust.set_standing(Standing { generations: vec![1, 0, 2], ..Standing::default() }).unwrap();
     let keys = trust.gossip_keys();
     assert_eq!((keys[1], BTreeSet::from_iter(&keys).len()), (first, 3));

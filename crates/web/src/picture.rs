@@ -95,8 +95,8 @@ impl Canvas {
     /// Each pixel is covered by its distance from the line.
     fn stroke(&mut self, pen: Pen, from: [f64; 2], to: [f64; 2]) {
         let (_, colour, width) = pen.look();
-        let (reach, way) =
-            (width * f64::from(SCALE) / 2.0 + 0.5, [to[0] - from[0], to[1] - from[1]]);
+        let reach = width * f64::from(SCALE) / 2.0 + 0.5;
+        let way = [to[0] - from[0], to[1] - from[1]];
         let near = |axis: usize| {
             pixel(from[axis].min(to[axis]) - reach)..=pixel(from[axis].max(to[axis]) + reach)
         };
@@ -131,8 +131,9 @@ impl Canvas {
     }
 
     fn write(&mut self, Label { place, shift, class, text }: &Label) {
-        let (weight, size, text) =
-            (FontWeight::Regular, RasterHeight::Size24, text.replace('−', "-").replace('±', "+/-"));
+        let weight = FontWeight::Regular;
+        let size = RasterHeight::Size24;
+        let text = text.replace('−', "-").replace('±', "+/-");
         let letters: Vec<_> = text
             .chars()
             .filter_map(|it| get_raster(it, weight, size).or(get_raster('?', weight, size)))
@@ -147,8 +148,8 @@ impl Canvas {
         };
         let [left, top] =
             [0, 1].map(|axis| in_pixels(*place)[axis] + f64::from(shift[axis]) * f64::from(SCALE));
-        let [left, top] =
-            [left - before * (step * letters.len()) as f64, top - BASELINE].map(pixel);
+        let left = pixel(left - before * (step * letters.len()) as f64);
+        let top = pixel(top - BASELINE);
         let colour = if class.starts_with("say") { 0x15_19_1e } else { 0x56_60_6b };
         for (at, letter) in letters.iter().enumerate() {
             for (down, row) in letter.rows().enumerate() {

@@ -104,7 +104,8 @@ impl Survey {
     /// Reads every task, which takes seconds for a million.
     #[must_use]
     pub fn of(ended: &EndedTasks, sort: Sort) -> Self {
-        let (mut names, mut has_more_columns) = (BTreeSet::from([columns::TASK.to_owned()]), false);
+        let mut names = BTreeSet::from([columns::TASK.to_owned()]);
+        let mut has_more_columns = false;
         let mut keys = Vec::with_capacity(ended.tasks.done.len());
         for (index, row) in ended.rows() {
             keys.push((SortKey::of(row.get(&sort.column)), index));

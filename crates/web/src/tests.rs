@@ -208,10 +208,8 @@ fn the_overview_begins_with_what_needs_somebody() {
 
 #[test]
 fn a_page_without_a_leader_says_so_and_has_no_actions() {
-    let (lost, made) = (
-        status(json!({ "leader_id": null, "voters_alive": 1 })),
-        Made { age: Some(250.0), ..MADE },
-    );
+    let lost = status(json!({ "leader_id": null, "voters_alive": 1 }));
+    let made = Made { age: Some(250.0), ..MADE };
     let run = run_of("job", json!({}));
     assert_says(
         &open(&lost, std::slice::from_ref(&run), made),
@@ -230,7 +228,8 @@ fn a_page_without_a_leader_says_so_and_has_no_actions() {
 
 #[test]
 fn a_stranger_sees_counts_and_the_form() {
-    let (status, work) = (status(json!({})), WorkStats { running: 1, ..WorkStats::default() });
+    let status = status(json!({}));
+    let work = WorkStats { running: 1, ..WorkStats::default() };
     let page = sound(
         &overview::page(
             &Overview { status: &status, work: Some(&work), insight: Insight::Closed },
@@ -348,10 +347,8 @@ fn the_page_of_an_ended_gauntlet_has_its_verdict_and_faults() {
 
 #[test]
 fn a_report_and_a_plot_need_no_agent() {
-    let (run, made) = (
-        run_of("gauntlet", json!({ "matchups": [matchup(json!({}))] })),
-        Made { at: NOW, is_report: true, ..Made::default() },
-    );
+    let run = run_of("gauntlet", json!({ "matchups": [matchup(json!({}))] }));
+    let made = Made { at: NOW, is_report: true, ..Made::default() };
     let report = sound(
         &gauntlet::page(
             &run,
@@ -449,7 +446,9 @@ fn names_and_errors_stay_text() {
         json!({ "task": HOSTILE, "index": 1, "status": "failed", "attempts": 1, "error": HOSTILE });
     let texts = [HOSTILE.to_owned(), json!({ HOSTILE: HOSTILE.repeat(2) }).to_string()];
     let parts = jobs::sorted(&jobs::ended(texts), HOSTILE, false);
-    let (run, pairs, name) = (run_of(HOSTILE, hostile), [ledger_pair(HOSTILE)], HOSTILE.to_owned());
+    let run = run_of(HOSTILE, hostile);
+    let pairs = [ledger_pair(HOSTILE)];
+    let name = HOSTILE.to_owned();
     let status = status(
         json!({ "node_id": HOSTILE, "leader_id": HOSTILE, "problem": HOSTILE, "gone": HOSTILE }),
     );

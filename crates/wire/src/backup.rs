@@ -216,11 +216,13 @@ impl<R: Read> Reader<R> {
         };
         match serde_json::from_slice(&section).map_err(|error| damaged(error.to_string()))? {
             Section::Blob(id) => {
-                (self.start, self.ended) = (self.read, false);
+                self.start = self.read;
+                self.ended = false;
                 Ok(Some(id))
             }
             Section::End(omissions) => {
-                (self.expects_section, self.omissions) = (false, Some(omissions));
+                self.expects_section = false;
+                self.omissions = Some(omissions);
                 self.refuse_trailing_data().map(|()| None)
             }
         }
@@ -248,7 +250,8 @@ enum BackupPart {
 }
 
 fn next(source: &mut impl Read) -> Result<BackupPart, BackupError> {
-    let (mut length, mut checksum) = ([0; 4], [0; 4]);
+    let mut length = [0; 4];
+    let mut checksum = [0; 4];
     fill(source, &mut length)?;
     fill(source, &mut checksum)?;
     let length = u32::from_le_bytes(length) as usize;

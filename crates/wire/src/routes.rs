@@ -128,7 +128,8 @@ pub fn rules(method: &str, path: &str) -> Route {
 }
 
 fn is_at(template: &str, path: &str) -> bool {
-    let (mut parts, mut own) = (template.split('/'), path.split('/'));
+    let mut parts = template.split('/');
+    let mut own = path.split('/');
     loop {
         match (parts.next(), own.next()) {
             (None, None) => return true,

@@ -106,7 +106,8 @@ impl RowWriter {
             return Err(file::too_long());
         }
         self.line.push(b'\n');
-        (self.rows, self.bytes) = (self.rows + 1, self.bytes + self.line.len());
+        self.rows += 1;
+        self.bytes += self.line.len();
         if self.rows > RUN_ITEMS_MAX {
             return Err(format!("a run has at most {RUN_ITEMS_MAX} tasks"));
         }

@@ -576,7 +576,8 @@ impl Peer {
     pub fn clock_warning(&self) -> Option<String> {
         let facts = self.facts.as_ref().filter(|_| self.state == PeerState::Alive)?;
         let skew = facts.clock_skew_seconds.filter(|seconds| *seconds != 0)?;
-        let (seconds, side) = (skew.unsigned_abs(), if skew > 0 { "ahead of" } else { "behind" });
+        let seconds = skew.unsigned_abs();
+        let side = if skew > 0 { "ahead of" } else { "behind" };
         Some(format!(
             "has a clock that is {seconds} s {side} the voters'; check its time synchronization"
         ))

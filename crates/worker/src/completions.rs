@@ -75,8 +75,8 @@ impl Completions {
             Haste::OfBatch => Some(BATCH_WAIT),
             Haste::OfScarceBatch => Some(PAUSE_MAX),
         };
-        let (count, due) =
-            (bodies.len(), wait.map(|wait| self.clock.since_boot().saturating_add(wait)));
+        let count = bodies.len();
+        let due = wait.map(|wait| self.clock.since_boot().saturating_add(wait));
         let (replies, replied) = oneshot::channel();
         // After an error, `replied` fails too.
         let _full_or_ended = self.waiting.try_send(Waiting { bodies, due, replies });
@@ -142,7 +142,8 @@ async fn gather(
     clock: Clock,
     pause_end: Duration,
 ) -> Vec<Waiting> {
-    let (mut count, mut due) = (first.bodies.len(), first.due.unwrap_or(pause_end));
+    let mut count = first.bodies.len();
+    let mut due = first.due.unwrap_or(pause_end);
     let mut gathered = vec![first];
     while count < ENOUGH {
         let next = match due.saturating_sub(clock.since_boot()) {
@@ -202,7 +203,8 @@ mod tests {
         let (sender, mut come) = mpsc::channel(ENOUGH);
         for (count, is_awaited) in waiting {
             let due = Some(if *is_awaited { Duration::ZERO } else { in_an_hour });
-            let (bodies, replies) = (vec![body.clone(); *count], oneshot::channel().0);
+            let bodies = vec![body.clone(); *count];
+            let replies = oneshot::channel().0;
             sender.try_send(Waiting { bodies, due, replies }).unwrap();
         }
         let gathered = gather(come.try_recv().unwrap(), &mut come, clock, in_an_hour);

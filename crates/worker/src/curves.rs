@@ -42,7 +42,8 @@ pub async fn of_running(spool: &Path, work_id: WorkId) -> Curves {
 }
 
 pub(crate) async fn read(outputs: &Path) -> io::Result<Curves> {
-    let ((mut file, metadata), mut text) = (data::open(&outputs.join(FILE)).await?, Vec::new());
+    let (mut file, metadata) = data::open(&outputs.join(FILE)).await?;
+    let mut text = Vec::new();
     file.seek(SeekFrom::Start(metadata.len().saturating_sub(CURVES_FILE_BYTES_MAX))).await?;
     file.take(CURVES_FILE_BYTES_MAX).read_to_end(&mut text).await?;
     Ok(spawn_blocking(move || summarize(&text)).await?)
@@ -55,7 +56,8 @@ pub(crate) async fn read(outputs: &Path) -> io::Result<Curves> {
     reason = "a step beyond both ends becomes the end"
 )]
 fn summarize(text: &[u8]) -> Curves {
-    let (mut points, mut step) = (BTreeMap::<String, Vec<(u64, f64)>>::new(), 0_u64);
+    let mut points = BTreeMap::<String, Vec<(u64, f64)>>::new();
+    let mut step = 0_u64;
     let parse = |line: &[u8]| serde_json::from_slice::<BTreeMap<String, Value>>(line);
     for line in
         text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text).split(|byte| *byte == b'\n')

@@ -164,7 +164,8 @@ pub(super) async fn fill(
     (folder, user): (PathBuf, Option<&TaskUser>),
 ) -> Result<(Option<Outputs>, Vec<Arc<()>>), InputError> {
     let data = data.ok_or_else(|| InputError::Wrong("this worker keeps no data".to_owned()))?;
-    let (mut fields, mut words) = (item.config.fields(), BTreeSet::new());
+    let mut fields = item.config.fields();
+    let mut words = BTreeSet::new();
     let variables = output_variables(&fields);
     let mut directories = BTreeSet::from([folder.clone()]);
     for (field, value) in &fields {
@@ -179,7 +180,8 @@ pub(super) async fn fill(
             }
         }
     }
-    let (mut names, mut fetches) = (BTreeSet::new(), Vec::new());
+    let mut names = BTreeSet::new();
+    let mut fetches = Vec::new();
     for word in words {
         let input = match &word {
             DataWord::Input(blob) => data.resolve(*blob),
@@ -204,7 +206,8 @@ pub(super) async fn fill(
     if names.is_empty() {
         return Ok((None, pins));
     }
-    let (uid, gid) = (user.map(|it| it.uid), user.map(|it| it.gid));
+    let uid = user.map(|it| it.uid);
+    let gid = user.map(|it| it.gid);
     // The user gets the outer directory last, and so cannot put links into it before.
     let made = directories.iter().try_for_each(std::fs::create_dir).and_then(|()| {
         directories.iter().rev().try_for_each(|it| std::os::unix::fs::chown(it, uid, gid))
@@ -297,11 +300,13 @@ impl Outputs {
         &self,
         data: &dyn TaskData,
     ) -> Result<Option<AttemptNews>, String> {
-        let (mut matching, mut named) = (None, None);
+        let mut matching = None;
+        let mut named = None;
         if let Some(Matching { directory, patterns, owner, .. }) =
             self.matching.clone().filter(|_| self.after_failure.0)
         {
-            let (patterns, root) = (Patterns::new(&patterns)?, directory.clone());
+            let patterns = Patterns::new(&patterns)?;
+            let root = directory.clone();
             let selection = Selection::Matching(patterns.clone());
             if let Ok(false) =
                 tokio::task::spawn_blocking(move || patterns.match_nothing_in(&root, owner)).await
@@ -325,7 +330,9 @@ impl Outputs {
         result: ExactJson,
     ) -> Result<ExactJson, String> {
         let data = data.ok_or("this worker keeps no data")?;
-        let (mut files, mut names, mut directories) = (Vec::new(), Vec::new(), Vec::new());
+        let mut files = Vec::new();
+        let mut names = Vec::new();
+        let mut directories = Vec::new();
         for name in &self.names {
             let (file, metadata) =
                 open(&self.folder.join(name)).await.map_err(|error| match error.kind() {
@@ -395,7 +402,8 @@ pub(super) async fn open(path: &Path) -> io::Result<(File, std::fs::Metadata)> {
     let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
     let file = File::options().read(true).custom_flags(flags).open(path).await?;
     let folder = path.parent().unwrap_or(path);
-    let (facts, of_folder) = (file.metadata().await?, tokio::fs::metadata(folder).await?);
+    let facts = file.metadata().await?;
+    let of_folder = tokio::fs::metadata(folder).await?;
     if !(facts.is_file() || facts.is_dir()) || facts.uid() != of_folder.uid() {
         return Err(io::Error::other("it must be a plain file or a directory of the task's user"));
     }

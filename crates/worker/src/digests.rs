@@ -97,7 +97,8 @@ mod tests {
 
     #[test]
     fn a_digest_follows_the_file_and_respects_its_permissions() {
-        let (directory, cache) = (tempfile::tempdir().unwrap(), DigestCache::default());
+        let directory = tempfile::tempdir().unwrap();
+        let cache = DigestCache::default();
         let path = directory.path().join("net");
         for text in ["first", "the second"] {
             fs::write(&path, text).unwrap();

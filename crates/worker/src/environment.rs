@@ -68,7 +68,8 @@ impl Interpreters {
         is_recheck: bool,
         clock: impl Fn() -> Duration,
     ) -> Option<Environment> {
-        let (task, now) = (attempt.clone(), clock());
+        let task = attempt.clone();
+        let now = clock();
         let program = spawn_blocking(move || python_of(&task)).await.ok()?;
         let variables = attempt
             .env
@@ -108,7 +109,8 @@ impl Interpreter {
             .next()
             .filter(|it| it.starts_with(|first: char| first.is_ascii_digit()))?
             .to_owned();
-        let (program, prefix) = (PathBuf::from(lines.next()?), lines.next()?.into());
+        let program = PathBuf::from(lines.next()?);
+        let prefix = lines.next()?.into();
         let changed = last_change(&program).await;
         Some(Self {
             version,
@@ -121,7 +123,8 @@ impl Interpreter {
 
     /// The names of the installers' records have all that is needed. As for an import, the first one on the path counts.
     fn packages(&self) -> BTreeMap<String, String> {
-        let (mut packages, of_conda) = (BTreeMap::new(), self.prefix.join("conda-meta"));
+        let mut packages = BTreeMap::new();
+        let of_conda = self.prefix.join("conda-meta");
         for directory in self.module_path.iter().chain([&of_conda]).rev() {
             let mut paths = Vec::from_iter(
                 directory.read_dir().into_iter().flatten().flatten().map(|it| it.path()),
@@ -141,7 +144,8 @@ fn package(record: &Path, is_of_conda: bool) -> Option<(String, String)> {
     }
     let mut words =
         matches!(extension, "dist-info" | "egg-info" | "egg").then(|| stem.split('-'))?;
-    let (name, version) = (words.next()?.to_lowercase().replace(['_', '.'], "-"), words.next()?);
+    let name = words.next()?.to_lowercase().replace(['_', '.'], "-");
+    let version = words.next()?;
     // Many commits of a package from git share one version.
     let commit = || {
         let (file, _) =
@@ -155,8 +159,8 @@ fn package(record: &Path, is_of_conda: bool) -> Option<(String, String)> {
 
 /// The interpreter that a command names or lies beside, or else `python3` on its `PATH`.
 fn python_of(Attempt { argv, env, cwd, .. }: &Attempt) -> PathBuf {
-    let (cwd, program) =
-        (Path::new(cwd.as_deref().unwrap_or("/")), argv.first().map_or("", String::as_str));
+    let cwd = Path::new(cwd.as_deref().unwrap_or("/"));
+    let program = argv.first().map_or("", String::as_str);
     // The client's launchers change to the submitter's interpreter, unless the run has its own environment.
     let settings =
         env.get("SETTINGS_OF_RINGRIFT").and_then(|it| it.parse::<Value>().ok()).unwrap_or_default();
@@ -218,7 +222,8 @@ impl RecentGit {
         reuse_key: Option<String>,
         now: Duration,
     ) -> Option<GitState> {
-        let (key, known) = ((reuse_key, attempt.cwd.clone()), recent.lock().await);
+        let key = (reuse_key, attempt.cwd.clone());
+        let known = recent.lock().await;
         if key.0.is_some() && known.key == key && now < known.asked + GIT_TTL {
             return known.state.clone();
         }
@@ -242,8 +247,8 @@ async fn output(program: &Path, arguments: &[&str], attempt: &Attempt) -> Option
         command.uid(user.uid).gid(user.gid);
     }
     // The start waits for the file system.
-    let (mut child, mut bytes) =
-        (spawn_blocking(move || command.spawn()).await.ok()?.ok()?, Vec::new());
+    let mut child = spawn_blocking(move || command.spawn()).await.ok()?.ok()?;
+    let mut bytes = Vec::new();
     let mut reply = child.stdout.take()?.take(REPLY_BYTES_MAX);
     let read = tokio::time::timeout(PROBE_TIMEOUT, reply.read_to_end(&mut bytes)).await;
     let _has_ended = child.kill().await;
@@ -260,7 +265,8 @@ mod tests {
 
     #[test]
     fn a_slow_probe_is_repeated_for_a_new_run_but_not_every_minute() {
-        let (asked, seconds) = (Duration::ZERO, Duration::from_secs);
+        let asked = Duration::ZERO;
+        let seconds = Duration::from_secs;
         for found in [None, Some(Arc::default())] {
             let slow = Probe { asked, took: seconds(20), found };
             assert!(slow.is_fresh(seconds(61), true));

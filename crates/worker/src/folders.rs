@@ -83,7 +83,8 @@ impl Folders {
             // The dot needs the right to enter the folder.
             None => Path::new(folder).join("."),
         };
-        let (folders, folder) = (self.clone(), folder.to_owned());
+        let folders = self.clone();
+        let folder = folder.to_owned();
         tokio::spawn(async move {
             let is_there = tokio::fs::metadata(path).await.is_ok();
             folders.lock().looks.remove(&folder);
@@ -160,7 +161,8 @@ mod tests {
     #[tokio::test]
     async fn a_folder_that_was_there_is_looked_at_again_after_a_second() {
         let root = tempfile::tempdir().unwrap();
-        let (folder, folders) = (root.path().to_str().unwrap().to_owned(), Folders::default());
+        let folder = root.path().to_str().unwrap().to_owned();
+        let folders = Folders::default();
         let begin = Duration::from_secs(60);
         assert!(folders.had(&folder, begin).await);
         root.close().unwrap();

@@ -98,8 +98,8 @@ impl Worker {
         if !self.inheritance.leftover.is_empty()
             && self.clock.since_boot() >= self.inheritance.settled_at
         {
-            let (spool, leftover) =
-                (self.spool.clone(), std::mem::take(&mut self.inheritance.leftover));
+            let spool = self.spool.clone();
+            let leftover = std::mem::take(&mut self.inheritance.leftover);
             tokio::spawn(async move { spool.clear(leftover).await });
         }
     }

@@ -267,11 +267,13 @@ impl Worker {
     async fn work(mut self, cancel: CancellationToken) {
         let leftover = self.reporter.clone();
         let leftover = tokio::spawn(async move { leftover.report_leftover().await });
-        let (runners, clock, limit) =
-            (Arc::clone(&self.runners), self.clock, self.config.disk_limit);
+        let runners = Arc::clone(&self.runners);
+        let clock = self.clock;
+        let limit = self.config.disk_limit;
         let sweeping =
             tokio::spawn(async move { runners.workspaces.keep_bounded(clock, limit).await });
-        let (runners, client) = (Arc::clone(&self.runners), self.client.clone());
+        let runners = Arc::clone(&self.runners);
+        let client = self.client.clone();
         let tending = tokio::spawn(async move {
             runners.warm.tend_residents(&runners.supervisors, &client, clock).await
         });

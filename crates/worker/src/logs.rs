@@ -159,7 +159,8 @@ pub fn read_part(
     let mut to_skip = query.from.max(total.saturating_sub(query.tail.unwrap_or(total)));
     let mut bytes = Vec::new();
     for (start, size) in parts {
-        let (skipped, filled) = (to_skip.min(size), bytes.len());
+        let skipped = to_skip.min(size);
+        let filled = bytes.len();
         to_skip -= skipped;
         bytes.resize(filled + usize::try_from(size - skipped).map_err(io::Error::other)?, 0);
         log.read_exact_at(&mut bytes[filled..], start + skipped)?;

@@ -33,7 +33,9 @@ impl WatchedFiles {
     ) -> Result<Self, String> {
         let cwd = attempt.cwd.as_ref().map_or_else(|| attempt.directory.clone(), PathBuf::from);
         let search = attempt.env.get("PATH").cloned().unwrap_or_default();
-        let (user, spool, cache) = (attempt.user.clone(), spool.to_owned(), cache.clone());
+        let user = attempt.user.clone();
+        let spool = spool.to_owned();
+        let cache = cache.clone();
         let find = move || {
             let mut files = Self::default();
             for check in checks {
@@ -66,7 +68,8 @@ impl WatchedFiles {
         user: Option<TaskUser>,
         cache: &DigestCache,
     ) -> Option<String> {
-        let (watched, cache) = (self.watched.clone(), cache.clone());
+        let watched = self.watched.clone();
+        let cache = cache.clone();
         let compare = move || {
             watched.iter().find_map(|(path, before)| {
                 let digest = cache.content(path, user.as_ref()).map(|it| it.digest);

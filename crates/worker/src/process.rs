@@ -339,7 +339,8 @@ async fn make_folder(attempt: &Attempt) -> Result<(), String> {
         tokio::fs::create_dir_all(directory).await.map_err(cannot("create", directory))?;
     }
     if let (Some(user), None) = (&attempt.user, &attempt.cwd) {
-        let (uid, gid) = (Some(user.uid), Some(user.gid));
+        let uid = Some(user.uid);
+        let gid = Some(user.gid);
         std::os::unix::fs::chown(directory, uid, gid).map_err(cannot("give away", directory))?;
     }
     Ok(())

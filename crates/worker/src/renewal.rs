@@ -52,7 +52,8 @@ impl Worker {
     }
 
     pub(super) fn renew_if_due(&mut self) {
-        let (sent, length) = (self.clock.since_boot(), self.contact.lease_asked);
+        let sent = self.clock.since_boot();
+        let length = self.contact.lease_asked;
         if self.renewing.is_some() || self.held.is_empty() || sent < self.renew_at {
             return;
         }
@@ -68,7 +69,8 @@ impl Worker {
             claims: started.into_iter().chain(others).map(claim).collect(),
             lease_seconds: length.as_secs_f64(),
         };
-        let (client, wait) = (self.client.clone(), self.timing.request_wait());
+        let client = self.client.clone();
+        let wait = self.timing.request_wait();
         self.renewing = Some(self.tasks.spawn(async move {
             let reply = tokio::time::timeout(wait, client.post(&path, &heartbeat)).await;
             let reply = match reply {

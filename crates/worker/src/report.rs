@@ -136,7 +136,8 @@ impl Reporter {
 
     /// Deals with a result that the cluster did not accept at the first try.
     async fn go_on_after(&self, success: Success, mut reply: ClusterReply) {
-        let (body, Success { work_id, holding, result: _ }) = (success.body(), success);
+        let body = success.body();
+        let Success { work_id, holding, result: _ } = success;
         if let ClusterReply::Unknown(cause) = &reply {
             tracing::warn!(%work_id, cause, "the result was not accepted; keeping it to try again");
             self.spool.keep(&body).await;
@@ -176,7 +177,8 @@ impl Reporter {
     /// Gives the claim back, so that another node can take the item at once and the attempt does not count.
     /// Tries until the lease ends.
     pub(super) async fn release(&self, work_id: WorkId, token: &str, until: Duration) {
-        let (work_id_text, token) = (work_id.to_string(), token.to_owned());
+        let work_id_text = work_id.to_string();
+        let token = token.to_owned();
         let body = work::Release { work_id: work_id_text, token, delay_seconds: 0.0 };
         let reply = self.insist("/work/release", &body, || until).await;
         log(work_id, "release", &reply);
@@ -184,7 +186,8 @@ impl Reporter {
 
     /// Gives a claim back when contact returns. The cluster's time may have stood still, and the task would seem to run.
     pub(super) fn release_later(&self, work_id: WorkId, token: &str) {
-        let (reporter, token) = (self.clone(), token.to_owned());
+        let reporter = self.clone();
+        let token = token.to_owned();
         let until = self.now().saturating_add(DISCONNECTED_MAX);
         tokio::spawn(async move { reporter.release(work_id, &token, until).await });
     }
@@ -230,7 +233,8 @@ impl Reporter {
         lacks_program: bool,
     ) -> bool {
         tracing::warn!(%work_id, error, "this node cannot run an item");
-        let (token, error) = (holding.token().to_owned(), error.to_owned());
+        let token = holding.token().to_owned();
+        let error = error.to_owned();
         let body = work::Decline { work_id: work_id.to_string(), token, error, lacks_program };
         let reply = self.insist("/work/decline", &body, || holding.until()).await;
         log(work_id, "decline", &reply);

@@ -28,7 +28,9 @@ impl Worker {
         if let Some(claiming) = self.claiming.take() {
             claiming.abort();
         }
-        let (client, timing, reporter) = (self.client.clone(), self.timing, self.reporter.clone());
+        let client = self.client.clone();
+        let timing = self.timing;
+        let reporter = self.reporter.clone();
         let closing = std::mem::take(&mut self.claims).close(client, timing, reporter);
         self.is_closing = true;
         self.claiming = Some(self.tasks.spawn(async move {

@@ -143,7 +143,9 @@ impl Slots {
 
     /// The number of items to keep from the start of a claim. If long work of another type arrives, it ends once each slot has one such item.
     pub(super) fn count_to_keep<'a>(&self, work_types: impl Iterator<Item = &'a str>) -> usize {
-        let (state, mut count, mut long) = (self.state(), 0, 0);
+        let state = self.state();
+        let mut count = 0;
+        let mut long = 0;
         for work_type in work_types.map(WorkType::of) {
             count += 1;
             let workload = state.workload(work_type);
@@ -171,7 +173,8 @@ impl Slots {
     }
 
     pub(super) fn take_place(&self, work_type: &str) -> Place {
-        let (mut state, work_type) = (self.state(), WorkType::of(work_type));
+        let mut state = self.state();
+        let work_type = WorkType::of(work_type);
         if work_type != state.newest {
             state.ahead_max = state.ahead();
         }

@@ -200,8 +200,8 @@ impl Spool {
 
 /// The [`Spool::output_directory`] of an item that runs on this node.
 pub(super) async fn find_outputs(root: &Path, work_id: WorkId) -> io::Result<PathBuf> {
-    let (mut entries, start) =
-        (tokio::fs::read_dir(root.join("attempts")).await?, format!("{work_id}@"));
+    let mut entries = tokio::fs::read_dir(root.join("attempts")).await?;
+    let start = format!("{work_id}@");
     while let Some(entry) = entries.next_entry().await? {
         if entry
             .file_name()

@@ -21,7 +21,8 @@ impl Worker {
         if self.asking_for_stops.is_some() || self.held.is_empty() || now < self.stops_at {
             return;
         }
-        let (node, wait) = (&self.config.node_id, self.timing.claim_wait().as_secs_f64());
+        let node = &self.config.node_id;
+        let wait = self.timing.claim_wait().as_secs_f64();
         let path = format!("/nodes/{node}/stops?wait_seconds={wait}");
         let client = self.client.clone();
         let asking = async move { TaskOutput::Stops(client.get(&path).await) };

@@ -58,7 +58,9 @@ impl Sweeper {
         {
             return;
         }
-        let (root, limit, held) = (self.root.clone(), self.disk_limit, held.collect());
+        let root = self.root.clone();
+        let limit = self.disk_limit;
+        let held = held.collect();
         let now = SystemTime::UNIX_EPOCH + Duration::from_millis(clock.wall().0);
         let sweeping = tokio::task::spawn_blocking(move || {
             sweep_result_files(&root, now, &held);
@@ -67,7 +69,8 @@ impl Sweeper {
                 Err(error) => tracing::warn!(%error, "cannot sweep the spool directory"),
             }
         });
-        (self.last, self.pause) = (Some((sweeping, begun)), PAUSE_IDLE);
+        self.last = Some((sweeping, begun));
+        self.pause = PAUSE_IDLE;
     }
 }
 
@@ -89,7 +92,9 @@ fn sweep(
     held: &BTreeSet<WorkId>,
     bytes_max: u64,
 ) -> io::Result<usize> {
-    let (mut outputs, mut usages, mut lines) = (Vec::new(), Vec::new(), Vec::new());
+    let mut outputs = Vec::new();
+    let mut usages = Vec::new();
+    let mut lines = Vec::new();
     for entry in std::fs::read_dir(root)?.take(ENTRIES_MAX) {
         let entry = entry?;
         let path = entry.path();
@@ -127,7 +132,8 @@ fn sweep(
 fn sweep_result_files(root: &Path, now: SystemTime, held: &BTreeSet<WorkId>) {
     let entries = std::fs::read_dir(root.join(crate::spool::RESULT_FILES)).into_iter().flatten();
     for entry in entries.flatten().take(ENTRIES_MAX) {
-        let (path, modified) = (entry.path(), entry.metadata().and_then(|it| it.modified()));
+        let path = entry.path();
+        let modified = entry.metadata().and_then(|it| it.modified());
         let is_old = modified
             .is_ok_and(|at| now.duration_since(at).is_ok_and(|age| age > RESULT_FILE_AGE_MAX));
         if is_old && logs::item_of(&path).is_none_or(|item| !held.contains(&item)) {
@@ -145,12 +151,14 @@ fn switches_of(path: &Path) -> Option<PathBuf> {
 /// The files that must go.
 fn surplus(mut files: Vec<Found>, now: SystemTime, bytes_max: u64) -> Vec<Found> {
     files.sort_unstable_by_key(|file| Reverse(file.modified));
-    let (mut count, mut bytes) = (0, 0_u64);
+    let mut count = 0;
+    let mut bytes = 0_u64;
     let mut stays = |file: &Found, count_max: usize, bytes_max: u64| {
         let is_young = now.duration_since(file.modified).unwrap_or_default() <= LOG_AGE_MAX;
         let stays = is_young && count < count_max && bytes.saturating_add(file.bytes) <= bytes_max;
         if stays {
-            (count, bytes) = (count + 1, bytes + file.bytes);
+            count = count + 1;
+            bytes = bytes + file.bytes;
         }
         stays
     };

@@ -99,7 +99,8 @@ impl Runners {
             let program = config.match_program.display();
             tracing::warn!(%program, "game runner not found; this node plays no pairs");
         }
-        let (spool, user) = (spool.clone(), config.task_user.clone());
+        let spool = spool.clone();
+        let user = config.task_user.clone();
         if let Some(user) = &user {
             environment.extend(user.environment());
         }
@@ -439,7 +440,8 @@ pub(super) async fn go_on(
     reporter: &Reporter,
 ) -> ItemEnd {
     let _in_use = runners.workspaces.pin(&note.workspaces);
-    let (work_id, mut attempt) = (note.work_id, runners.noted(&note));
+    let work_id = note.work_id;
+    let mut attempt = runners.noted(&note);
     let uploads =
         Uploads::begin(work_id, &mut attempt, &holding, TaskContext { runners, reporter });
     let secrets = TaskSecrets::read(&runners.secrets_dir, &note.secrets).await;

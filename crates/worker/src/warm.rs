@@ -125,7 +125,8 @@ mod tests {
         let item = |run: &str, config| {
             crate::claimed::tests::task(&json!({ "run_id": run, "config": config }))
         };
-        let (warm, task) = (WarmRuns::default(), item("sweep", json!({ "payload": {} })));
+        let warm = WarmRuns::default();
+        let task = item("sweep", json!({ "payload": {} }));
         let words = |now| Vec::from_iter(warm.beside(&BTreeSet::new(), false, now));
         warm.note(&item("plain", json!({})), None, Duration::ZERO);
         for (has_failed, count) in [(None, 1), (Some(true), 0), (None, 0), (Some(false), 1)] {

@@ -54,7 +54,9 @@ impl Checkout {
         directory: PathBuf,
         task: &Requester<'_>,
     ) -> io::Result<Self> {
-        let (from, into, owner) = (self.directory.clone(), directory.clone(), task.owner());
+        let from = self.directory.clone();
+        let into = directory.clone();
+        let owner = task.owner();
         blocking(move || copy::copy(&from, &into, owner)).await?;
         Ok(Self { directory, ..self })
     }
@@ -123,8 +125,8 @@ impl Workspaces {
             .get_or_try_init(|| async { python::provide_files(&self.python_files) })
             .await?;
         let source = task.source.cloned().unwrap_or_default();
-        let (digest, times) =
-            (upload.to_string(), source.times.map(String::from).unwrap_or_default());
+        let digest = upload.to_string();
+        let times = source.times.map(String::from).unwrap_or_default();
         let build = |more: &[&str]| {
             let inputs = [&[&digest, setup.unwrap_or_default()], more].concat();
             self.build_visibly(self.entry("snapshot", &inputs, task), (upload, setup), data, task)
@@ -152,7 +154,8 @@ impl Workspaces {
         data: &dyn TaskData,
         task: &Requester<'_>,
     ) -> Result<Checkout, Unready> {
-        let (log, link) = (snapshot.log(), logs::of_setup(&self.spool, task.work_id));
+        let log = snapshot.log();
+        let link = logs::of_setup(&self.spool, task.work_id);
         let unpack = unpack(upload, &snapshot, data, task);
         tokio::select! {
             built = Box::pin(self.build(&snapshot, setup, unpack, task)) => built,
@@ -167,7 +170,8 @@ impl Workspaces {
         unpack: impl Future<Output = Result<(), Unready>>,
         task: &Requester<'_>,
     ) -> Result<Checkout, Unready> {
-        let (directory, follows_all) = (snapshot.files(), setup == Some(SETUP_FROM_FILES));
+        let directory = snapshot.files();
+        let follows_all = setup == Some(SETUP_FROM_FILES);
         let installer = Installer { files: &self.python_files, snapshot, follows_all, task };
         let steps = async {
             unpack.await?;
@@ -299,7 +303,8 @@ async fn unpack(
     if let Some(times) = task.source.and_then(|it| it.times) {
         fs::write(entry.join(TIMES), times.to_string())?;
         let both = futures::future::try_join(data.input(upload), data.input(times));
-        let ((tree, times), files) = (task.unless_stopped(both).await??, files.clone());
+        let (tree, times) = task.unless_stopped(both).await??;
+        let files = files.clone();
         blocking(move || {
             StoredSnapshot::open(File::open(tree)?)?
                 .map_or(Ok(()), |it| it.restore_times(&files, File::open(times)?))

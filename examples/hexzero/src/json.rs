@@ -78,7 +78,8 @@ fn value(rest: &mut &str, depth: usize) -> Option<Json> {
 
 /// The rest of a string, after its first quote. The agents escape only quotes, backslashes and control characters.
 fn string(rest: &mut &str) -> Option<String> {
-    let (mut text, mut letters) = (String::new(), rest.chars());
+    let mut text = String::new();
+    let mut letters = rest.chars();
     loop {
         text.push(match letters.next()? {
             '"' => break,

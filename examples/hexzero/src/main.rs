@@ -54,7 +54,8 @@ fn run(command: &str, flags: &Flags) -> Outcome<()> {
                 flags.number("--games")?,
             );
             flags.write(&shard.to_bytes())?;
-            let (games, positions) = (shard.lengths().count(), shard.samples.len());
+            let games = shard.lengths().count();
+            let positions = shard.samples.len();
             let first_wins = shard.lengths().filter(|length| length % 2 == 1).count();
             format!(r#"{{"games":{games},"positions":{positions},"first_wins":{first_wins}}}"#)
         }
@@ -62,8 +63,8 @@ fn run(command: &str, flags: &Flags) -> Outcome<()> {
         "solve" => {
             let net = net(&flags.one("--model")?)?;
             let questions = solve::questions(flags.number("--positions")?, flags.number("--seed")?);
-            let ([alone, searched], positions) =
-                (solve::right_answers(&net, &questions), questions.len());
+            let [alone, searched] = solve::right_answers(&net, &questions);
+            let positions = questions.len();
             format!(
                 r#"{{"positions":{positions},"right_without_search":{alone},"right_with_search":{searched}}}"#
             )
@@ -83,8 +84,8 @@ fn run(command: &str, flags: &Flags) -> Outcome<()> {
 
 /// The file of a net has its optimiser too, so training goes on as if it had never stopped.
 fn train(flags: &Flags) -> Outcome<String> {
-    let (mut state, list) =
-        (read(&flags.one("--model")?, Checkpoint::from_bytes)?, flags.one("--window")?);
+    let mut state = read(&flags.one("--model")?, Checkpoint::from_bytes)?;
+    let list = flags.one("--window")?;
     let mut samples = Vec::new();
     for file in read(&list, |bytes| String::from_utf8(bytes.to_vec()).ok())?.lines() {
         samples.extend(read(file, Shard::from_bytes)?.samples);

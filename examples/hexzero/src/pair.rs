@@ -76,7 +76,8 @@ impl<F: Fn(&str) -> Result<Net, String>> Runner<F> {
 
 /// The moves from a position to the end. The first player begins.
 fn game(players: [Player<'_>; 2], position: Position) -> Vec<usize> {
-    let (mut moves, mut open) = (Vec::new(), Some(position));
+    let mut moves = Vec::new();
+    let mut open = Some(position);
     // Each move fills a cell.
     while let Some(position) = open {
         let (net, tries) = players[moves.len() % 2];
@@ -110,7 +111,8 @@ mod tests {
             };
             (0..10).flat_map(|opening| won(reply(opening, limits))).filter(|won| *won).count()
         };
-        let (weak, strong) = (r#""nodes": 1"#, r#""nodes": 300"#);
+        let weak = r#""nodes": 1"#;
+        let strong = r#""nodes": 300"#;
         assert_eq!(wins([weak, weak]), 10, "equal players play the same game twice");
         assert!(wins([strong, weak]) >= 15);
         assert_eq!(wins([strong, weak]) + wins([weak, strong]), 20);

@@ -39,7 +39,8 @@ pub fn play(net: &Net, seed: u64, games: u32) -> Shard {
 }
 
 fn game(net: &Net, seed: u64) -> Vec<Sample> {
-    let (mut random, mut samples) = (Random::new(seed), Vec::new());
+    let mut random = Random::new(seed);
+    let mut samples = Vec::new();
     let mut open = Some(Position::default());
     // Each move fills a cell.
     while let Some(position) = open {

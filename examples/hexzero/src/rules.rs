@@ -55,7 +55,8 @@ impl Position {
 
     /// Some random moves that leave the game open, and the position after them.
     pub fn random(plies: usize, random: &mut Random) -> (Vec<usize>, Self) {
-        let (mut moves, mut position) = (Vec::new(), Self::default());
+        let mut moves = Vec::new();
+        let mut position = Self::default();
         while moves.len() < plies {
             let choice = random.below(position.empty().count_ones() as usize);
             let cell = cells(position.empty()).nth(choice).unwrap_or_default();
@@ -80,7 +81,8 @@ pub fn cells(mut set: u64) -> impl Iterator<Item = usize> {
 
 /// A move's name for people: column and row as the first side sees them.
 pub fn name(ply: usize, cell: usize) -> String {
-    let (row, column) = (cell / SIDE, cell % SIDE);
+    let row = cell / SIDE;
+    let column = cell % SIDE;
     let (row, column) = if ply.is_multiple_of(2) { (row, column) } else { (column, row) };
     format!("{}{}", char::from(b'a' + column as u8), row + 1)
 }
@@ -99,7 +101,8 @@ pub fn mirrored(set: u64) -> u64 {
 fn joins(stones: u64) -> bool {
     let mut reached = stones & TOP;
     loop {
-        let (may_go_right, may_go_left) = (reached & !RIGHT, reached & !LEFT);
+        let may_go_right = reached & !RIGHT;
+        let may_go_left = reached & !LEFT;
         let beside = may_go_right << 1 | may_go_left >> 1;
         let below = reached << SIDE | may_go_left << (SIDE - 1);
         let above = reached >> SIDE | may_go_right >> (SIDE - 1);

@@ -33,7 +33,9 @@ struct Node {
 impl Node {
     fn new(net: &Net, position: Position) -> Self {
         let Evaluation { priors, value } = net.evaluate(position);
-        let (visits, totals, children) = ([0.0; CELLS], [0.0; CELLS], [UNTRIED; CELLS]);
+        let visits = [0.0; CELLS];
+        let totals = [0.0; CELLS];
+        let children = [UNTRIED; CELLS];
         Self { position, tries: 1.0, total: value, priors, visits, totals, children }
     }
 

@@ -37,7 +37,8 @@ pub type Loss = [f32; 2];
 impl Checkpoint {
     /// An untrained net with a fresh optimiser.
     pub fn random(seed: u64) -> Self {
-        let (weights, zero) = (random_weights(&mut Random::new(seed)), vec![0.0; WEIGHTS]);
+        let weights = random_weights(&mut Random::new(seed));
+        let zero = vec![0.0; WEIGHTS];
         Self { weights, steps: 0, mean: zero.clone(), square: zero, random: Random::new(seed) }
     }
 

@@ -158,7 +158,8 @@ impl Agents {
         voters: usize,
         replaces_quickly: bool,
     ) -> Result<Self, Failure> {
-        let (mut all, mut dirs) = (Vec::with_capacity(count), Vec::with_capacity(count));
+        let mut all = Vec::with_capacity(count);
+        let mut dirs = Vec::with_capacity(count);
         for number in 0..count {
             let name = namespace(number);
             let disk = Disk::make(dir, &name).await?;
@@ -183,7 +184,9 @@ impl Agents {
             dirs.push(disk.data_dir());
             let program = binaries.agent();
             let voters = voters.to_string();
-            let (child, held_down, full) = (None, false, false);
+            let child = None;
+            let held_down = false;
+            let full = false;
             let mut agent = Agent {
                 name,
                 program,
@@ -308,7 +311,8 @@ impl Agents {
     }
 
     async fn snapshots(&self) -> Result<(u64, Vec<Vec<u8>>), String> {
-        let (mut indexes, mut files) = (Vec::new(), Vec::new());
+        let mut indexes = Vec::new();
+        let mut files = Vec::new();
         for (address, dir) in self.addresses().into_iter().zip(self.dirs.iter()) {
             let client = Client::new(std::slice::from_ref(&address), None, SNAPSHOT_LIMIT);
             let client = client.map_err(|error| error.to_string())?;

@@ -59,7 +59,8 @@ impl Nemesis {
         let mut lanes = JoinSet::new();
         for lane in [Lane::Processes, Lane::Network, Lane::Disks] {
             let steps = schedule.steps.iter().filter(|step| step.lane() == lane);
-            let (nemesis, steps) = (self.clone(), steps.cloned().collect());
+            let nemesis = self.clone();
+            let steps = steps.cloned().collect();
             lanes.spawn(async move { nemesis.lane(begun, steps).await });
         }
         let watch = tokio::spawn(self.clone().watch());

@@ -96,7 +96,8 @@ impl Network {
             return Ok(());
         }
         for agent in 0..self.agents {
-            let (name, agent) = (namespace(agent), Some(agent));
+            let name = namespace(agent);
+            let agent = Some(agent);
             let slow = matches!(trouble, Some(Trouble::Slow(slow)) if Some(*slow) == agent);
             for (space, link) in [(HUB, name.as_str()), (&name, "eth0")] {
                 queue(space, link, lanes && space == HUB, slow).await?;
@@ -148,7 +149,8 @@ fn filters(agents: usize, trouble: Option<&Trouble>) -> String {
         None | Some(Trouble::Slow(_)) => {}
         Some(Trouble::Cut(cuts)) => {
             let cut = |(from, to): &(usize, usize)| {
-                let (from, to) = (namespace(*from), namespace(*to));
+                let from = namespace(*from);
+                let to = namespace(*to);
                 format!("iifname \"{from}\" oifname \"{to}\" ether type ip drop")
             };
             forward(&cuts.iter().map(cut).collect::<Vec<_>>().join("\n"));
@@ -166,7 +168,9 @@ fn filters(agents: usize, trouble: Option<&Trouble>) -> String {
                      type filter hook ingress device \"{name}\" priority 0"
                 );
                 for to in (0..agents).filter(|to| *to != from) {
-                    let (mac, often, to) = (mac(to), every(TWICE_PERCENT), namespace(to));
+                    let mac = mac(to);
+                    let often = every(TWICE_PERCENT);
+                    let to = namespace(to);
                     let _ =
                         writeln!(rules, "ether daddr {mac} ether type ip {often} dup to \"{to}\"");
                 }

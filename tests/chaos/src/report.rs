@@ -109,7 +109,9 @@ impl Report {
         let Deeds { faults, ends, ends_total, stubborn } = deeds;
         self.faults_total = faults.values().sum();
         self.faults = faults.into_iter().map(|(name, count)| (name.to_owned(), count)).collect();
-        (self.ends, self.ended_by_themselves, self.stubborn) = (ends, ends_total, stubborn);
+        self.ends = ends;
+        self.ended_by_themselves = ends_total;
+        self.stubborn = stubborn;
     }
 
     /// Figures of a history whose last fault was mended at `healed`.

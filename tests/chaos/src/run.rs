@@ -53,7 +53,8 @@ pub(crate) async fn inside(args: Args, seed: u64) -> Result<bool, Failure> {
     let voters = settle(&agents, voters, say).await?;
     let load = Load::start(&agents.addresses(), rate, seed).map_err(Failure::Agents)?;
     let schedule = Schedule::draw(seed, count, length);
-    let (addresses, loaded) = (agents.addresses(), clock::micros());
+    let addresses = agents.addresses();
+    let loaded = clock::micros();
     if switches > 0 {
         switches::calm_round(&addresses).await?;
     }

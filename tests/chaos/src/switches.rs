@@ -34,7 +34,8 @@ pub(crate) async fn rounds(
     length: Duration,
 ) -> Result<(), Failure> {
     let phases: Vec<u8> = (0..rounds).flat_map(|_| ROUND).collect();
-    let (begun, steps) = (clock::now(), phases.len() as f64);
+    let begun = clock::now();
+    let steps = phases.len() as f64;
     for (step, phase) in phases.into_iter().enumerate() {
         let due = begun + length.mul_f64(step as f64 / steps);
         tokio::time::sleep(due.saturating_sub(clock::now())).await;

@@ -23,7 +23,8 @@ pub(crate) async fn rounds(
     length: Duration,
     say: fn(&str),
 ) -> Result<(), Failure> {
-    let (begun, limit) = (clock::now(), length + STEP_LIMIT);
+    let begun = clock::now();
+    let limit = length + STEP_LIMIT;
     for loss in 0..losses {
         tokio::time::sleep((begun + length * loss / losses).saturating_sub(clock::now())).await;
         let lost = tokio::time::timeout(limit, lose(agents, loss as usize, say)).await;
@@ -38,7 +39,8 @@ async fn lose(agents: &Agents, turn: usize, say: fn(&str)) -> Result<(), Failure
     let voters = full_voters(agents, None).await;
     let name = &voters[turn % voters.len()];
     let at = (0..agents.count()).find(|at| namespace(*at) == *name).unwrap_or(0);
-    let (path, leave) = (format!("/nodes/{name}/drain"), turn % 2 == 1);
+    let path = format!("/nodes/{name}/drain");
+    let leave = turn % 2 == 1;
     say(&format!("          voter {name} {}", if leave { "leaves" } else { "vanishes" }));
     if leave {
         let drain = Drain { reason: "turnover".to_owned(), deadline_seconds: None, leave };

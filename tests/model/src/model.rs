@@ -411,7 +411,8 @@ impl Model {
         if !(1_000..=3_600_000).contains(&lease) {
             return Answer::Refused("Invalid");
         }
-        let (mut renewed, mut lost) = (0, vec![]);
+        let mut renewed = 0;
+        let mut lost = vec![];
         for (id, token) in claims {
             let until = self.now + lease;
             self.reinstate(id.0, *token);

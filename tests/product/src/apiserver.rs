@@ -155,7 +155,9 @@ impl ApiServer {
 
     async fn attempt(tools: Tools) -> Result<Self, ApiServerError> {
         let dir = TempDir::with_prefix("ringrift-api-").map_err(system("make a folder"))?;
-        let (etcd_port, peer_port, port) = (free_port()?, free_port()?, free_port()?);
+        let etcd_port = free_port()?;
+        let peer_port = free_port()?;
+        let port = free_port()?;
         let etcd_url = format!("http://127.0.0.1:{etcd_port}");
         let peer_url = format!("http://127.0.0.1:{peer_port}");
         let etcd_arguments = [

@@ -25,8 +25,8 @@ fn nothing_is_lost_or_doubled_in_half_a_minute_of_chaos() {
         .arg(dir.path())
         .output()
         .unwrap();
-    let (report, story) =
-        (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
+    let report = String::from_utf8_lossy(&run.stdout);
+    let story = String::from_utf8_lossy(&run.stderr);
     println!("{story}");
     assert!(run.status.success(), "{}: {report}", run.status);
     let report: serde_json::Value = serde_json::from_str(report.trim()).unwrap();

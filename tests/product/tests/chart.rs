@@ -246,8 +246,8 @@ fn each_alert_fires_for_its_trouble_and_has_a_runbook() {
 #[test]
 fn the_dashboard_and_the_alerts_ask_for_metrics_that_exist() {
     let read = |file: &str| std::fs::read_to_string(root().join(file)).unwrap();
-    let (dashboard, alerts) =
-        (read("charts/ringrift/files/dashboard.json"), read("charts/ringrift/files/alerts.yaml"));
+    let dashboard = read("charts/ringrift/files/dashboard.json");
+    let alerts = read("charts/ringrift/files/alerts.yaml");
     let code = read("crates/node/src/requests/metrics.rs") + &read("controller/src/metrics.rs");
     let words = [&dashboard, &alerts]
         .into_iter()
@@ -324,7 +324,8 @@ fn of_prometheus(kind: &str) -> String {
 async fn installed_and_uninstalled(api: &ApiServer) -> Checked<()> {
     let kubeconfig = format!("--kubeconfig={}", api.kubeconfig.display());
     let namespace = format!("--namespace={NAMESPACE}");
-    let (crds, ringrift) = (chart("ringrift-crds"), chart("ringrift"));
+    let crds = chart("ringrift-crds");
+    let ringrift = chart("ringrift");
     for (release, chart) in [("ringrift-crds", crds), ("ringrift", ringrift)] {
         let mut arguments = vec!["upgrade", "--install", release, &chart, &kubeconfig, &namespace];
         if release == "ringrift" {

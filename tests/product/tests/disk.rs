@@ -49,7 +49,8 @@ impl SmallDisk {
     /// Fills the disk but for so many bytes.
     fn fill(&self, leave: u64) {
         let file = File::options().append(true).create(true).open(self.filler()).unwrap();
-        let (begin, more) = (file.metadata().unwrap().len(), self.free().saturating_sub(leave));
+        let begin = file.metadata().unwrap().len();
+        let more = self.free().saturating_sub(leave);
         fallocate(&file, FallocateFlags::empty(), begin, more).unwrap();
     }
 

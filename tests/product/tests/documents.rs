@@ -141,7 +141,8 @@ fn the_training_tutorial_shows_its_example() {
 /// The blocks for one machine, then those for several, in the order of the documents.
 fn in_order() -> Vec<Block> {
     let all = DOCUMENTS.iter().flat_map(|document| blocks(&root(), document).unwrap());
-    let (mut first, mut last) = (Vec::new(), Vec::new());
+    let mut first = Vec::new();
+    let mut last = Vec::new();
     for block in all {
         match block.place.as_str() {
             "" => first.push(block),
@@ -149,9 +150,10 @@ fn in_order() -> Vec<Block> {
             "gpu-1" => last.push(block),
             // A third machine joins like the second one.
             "gpu-2" => {
-                let (place, commands) =
-                    ("gpu-3".to_owned(), block.commands.replace("10.0.0.2", "10.0.0.3"));
-                let (document, language) = (block.document.clone(), block.language.clone());
+                let place = "gpu-3".to_owned();
+                let commands = block.commands.replace("10.0.0.2", "10.0.0.3");
+                let document = block.document.clone();
+                let language = block.language.clone();
                 let third = Block { place, commands, document, language, ..Block::default() };
                 last.extend([block, third]);
             }
@@ -182,7 +184,8 @@ fn is_python(block: &Block, document: &str) -> bool {
 #[test]
 fn the_commands_of_the_documents_do_what_is_shown() {
     let dir = tempfile::tempdir().unwrap();
-    let (steps, packages) = (dir.path().join("steps"), dir.path().join("packages"));
+    let steps = dir.path().join("steps");
+    let packages = dir.path().join("packages");
     fs::create_dir(&steps).unwrap();
     let blocks = in_order();
     for (number, block) in blocks.iter().enumerate() {

@@ -163,7 +163,8 @@ async fn an_optimization_finds_the_same_values_when_its_leader_is_killed() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(binaries(), dir.path(), 3, 1).unwrap();
     cluster.wait_until_agreed(3, AGREE_LIMIT).await.unwrap();
-    let (client, mut ends) = (cluster.client().unwrap(), Vec::new());
+    let client = cluster.client().unwrap();
+    let mut ends = Vec::new();
     for id in ["undisturbed", "killed"] {
         let spec = serde_json::json!({
             "method": "cmaes", "pairs": 384, "duels": 16, "engine": { "argv": ["e"], "limit": { "nodes": 1 } },

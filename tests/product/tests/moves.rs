@@ -20,7 +20,8 @@ async fn relocate(cluster: &mut Cluster, ports: &[[u16; 3]], joins_first: bool) 
         cluster.agents[at].move_to(*ports, join);
         cluster.restart(at).unwrap();
     }
-    let (client, addresses) = (cluster.client().unwrap(), cluster.addresses());
+    let client = cluster.client().unwrap();
+    let addresses = cluster.addresses();
     let found = wait_for("the log has the new addresses", LIMIT, || async {
         let listed: ClusterMembers =
             client.get("/cluster/members").await.map_err(|it| it.to_string())?;
@@ -42,7 +43,9 @@ async fn voters_find_each_other_when_two_move_when_all_move_and_when_all_exchang
 
     let fresh = || free_ports().unwrap();
     relocate(&mut cluster, &[fresh(), fresh()], false).await;
-    let [a, b, c] = [fresh(), fresh(), fresh()];
+    let a = fresh();
+    let b = fresh();
+    let c = fresh();
     relocate(&mut cluster, &[a, b, c], true).await;
     relocate(&mut cluster, &[b, c, a], false).await;
 

@@ -193,7 +193,8 @@ async fn a_task_on_a_machine_that_is_cut_off_ends_before_another_machine_begins_
 #[tokio::test]
 async fn machines_without_an_agent_run_tasks_and_games_and_survive_broken_connections() {
     let dir = tempfile::tempdir().unwrap();
-    let (server, home) = (Server::start(dir.path()), dir.path().join("home"));
+    let server = Server::start(dir.path());
+    let home = dir.path().join("home");
     let (mut cluster, client) = agent_with_machines(&server, dir.path()).await;
 
     // A task outlives the connection of its machine, and its agent there.

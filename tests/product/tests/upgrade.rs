@@ -147,7 +147,8 @@ async fn replace_all(cluster: &mut Cluster, binaries: &Binaries, version: &str) 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_is_upgraded_rolled_back_and_upgraded_again_under_load() {
-    let (old, new) = (previous(), Binaries::locate(None).unwrap());
+    let old = previous();
+    let new = Binaries::locate(None).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let store = format!("--store={}", dir.path().join("bucket").display());
     let mut cluster =
@@ -165,7 +166,8 @@ async fn a_cluster_is_upgraded_rolled_back_and_upgraded_again_under_load() {
 
     let addresses = cluster.addresses();
     let ended = Arc::new(AtomicBool::new(false));
-    let (mut adders, mut workers) = (JoinSet::new(), JoinSet::new());
+    let mut adders = JoinSet::new();
+    let mut workers = JoinSet::new();
     for adder in 0..ADDERS {
         adders.spawn(add(connect(&addresses, format!("adder-{adder}")), adder, Arc::clone(&ended)));
     }

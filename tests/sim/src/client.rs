@@ -139,7 +139,8 @@ impl Client {
             Step::plain(Command::OpenSession),
         ];
         for number in 0..WORKERS {
-            let (node, capacity) = (node_name(number)?, Some(capacity()));
+            let node = node_name(number)?;
+            let capacity = Some(capacity());
             steps.push(Step::plain(Command::SetCapacity {
                 node,
                 capacity,
@@ -147,7 +148,9 @@ impl Client {
             }));
         }
         for (run, queue, spec) in &scenario.runs {
-            let (run, queue, spec) = (run.clone(), queue.clone(), spec.clone());
+            let run = run.clone();
+            let queue = queue.clone();
+            let spec = spec.clone();
             steps.push(Step::plain(Command::SubmitRun { run, queue, spec }));
         }
         for batch in &scenario.batches {
@@ -162,7 +165,8 @@ impl Client {
     }
 
     pub(crate) fn worker(replicas: usize, number: usize) -> Result<Self, String> {
-        let (node, held) = (node_name(number)?, Vec::new());
+        let node = node_name(number)?;
+        let held = Vec::new();
         let gpu = number.is_multiple_of(2);
         let part = Part::Worker { node, gpu, held, beat_at: 0, asleep_until: 0 };
         Ok(Self::of(replicas, part))
@@ -319,13 +323,16 @@ fn work(
         return Ok(Some(vec![Command::Heartbeat { node: node.clone(), claims, lease: LEASE }]));
     }
     if let Some(held) = held.iter().find(|held| !held.started) {
-        let (work_id, token) = (held.item.id, held.token);
+        let work_id = held.item.id;
+        let token = held.token;
         return Ok(Some(vec![Command::Start { work_id, token }]));
     }
     if let Some(done) = held.iter().find(|held| now >= held.done_at) {
         if chance.per_mille(60) {
-            let (work_id, token) = (done.item.id, done.token);
-            let (error, retry) = ("exit status 1".to_owned(), chance.per_mille(900));
+            let work_id = done.item.id;
+            let token = done.token;
+            let error = "exit status 1".to_owned();
+            let retry = chance.per_mille(900);
             return Ok(Some(vec![Command::Fail { work_id, token, error, retry }]));
         }
         return Ok(Some(vec![scenario.completion(&done.item)?]));
@@ -362,7 +369,8 @@ fn learn(
                     return Err(format!("{} was handed out as {}", item.id, item.status()));
                 };
                 let done_at = now + chance.between(20, 1_600);
-                let (item, token) = (Item::clone(item), lease.token);
+                let item = Item::clone(item);
+                let token = lease.token;
                 held.push(Held { item, token, started: false, done_at });
             }
         }

@@ -84,7 +84,8 @@ impl Fleet {
     }
 
     pub(crate) fn play(&mut self) -> Checked {
-        let (run, faults_per_mille) = (self.set_up()?, self.chance.between(5, 80));
+        let run = self.set_up()?;
+        let faults_per_mille = self.chance.between(5, 80);
         while self.now < END {
             self.now = self.now.after(TICK);
             if self.now == FAULTS_END {
@@ -109,12 +110,13 @@ impl Fleet {
             self.add_host(number >= WORKERS)?;
         }
         self.store.link = [Link::NoStore, Link::Fast, Link::Slow][self.chance.below(3)];
-        let (run, mut spec) =
-            ("train".parse::<RunId>().map_err(|it| it.to_string())?, fixtures::job());
+        let run = "train".parse::<RunId>().map_err(|it| it.to_string())?;
+        let mut spec = fixtures::job();
         if let RunSpec::Job(job) = &mut spec {
             job.task.argv.push("ringrift-output:model".to_owned());
-            (job.completions, job.parallelism, job.attempt_timeout) =
-                (1_000, TASKS_AT_ONCE, Span(END.0));
+            job.completions = 1_000;
+            job.parallelism = TASKS_AT_ONCE;
+            job.attempt_timeout = Span(END.0);
         }
         self.apply(Command::SubmitRun { run: run.clone(), queue: QueueName::default(), spec })?;
         Ok(run)
@@ -122,10 +124,8 @@ impl Fleet {
 
     fn apply(&mut self, command: Command) -> Checked<Reply> {
         self.operations += 1;
-        let (position, batch) = (
-            Position { term: 1, index: self.operations },
-            Batch { now: self.now, commands: vec![command] },
-        );
+        let position = Position { term: 1, index: self.operations };
+        let batch = Batch { now: self.now, commands: vec![command] };
         let reply = self.machine.apply(position, &batch).remove(0);
         reply.map_err(|refusal| format!("{batch:?} was refused: {refusal}"))
     }
@@ -180,8 +180,8 @@ impl Fleet {
 
     /// The leader's duties for the catalog.
     fn keep_copies(&mut self) -> Checked {
-        let (alive, lasting) =
-            (self.hosts_where(Host::is_present), self.hosts_where(|it| it.is_lasting));
+        let alive = self.hosts_where(Host::is_present);
+        let lasting = self.hosts_where(|it| it.is_lasting);
         if *self.machine.catalog().lasting() != lasting {
             self.change([DataChange::SetLasting { nodes: lasting.clone() }])?;
         }

@@ -294,7 +294,8 @@ fn play_all(seeds: Seeds, game: Game) -> Vec<Played> {
 fn play(seed: u64, mutation: Option<Mutation>) -> Played {
     let mut world = World::new(seed, mutation);
     let failure = world.play().err();
-    let (operations, verdict) = (world.operations(), world.has_verdict());
+    let operations = world.operations();
+    let verdict = world.has_verdict();
     Played { seed, operations, verdict, consensus: false, failure }
 }
 
@@ -308,6 +309,7 @@ fn play_raft(seed: u64, bug: Option<Bug>) -> (Played, u64) {
         }
     };
     let failure = world.play().err();
-    let (operations, verdict) = (world.operations(), world.has_verdict());
+    let operations = world.operations();
+    let verdict = world.has_verdict();
     (Played { seed, operations, verdict, consensus: true, failure }, world.trace())
 }

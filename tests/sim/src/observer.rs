@@ -313,7 +313,8 @@ impl Observer {
 
     /// At the end: nothing acknowledged is lost or unfinished, and nothing is there twice.
     pub(crate) fn conclude(&self) -> Result<(), String> {
-        let (totals, told) = (self.machine.totals(), self.acknowledged.len() as u64);
+        let totals = self.machine.totals();
+        let told = self.acknowledged.len() as u64;
         if totals.enqueued - totals.planned != told {
             let submitted = totals.enqueued - totals.planned;
             return Err(format!("{submitted} items were enqueued for {told} that were submitted"));

@@ -247,7 +247,9 @@ impl World {
         self.net.set_weather(self.weather);
         for host in &mut self.hosts {
             host.wake();
-            (host.hangs_until, host.full_until, host.flush_max) = (0, 0, 2);
+            host.hangs_until = 0;
+            host.full_until = 0;
+            host.flush_max = 2;
         }
         let until = self.now + LEADERLESS_MAX;
         while self.now < until {
@@ -318,7 +320,9 @@ impl World {
         self.oracle.observer.conclude()?;
         for host in &self.hosts {
             let consensus = host.consensus().ok_or("an agent is down at the end")?;
-            let (id, life, disk) = (host.id, host.life, &host.disk);
+            let id = host.id;
+            let life = host.life;
+            let disk = &host.disk;
             self.oracle.compare(&Seen { host: id, life, ends: false, consensus, disk })?;
         }
         let machine = self.oracle.observer.machine();
@@ -471,7 +475,8 @@ impl World {
         };
         let commands: Vec<Command> = commands.into_iter().map(distort).collect();
         self.oracle.ask(&commands);
-        let (floor, told) = (self.oracle.floor(), Outbox::clone(&self.told));
+        let floor = self.oracle.floor();
+        let told = Outbox::clone(&self.told);
         let twice = self.bug == Some(Bug::DoubleProposal);
         self.hosts[host].run(async move {
             if twice {
@@ -488,7 +493,8 @@ impl World {
         let Some(consensus) = self.hosts[host].consensus().cloned() else {
             return;
         };
-        let (floor, told) = (self.oracle.floor(), Outbox::clone(&self.told));
+        let floor = self.oracle.floor();
+        let told = Outbox::clone(&self.told);
         let waits = self.bug != Some(Bug::NoBarrier);
         self.hosts[host].run(async move {
             let may_read = if waits {

@@ -104,12 +104,16 @@ impl Replica {
         self.leader = None;
         self.votes.clear();
         self.waiting.clear();
-        (self.commit, self.applied, self.planned, self.stamped) = (0, 0, 0, 0);
+        self.commit = 0;
+        self.applied = 0;
+        self.planned = 0;
+        self.stamped = 0;
         self.machine = Machine::default();
         if let Some((index, text)) = &self.snapshot {
             self.machine =
                 serde_json::from_str(text).map_err(|error| format!("snapshot: {error}"))?;
-            (self.commit, self.applied) = (*index, *index);
+            self.commit = *index;
+            self.applied = *index;
         }
         if self.mutation == Some(Mutation::LostTail) {
             let kept = self.log.len().saturating_sub(UNSYNCED);
@@ -160,7 +164,8 @@ impl Replica {
             self.leader = None;
             self.votes = BTreeSet::from([self.id]);
             self.election_at = now + ELECTION + chance.between(0, ELECTION);
-            let (term, last) = (self.term, self.last());
+            let term = self.term;
+            let last = self.last();
             effects.sent.extend(self.others().map(|to| (to, Message::AskVote { term, last })));
         }
     }
@@ -202,7 +207,8 @@ impl Replica {
             let from = usize::try_from(previous).unwrap_or(usize::MAX);
             let entries = self.log.iter().skip(from).take(APPEND_MAX).cloned().collect();
             let previous = (self.term_at(previous).unwrap_or(0), previous);
-            let (term, commit) = (self.term, self.commit);
+            let term = self.term;
+            let commit = self.commit;
             effects.sent.push((to, Message::Append { term, previous, entries, commit }));
         }
     }
@@ -260,7 +266,8 @@ impl Replica {
                     self.commit = self.commit.max(commit.min(matched));
                     self.apply_committed(now, effects);
                 }
-                let (term, length) = (self.term, self.log.len() as u64);
+                let term = self.term;
+                let length = self.log.len() as u64;
                 let heard = Message::Appended { term, matched, length };
                 effects.sent.push((from, heard));
             }

@@ -165,7 +165,8 @@ fn cluster(mut network: Network, nodes: u16) -> Network {
 
 /// Bytes that each member sends in a second while `act` lets time pass.
 fn traffic(network: &mut Network, act: impl FnOnce(&mut Network)) -> f64 {
-    let (bytes, begin) = (network.bytes, network.now);
+    let bytes = network.bytes;
+    let begin = network.now;
     act(network);
     ((network.bytes - bytes) as f64
         / network.nodes.len() as f64
@@ -177,7 +178,8 @@ fn traffic(network: &mut Network, act: impl FnOnce(&mut Network)) -> f64 {
 fn detections(network: &Network, killed: &BTreeMap<usize, Duration>) -> (Vec<Duration>, usize) {
     let known: BTreeMap<_, _> =
         network.verdicts.iter().map(|it| ((it.observer, it.failed), it.at)).collect();
-    let (mut times, mut open) = (Vec::new(), 0);
+    let mut times = Vec::new();
+    let mut open = 0;
     for observer in network.nodes.keys() {
         for (failed, killed_at) in killed {
             let known_at = known.get(&(*observer, *failed)).filter(|at| *at >= killed_at);

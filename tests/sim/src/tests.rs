@@ -25,7 +25,8 @@ fn both_worlds_are_played() {
 
 #[test]
 fn a_seed_decides_everything() {
-    let (first, second) = (play(7, None), play(7, None));
+    let first = play(7, None);
+    let second = play(7, None);
     assert_eq!(first.operations, second.operations);
     let mutation = Some(Mutation::ApplyBeforeMajority);
     assert_eq!(play(3, mutation).failure, play(3, mutation).failure);

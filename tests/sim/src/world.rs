@@ -215,7 +215,8 @@ impl World {
     /// Something goes wrong, or becomes right again.
     fn fate(&mut self) {
         self.flap();
-        let (now, chance) = (self.now, &mut self.chance);
+        let now = self.now;
+        let chance = &mut self.chance;
         let id = chance.below(REPLICAS);
         let leader = self.replicas.iter().position(Replica::is_leader);
         // Leaders are the interesting ones.

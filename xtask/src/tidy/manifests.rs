@@ -67,7 +67,8 @@ pub(crate) fn versions(tree: &Tree) -> Vec<Violation> {
 /// [`FEATURES`] has exactly the other crates' outside dependencies, and every crate with tests depends on it.
 pub(crate) fn unified(tree: &Tree) -> Vec<Violation> {
     let listed: Vec<_> = dependencies(tree.text(FEATURES_MANIFEST).unwrap_or_default()).collect();
-    let (mut broken, mut unused) = (Vec::new(), listed.clone());
+    let mut broken = Vec::new();
+    let mut unused = listed.clone();
     for (path, text) in crates(tree).filter(|(path, _)| *path != FEATURES_MANIFEST) {
         let has_tests = code_of(tree, path).any(|code| code.contains("test]"));
         if has_tests && !text.contains(FEATURES) {
@@ -152,7 +153,8 @@ fn names(code: &str, word: &str) -> bool {
     let is_part = |c: char| c.is_alphanumeric() || c == '_';
     let uses = |line: &str| {
         line.match_indices(word).any(|(at, _)| {
-            let (before, behind) = (&line[..at], &line[at + word.len()..]);
+            let before = &line[..at];
+            let behind = &line[at + word.len()..];
             !before.ends_with(is_part)
                 && (behind.starts_with("::")
                     || (before.ends_with("use ") && !behind.starts_with(is_part)))

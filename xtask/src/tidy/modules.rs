@@ -48,7 +48,8 @@ pub(crate) fn circles(tree: &Tree) -> Vec<Violation> {
 /// Folders of crates, such as `crates/consensus`.
 fn roots(tree: &Tree) -> Vec<&str> {
     let crate_root = |path: &'static str| tree.ending(path);
-    let (libraries, programs) = (crate_root("/src/lib.rs"), crate_root("/src/main.rs"));
+    let libraries = crate_root("/src/lib.rs");
+    let programs = crate_root("/src/main.rs");
     let folder = |(path, _): (&'_ str, &'_ str)| path.rsplitn(3, '/').nth(2).map(str::len);
     let mut roots: Vec<&str> = libraries
         .chain(programs)

@@ -70,13 +70,15 @@ fn flatten(stream: TokenStream, into: &mut Vec<Token>) {
                 Delimiter::Bracket => ("[", "]"),
                 Delimiter::None => ("", ""),
             };
-            let (first, last) = (group.span_open().start().line, group.span_close().end().line);
+            let first = group.span_open().start().line;
+            let last = group.span_close().end().line;
             into.push(Token { text: open.to_owned(), line: first, last_line: first });
             flatten(group.stream(), into);
             into.push(Token { text: close.to_owned(), line: last, last_line: last });
         } else {
             let span = tree.span();
-            let (line, last_line) = (span.start().line, span.end().line);
+            let line = span.start().line;
+            let last_line = span.end().line;
             into.push(Token { text: tree.to_string(), line, last_line });
         }
     }

@@ -133,7 +133,8 @@ async fn the_only_agent_that_is_left_goes_on_with_all_that_its_log_has() {
     consensus.halt().await;
     drop(consensus);
 
-    let (path, node) = (directory.path(), "a".parse().unwrap());
+    let path = directory.path();
+    let node = "a".parse().unwrap();
     let alone = go_on_alone(path, &node, "another", Moment(0)).unwrap();
     assert_eq!((alone.former_cluster_id.as_str(), alone.unfinished), ("test", 20));
     // A crash while the copies change places.

@@ -192,7 +192,8 @@ async fn work_once(leader: &Consensus) {
     };
     for item in items {
         let State::Claimed(lease) = &item.state else { panic!("{item:?} must be claimed") };
-        let (work_id, token) = (item.id, lease.token);
+        let work_id = item.id;
+        let token = lease.token;
         let result = WorkResult { text: "{}".to_owned(), pair: None };
         let commands = vec![
             Command::Start { work_id, token },

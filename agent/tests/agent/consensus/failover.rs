@@ -35,11 +35,14 @@ struct Load {
 
 impl Load {
     fn start(agents: &[Agent]) -> Self {
-        let (accepted, stop) = (Arc::<AtomicU64>::default(), CancellationToken::new());
+        let accepted = Arc::<AtomicU64>::default();
+        let stop = CancellationToken::new();
         let mut writers = JoinSet::new();
         let all: Vec<Consensus> = agents.iter().map(|agent| agent.consensus.clone()).collect();
         for _ in 0..WRITERS {
-            let (all, accepted, stop) = (all.clone(), Arc::clone(&accepted), stop.clone());
+            let all = all.clone();
+            let accepted = Arc::clone(&accepted);
+            let stop = stop.clone();
             writers.spawn(async move {
                 while !stop.is_cancelled() {
                     let leads = |it: &&Consensus| it.leadership().borrow().is_leader;

@@ -51,7 +51,8 @@ pub(crate) fn anywhere() -> SocketAddr {
 
 /// Opens consensus, and an HTTP port that does no more than hand connections over.
 async fn started(config: ConsensusConfig) -> Result<Consensus, ConsensusError> {
-    let (clock, address) = (Clock::start(), config.http_address.clone());
+    let clock = Clock::start();
+    let address = config.http_address.clone();
     let consensus = Consensus::open(config, authenticator(clock), clock).await?;
     let mut bound = None;
     eventually("the HTTP port of the agent before is free", || {
@@ -62,7 +63,8 @@ async fn started(config: ConsensusConfig) -> Result<Consensus, ConsensusError> {
     let listener = bound.inspect(|it| it.set_nonblocking(true).unwrap()).unwrap();
     let listener = tokio::net::TcpListener::from_std(listener).unwrap();
     let tls = TlsAcceptor::from(authenticator(clock).trust().server(Callers::Agents).unwrap());
-    let (taker, mut leadership) = (consensus.clone(), consensus.leadership());
+    let taker = consensus.clone();
+    let mut leadership = consensus.leadership();
     tokio::spawn(async move {
         loop {
             let (stream, from) = tokio::select! {
@@ -70,7 +72,8 @@ async fn started(config: ConsensusConfig) -> Result<Consensus, ConsensusError> {
                 _halted = async { leadership.wait_for(|_| false).await.is_err() } => return,
             };
             stream.set_nodelay(true).unwrap();
-            let (taker, shaken) = (taker.clone(), tls.accept(stream));
+            let taker = taker.clone();
+            let shaken = tls.accept(stream);
             tokio::spawn(async move {
                 shaken
                     .await

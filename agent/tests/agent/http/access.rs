@@ -271,7 +271,8 @@ async fn one_reusable_token_serves_a_template_until_it_is_revoked() {
     let fleet = token(&a, json!({ "name": "fleet", "role": "join", "reusable": true })).await;
     let flags =
         |name| format!("--node-id {name} --slots 0 --join {} --join-token {fleet}", a.address);
-    let (one, two) = (start(&flags("one")).await, start(&flags("two")).await);
+    let one = start(&flags("one")).await;
+    let two = start(&flags("two")).await;
     let listed = a.get("/tokens").await.ok()["tokens"][0].clone();
     assert_eq!((&listed["reusable"], &listed["expires_at"]), (&json!(true), &Value::Null));
     assert_eq!(with(&fleet, &a, "GET /runs", Value::Null).await.status, 403);
@@ -395,7 +396,8 @@ async fn a_join_token_gives_no_name_that_another_identity_has() {
         (a.get("/status").await.ok()["alive_peers"] == 1).then_some(())
     })
     .await;
-    let (invite, key) = (token(&a, json!({ "role": "join" })).await, "04".repeat(65));
+    let invite = token(&a, json!({ "role": "join" })).await;
+    let key = "04".repeat(65);
     let reply =
         with(&invite, &a, "POST /ca/identities", json!({ "node_id": "rented", "public_key": key }))
             .await;

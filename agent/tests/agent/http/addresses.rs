@@ -66,7 +66,8 @@ async fn a_leader_that_the_voters_cannot_call_hands_over() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clone_is_refused_until_it_takes_a_new_identity() {
-    let (disk, copy) = (start("--node-id a --slots 0").await.stop().await, TempDir::new().unwrap());
+    let disk = start("--node-id a --slots 0").await.stop().await;
+    let copy = TempDir::new().unwrap();
     let mut cp = tokio::process::Command::new("cp");
     assert!(cp.arg("-aT").args([disk.path(), copy.path()]).status().await.unwrap().success());
     let a = launch("--slots 0", disk).await;

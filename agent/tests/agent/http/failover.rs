@@ -72,7 +72,8 @@ async fn add_by(client: &reqwest::Client, address: &str, key: String) -> bool {
 fn load(survivors: &[String], added: &Arc<AtomicU64>) -> JoinSet<()> {
     let mut writers = JoinSet::new();
     for writer in 0..WRITERS {
-        let (survivors, added) = (survivors.to_vec(), Arc::clone(added));
+        let survivors = survivors.to_vec();
+        let added = Arc::clone(added);
         writers.spawn(async move {
             let client = http();
             let mut number = 0_u64;
@@ -99,7 +100,9 @@ fn distribution(mut gaps: Vec<Duration>) -> Duration {
     gaps.sort();
     let at = |percent: usize| gaps[(gaps.len() * percent).div_ceil(100).max(1) - 1];
     let ms: Vec<u128> = gaps.iter().map(Duration::as_millis).collect();
-    let (rounds, p50, p99) = (gaps.len(), at(50), at(99));
+    let rounds = gaps.len();
+    let p50 = at(50);
+    let p99 = at(99);
     println!(
         "kill -9 to next accepted item: {rounds} rounds, p50 {p50:?}, p99 {p99:?}, in ms {ms:?}"
     );
@@ -124,7 +127,8 @@ async fn a_killed_leader_is_replaced_before_its_lease_ends() {
         killed.child.wait().await.unwrap();
         let begin = clock.monotonic();
         // One after another: what is accepted was sent after the kill.
-        let (mut number, mut accepted) = (0, false);
+        let mut number = 0;
+        let mut accepted = false;
         while !accepted {
             number += 1;
             assert!(number < 1_000, "nothing is accepted any more");

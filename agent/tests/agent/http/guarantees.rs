@@ -119,7 +119,9 @@ async fn a_client_without_voters_names_the_learners_and_is_unchanged_by_a_restor
 #[tokio::test]
 async fn a_backup_with_right_checksums_and_unreadable_content_leaves_nothing() {
     let directory = TempDir::new().unwrap();
-    let [cluster_id, node_id, version] = ["old", "a", "test"].map(str::to_owned);
+    let cluster_id = "old".to_owned();
+    let node_id = "a".to_owned();
+    let version = "test".to_owned();
     let head = Head { cluster_id, node_id, term: 1, index: 1, created_ms: 0, version };
     let mut bytes = backup::begin(&head).unwrap();
     bytes.extend(backup::block(&[7; 100]));

@@ -123,7 +123,8 @@ pub(crate) async fn launch_with(
     let mut config = Config::from_args(args).unwrap();
     set(&mut config);
     let agent = Agent::start(config, clock).await.unwrap();
-    let (address, node_id) = (agent.http_address().to_string(), agent.node_id().to_string());
+    let address = agent.http_address().to_string();
+    let node_id = agent.node_id().to_string();
     let stop = CancellationToken::new();
     let task = tokio::spawn(agent.run(stop.clone()));
     let http = http();
@@ -212,7 +213,8 @@ impl Running {
 
 pub(crate) async fn send(request: reqwest::RequestBuilder) -> Reply {
     let response = request.send().await.unwrap();
-    let (status, headers) = (response.status().as_u16(), response.headers().clone());
+    let status = response.status().as_u16();
+    let headers = response.headers().clone();
     Reply { status, headers, text: response.text().await.unwrap() }
 }
 

@@ -78,7 +78,8 @@ async fn the_cluster_switches_when_the_last_voter_wishes_it() {
         let logged = agents[1].get("/cluster/mode/own").await.ok()["cluster"].clone();
         assert_eq!(logged["modes"]["phase"], 5, "{turn} voters wish phase 1");
         let old = agents.remove(0);
-        let (name, join) = (old.node_id.clone(), agents[0].address.clone());
+        let name = old.node_id.clone();
+        let join = agents[0].address.clone();
         let flags = format!(
             "--node-id {name} --slots 0 --join {join} --swim-enabled false --raft-enabled false"
         );
@@ -207,7 +208,8 @@ async fn the_rollback_needs_neither_a_dead_voter_nor_the_ports_of_raft_and_swim(
         directories.insert(0, agent.stop().await);
     }
 
-    let (mut agents, mut taken) = (Vec::new(), Vec::new());
+    let mut agents = Vec::new();
+    let mut taken = Vec::new();
     for (number, directory) in (1..=2).zip(directories) {
         let host = std::net::Ipv4Addr::new(127, 0, 8, 10 + number);
         let take = || async {

@@ -32,7 +32,8 @@ fn peers() -> Peers {
 }
 
 async fn health(peers: &Peers, at: SocketAddr) -> Result<u16, Lost> {
-    let (address, headers) = (at.to_string(), reqwest::header::HeaderMap::new());
+    let address = at.to_string();
+    let headers = reqwest::header::HeaderMap::new();
     let reply = peers.forward(Method::GET, &address, "/health", headers, "".into()).await?;
     Ok(reply.status().as_u16())
 }
@@ -57,7 +58,8 @@ async fn a_hundred_forwarded_claims_need_no_hundred_connections() {
 
 #[tokio::test]
 async fn a_slow_handshake_outlives_its_requests_and_a_broken_connection_is_replaced() {
-    let (agent, peers) = (start(FLAGS).await, peers());
+    let agent = start(FLAGS).await;
+    let peers = peers();
     let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = proxy.local_addr().unwrap();
     for _ in 0..10 {
@@ -122,7 +124,8 @@ async fn only_a_caller_with_a_certificate_may_multiplex() {
 
 #[tokio::test]
 async fn an_agents_connection_to_itself_outlasts_that_of_a_silent_stranger() {
-    let (agent, proxy) = (start(FLAGS).await, TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let agent = start(FLAGS).await;
+    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = proxy.local_addr().unwrap().to_string();
     let client = Client::of_own_agent(&at, &trust(), Duration::from_secs(30)).unwrap();
     let one_connection = async {

@@ -26,8 +26,10 @@ struct Trial(Arc<Mutex<BTreeMap<String, Vec<Request>>>>);
 impl Trial {
     /// The path says how the first request to it is treated. Later ones succeed. Returns the address too.
     async fn start() -> (Self, String) {
-        let (trial, listener) = (Self::default(), TcpListener::bind("127.0.0.1:0").await.unwrap());
-        let (address, seen) = (format!("http://{}", listener.local_addr().unwrap()), trial.clone());
+        let trial = Self::default();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = format!("http://{}", listener.local_addr().unwrap());
+        let seen = trial.clone();
         let take = move |Path(way): Path<String>, headers: HeaderMap, Json(body): Json<Value>| async move {
             let is_first = seen.of(&way).is_empty();
             seen.0.lock().unwrap().entry(way.clone()).or_default().push((headers, body));
@@ -73,7 +75,8 @@ impl Trial {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_message_is_lost_and_none_is_doubled_without_a_mark() {
-    let ((trial, address), file) = (Trial::start().await, tempfile::NamedTempFile::new().unwrap());
+    let (trial, address) = Trial::start().await;
+    let file = tempfile::NamedTempFile::new().unwrap();
     let ways = ["429", "500", "never", "slowly"];
     std::fs::write(
         &file,
@@ -164,8 +167,9 @@ async fn each_kind_gets_its_form_and_names_wake_nobody() {
     agent.post("/notify", &json!({ "title": "fire", "severity": "critical" })).await.ok();
     let first =
         async |way: &str, at: usize| until(way, || async { trial.of(way).get(at).cloned() }).await;
-    let (slack, discord, (headers, own)) =
-        (first("slack", 0).await.1, first("discord", 0).await.1, first("404", 1).await);
+    let slack = first("slack", 0).await.1;
+    let discord = first("discord", 0).await.1;
+    let (headers, own) = first("404", 1).await;
     assert_eq!(
         (&slack["text"], &slack["attachments"][0]["title"]),
         (&json!("RingRift critical: fire"), &json!("&lt;!channel&gt;"))
@@ -213,8 +217,8 @@ async fn a_stream_goes_on_after_its_last_event_at_any_agent() {
     for agent in &agents {
         let request =
             agent.request(Method::GET, "/events/stream?kinds=note").header("last-event-id", first);
-        let (mut stream, mut text) =
-            (request.timeout(Duration::from_secs(30)).send().await.unwrap(), String::new());
+        let mut stream = request.timeout(Duration::from_secs(30)).send().await.unwrap();
+        let mut text = String::new();
         agents[0]
             .post("/notify", &json!({ "title": format!("later at {}", agent.node_id) }))
             .await
@@ -231,7 +235,8 @@ async fn a_stream_goes_on_after_its_last_event_at_any_agent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn parallel_notes_do_not_pass_their_limit() {
-    let (agent, note) = (start("--slots 0").await, json!({ "title": "one of many" }));
+    let agent = start("--slots 0").await;
+    let note = json!({ "title": "one of many" });
     let replies = futures::future::join_all((0..120).map(|_| agent.post("/notify", &note))).await;
     assert_eq!(replies.iter().filter(|reply| reply.status == 200).count(), 100);
     agent.stop().await;
@@ -239,7 +244,8 @@ async fn parallel_notes_do_not_pass_their_limit() {
 
 #[tokio::test]
 async fn a_note_has_one_of_four_severities() {
-    let (agent, words) = (start("--slots 0").await, ["info", "warning", "error", "critical"]);
+    let agent = start("--slots 0").await;
+    let words = ["info", "warning", "error", "critical"];
     for severity in words {
         agent.post("/notify", &json!({ "title": "t", "severity": severity })).await.ok();
     }

@@ -22,7 +22,8 @@ const NODE: &str = "pool:lab:gpu:pod-1";
 
 /// A voter that knows the keys of an issuer, and the token of the pod `pod-1` for the pool `lab:gpu`.
 async fn voter() -> (Running, Issuer, String) {
-    let (agent, issuer) = (start(&format!("--slots 1 --token {SECRET}")).await, Issuer::generate());
+    let agent = start(&format!("--slots 1 --token {SECRET}")).await;
+    let issuer = Issuer::generate();
     agent.put("/pools/keys", &issuer.keys()).await.ok();
     let cluster = agent.get("/pools").await.ok()["cluster_id"].as_str().unwrap().to_owned();
     let token = issuer.token("lab", "pod-1", &audience(&cluster, "gpu"));
@@ -49,7 +50,8 @@ async fn a_runner_runs_its_pool_shows_output_and_gives_back_what_it_holds() {
     let folder = TempDir::new().unwrap();
     std::fs::write(folder.path().join("token"), token).unwrap();
     let authority = Trust::new(Secrets::parse(SECRET).unwrap(), &[]).unwrap().pins()[0];
-    let (address, path) = (&agent.address, folder.path().display());
+    let address = &agent.address;
+    let path = folder.path().display();
     let line = format!(
         "serve --pool lab:gpu --pod pod-1 --agents {address} --authority {authority} --token-file {path}/token --data-dir {path}"
     );

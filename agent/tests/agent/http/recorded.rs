@@ -51,7 +51,8 @@ async fn replies_are_as_recorded() {
             let (request, recorded): (Vec<_>, Vec<_>) =
                 part.lines().partition(|line| line.starts_with(['>', '#']));
             let reply = replay(&agent, &request, &mut words).await;
-            let (reply, request) = (reply.lines().collect::<Vec<_>>(), request.join("\n"));
+            let reply = reply.lines().collect::<Vec<_>>();
+            let request = request.join("\n");
             assert!(
                 record || reply == recorded,
                 "{}: another reply to\n{request}\n{}\nRINGRIFT_RECORD=1 records it.",
@@ -127,7 +128,8 @@ async fn fuzzed_bodies_cause_no_internal_error() {
 }
 
 fn fits(route: &str, path: &str) -> bool {
-    let (route, path): (Vec<_>, Vec<_>) = (route.split('/').collect(), path.split('/').collect());
+    let route: Vec<_> = route.split('/').collect();
+    let path: Vec<_> = path.split('/').collect();
     route.len() == path.len()
         && route.iter().zip(path).all(|(name, part)| name.starts_with('{') || *name == part)
 }
@@ -147,7 +149,9 @@ async fn replay(agent: &Running, request: &[&str], words: &mut Words) -> String 
     let first = words.meant(first);
     let (method, path) = first.split_once(' ').unwrap();
     let method: Method = method.parse().unwrap();
-    let (mut headers, mut body, mut wanted) = (Vec::new(), String::new(), Some(""));
+    let mut headers = Vec::new();
+    let mut body = String::new();
+    let mut wanted = Some("");
     for line in lines {
         if let Some(text) = line.strip_prefix("until ") {
             wanted = Some(text);
@@ -316,7 +320,8 @@ fn layout(value: &Value, indent: usize) -> String {
 /// The lines from the first to the last that is not the same.
 fn difference(recorded: &[&str], replied: &[&str]) -> String {
     let same = recorded.iter().zip(replied).take_while(|(one, other)| one == other).count();
-    let (recorded, replied) = (&recorded[same..], &replied[same..]);
+    let recorded = &recorded[same..];
+    let replied = &replied[same..];
     let ends = recorded.iter().rev().zip(replied.iter().rev());
     let same = ends.take_while(|(one, other)| one == other).count();
     let lines = |sign: char, lines: &[&str]| {

@@ -207,7 +207,8 @@ async fn every_pair_of_a_run_has_an_opening_of_its_own() {
     book["stop"]["pairs_max"] = json!(2);
     agent.post("/gauntlet/execute", &book).await.ok();
 
-    let (short, book) = (agent.get("/runs/short").await.ok(), agent.get("/runs/book").await.ok());
+    let short = agent.get("/runs/short").await.ok();
+    let book = agent.get("/runs/book").await.ok();
     let openings =
         |run: &Value| (run["openings"]["used"].clone(), run["openings"]["available"].clone());
     assert_eq!(openings(&short), (json!(0), json!(18)));

@@ -85,7 +85,8 @@ async fn an_update_shows_in_the_metrics_the_history_and_the_spec() {
     let page = agent.get("/trainings/t/metrics?from=1&limit=1").await.ok();
     assert_eq!((&page["rows"][0]["values"]["loss"], &page["next"]), (&json!(-0.25), &json!(2)));
     let page = agent.get("/trainings/t/metrics?from=2").await.ok();
-    let (row, values) = (&page["rows"][0], &page["rows"][0]["values"]);
+    let row = &page["rows"][0];
+    let values = &page["rows"][0]["values"];
     assert_eq!(
         json!([row["revision"], row["is_final"], values["loss"], values["play/positions"]]),
         json!([1, true, "NaN", 3.0])
@@ -132,7 +133,8 @@ async fn a_whole_spec_changes_only_what_differs_from_the_last_one() {
     update(&agent, "patch", &patch).await.ok();
     agent.post("/trainings/t/orders", &json!({ "action": "resume", "generations": 7 })).await.ok();
     agent.post("/trainings/t/orders", &json!({ "action": "pause" })).await.ok();
-    (whole["cwd"], whole["settings"]["decay"]) = (json!("/new"), Value::Null);
+    whole["cwd"] = json!("/new");
+    whole["settings"]["decay"] = Value::Null;
     let summary = update(&agent, "spec", &whole).await.ok();
     assert_eq!(
         json!([summary["revision"], summary["phase"], summary["generations_max"]]),
@@ -150,7 +152,8 @@ async fn a_whole_spec_changes_only_what_differs_from_the_last_one() {
 async fn a_wrong_update_names_its_field_and_changes_nothing() {
     let agent = start("--slots 0").await;
     begin(&agent, &spec(&json!({}))).await.ok();
-    let (digest, gate) = (format!("blake3:{:064}", 0), json!({ "limit": { "nodes": 1 } }));
+    let digest = format!("blake3:{:064}", 0);
+    let gate = json!({ "limit": { "nodes": 1 } });
     for (field, patch) in [
         ("seed", json!({ "seed": 1 })),
         ("order", json!({ "order": "free", "lag": null })),
@@ -246,7 +249,8 @@ async fn an_unused_gpu_and_an_impassable_gate_give_warnings_until_they_are_mende
 #[tokio::test(flavor = "multi_thread")]
 async fn loops_of_go_that_were_stored_with_400_plies_match_a_spec_without_a_length() {
     let agent = start("--slots 0").await;
-    let (limit, runner) = (json!({ "nodes": 1 }), json!({ "argv": ["ringrift-match", "gtp"] }));
+    let limit = json!({ "nodes": 1 });
+    let runner = json!({ "argv": ["ringrift-match", "gtp"] });
     for play in [json!({ "runner": runner, "plies_max": 400 }), json!({ "runner": runner })] {
         let training = spec(&json!({ "gate": { "limit": limit, "play": play } }));
         begin(&agent, &training).await.ok();

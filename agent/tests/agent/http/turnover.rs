@@ -37,8 +37,8 @@ async fn until_part(asked: &Running, name: &str, part: Option<&str>) {
 }
 
 async fn tell_to_leave(asked: &Running, name: &str) {
-    let (path, drain) =
-        (format!("/nodes/{name}/drain"), json!({ "reason": "returned", "leave": true }));
+    let path = format!("/nodes/{name}/drain");
+    let drain = json!({ "reason": "returned", "leave": true });
     until("the order is taken", || async {
         (asked.put(&path, &drain).await.status == 200).then_some(())
     })

@@ -39,7 +39,8 @@ async fn batch(attempts: &[Attempt]) -> BatchResult {
 
 /// Runs all attempts, in as few batches as this machine allows. Also returns the most that one batch has finished.
 async fn all(attempts: &[Attempt]) -> (Vec<Ending>, usize) {
-    let (mut endings, mut most) = (Vec::new(), 0);
+    let mut endings = Vec::new();
+    let mut most = 0;
     while let rest @ [_, ..] = &attempts[endings.len()..] {
         let BatchResult { mut finished, underway } = batch(rest).await;
         most = most.max(finished.len());

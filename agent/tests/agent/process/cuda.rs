@@ -62,7 +62,8 @@ async fn a_cuda_program_sees_its_gpu_and_leaves_it_free_when_it_is_killed() {
         let cwd = bench.root.path().to_str().map(str::to_owned);
         Attempt { cwd, memory_mib: MEMORY_MIB, ..attempt }
     };
-    let (stays, holds) = (program(0, "600"), bench.at("holds"));
+    let stays = program(0, "600");
+    let holds = bench.at("holds");
     let stop = async {
         wait_until(|| holds.exists()).await;
         let second = to_the_end(&program(0, "0")).await.error();

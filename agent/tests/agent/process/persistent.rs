@@ -57,7 +57,8 @@ async fn one_program_does_many_tasks_and_each_has_its_output() {
 
 #[tokio::test]
 async fn errors_of_several_chunks_before_a_reply_belong_to_its_task() {
-    let (bench, script) = (Bench::new(), SERVES.replace("echo \"at $id\"", "printf %60000s >&2"));
+    let bench = Bench::new();
+    let script = SERVES.replace("echo \"at $id\"", "printf %60000s >&2");
     for number in 0..50 {
         done(&bench.task(&format!("w{number}"), &script)).await;
         assert_eq!(std::fs::read(bench.at(&format!("w{number}.log"))).unwrap().len(), 60_000);
@@ -232,8 +233,8 @@ async fn each_role_of_a_training_keeps_one_program_for_each_free_slot() {
 #[tokio::test]
 async fn the_agent_sets_the_deadline_of_an_idle_program_of_a_training() {
     let bench = Bench::new();
-    let (ordinary, player) =
-        (done(&bench.task("w1", SERVES)).await, resident(&bench, "play", 0).await);
+    let ordinary = done(&bench.task("w1", SERVES)).await;
+    let player = resident(&bench, "play", 0).await;
     assert_eq!(
         Vec::from_iter(bench.supervisors.renew_residents(Duration::from_secs(600))),
         ["key"]

@@ -24,7 +24,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 #[tokio::main]
 async fn main() -> ExitCode {
     let mut numbers = std::env::args().skip(1).map_while(|word| word.parse().ok());
-    let (count, at_once) = (numbers.next().unwrap_or(2_000), numbers.next().unwrap_or(1));
+    let count = numbers.next().unwrap_or(2_000);
+    let at_once = numbers.next().unwrap_or(1);
     match measure(count, at_once, std::env::args().nth(3).as_deref()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -37,7 +38,8 @@ async fn main() -> ExitCode {
 async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()> {
     let root = std::env::temp_dir().join(format!("ringrift-programs-{}", std::process::id()));
     std::fs::create_dir(&root)?;
-    let (trash, supervisors) = (Trash::open(root.join("trash"))?, Supervisors::new(None, 0));
+    let trash = Trash::open(root.join("trash"))?;
+    let supervisors = Supervisors::new(None, 0);
     let attempt = |number: u32| Attempt {
         supervisors: supervisors.clone(),
         argv: vec![clock.unwrap_or("/bin/true").to_owned()],
@@ -65,7 +67,8 @@ async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()
     let first = since_boot();
     let times = stream::iter(0..count).map(|number| async move {
         let never = Deadline::new(watch::channel(Duration::MAX).1, Duration::ZERO);
-        let (begun, attempt) = (since_boot(), attempt(number));
+        let begun = since_boot();
+        let attempt = attempt(number);
         let finished = run(&attempt, never, std::future::pending()).await;
         let until = match clock {
             Some(_) => Duration::from_nanos(
@@ -81,7 +84,8 @@ async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()
     std::fs::remove_dir_all(&root)?;
     let mut times: Vec<Duration> = times.into_iter().flatten().collect();
     times.sort_unstable();
-    let (rate, good) = (f64::from(count) / whole.as_secs_f64(), times.len());
+    let rate = f64::from(count) / whole.as_secs_f64();
+    let good = times.len();
     let slowest_of = |percent| times.get(good * percent / 100).copied().unwrap_or_default();
     writeln!(
         io::stdout(),

@@ -29,7 +29,9 @@ pub(crate) async fn measure<C: Client>(client: &C, length: Duration) -> Result<Q
     let begin = clock::now() + WARM_UP;
     let mut workers = JoinSet::new();
     for _ in 0..WORKERS {
-        let (client, waits, stop) = (client.clone(), Arc::clone(&waits), Arc::clone(&stop));
+        let client = client.clone();
+        let waits = Arc::clone(&waits);
+        let stop = Arc::clone(&stop);
         workers.spawn(async move {
             while !stop.load(Ordering::Relaxed) {
                 let claims = client.claim(1, DRAIN).await.unwrap_or_default();
@@ -48,7 +50,8 @@ pub(crate) async fn measure<C: Client>(client: &C, length: Duration) -> Result<Q
         let client = client.clone();
         sends.spawn(async move { client.enqueue(vec![Payload::at(beat.due)]).await });
     }
-    let (mut failures, mut sent_items) = (0, 0_u32);
+    let mut failures = 0;
+    let mut sent_items = 0_u32;
     while let Some(sent) = sends.join_next().await {
         sent_items += 1;
         failures += u32::from(!matches!(sent, Ok(Ok(()))));

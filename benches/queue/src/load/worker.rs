@@ -51,7 +51,8 @@ impl Workers {
         let stop = Arc::<AtomicBool>::default();
         let mut tasks = JoinSet::new();
         for _ in 0..shape.workers {
-            let (client, witness) = (client.clone(), Arc::clone(witness));
+            let client = client.clone();
+            let witness = Arc::clone(witness);
             tasks.spawn(work(client, shape.batch, witness, Arc::clone(&stop)));
         }
         Self { tasks, stop }

@@ -255,7 +255,8 @@ fn failover(report: &Report) -> Option<Section> {
     let mut series = Vec::new();
     for (name, system) in measured(report) {
         let Some(failover) = &system.failover_ms else { continue };
-        let (fresh, next) = (&failover.fresh, &failover.next_claim);
+        let fresh = &failover.fresh;
+        let next = &failover.next_claim;
         let values = [fresh.p50, fresh.p99, fresh.max, next.p50, next.p99].map(rounded);
         let cells = [name.to_owned(), fresh.count.to_string()].into_iter().chain(values);
         table.push_str(&row(cells.chain([failover.not_recovered.to_string()])));

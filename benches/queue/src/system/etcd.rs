@@ -294,7 +294,8 @@ impl Lanes {
         let answer = ask(lanes[lane].clone()).await;
         if answer.is_err() {
             // Only one of those who failed together moves on.
-            let (old, new) = (preferred, preferred.wrapping_add(1));
+            let old = preferred;
+            let new = preferred.wrapping_add(1);
             let _moved =
                 self.preferred.compare_exchange(old, new, Ordering::Relaxed, Ordering::Relaxed);
         }

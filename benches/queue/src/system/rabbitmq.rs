@@ -253,7 +253,8 @@ impl System for RabbitMq {
         let prefetch = u16::try_from((2 * in_flight).div_ceil(CONNECTIONS)).unwrap_or(u16::MAX);
         let lanes: Arc<[Lane]> = (0..CONNECTIONS).map(|_| Lane::default()).collect();
         let pumps = (0..CONNECTIONS).map(|number| {
-            let (lanes, uris) = (Arc::clone(&lanes), uris.clone());
+            let lanes = Arc::clone(&lanes);
+            let uris = uris.clone();
             move |pool| -> BoxFuture<'static, ()> {
                 Box::pin(async move { follow(&lanes[number], &uris, prefetch, &pool).await })
             }
@@ -383,7 +384,8 @@ impl Client for Lanes {
                 let text = item.into_text();
                 let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
                 let options = BasicPublishOptions::default();
-                let (exchange, queue) = ("".into(), QUEUE.into());
+                let exchange = "".into();
+                let queue = QUEUE.into();
                 let sending =
                     channel.basic_publish(exchange, queue, options, text.as_bytes(), properties);
                 sending.await?.await

@@ -32,7 +32,8 @@ pub(super) struct Machines {
 
 impl Machines {
     pub(super) fn open(directory: &Path) -> io::Result<Self> {
-        let (running, stopped) = (directory.join("running"), directory.join("stopped"));
+        let running = directory.join("running");
+        let stopped = directory.join("stopped");
         fs::create_dir_all(&running)?;
         fs::create_dir_all(&stopped)?;
         let lock = File::create(directory.join("lock"))?;

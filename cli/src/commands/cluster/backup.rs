@@ -29,7 +29,8 @@ struct Taken<'a> {
 }
 
 fn check(file: File, path: &Path) -> Result<Taken<'_>, BackupError> {
-    let (mut reader, mut blobs) = (Reader::open(BufReader::new(file))?, 0);
+    let mut reader = Reader::open(BufReader::new(file))?;
+    let mut blobs = 0;
     while reader.next_blob()?.is_some() {
         blobs += 1;
     }
@@ -77,7 +78,8 @@ pub(super) async fn to_file(
 
 pub(super) async fn to_store(client: &Client, json: bool) -> Result<(), Failure> {
     let since = client.get::<StoreStatus>("/cluster/store").await?.now_ms;
-    let (request, mut problems) = (BackupRequest { since_ms: Some(since) }, 0);
+    let request = BackupRequest { since_ms: Some(since) };
+    let mut problems = 0;
     loop {
         // Repeating the request passes it on to a new leader.
         let status: StoreStatus = client.post("/cluster/store/backups", &request).await?;

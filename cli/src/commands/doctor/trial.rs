@@ -28,7 +28,8 @@ const SKEW_SECONDS_MAX: f64 = 2.0;
 const TRY_LATER: &str = "try again when it is idle, or run `ringrift doctor --local` there";
 
 pub(super) async fn on_all(client: &Client, Nodes { nodes, drained }: Nodes) -> Vec<Finding> {
-    let (mut trials, mut findings) = (JoinSet::new(), Vec::new());
+    let mut trials = JoinSet::new();
+    let mut findings = Vec::new();
     for node in nodes.into_iter().filter(|node| drained.iter().all(|it| it.node_id != node.node_id))
     {
         if trials.len() >= AT_ONCE_MAX {
@@ -59,7 +60,8 @@ async fn on_node(client: Client, node: NodeCapacity) -> Vec<Finding> {
 /// instances, so those of an idle node are tested without a reservation.
 fn task(NodeCapacity { node_id, capacity, reserved_gpu_milli, .. }: &NodeCapacity) -> (Add, u64) {
     let instances = capacity.gpus.iter().filter(|gpu| gpu.group == Gpu::MIG_GROUP);
-    let (all, busy) = (u64::from(capacity.gpu_devices), reserved_gpu_milli.div_ceil(1_000));
+    let all = u64::from(capacity.gpu_devices);
+    let busy = reserved_gpu_milli.div_ceil(1_000);
     let free = all.saturating_sub(busy);
     let gpus = free.saturating_sub(instances.count() as u64).max(free.min(1));
     let mut argv = vec!["ringrift-agent", "doctor-task"];

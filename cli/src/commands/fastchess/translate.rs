@@ -66,7 +66,8 @@ struct Translator<'a> {
 
 pub(super) fn line(words: &[String], is_cutechess: bool) -> Result<Translation, String> {
     let words = &configuration::expand(words, configuration::FILE.as_ref())?;
-    let (mut it, mut ours) = (Translator { is_cutechess, ..Translator::default() }, Vec::new());
+    let mut it = Translator { is_cutechess, ..Translator::default() };
+    let mut ours = Vec::new();
     for flag in flag::split(words) {
         if flag.name.starts_with("--") {
             ours.extend([flag.name.to_owned()].into_iter().chain(flag.values.iter().cloned()));
@@ -75,7 +76,8 @@ pub(super) fn line(words: &[String], is_cutechess: bool) -> Result<Translation, 
         }
     }
     it.contestants()?;
-    let (pairs, plies) = (it.pairs()?, it.moves_max.map(|moves| moves.saturating_mul(2)));
+    let pairs = it.pairs()?;
+    let plies = it.moves_max.map(|moves| moves.saturating_mul(2));
     it.set("plies-max", plies.unwrap_or(limits::PLIES_MAX.into()));
     it.set(if it.sprt.is_some() { "pairs-max" } else { "pairs" }, pairs);
     it.sprt.map_or(Ok(()), |flag| it.test(flag))?;

@@ -39,7 +39,8 @@ pub(super) struct GameCursor {
 
 impl GameCursor {
     pub(super) fn new(client: &Client, run_id: &str, notation: Notation) -> Self {
-        let (client, run_id) = (client.clone(), run_id.to_owned());
+        let client = client.clone();
+        let run_id = run_id.to_owned();
         Self { client, run_id, notation, next: Vec::new(), missing: 0 }
     }
 
@@ -91,7 +92,8 @@ impl GameCursor {
             let limit = (end - from).min(PAGE_PAIRS_MAX);
             let page: GamesPage =
                 self.get(&format!("/games?matchup={matchup}&from={from}&limit={limit}")).await?;
-            let (mut records, mut missing) = (Vec::new(), 0);
+            let mut records = Vec::new();
+            let mut missing = 0;
             for pair in &page.pairs {
                 match report(&self.client, pair).await {
                     Some(report) => records.extend(self.records(matchup, pair, &report)?),

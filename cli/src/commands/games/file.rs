@@ -82,7 +82,9 @@ impl GameFile {
 
 /// A hash of each record: a line of JSON, or a paragraph with the PGN tags before it.
 fn hashes(text: impl BufRead) -> io::Result<Vec<u64>> {
-    let (mut all, mut open, mut follows_tag) = (Vec::new(), None::<DefaultHasher>, false);
+    let mut all = Vec::new();
+    let mut open = None::<DefaultHasher>;
+    let mut follows_tag = false;
     for line in text.split(b'\n') {
         let line = line?;
         let line = line.trim_ascii();

@@ -63,7 +63,8 @@ pub(super) fn list(OptimizationList { optimizations }: &OptimizationList) {
             || ["-", "-"].map(String::from),
             |test| [test.verdict.to_string(), gain(test)],
         );
-        let (id, pairs) = (it.optimization_id.clone(), format!("{}/{}", it.pairs, it.pairs_max));
+        let id = it.optimization_id.clone();
+        let pairs = format!("{}/{}", it.pairs, it.pairs_max);
         table.add_row([
             id,
             it.method.to_string(),
@@ -86,7 +87,8 @@ pub(super) fn show(status: &OptimizationStatus) {
                 Verdict::Reject => "failed",
                 Verdict::Inconclusive | Verdict::Unknown(_) => "neither passed nor failed",
             };
-            let (pairs, elo) = (output::amount(test.pairs.into(), "new pair"), gain(test));
+            let pairs = output::amount(test.pairs.into(), "new pair");
+            let elo = gain(test);
             output::line(&format!(
                 "{}: these values {judgement} against those of the start in {pairs}; Elo (95 %): {elo}",
                 test.verdict
@@ -144,7 +146,8 @@ fn row(parameter: &ParameterStatus) -> [String; 7] {
 /// The full height is at least two steps, so a value that hardly moves looks flat.
 fn curve(path: &[f64], step: f64) -> String {
     let values = || path.iter().step_by(path.len().div_ceil(CURVE_POINTS_MAX).max(1)).copied();
-    let (low, high) = (values().fold(f64::MAX, f64::min), values().fold(f64::MIN, f64::max));
+    let low = values().fold(f64::MAX, f64::min);
+    let high = values().fold(f64::MIN, f64::max);
     let level = |value: f64| {
         let height = 0.5 + (value - f64::midpoint(low, high)) / (high - low).max(2.0 * step);
         (1..8_u8).filter(|level| height * 8.0 > f64::from(*level)).count()

@@ -103,7 +103,8 @@ fn game_by_game<R: Copy>(
     start: R,
     update: impl Fn(&[(R, u32)]) -> Vec<R>,
 ) -> Result<Vec<(String, R)>, Failure> {
-    let (mut names, mut ratings) = (Names::default(), Vec::new());
+    let mut names = Names::default();
+    let mut ratings = Vec::new();
     each_game(files, |game| {
         let players = game
             .places
@@ -127,7 +128,9 @@ fn game_by_game<R: Copy>(
 
 /// The games in the order of their days. Either all have a day or none has: then all are of day 0.
 fn dated(files: &[PathBuf]) -> Result<(Names, Vec<DatedGame>), Failure> {
-    let (mut names, mut games, mut has_days) = (Names::default(), Vec::new(), None);
+    let mut names = Names::default();
+    let mut games = Vec::new();
+    let mut has_days = None;
     each_game(files, |game| {
         if *has_days.get_or_insert(game.day.is_some()) != game.day.is_some() {
             return Err(

@@ -145,7 +145,8 @@ impl Look {
 }
 
 async fn last_events(client: &Client, mark: &mut u64) -> Result<String, ClientError> {
-    let (mut after, mut lines) = (*mark, vec!["EVENTS".to_owned()]);
+    let mut after = *mark;
+    let mut lines = vec!["EVENTS".to_owned()];
     for _ in 0..EVENT_PAGES_MAX {
         let page: Events = client.get(&format!("/events?after={after}&max={EVENTS_PAGE}")).await?;
         lines.extend(page.events.iter().map(events::sentence));
@@ -169,7 +170,8 @@ async fn log(
         if let Some(task) = page.tasks.first() {
             let item = task.work_id.as_deref().unwrap_or_default();
             let path = format!("/work/{item}/logs?attempt={}", task.attempts);
-            let (from, mut bytes) = (if mark.0 == path { mark.1 } else { 0 }, Vec::new());
+            let from = if mark.0 == path { mark.1 } else { 0 };
+            let mut bytes = Vec::new();
             client.download(&format!("{path}&from={from}"), |part| bytes.write_all(part)).await?;
             *mark = (path, from + (bytes.len() as u64).saturating_sub(LOG_BYTES_SHOWN));
             let text = String::from_utf8_lossy(&bytes);

@@ -14,7 +14,8 @@ pub(super) fn apply(
     assignments: &[(String, String)],
     spec: &TrainingSpec,
 ) -> Result<TrainingSpec, String> {
-    let (mut patch, mut whole) = (json!({}), json!(spec));
+    let mut patch = json!({});
+    let mut whole = json!(spec);
     add_to(&mut patch, assignments, spec)?;
     // A limit has exactly one field.
     if let Some((old, new)) = whole

@@ -48,7 +48,8 @@ impl CurveExport {
             }
         }
         let Some(next) = step.next.filter(|_| step.is_final) else { return Ok(false) };
-        (self.generation, self.end) = (next, self.written.values().copied().max().unwrap_or(0));
+        self.generation = next;
+        self.end = self.written.values().copied().max().unwrap_or(0);
         Ok(true)
     }
 }

@@ -85,7 +85,8 @@ fn unwritten(error: impl std::fmt::Display) -> Failure {
 }
 
 async fn fetch(client: &Client, id: &RunId, from: u32) -> Result<Vec<MetricsRow>, ClientError> {
-    let (mut rows, mut next) = (Vec::new(), Some(from));
+    let mut rows = Vec::new();
+    let mut next = Some(from);
     while let Some(from) = next {
         let page: MetricsPage = client.get(&format!("/trainings/{id}/metrics?from={from}")).await?;
         rows.extend(page.rows);
@@ -195,7 +196,8 @@ fn short(value: Option<&Metric>) -> String {
 }
 
 fn as_csv(rows: &[MetricsRow]) -> Result<Vec<u8>, csv::Error> {
-    let (names, mut table) = (names(rows), csv::Writer::from_writer(Vec::new()));
+    let names = names(rows);
+    let mut table = csv::Writer::from_writer(Vec::new());
     table.write_record(header(&names).iter().map(|it| spreadsheet::guarded(it).into_owned()))?;
     for row in rows {
         table

@@ -114,7 +114,8 @@ pub(super) fn file_of(spec: &TrainingSpec) -> Option<PathBuf> {
 
 /// The directory to upload with a new version of a spec's file, if that lies in a subdirectory of it.
 pub(super) fn root_of(spec: &TrainingSpec, file: &Path) -> Option<PathBuf> {
-    let (inner, file) = (file_of(spec)?, file.canonicalize().ok()?);
+    let inner = file_of(spec)?;
+    let file = file.canonicalize().ok()?;
     let depth = Some(inner.components().count()).filter(|it| *it > 1 && file.ends_with(&inner))?;
     file.ancestors().nth(depth).map(Path::to_owned)
 }

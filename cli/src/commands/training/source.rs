@@ -62,7 +62,8 @@ impl SpecFlags {
                 _ => None,
             })?
         };
-        let (mut declared, spec) = (start.spec.clone(), &mut start.spec);
+        let mut declared = start.spec.clone();
+        let spec = &mut start.spec;
         self.apply(client, spec, path).await?;
         // The agents need digests in place of the file's paths.
         if declared.upload.is_some() {
@@ -70,7 +71,8 @@ impl SpecFlags {
             declared.setup.take_if(|_| spec.upload.is_none());
         }
         if let Some((gate, uploaded)) = declared.gate.as_mut().zip(spec.gate.as_ref()) {
-            let (env, labels) = (gate.play.env.clone(), gate.play.labels.clone());
+            let env = gate.play.env.clone();
+            let labels = gate.play.labels.clone();
             gate.play = Play { env, labels, ..uploaded.play.clone() };
         }
         Ok(TrainingFile { start, declared, spelling })

@@ -109,10 +109,8 @@ impl NewTraining {
                 "--init needs a file with @loop.init or initial.program".to_owned(),
             ));
         }
-        let (program, fork) = (
-            initial.program.take_if(|_| self.init),
-            Some(Fork { training, generation: self.from }),
-        );
+        let program = initial.program.take_if(|_| self.init);
+        let fork = Some(Fork { training, generation: self.from });
         *initial = InitialModel { program, fork, ..InitialModel::default() };
         Ok(())
     }
@@ -134,10 +132,12 @@ impl NewTraining {
         for initial in [&mut read.start.spec.initial, &mut read.declared.initial] {
             self.fork_into(initial, &read.start.training_id)?;
             if model.is_some() {
-                (initial.program, initial.model) = (None, model.clone());
+                initial.program = None;
+                initial.model = model.clone();
             }
             if !games.is_empty() {
-                (initial.games, initial.positions) = (games.clone(), self.positions);
+                initial.games = games.clone();
+                initial.positions = self.positions;
             }
             if initial.program.is_none()
                 && initial.model.is_none()

@@ -40,11 +40,13 @@ pub(super) async fn run(
     let before = status(client, &id, 0).await?.summary.revision;
     let current = spec(client, &id, None).await?;
     let file = if code { Some(code_of(&id, &current)?) } else { file };
-    let (mut flagged, mut declared) = (current.clone(), None);
+    let mut flagged = current.clone();
+    let mut declared = None;
     if let Some(path) = &file {
         let TrainingFile { start, declared: of_file, .. } =
             flags.read(client, path, python::root_of(&current, path).as_deref()).await?;
-        (flagged, declared) = (start.spec, Some(of_file));
+        flagged = start.spec;
+        declared = Some(of_file);
         if current.upload.is_none() {
             flags.activate(&mut flagged);
         }
@@ -54,7 +56,8 @@ pub(super) async fn run(
     let mut patch = merge_diff(&json!(declared.as_ref().unwrap_or(&current)), &json!(flagged));
     if let Some(upload) = flagged.upload.filter(|_| file.is_some()) {
         // An unchanged directory still replaces that of an earlier --upload.
-        (patch["upload"], patch["cwd"]) = (upload.into(), json!(null));
+        patch["upload"] = upload.into();
+        patch["cwd"] = json!(null);
     }
     let mut known = current;
     known.settings.extend(flagged.settings);

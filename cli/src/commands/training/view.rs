@@ -171,8 +171,8 @@ pub(super) fn show(status: &TrainingStatus) {
         output::line(&format!("  {promoted} of the last {judged} candidates were promoted"));
     }
     let ratings = || status.generations.iter().filter_map(|it| it.rating).map(|[elo, _]| elo);
-    let (lowest, highest) =
-        (ratings().fold(f64::MAX, f64::min), ratings().fold(f64::MIN, f64::max));
+    let lowest = ratings().fold(f64::MAX, f64::min);
+    let highest = ratings().fold(f64::MIN, f64::max);
     output::line(&format!("\n{}", header()));
     for generation in &status.generations {
         output::line(&line(generation, lowest, (highest - lowest) / f64::from(BAR_STEPS_MAX)));

@@ -14,7 +14,9 @@ use crate::output::{self, Failure};
 pub(super) fn of_table(path: &Path, used: &[&str]) -> Result<RowWriter, Failure> {
     read(path, |text, rows| {
         let has_comma = |it: &str| it.contains(',') && it.replace(',', ".").parse::<f64>().is_ok();
-        let (mut first, mut with_comma, mut keys_differ) = (None::<BTreeSet<String>>, None, false);
+        let mut first = None::<BTreeSet<String>>;
+        let mut with_comma = None;
+        let mut keys_differ = false;
         table::read(path, text, used, &mut |cells| {
             let keys =
                 first.get_or_insert_with(|| cells.iter().map(|it| it.0.to_owned()).collect());
@@ -68,8 +70,8 @@ fn read(
 
 /// A missing key would become an empty text, and turn `out/{dir}/x` into `out//x`.
 fn check_keys(first: &BTreeSet<String>, row: Cells<'_>, used: &[&str]) -> Result<(), String> {
-    let (advice, has) =
-        ("write null for an empty value", |name: &str| row.iter().any(|it| it.0 == name));
+    let advice = "write null for an empty value";
+    let has = |name: &str| row.iter().any(|it| it.0 == name);
     match used.iter().find(|name| first.contains(**name) != has(name)) {
         Some(name) if has(name) => {
             Err(format!("it has the key {name:?}, which the lines above lack; {advice}"))

@@ -13,7 +13,8 @@ const SECONDS_PER_DAY: u64 = 86_400;
 
 /// Gives the finished games to `take`, and notes those that cannot be rated.
 pub(super) fn read(path: &Path, text: impl BufRead, take: Take<'_>) -> Result<(), String> {
-    let (mut skipped, mut first) = (0, None);
+    let mut skipped = 0;
+    let mut first = None;
     reader::for_each_game(text, |pgn| {
         let at_line = |cause: String| format!("line {}: {cause}", pgn.line);
         match finished(pgn) {

@@ -64,7 +64,8 @@ impl Tree<'_> {
 
     /// Refuses a command that would run the same for any revision.
     pub(super) fn check(&self, contestant: &mut Contestant, revision: &str) -> Result<(), String> {
-        let (name, (prefix, words)) = (&contestant.name, split(&mut contestant.argv));
+        let name = &contestant.name;
+        let (prefix, words) = split(&mut contestant.argv);
         let directory = Path::new(prefix.last().map_or("", String::as_str));
         let Some((program, arguments)) = words.split_first() else { return Ok(()) };
         let stays = |word: &&str| {
@@ -123,13 +124,14 @@ mod tests {
     #[test]
     fn a_command_runs_inside_its_revision_or_is_refused() {
         let root = tempfile::tempdir().unwrap();
-        let (project, export) = (root.path().canonicalize().unwrap(), root.path().join("export"));
+        let project = root.path().canonicalize().unwrap();
+        let export = root.path().join("export");
         std::fs::create_dir_all(export.join("src")).unwrap();
         for file in ["net", "large", "export/net"] {
             std::fs::write(project.join(file), "").unwrap();
         }
-        let (tree, at) =
-            (Tree { project: &project, export, setup: Some("make") }, project.to_str().unwrap());
+        let tree = Tree { project: &project, export, setup: Some("make") };
+        let at = project.to_str().unwrap();
         for (typed, expected) in [
             ("PWD/engine --net=PWD/net PWD/large", Some("./engine --net=./net PWD/large")),
             ("env -C PWD/src ./engine PWD/net", Some("env -C ./src ./engine ./../net")),

@@ -36,8 +36,8 @@ pub(super) fn write(repository: &Path, commit: &str, into: &Path) -> io::Result<
     let ranks = last_changes(&log);
     for line in git(&["ls-tree", "-r", "-z"], commit.as_ref())?.split(|byte| *byte == 0) {
         let Some(tab) = memchr::memchr(b'\t', line) else { continue };
-        let (head, path) =
-            (String::from_utf8_lossy(&line[..tab]), Path::new(OsStr::from_bytes(&line[tab + 1..])));
+        let head = String::from_utf8_lossy(&line[..tab]);
+        let path = Path::new(OsStr::from_bytes(&line[tab + 1..]));
         let [mode, _kind, object] = Vec::from_iter(head.split(' '))[..] else { continue };
         let target = into.join(path);
         fs::create_dir_all(target.parent().unwrap_or(into))?;
@@ -68,7 +68,8 @@ pub(super) fn write(repository: &Path, commit: &str, into: &Path) -> io::Result<
 
 /// A later change has a higher number.
 fn last_changes(log: &[u8]) -> BTreeMap<&[u8], u64> {
-    let (mut ranks, mut rank) = (BTreeMap::new(), COMMITS_READ_MAX + 1);
+    let mut ranks = BTreeMap::new();
+    let mut rank = COMMITS_READ_MAX + 1;
     for word in log.split(|byte| *byte == 0).map(|it| it.strip_prefix(b"\n").unwrap_or(it)) {
         rank -= u64::from(word == b"/");
         ranks.entry(word).or_insert(rank);

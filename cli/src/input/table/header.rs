@@ -30,7 +30,8 @@ pub(super) fn find<'a>(
     // Excel's way to declare the separator.
     let first_line = text::lines(text).next().and_then(|(_, line)| line.strip_prefix("sep="));
     let declared = first_line.map(str::as_bytes).filter(|separator| separator.len() == 1);
-    let (mut found, mut table_below) = (Vec::new(), None);
+    let mut found = Vec::new();
+    let mut table_below = None;
     for &separator in declared.unwrap_or(separators) {
         let records = records::split(text, separator).skip(usize::from(declared.is_some()));
         let records: Vec<_> = records.take(RECORDS_TRIED_MAX).collect();
@@ -48,7 +49,8 @@ pub(super) fn find<'a>(
     if best.has_separator
         && let Some((_, other, ..)) = found.find(|it| it.0 == best && it.2.line == line)
     {
-        let [one, other] = [separator, other].map(char::from);
+        let one = char::from(separator);
+        let other = char::from(other);
         return Err(format!(
             "line {line}: the separator may be {one:?} or {other:?}; name it in a first line such as sep=;"
         ));
@@ -75,7 +77,8 @@ fn likelihood(
 ) -> Option<Likelihood> {
     let is_wanted = |name: &&str| wanted.iter().any(|it| it.eq_ignore_ascii_case(name.trim()));
     let count_wanted = |it: &Record<'_>| it.texts().filter(is_wanted).count();
-    let (wanted_names, names) = (count_wanted(record), record.filled());
+    let wanted_names = count_wanted(record);
+    let names = record.filled();
     let is_comment = |it: &Record<'_>| it.texts().next().is_some_and(|it| it.starts_with('#'));
     let is_set_apart = above.last().is_some_and(|it| it.line + 1 < record.line || is_comment(it));
     let is_widest = above.iter().all(|it| it.filled() < names);

@@ -68,7 +68,9 @@ pub(super) fn split(text: &str, separator: u8) -> impl Iterator<Item = Record<'_
     let mut reader = ReaderBuilder::new().delimiter(separator).build();
     let is_padding = move |it: char| matches!(it, ' ' | '\t') && it != char::from(separator);
     // `line` is the line on which `counted` begins.
-    let (mut rest, mut counted, mut line) = (text, text, 1);
+    let mut rest = text;
+    let mut counted = text;
+    let mut line = 1;
     let records = std::iter::from_fn(move || {
         rest = rest.trim_start_matches(|it: char| is_padding(it) || matches!(it, '\r' | '\n'));
         if rest.is_empty() {
@@ -77,7 +79,8 @@ pub(super) fn split(text: &str, separator: u8) -> impl Iterator<Item = Record<'_
         let passed = &counted[..counted.len() - rest.len()];
         line += passed.matches(['\r', '\n']).count() - passed.matches("\r\n").count();
         counted = rest;
-        let (mut record, mut has_ended) = (Record { line, ..Record::default() }, false);
+        let mut record = Record { line, ..Record::default() };
+        let mut has_ended = false;
         while !has_ended {
             let written;
             (written, rest, has_ended) =

@@ -8,7 +8,8 @@ use crate::args::Arguments;
 fn pod(flags: &[&str], spec: Value, base: Value) -> Value {
     let defaults = Arguments::parse_from([&["controller"], flags].concat()).settings.pools.pods;
     let setup = deployment::RunnerSetup { defaults, ..setup("1") };
-    let (pool, base) = (sight(spec, 0, &[], 0).pool, serde_json::from_value(base).unwrap());
+    let pool = sight(spec, 0, &[], 0).pool;
+    let base = serde_json::from_value(base).unwrap();
     deployment::build(&pool, base, &setup, 1).0["spec"]["template"]["spec"].take()
 }
 
@@ -111,7 +112,8 @@ fn shared_memory_is_half_of_the_limit_unless_the_template_has_its_own() {
             json!({ "image": "x", "resources": resources, "limits": limits }),
             Value::Null,
         );
-        let (mount, volume) = (&pod["containers"][0]["volumeMounts"][3], &pod["volumes"][3]);
+        let mount = &pod["containers"][0]["volumeMounts"][3];
+        let volume = &pod["volumes"][3];
         assert_eq!(mount, &json!({ "name": volume["name"], "mountPath": "/dev/shm" }));
         assert_eq!(
             [&volume["emptyDir"]["medium"], &volume["emptyDir"]["sizeLimit"]],

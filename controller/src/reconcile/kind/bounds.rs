@@ -57,7 +57,8 @@ fn a_job_has_the_bounds_of_the_agents() {
 
 #[test]
 fn games_have_the_bounds_of_the_agents() {
-    let (gauntlet, tournament) = (spec("Gauntlet"), spec("Tournament"));
+    let gauntlet = spec("Gauntlet");
+    let tournament = spec("Tournament");
     let elo = u64::from(limits::ELO_MILLI_MAX.unsigned_abs());
     let of_gauntlets = [
         ("baselines", "maxItems", CONTESTANTS - 1),

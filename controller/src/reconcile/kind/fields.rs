@@ -92,7 +92,8 @@ fn resources_and_http_have_the_same_fields_but_for_the_listed_ones() {
         let mut of_resource = leaves("spec", &spec(kind), &named);
         of_resource.retain(|_, schema| replacement(schema).is_none());
         let spelling = Spelling::upgrade(kind, &mut json!({}));
-        let (mut shared, mut missing) = (BTreeSet::new(), Vec::new());
+        let mut shared = BTreeSet::new();
+        let mut missing = Vec::new();
         for path in leaves("spec", &named[format!("{kind}Spec")], &named).into_keys() {
             match spelling.field(&path).filter(|it| of_resource.contains_key(it)) {
                 Some(field) => shared.extend([field]),

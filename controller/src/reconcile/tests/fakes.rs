@@ -213,7 +213,8 @@ impl Agents {
     /// Every run ends well.
     pub(super) fn finish(&self) {
         for run in self.known.lock().unwrap().runs.values_mut() {
-            let (run_id, kind) = (run.run_id.clone(), run.kind.clone());
+            let run_id = run.run_id.clone();
+            let kind = run.kind.clone();
             *run = RunStatus { run_id, kind, ..seen(Phase::Succeeded) };
         }
     }

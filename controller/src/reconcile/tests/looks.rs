@@ -29,7 +29,8 @@ fn job() -> Value {
 #[tokio::test]
 async fn of_two_installations_one_submits() {
     let server = Server::start().await;
-    let (ours, theirs) = (Agents::start("ours").await, Agents::start("theirs").await);
+    let ours = Agents::start("ours").await;
+    let theirs = Agents::start("theirs").await;
     let one = server.controller("a/ringrift", &ours, LostRuns::Hold);
     let other = server.controller("b/ringrift", &theirs, LostRuns::Hold);
     server.create("j", job());
@@ -49,7 +50,8 @@ async fn of_two_installations_one_submits() {
 
 #[tokio::test]
 async fn the_agents_keep_a_run_until_its_end_stands_in_the_status() {
-    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let server = Server::start().await;
+    let agents = Agents::start("ring").await;
     let context = server.controller("a/ringrift", &agents, LostRuns::Hold);
     server.create("j", job());
     submitted(&server, &context).await;
@@ -71,7 +73,8 @@ async fn a_lost_run_is_begun_again_only_when_that_was_asked_for() {
         (LostRuns::Fail, "another", 1, "RunLost"),
         (LostRuns::Restart, "another", 2, "ItemsRunning"),
     ] {
-        let (server, agents) = (Server::start().await, Agents::start("ring").await);
+        let server = Server::start().await;
+        let agents = Agents::start("ring").await;
         let context = server.controller("a/ringrift", &agents, lost_runs);
         server.create("j", job());
         submitted(&server, &context).await;
@@ -90,7 +93,8 @@ async fn a_lost_run_is_begun_again_only_when_that_was_asked_for() {
 
 #[tokio::test]
 async fn a_replica_that_was_paused_before_it_submitted_comes_too_late() {
-    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let server = Server::start().await;
+    let agents = Agents::start("ring").await;
     let paused = server.controller("a/ringrift", &agents, LostRuns::Hold);
     let leads = server.controller("a/ringrift", &agents, LostRuns::Hold);
     server.create("j", job());
@@ -108,7 +112,8 @@ async fn a_replica_that_was_paused_before_it_submitted_comes_too_late() {
 
 #[tokio::test]
 async fn a_run_whose_object_has_gone_is_disowned_at_the_second_comparison() {
-    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let server = Server::start().await;
+    let agents = Agents::start("ring").await;
     let context = server.controller("a/ringrift", &agents, LostRuns::Hold);
     server.create("j", job());
     submitted(&server, &context).await;
@@ -126,7 +131,8 @@ async fn a_run_whose_object_has_gone_is_disowned_at_the_second_comparison() {
 
 #[tokio::test]
 async fn an_object_that_cannot_be_read_is_written_once() {
-    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let server = Server::start().await;
+    let agents = Agents::start("ring").await;
     let context = server.controller("a/ringrift", &agents, LostRuns::Hold);
     server.create("j", json!({}));
     look_at(&server.read("j"), &context).await.unwrap();
@@ -138,7 +144,8 @@ async fn an_object_that_cannot_be_read_is_written_once() {
 
 #[tokio::test]
 async fn a_forecast_is_not_written_at_each_look_and_a_new_reason_is() {
-    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let server = Server::start().await;
+    let agents = Agents::start("ring").await;
     let context = server.controller("a/ringrift", &agents, LostRuns::Hold);
     server.create("j", job());
     submitted(&server, &context).await;
@@ -146,7 +153,8 @@ async fn a_forecast_is_not_written_at_each_look_and_a_new_reason_is() {
         for run in agents.known.lock().unwrap().runs.values_mut() {
             run.waits =
                 serde_json::from_value(json!([{ "reason": reason, "message": message }])).unwrap();
-            (run.running, run.message) = (0, message.to_owned());
+            run.running = 0;
+            run.message = message.to_owned();
         }
         look_at(&server.read("j"), &context).await.unwrap();
         server.read("j")["status"]["message"].clone()
@@ -158,7 +166,8 @@ async fn a_forecast_is_not_written_at_each_look_and_a_new_reason_is() {
 }
 
 async fn one_submitted() -> (Server, Agents, Arc<Runs>) {
-    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let server = Server::start().await;
+    let agents = Agents::start("ring").await;
     let runs = server.controller("a/ringrift", &agents, LostRuns::Hold);
     server.create("j", job());
     submitted(&server, &runs).await;
@@ -190,7 +199,8 @@ async fn during_an_outage_no_look_asks_the_agents_and_a_short_one_is_not_written
 
 #[tokio::test]
 async fn an_object_of_another_cluster_name_is_left_alone() {
-    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let server = Server::start().await;
+    let agents = Agents::start("ring").await;
     let runs = server.controller("a/ringrift", &agents, LostRuns::Hold);
     server.create("j", json!({ "clusterName": "west", "template": { "command": ["x"] } }));
     let before = server.read("j");
@@ -200,7 +210,8 @@ async fn an_object_of_another_cluster_name_is_left_alone() {
 
 #[tokio::test]
 async fn a_new_object_is_submitted_without_waiting_for_a_turn() {
-    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let server = Server::start().await;
+    let agents = Agents::start("ring").await;
     let runs = server.controller("a/ringrift", &agents, LostRuns::Hold);
     server.create("j", job());
     for _ in 0..3 {
@@ -223,7 +234,8 @@ async fn during_an_outage_a_deletion_does_not_ask_the_agents() {
 
 #[tokio::test]
 async fn the_event_of_an_end_gives_an_object_its_turn_at_once() {
-    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let server = Server::start().await;
+    let agents = Agents::start("ring").await;
     let context = server.controller("a/ringrift", &agents, LostRuns::Hold);
     server.create("j", job());
     submitted(&server, &context).await;
@@ -245,7 +257,8 @@ async fn the_event_of_an_end_gives_an_object_its_turn_at_once() {
 
 #[tokio::test]
 async fn large_engines_are_read_for_one_object_at_a_time_and_up_to_a_bound() {
-    let (server, agents) = (Server::start().await, Agents::start("ring").await);
+    let server = Server::start().await;
+    let agents = Agents::start("ring").await;
     let runs = server.controller("a/ringrift", &agents, LostRuns::Hold);
     // Returns whether other large submissions would wait.
     let read = async |engines: &[&str]| {

@@ -100,7 +100,8 @@ pub(crate) async fn create(
 ) -> Answer<AbTest> {
     let NewAbTest { name, queue, model_a, model_b, target_games, play, resources } = new;
     let id: RunId = convert::id("name", &format!("{PREFIX}{name}"))?;
-    let (contestants, pairs) = (vec![model_a, model_b], target_games.unwrap_or(100).div_ceil(2));
+    let contestants = vec![model_a, model_b];
+    let pairs = target_games.unwrap_or(100).div_ceil(2);
     let spec = convert::run::spec(
         "",
         &id,

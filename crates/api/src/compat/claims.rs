@@ -76,7 +76,8 @@ pub(crate) async fn by_get(
         let refusal = Failure::problem(Code::MethodNotAllowed, text);
         return Ok(([(header::ALLOW, "POST")], refusal).into_response());
     }
-    let (requests, claim) = (&app.requests, claim_of(query?.0)?);
+    let requests = &app.requests;
+    let claim = claim_of(query?.0)?;
     let items = requests.claim(SessionSlot::default(), claim, Duration::ZERO).await?;
     let Some((item, lease)) = items.first().and_then(|it| Some((it, it.state.lease()?))) else {
         return Ok(Json(json!({ "status": "no_work_available" })).into_response());
@@ -199,7 +200,8 @@ fn token_of(machine: &Machine, id: WorkId, result: &str) -> Result<Token, Failur
 }
 
 fn renewal(id: WorkId, lease: &Lease) -> Command {
-    let (node, claims) = (lease.node.clone(), vec![(id, lease.token)]);
+    let node = lease.node.clone();
+    let claims = vec![(id, lease.token)];
     Command::Heartbeat { node, claims, lease: limits::LEASE_MAX }
 }
 

@@ -60,10 +60,11 @@ pub(crate) async fn grant(State(requests): State<Arc<Requests>>) -> Answer<Leade
     let voter = voter(&requests).ok_or_else(|| {
         Failure::conflict(format!("{} is no voter; GET /status names the voters", requests.node_id))
     })?;
-    let (status, left) = (voter.status(), voter.lease_left().as_secs_f64());
+    let status = voter.status();
+    let left = voter.lease_left().as_secs_f64();
     let leader = status.leader.filter(|_| left > 0.0).map(|leader| leader.node_id.to_string());
-    let (now, left) =
-        (convert::unix_seconds(requests.clock.wall()), leader.as_ref().map_or(0.0, |_| left));
+    let now = convert::unix_seconds(requests.clock.wall());
+    let left = leader.as_ref().map_or(0.0, |_| left);
     Ok(Json(LeaderGrant {
         voter_id: requests.node_id.to_string(),
         granted: leader.is_some(),
@@ -129,8 +130,8 @@ pub(crate) async fn force_leader(
         return Err(Failure::conflict(text).at("leader_id"));
     }
     // The handover itself makes agents repeat this request at the new leader, and clients repeat one that failed.
-    let (incident, now) =
-        (Incident::LeaderForced { to: to.clone() }, requests.replica()?.next_moment());
+    let incident = Incident::LeaderForced { to: to.clone() };
+    let now = requests.replica()?.next_moment();
     if !requests.view(|machine| is_repeat(machine, &incident, now)).await? {
         record(&requests, incident).await?;
     }
@@ -152,6 +153,7 @@ async fn record(requests: &Requests, incident: Incident) -> Result<(), Failure> 
 }
 
 fn changed(requests: &Requests, status: &str, leader: Option<&NodeId>) -> LeaderChange {
-    let (node_id, leader_id) = (requests.node_id.to_string(), leader.map(NodeId::to_string));
+    let node_id = requests.node_id.to_string();
+    let leader_id = leader.map(NodeId::to_string);
     LeaderChange { status: status.to_owned(), node_id, leader_id }
 }

@@ -112,7 +112,8 @@ pub(super) async fn quick(mut order: LegacyOrder<'_>) -> Result<Response, Failur
     })??;
     // The legacy rate gives no credit for a draw.
     let rate = f64::from(result.wins) / f64::from(result.total_games.max(1));
-    (result.win_rate, result.passed) = (Some(rate), Some(rate >= 0.5));
+    result.win_rate = Some(rate);
+    result.passed = Some(rate >= 0.5);
     Ok(Json(result).into_response())
 }
 
@@ -133,7 +134,8 @@ pub(super) async fn execute(order: LegacyOrder<'_>) -> Result<Response, Failure>
     if !(1..=PAIRINGS_MAX).contains(&pairings.len()) {
         return Err(Failure::invalid("tasks", format!("must hold 1 to {PAIRINGS_MAX} pairings")));
     }
-    let (mut ids, mut specs) = (Vec::new(), Vec::new());
+    let mut ids = Vec::new();
+    let mut specs = Vec::new();
     for (names, games) in &pairings {
         let pairs = u32::try_from(games.len().div_ceil(2)).unwrap_or(u32::MAX);
         let spec = order.tournament("tasks", names, pairs)?;
@@ -149,7 +151,8 @@ pub(super) async fn execute(order: LegacyOrder<'_>) -> Result<Response, Failure>
     if !have_ended(&order, &ids).await? {
         return Ok(not_yet(&order));
     }
-    let (requests, mut results) = (&order.app.requests, BTreeMap::new());
+    let requests = &order.app.requests;
+    let mut results = BTreeMap::new();
     for (id, games) in ids.iter().zip(pairings.values()) {
         runs::submitted(requests, id, |_, run| {
             let numbered = games.iter().zip(0..);

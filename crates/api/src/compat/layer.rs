@@ -24,8 +24,10 @@ pub(crate) async fn translate(
     if request.method() != Method::POST {
         return progress::translate(&app, request, next).await;
     }
-    let (uri, programs) = (request.uri().clone(), app.port.legacy.as_deref());
-    let (path, call) = (uri.path(), Call::read(request, next).await?);
+    let uri = request.uri().clone();
+    let programs = app.port.legacy.as_deref();
+    let path = uri.path();
+    let call = Call::read(request, next).await?;
     if programs.is_none() && is_plain_work(path, &call.body) {
         return Ok(call.pass().await);
     }

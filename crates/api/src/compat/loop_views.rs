@@ -111,8 +111,8 @@ pub(crate) async fn analytics(
 ) -> Answer<GameAnalytics> {
     let period_hours = Some(hours.unwrap_or(24.0)).filter(|hours| *hours > 0.0);
     let period_hours = period_hours.ok_or_else(|| Failure::invalid("hours", "must be above 0"))?;
-    let (period, now) =
-        (convert::span("hours", period_hours * 3_600.0)?, requests.replica()?.next_moment());
+    let period = convert::span("hours", period_hours * 3_600.0)?;
+    let now = requests.replica()?.next_moment();
     let figures = |training: &Training| {
         let recent = training
             .generations
@@ -148,7 +148,8 @@ pub(crate) async fn trigger(
         convert::span("hours_since_last_training", query.hours_since_last_training * 3_600.0)?;
     let games = query.games_available;
     if app.port.legacy.is_some() && query.games_min.is_none() && query.hours_max.is_none() {
-        let (hours, hours_min) = (query.hours_since_last_training, query.when().hours_min);
+        let hours = query.hours_since_last_training;
+        let hours_min = query.when().hours_min;
         return Ok(Json(TriggerReply {
             should_train: games >= LEGACY_GAMES_MIN && hours >= hours_min,
             reason: format!("{games} of {LEGACY_GAMES_MIN} games, {hours} of {hours_min} hours"),

@@ -20,7 +20,8 @@ use crate::v1::status;
 )]
 pub(crate) async fn agent(State(app): State<AppState>) -> Response {
     let Json(mut status) = status::status(State(app.clone())).await;
-    let (mut own, mut peers) = (json!({}), json!({}));
+    let mut own = json!({});
+    let mut peers = json!({});
     for (id, peer) in std::mem::take(&mut status.peers) {
         let mut legacy = node(&app.requests, &status, &id, &peer);
         peers[&id] = json!(peer);

@@ -50,7 +50,8 @@ impl<'a> LegacyOrder<'a> {
         }
         let board = order.optional("board")?.unwrap_or_else(|| "square8".to_owned());
         order.default_to(json!({ "board_type": board, "num_players": 2 }));
-        let (board, players) = (order.text("board_type")?, order.count("num_players")?);
+        let board = order.text("board_type")?;
+        let players = order.count("num_players")?;
         order.default_to(json!({ "config_key": format!("{board}_{players}p") }));
         Ok(order)
     }

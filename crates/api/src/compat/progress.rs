@@ -30,7 +30,8 @@ pub(super) async fn translate(
     request: Request,
     next: Next,
 ) -> Result<Response, Failure> {
-    let (uri, requests) = (request.uri().clone(), &app.requests);
+    let uri = request.uri().clone();
+    let requests = &app.requests;
     let query = Query::<QueryWords>::try_from_uri(&uri).map(|it| it.0).unwrap_or_default();
     if uri.path().starts_with("/tournament/") && query.is_empty() {
         let all = tournament::all(requests, uri.path() == "/tournament/ssh_status").await?;

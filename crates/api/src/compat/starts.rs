@@ -63,7 +63,8 @@ pub(super) async fn abtest(mut order: LegacyOrder<'_>) -> Result<Value, Failure>
     let player = |field| order.player(field, &order.text(field)?);
     let players = [player("model_a")?, player("model_b")?];
     let spec = json!({ "contestants": players, "pairs": order.pairs("target_games")? });
-    let (name, id) = (order.text("name")?, order.stable_id("abtest")?);
+    let name = order.text("name")?;
+    let id = order.stable_id("abtest")?;
     order.submit(&id, "tournament", order.with_play(spec)?).await?;
     let message = format!("the cluster plays the games of {name}");
     Ok(json!({ "test_id": id, "status": "created", "message": message }))
@@ -74,7 +75,8 @@ pub(super) async fn cmaes(mut order: LegacyOrder<'_>) -> Result<Value, Failure> 
     order.default_to(json!({ "generations": 100, "population_size": 20, "games_per_eval": 50 }));
     let template = order.programs.optimization.as_ref();
     let mut spec = order.fill(template.ok_or_else(|| unmapped("body", "optimization"))?);
-    let (duels, pairs) = (order.pairs("population_size")?, order.pairs("games_per_eval")?);
+    let duels = order.pairs("population_size")?;
+    let pairs = order.pairs("games_per_eval")?;
     spec["method"] = "cmaes".into();
     spec["duels"] = duels.into();
     spec["pairs_per_duel"] = pairs.into();
@@ -85,7 +87,8 @@ pub(super) async fn cmaes(mut order: LegacyOrder<'_>) -> Result<Value, Failure> 
 pub(super) async fn improvement(mut order: LegacyOrder<'_>) -> Result<Value, Failure> {
     order.default_to(json!({ "max_iterations": 50, "games_per_iteration": 1_000 }));
     let template = order.programs.training.as_ref().ok_or_else(|| unmapped("body", "training"))?;
-    let (mut spec, games) = (order.fill(template), order.count("games_per_iteration")?);
+    let mut spec = order.fill(template);
+    let games = order.count("games_per_iteration")?;
     spec["generations"] = order.count("max_iterations")?.into();
     spec["generation"]["games"] = games.into();
     spec["generation"]["games_per_shard"] =

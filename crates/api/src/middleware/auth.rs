@@ -135,7 +135,8 @@ pub(crate) async fn demand(
     let route = routes::by_template(method.as_str(), path.as_str());
     let caller = named(&app, shown.clone())?;
     if !route.allows(&caller) {
-        let (name, role) = (&caller.name, convert::access::role(caller.role));
+        let name = &caller.name;
+        let role = convert::access::role(caller.role);
         let queue =
             caller.queue.map(|queue| format!(" in {}", in_words(&queue))).unwrap_or_default();
         let text = format!(
@@ -213,7 +214,8 @@ pub(crate) async fn authenticate(
     app: &AppState,
     parts: &Parts,
 ) -> Result<Option<Principal>, Failure> {
-    let (authenticator, connection) = (&app.port.authenticator, parts.extensions.get::<Caller>());
+    let authenticator = &app.port.authenticator;
+    let connection = parts.extensions.get::<Caller>();
     let caller = match connection.map_or(Certificate::None, |it| it.certificate) {
         Certificate::OfSecret => {
             let passed_on = parts.headers.get(CALLER_HEADER);

@@ -311,7 +311,8 @@ async fn pass_on(
     body: &Bytes,
 ) -> Result<Response, Lost> {
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-    let (method, headers) = (parts.method.clone(), onward_headers(app, parts));
+    let method = parts.method.clone();
+    let headers = onward_headers(app, parts);
     let reply = app.port.peers.forward(method, &address, path, headers, body.clone()).await?;
     Ok(pass_back(app, reply))
 }
@@ -388,7 +389,8 @@ pub(crate) async fn ask_node(
     }
     let reply = match member {
         Some(member) if member.link != Link::Relay => {
-            let (peers, parts) = (app.port.peers.any_node(), request.into_parts().0);
+            let peers = app.port.peers.any_node();
+            let parts = request.into_parts().0;
             let headers = onward_headers(app, &parts);
             match peers
                 .send(parts.method, &member.http_address, path, |it| it.headers(headers))

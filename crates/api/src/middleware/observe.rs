@@ -86,16 +86,16 @@ pub(crate) async fn request(State(app): State<AppState>, request: Request, next:
         }
     };
     app.requests.metrics.count_request(route, response.status().as_u16());
-    let (position, age) =
-        (app.requests.position(), app.requests.consensus.as_ref().map(Consensus::contact_age));
+    let position = app.requests.position();
+    let age = app.requests.consensus.as_ref().map(Consensus::contact_age);
     with_headers(&app, position, age, response)
 }
 
 /// Serves a request that reads. Its position is never later than what it shows, and its age never less.
 async fn read(app: &AppState, request: Request, next: Next) -> Response {
     // Anything read after this reflects at least as much.
-    let (before, age) =
-        (app.requests.position(), app.requests.consensus.as_ref().map(Consensus::contact_age));
+    let before = app.requests.position();
+    let age = app.requests.consensus.as_ref().map(Consensus::contact_age);
     let (response, seen) = seen::during(next.run(request)).await;
     with_headers(app, seen.unwrap_or(before), age, response)
 }

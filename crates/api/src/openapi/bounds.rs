@@ -42,7 +42,8 @@ fn find<'a>(place: &str, schemas: &'a mut Value, paths: &'a mut Value) -> Option
         return elements(operation, "parameters").find(|it| it["name"] == name)?.get_mut("schema");
     }
     let (name, field) = place.split_once('.')?;
-    let (schema, pointer) = (schemas.get_mut(name)?, format!("/properties/{field}"));
+    let schema = schemas.get_mut(name)?;
+    let pointer = format!("/properties/{field}");
     match schema.get("oneOf").is_some() {
         true => elements(schema, "oneOf").find_map(|variant| variant.pointer_mut(&pointer)),
         false => schema.pointer_mut(&pointer),

@@ -5,7 +5,8 @@ use serde_json::{Map, Value, json};
 use super::{elements, entries, reference, resolve};
 
 pub(super) fn simplify(schemas: &mut Value) {
-    let (derived, mut nested) = (schemas.clone(), Map::new());
+    let derived = schemas.clone();
+    let mut nested = Map::new();
     for (name, schema) in entries(schemas) {
         for variant in elements(schema, "oneOf") {
             merge_parts(variant, &derived);
@@ -30,7 +31,8 @@ fn merge_parts(variant: &mut Value, schemas: &Value) {
     else {
         return;
     };
-    let (mut properties, mut required) = (Map::new(), Vec::new());
+    let mut properties = Map::new();
+    let mut required = Vec::new();
     for part in parts.iter().map(|part| resolve(part, schemas)) {
         properties.extend(part["properties"].as_object().cloned().unwrap_or_default());
         required.extend(part["required"].as_array().cloned().unwrap_or_default());

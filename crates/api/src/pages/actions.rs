@@ -43,7 +43,8 @@ pub(crate) async fn from_own_page(
     request: Request,
     next: Next,
 ) -> Result<Response, Failure> {
-    let ((action, name), headers) = (read(&path)?, request.headers());
+    let (action, name) = read(&path)?;
+    let headers = request.headers();
     // `check_host` has refused another origin, unless the request has a token. An agent that passes it on has checked both.
     let is_own = headers.contains_key(header::ORIGIN)
         && headers.get("sec-fetch-site").is_none_or(|it| it == "same-origin");

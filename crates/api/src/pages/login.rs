@@ -84,8 +84,8 @@ impl Reader {
     }
 
     fn is_in_force(&self, app: &AppState) -> bool {
-        let (authenticator, pin) =
-            (&app.port.authenticator, self.2.as_deref().and_then(Pin::parse));
+        let authenticator = &app.port.authenticator;
+        let pin = self.2.as_deref().and_then(Pin::parse);
         authenticator.lets_in(None)
             || pin.is_some_and(|pin| authenticator.trust().pins().contains(&pin))
     }
@@ -101,9 +101,8 @@ impl Reader {
             }
             (_, None) => true,
             (_, Some(replica)) => {
-                let (now, is_own) = (replica.next_moment(), |token: &Digest| {
-                    digest.is_none_or(|own| own == *token)
-                });
+                let now = replica.next_moment();
+                let is_own = |token: &Digest| digest.is_none_or(|own| own == *token);
                 replica.read(|machine| {
                     machine
                         .access()
@@ -160,7 +159,8 @@ pub(crate) async fn enter(
 
 async fn let_in(app: AppState, connection: &Caller, request: Request) -> Result<Response, Failure> {
     let FormBody(Filled { secret, next }) = FormBody::from_request(request, &()).await?;
-    let (secret, mut shown) = (secret.trim(), Request::new(()).into_parts().0);
+    let secret = secret.trim();
+    let mut shown = Request::new(()).into_parts().0;
     shown.headers.extend(
         HeaderValue::from_str(secret)
             .map(|value| (header::HeaderName::from_static(TOKEN_HEADER), value)),

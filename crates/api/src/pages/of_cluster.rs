@@ -33,7 +33,8 @@ async fn work(app: &AppState) -> Option<WorkStats> {
 }
 
 async fn overview_with(app: &AppState, insight: Insight<'_>, made: Made) -> Page {
-    let (status, work) = (status::status(State(app.clone())).await.0, work(app).await);
+    let status = status::status(State(app.clone())).await.0;
+    let work = work(app).await;
     overview::page(&Overview { status: &status, work: work.as_ref(), insight }, made)
 }
 
@@ -91,8 +92,8 @@ pub(crate) async fn events(
     Extension(made): Extension<Made>,
     Query(EventsChoice { show, before }): Query<EventsChoice>,
 ) -> Shown {
-    let (only_trouble, now) =
-        (show.as_deref() == Some("trouble"), requests.replica()?.next_moment());
+    let only_trouble = show.as_deref() == Some("trouble");
+    let now = requests.replica()?.next_moment();
     let (list, receivers) = requests.view_own(|machine| {
         let is_wanted = |event: &Event| !only_trouble || event.severity() > Severity::Info;
         let list = newest(machine, before.unwrap_or(u64::MAX), events::EVENTS_SHOWN, is_wanted);

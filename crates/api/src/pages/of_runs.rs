@@ -56,7 +56,8 @@ pub(crate) async fn list(
     Extension(made): Extension<Made>,
     Query(choice): Query<RunsChoice>,
 ) -> Shown {
-    let (search, requests) = (choice.q.as_deref().unwrap_or_default().trim(), &app.requests);
+    let search = choice.q.as_deref().unwrap_or_default().trim();
+    let requests = &app.requests;
     if let Ok(view) = item_view(&app, search, None).await {
         return shown(item::page(&view, made));
     }
@@ -193,7 +194,8 @@ fn find(
     name: &str,
 ) -> Result<(Option<Task>, Option<WorkItem>), Failure> {
     let item = |id: WorkId| {
-        let (item, claimers) = (machine.find(id)?, requests.claimers(machine));
+        let item = machine.find(id)?;
+        let claimers = requests.claimers(machine);
         Some(WorkItem {
             why: convert::reasons(&requests.explainer(machine, &claimers).why(id)),
             ..convert::work_item(machine, &item)
@@ -239,22 +241,19 @@ pub(crate) async fn pair(
     Path((id, matchup, index)): Path<(String, usize, u32)>,
     Query(choice): Query<RunsChoice>,
 ) -> Shown {
-    let (id, requests): (RunId, _) = (convert::id("run_id", &id)?, &app.requests);
+    let id: RunId = convert::id("run_id", &id)?;
+    let requests = &app.requests;
     let (run, pair) = requests.view_own(|machine| {
         let pair =
             machine.run(&id).and_then(|run| run.ledger.pairs.get(matchup)?.get(&index).cloned());
         (runs::status(requests, machine, &id), pair)
     })?;
-    let (run, pair) = (
-        run?,
-        pair.ok_or_else(|| {
-            Failure::problem(Code::NotFound, format!("{id} has no result of that pair"))
-        })?,
-    );
-    let (item, number) = (
-        Named { id: pair.work_id, node: Some(pair.node.clone()), attempts: None, end: None },
-        choice.game.unwrap_or(0).min(1),
-    );
+    let run = run?;
+    let pair = pair.ok_or_else(|| {
+        Failure::problem(Code::NotFound, format!("{id} has no result of that pair"))
+    })?;
+    let item = Named { id: pair.work_id, node: Some(pair.node.clone()), attempts: None, end: None };
+    let number = choice.game.unwrap_or(0).min(1);
     let kept = requests.view_own(|machine| {
         Some((index, machine.run(&id)?.ledger.games.report(matchup.try_into().ok()?, index)?))
     })?;

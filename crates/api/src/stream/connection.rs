@@ -96,7 +96,8 @@ impl Connection {
         let (mut reader, mut writer) = tokio::io::split(io);
         let mut patrol = tokio::time::interval(PATROL);
         patrol.tick().await;
-        let (mut silent, mut stuck) = (0_u32, false);
+        let mut silent = 0_u32;
+        let mut stuck = false;
         if let Err(refused) = self.take_in() {
             return self.farewell(&mut writer, refused).await;
         }

@@ -139,7 +139,8 @@ pub(super) fn claim(claim: WorkClaim) -> Result<command::Claim, Refused> {
     if !usize::try_from(max_items).is_ok_and(|items| (1..=most).contains(&items)) {
         return Err(invalid("max_items", &format!("must be 1 to {most}, not {max_items}")));
     }
-    let (least, longest) = (limits::LEASE_MIN, limits::LEASE_MAX);
+    let least = limits::LEASE_MIN;
+    let longest = limits::LEASE_MAX;
     let lease = Span(lease_ms);
     if !(least..=longest).contains(&lease) {
         return Err(invalid("lease_ms", &format!("must be {} to {}", least.0, longest.0)));

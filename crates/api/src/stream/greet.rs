@@ -56,7 +56,8 @@ async fn hear<S: AsyncRead + Unpin>(
         match frame::split(inbox, HELLO_BYTES_MAX) {
             Ok(None) => {}
             Ok(Some((message, rest))) => {
-                let (hello, behind) = (frame::decode("a greeting", message), rest.len());
+                let hello = frame::decode("a greeting", message);
+                let behind = rest.len();
                 inbox.advance(inbox.len().saturating_sub(behind));
                 let hello = hello.map_err(|error| malformed(&error.to_string()));
                 return Ok(hello.and_then(examine));

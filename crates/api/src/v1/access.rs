@@ -192,7 +192,8 @@ pub(crate) async fn admit(
     State(app): State<AppState>,
     JsonBody(CertificateRequest { node_id, public_key }): JsonBody<CertificateRequest>,
 ) -> Answer<IssuedCertificate> {
-    let (node, key): (NodeId, _) = (convert::id("node_id", &node_id)?, key_of(&public_key)?);
+    let node: NodeId = convert::id("node_id", &node_id)?;
+    let key = key_of(&public_key)?;
     let token = caller::current()
         .ok_or_else(|| Failure::problem(Code::Forbidden, "this needs a join token"))?;
     let status = app.requests.replica()?.status();
@@ -248,7 +249,8 @@ fn certify(app: &AppState, key: &NodePublicKey) -> Answer<IssuedCertificate> {
         .trust()
         .certify_node(key, std::time::Duration::from_millis(expires.0));
     let (certificate, pin) = signed.map_err(|error| Failure::internal(error.to_string()))?;
-    let (certificate, authority) = (hex::encode(certificate), pin.to_string());
+    let certificate = hex::encode(certificate);
+    let authority = pin.to_string();
     Ok(Json(IssuedCertificate {
         certificate,
         authority,

@@ -38,7 +38,8 @@ pub(crate) async fn take(
         let text = "this agent takes no part in Raft and has no copy; ask a voter or a learner";
         Failure::conflict(text)
     })?;
-    let (blobs, now) = (blobs.unwrap_or(BlobChoice::None), requests.clock.wall());
+    let blobs = blobs.unwrap_or(BlobChoice::None);
+    let now = requests.clock.wall();
     let (head, content) = backup::take(replica, &port.data, blobs, now).await.map_err(not_taken)?;
     let position = format!("{}.{}", head.term, head.index);
     let mut response = Body::from_stream(content).into_response();

@@ -84,7 +84,8 @@ pub(crate) async fn heartbeat(
         claims: held.clone(),
         lease: convert::span("lease_seconds", lease_seconds)?,
     };
-    let (replica, mut commands) = (requests.replica()?, vec![command]);
+    let replica = requests.replica()?;
+    let mut commands = vec![command];
     if started > 0 {
         replica.read(|machine| {
             for &(work_id, token) in held.iter().take(started.min(limits::BATCH_ITEMS_MAX - 1)) {

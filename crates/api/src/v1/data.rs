@@ -76,7 +76,8 @@ pub(crate) async fn upload(
     if expect.as_ref().is_some_and(|it| !it.starts_with("sha256:") && !it.starts_with("blake3:")) {
         return Err(Failure::invalid("expect", "must begin with sha256: or blake3:"));
     }
-    let (leader, queue) = (&app.port.own_client, own_queue());
+    let leader = &app.port.own_client;
+    let queue = own_queue();
     let mut content = StreamReader::new(body.into_data_stream().map_err(io::Error::other));
     let mut source = Source::Upload(expect.as_deref());
     if let Some(queue) = &queue {
@@ -118,7 +119,9 @@ pub(crate) async fn missing(
             format!("may name {} blobs", limits::BATCH_ITEMS_MAX),
         ));
     }
-    let (requests, queue, alive) = (&app.requests, own_queue(), app.port.data.alive());
+    let requests = &app.requests;
+    let queue = own_queue();
+    let alive = app.port.data.alive();
     let scope = blob_scope(requests);
     // A queue must send a blob that only others have, or knowing a digest would be enough to read it.
     let is_there = |catalog: &Catalog, id: &BlobId| {
@@ -258,7 +261,8 @@ pub(crate) async fn name(
     Path(text): Path<String>,
     JsonBody(BlobName { name }): JsonBody<BlobName>,
 ) -> Answer<BlobStatus> {
-    let (blob, name) = (digest(&text)?, name.as_deref().map(checked_name).transpose()?);
+    let blob = digest(&text)?;
+    let name = name.as_deref().map(checked_name).transpose()?;
     let change = match own_queue() {
         Some(queue) => DataChange::NameInQueue { queue, blob, name },
         None => DataChange::Name { blob, name },

@@ -200,7 +200,8 @@ pub(crate) async fn rows(
     UrlQuery(query): UrlQuery<EloQuery>,
 ) -> Answer<EloRows> {
     let _may_be_older = requests.replica()?.barrier().await;
-    let (limit, (name, pool)) = (lines(query.limit)?, find(&requests, query.pool.as_deref())?);
+    let limit = lines(query.limit)?;
+    let (name, pool) = find(&requests, query.pool.as_deref())?;
     let rows = pool.results().skip(query.offset).take(limit);
     let rows =
         rows.map(|(players, counted)| EloRow::new(players.map(|at| name_of(&pool, at)), counted));

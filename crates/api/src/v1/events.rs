@@ -43,7 +43,8 @@ pub(crate) async fn list(
     headers: HeaderMap,
     UrlQuery(query): UrlQuery<EventsQuery>,
 ) -> Result<Response, Failure> {
-    let (after, page) = (query.after, page(&requests, query).await?);
+    let after = query.after;
+    let page = page(&requests, query).await?;
     if !headers
         .get(header::ACCEPT)
         .is_some_and(|it| it.as_bytes().starts_with(b"application/cloudevents"))
@@ -74,7 +75,8 @@ pub(crate) async fn follow(
     let last = headers
         .get("last-event-id")
         .map(|id| convert::id("Last-Event-ID", id.to_str().unwrap_or_default()));
-    let (after, stopping) = (last.transpose()?.unwrap_or(after), app.requests.stopping.clone());
+    let after = last.transpose()?.unwrap_or(after);
+    let stopping = app.requests.stopping.clone();
     let pages = stream::unfold((app, after, kinds), move |(app, after, kinds)| async move {
         let page: Events = if app.requests.consensus.is_some() {
             let query = EventsQuery {
@@ -85,10 +87,8 @@ pub(crate) async fn follow(
             };
             page(&app.requests, query).await.ok()?
         } else {
-            let (only, _place) = (
-                kinds.iter().map(|it| format!("&kinds={it}")).collect::<String>(),
-                app.requests.place_to_wait().ok()?,
-            );
+            let only = kinds.iter().map(|it| format!("&kinds={it}")).collect::<String>();
+            let _place = app.requests.place_to_wait().ok()?;
             app.port
                 .own_client
                 .get(&format!("/events?after={after}&wait_seconds={SILENCE_SECONDS}{only}"))

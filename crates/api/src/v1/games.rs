@@ -57,7 +57,9 @@ fn select(run: &Run, query: GamesQuery) -> Result<(GamesPage, Vec<(u32, KeptRepo
         let problem = format!("is {matchup}, but {} has {} match-ups", run.id, run.spec.matchups());
         Failure::invalid("matchup", problem)
     })?;
-    let (mut pairs, mut kept, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut pairs = Vec::new();
+    let mut kept = Vec::new();
+    let mut bytes = 0;
     for (index, pair) in accepted.starting_at(from).filter(|(_, it)| !faulty || it.has_fault()) {
         if pairs.len() == most || bytes >= PAGED_RESULT_BYTES_MAX {
             return Ok((GamesPage { pairs, next: Some(index) }, kept));
@@ -66,7 +68,8 @@ fn select(run: &Run, query: GamesQuery) -> Result<(GamesPage, Vec<(u32, KeptRepo
             bytes += report.bytes();
             kept.push((index, report));
         }
-        let (work_id, node) = (pair.work_id.to_string(), pair.node.to_string());
+        let work_id = pair.work_id.to_string();
+        let node = pair.node.to_string();
         pairs.push(PairGames { index, work_id, node, report: None });
     }
     Ok((GamesPage { pairs, next: None }, kept))

@@ -54,8 +54,8 @@ async fn opened(app: &AppState, request: Request) -> Result<Vec<u8>, Failure> {
     responses((status = 200, body = KnownStates), (status = "default", body = Problem))
 )]
 pub(crate) async fn known(State(app): State<AppState>) -> Json<KnownStates> {
-    let (sender, mut known_states) =
-        (app.requests.node_id.to_string(), app.port.facts.known().await);
+    let sender = app.requests.node_id.to_string();
+    let mut known_states = app.port.facts.known().await;
     Json(KnownStates { sender_state: known_states.remove(&sender), sender, known_states })
 }
 

@@ -26,7 +26,8 @@ use crate::middleware::reply::Answer;
 )]
 pub(crate) async fn own(State(app): State<AppState>) -> Json<AgentModes> {
     let requests = &app.requests;
-    let (state, running) = (requests.mode(), requests.gossip.profile().mode);
+    let state = requests.mode();
+    let running = requests.gossip.profile().mode;
     let protocol = requests.consensus.as_ref().map(|consensus| consensus.protocol());
     let wanted = state.protocol();
     let has_switched = protocol
@@ -85,7 +86,8 @@ pub(crate) fn running(requests: &Requests) -> ModeState {
 
 /// The living agents whose facts say that their settings ask for other modes.
 pub(crate) async fn differing(app: &AppState) -> Vec<String> {
-    let (modes, facts) = (convert::modes(app.requests.mode().modes), app.port.facts.known().await);
+    let modes = convert::modes(app.requests.mode().modes);
+    let facts = app.port.facts.known().await;
     let members = app.requests.gossip.members().into_iter();
     let alive =
         members.filter(|it| it.state != MemberState::Failed).map(|it| it.node_id.to_string());

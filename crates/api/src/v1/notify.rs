@@ -31,7 +31,8 @@ fn severity(field: &str, word: Option<&str>) -> Result<Severity, Failure> {
 pub(crate) async fn receivers(
     State(AppState { requests, port }): State<AppState>,
 ) -> Answer<Receivers> {
-    let (now, wall) = (requests.replica()?.next_moment(), requests.clock.wall());
+    let now = requests.replica()?.next_moment();
+    let wall = requests.clock.wall();
     Ok(Json(requests.view_own(|machine| port.notifier.status(machine, now, wall))?))
 }
 
@@ -99,7 +100,8 @@ pub(crate) async fn test(
     State(AppState { requests, port }): State<AppState>,
     UrlQuery(WebhookTestQuery { receiver: only, level, message }): UrlQuery<WebhookTestQuery>,
 ) -> Answer<WebhookTest> {
-    let (severity, notifier) = (severity("level", level.as_deref())?, &port.notifier);
+    let severity = severity("level", level.as_deref())?;
+    let notifier = &port.notifier;
     let chosen = Vec::from_iter(
         notifier
             .receivers
@@ -107,8 +109,8 @@ pub(crate) async fn test(
             .filter(|it| only.as_ref().is_none_or(|only| it.name.as_str() == only)),
     );
     if chosen.is_empty() {
-        let (leader, name) =
-            (&requests.node_id, only.map(|name| format!(" {name}")).unwrap_or_default());
+        let leader = &requests.node_id;
+        let name = only.map(|name| format!(" {name}")).unwrap_or_default();
         let text = format!(
             "the leader {leader} has no notification target{name}; start each voter and learner with one, such as RINGRIFT_SLACK_WEBHOOK_URL"
         );

@@ -53,8 +53,8 @@ pub(crate) fn status(requests: &Requests, id: &RunId) -> Result<OptimizationStat
         Ok::<_, Failure>((why, run, it))
     });
     let (why, run, it) = seen??;
-    let (summary, parameters) =
-        (convert::optimization::summary(&it), convert::optimization::parameters(&it));
+    let summary = convert::optimization::summary(&it);
+    let parameters = convert::optimization::parameters(&it);
     Ok(OptimizationStatus { summary, why, run, forfeits: it.search.forfeits, parameters })
 }
 

@@ -60,7 +60,8 @@ pub(crate) async fn describe(
     Path(digest): Path<String>,
     JsonBody(source): JsonBody<SnapshotSource>,
 ) -> Answer<SnapshotSource> {
-    let (snapshot, queue) = (convert::id("digest", &digest)?, own_queue());
+    let snapshot = convert::id("digest", &digest)?;
+    let queue = own_queue();
     commit(
         &requests,
         ProvenanceChange::Describe { snapshot, queue, source: source.clone().into() },
@@ -88,7 +89,8 @@ pub(crate) async fn report(
             AttemptReport::FailedOutputs(FailedOutputs { matching, named })
         }
     });
-    let (id, node) = (convert::id("work_id", &work_id)?, convert::id("node_id", &node_id)?);
+    let id = convert::id("work_id", &work_id)?;
+    let node = convert::id("node_id", &node_id)?;
     commit(&requests, ProvenanceChange::Report { work_id: id, node, report }).await?;
     Ok(Json(Changed { status: Change::Kept, work_id, retry_at: None }))
 }

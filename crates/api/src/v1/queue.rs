@@ -216,7 +216,8 @@ pub(crate) async fn array(
         let request = machine.array_request(id)?;
         let ArrayStatus { count, unclaimed, outstanding, ended } = machine.array(id)?;
         let ArrayEnds { completed, dead: failed, cancelled } = ended;
-        let (work_type, queue) = (request.work_type.to_string(), request.queue.to_string());
+        let work_type = request.work_type.to_string();
+        let queue = request.queue.to_string();
         let array_id = array_id.clone();
         Some(ArrayProgress {
             array_id,

@@ -39,7 +39,8 @@ fn names(members: &[Member]) -> Vec<String> {
 )]
 pub(crate) async fn status(State(requests): State<Arc<Requests>>) -> Answer<RaftStatus> {
     let replica = requests.replica()?;
-    let (status, outlook) = (replica.status(), replica.outlook());
+    let status = replica.status();
+    let outlook = replica.outlook();
     let readiness = readiness(replica, &status);
     let mode = super::modes::running(&requests).modes.consensus;
     let health = match (status.initialized, &status.stopped, readiness.is_ready) {

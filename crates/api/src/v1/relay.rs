@@ -38,7 +38,8 @@ pub(crate) async fn open(
 ) -> Result<Response, Failure> {
     let node: NodeId = convert::id("node_id", &node_id)?;
     let (upgrade, response) = upgrade_to(UPGRADE, &mut request)?;
-    let (relay, stopping) = (Arc::clone(&app.port.relay), app.requests.stopping.clone());
+    let relay = Arc::clone(&app.port.relay);
+    let stopping = app.requests.stopping.clone();
     if relay.is_full() {
         let text =
             format!("this agent holds the streams of {RELAYED_MAX} agents behind NAT already");

@@ -68,7 +68,8 @@ fn question(spec: &RunSpec, matchup: u16) -> Option<Question> {
 impl RunView {
     /// From this agent's copy.
     pub(crate) async fn of(app: &AppState, id: &str, wanted: Selection) -> Result<Self, Failure> {
-        let (id, requests): (RunId, _) = (convert::id("run_id", id)?, &app.requests);
+        let id: RunId = convert::id("run_id", id)?;
+        let requests = &app.requests;
         let Selection { matchup, sort, error, page, is_live } = wanted;
         let (status, run, job) = requests.view_own(|machine| {
             let status = runs::status(requests, machine, &id)?;
@@ -100,7 +101,8 @@ impl RunView {
         let matchup = matchup.unwrap_or_else(|| gauntlet::deciding(&status));
         let unknown =
             || Failure::invalid("matchup", format!("must be below {}", status.matchups.len()));
-        let (question, lineup) = (question(&run.spec, matchup), Lineup::of(&run.spec));
+        let question = question(&run.spec, matchup);
+        let lineup = Lineup::of(&run.spec);
         let drawn = requests.compute(move || {
             Course::of(&run, matchup)
                 .map(|it| convert::course::matchup_path(matchup, it))
@@ -159,7 +161,8 @@ pub(crate) fn unwritten(error: impl std::fmt::Display) -> Failure {
 }
 
 fn last_pairs(run: &Run, path: &MatchupPath) -> Vec<LedgerPair> {
-    let (matchup, used) = (usize::from(path.matchup), path.points.last().map_or(0, |it| it.pairs));
+    let matchup = usize::from(path.matchup);
+    let used = path.points.last().map_or(0, |it| it.pairs);
     let pair = |index| {
         Some(convert::run::ledger_pair(matchup, index, run.ledger.pairs.get(matchup)?.get(&index)?))
     };

@@ -45,7 +45,8 @@ pub(crate) async fn status(State(app): State<AppState>) -> Json<Status> {
     };
     let voters_alive = count(picture.voters.iter().filter(is_alive).count());
     let quorum = count(picture.voters.len() / 2 + 1);
-    let (profile, health) = (app.requests.gossip.profile(), app.requests.gossip.health());
+    let profile = app.requests.gossip.profile();
+    let health = app.requests.gossip.health();
     let mode = modes::running(&app.requests);
     Json(Status {
         node_id: app.requests.node_id.to_string(),

@@ -71,7 +71,8 @@ impl JobBlobs {
         if let Some(file) = self.rows.get(&blob) {
             return Ok(file.bytes_of(position));
         }
-        let (path, cache) = (app.port.data.fetch(blob).await?, app.port.row_files.clone());
+        let path = app.port.data.fetch(blob).await?;
+        let cache = app.port.row_files.clone();
         let file = blocking(move || Ok(cache.open(path).map_err(DataError::from)?)).await?;
         Ok(self.rows.entry(blob).or_insert(file).bytes_of(position))
     }
@@ -98,10 +99,8 @@ impl JobBlobs {
         let Some((blob, position)) = self.locate(index) else {
             return Ok(self.parameters.row(index).map(owned).collect());
         };
-        let (row, names) = (
-            self.rows.get(&blob).ok_or(DataError::Lost(blob))?.row(position)?,
-            &self.parameters.names,
-        );
+        let row = self.rows.get(&blob).ok_or(DataError::Lost(blob))?.row(position)?;
+        let names = &self.parameters.names;
         Ok(if row.len() == names.len() {
             row
         } else {
@@ -111,7 +110,8 @@ impl JobBlobs {
 
     /// A result with its parameters. One whose blob was not fetched only names it. It blocks.
     pub(crate) fn read_result(&self, index: u32, record: &str) -> Result<TaskResult, DataError> {
-        let (mut printed, mut blob): (ExactJson, _) = (record.parse().unwrap_or_default(), None);
+        let mut printed: ExactJson = record.parse().unwrap_or_default();
+        let mut blob = None;
         if let Some(stored) = StoredResult::in_record(record)
             && let mut beside = printed.fields()
             && beside.remove(StoredResult::FIELD).is_some()

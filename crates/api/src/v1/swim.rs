@@ -42,7 +42,8 @@ pub(crate) async fn peers(app: &AppState, members: &[Member]) -> BTreeMap<String
 }
 
 pub(crate) fn http_section(app: &AppState) -> HttpSection {
-    let (profile, health) = (app.requests.gossip.profile(), app.requests.gossip.health());
+    let profile = app.requests.gossip.profile();
+    let health = app.requests.gossip.health();
     let circuits = app.port.peers.circuits().into_iter();
     HttpSection {
         sends_heartbeats: health.sends_heartbeats,
@@ -85,10 +86,12 @@ pub(crate) fn summary(members: &[Member]) -> SwimSummary {
     responses((status = 200, body = SwimStatus))
 )]
 pub(crate) async fn status(State(requests): State<Arc<Requests>>) -> Json<SwimStatus> {
-    let (profile, health) = (requests.gossip.profile(), requests.gossip.health());
+    let profile = requests.gossip.profile();
+    let health = requests.gossip.health();
     let SwimFigures { doubt, probes, probes_repeated, probes_failed, refutations } =
         health.swim.unwrap_or_default();
-    let (recoveries, problem) = (health.recoveries, requests.gossip.swim_problem());
+    let recoveries = health.recoveries;
+    let problem = requests.gossip.swim_problem();
     Json(SwimStatus {
         node_id: requests.node_id.to_string(),
         swim_enabled: profile.has_swim(),

@@ -90,7 +90,8 @@ async fn open_all(
         return Err(invalid(format!("it has {bytes} of at most {TABLE_BYTES_MAX} bytes")));
     }
     let open = |blob: BlobId| async move {
-        let (path, cache) = (app.port.data.fetch(blob).await?, app.port.row_files.clone());
+        let path = app.port.data.fetch(blob).await?;
+        let cache = app.port.row_files.clone();
         blocking(move || {
             let file = cache.open(path).map_err(|error| unreadable(blob, error))?;
             file.shape().map_err(|error| unreadable(blob, error))?;
@@ -99,7 +100,8 @@ async fn open_all(
         .await
     };
     let mut opened = futures::stream::iter(blobs).map(open).buffered(CHECKS_AT_ONCE_MAX);
-    let (mut files, mut rows) = (Vec::new(), 0);
+    let mut files = Vec::new();
+    let mut rows = 0;
     while let Some((blob, file)) = opened.try_next().await? {
         rows += file.count();
         if rows > RUN_ITEMS_MAX {
@@ -111,7 +113,8 @@ async fn open_all(
 }
 
 fn checked(job: wire::JobSpec, files: &[(BlobId, Arc<RowFile>)]) -> Result<RunSpec, Failure> {
-    let (mut shape, mut stored) = (TableShape::default(), StoredRows::default());
+    let mut shape = TableShape::default();
+    let mut stored = StoredRows::default();
     for (blob, file) in files {
         let own = file.shape().map_err(|error| unreadable(*blob, error))?;
         own.widths

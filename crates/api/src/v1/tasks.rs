@@ -38,7 +38,8 @@ pub(crate) async fn list(
     Path(run_id): Path<String>,
     UrlQuery(TasksQuery { status, offset, limit, parameters: shown }): UrlQuery<TasksQuery>,
 ) -> Answer<TaskPage> {
-    let (id, requests): (RunId, _) = (convert::id("run_id", &run_id)?, &app.requests);
+    let id: RunId = convert::id("run_id", &run_id)?;
+    let requests = &app.requests;
     let wanted = status.as_ref().map(convert::task::state).transpose()?;
     let bounds = bounds(offset, limit)?;
     let read = |machine: &Machine| {
@@ -129,7 +130,8 @@ pub(crate) async fn results(
     });
     let (mut records, next, table) = read.await??;
     let table = if shown == Some(false) { Parameters::default() } else { table };
-    let (parameters, mut blobs) = (table.names.clone(), JobBlobs::new(table));
+    let parameters = table.names.clone();
+    let mut blobs = JobBlobs::new(table);
     let sizes = records
         .iter()
         .map(|(index, record)| (*index, stored::paged(record).map_or(0, |it| it.bytes)))
@@ -322,7 +324,8 @@ pub(crate) fn no_tasks(machine: &Machine, id: &RunId) -> Failure {
 fn no_such_task(machine: &Machine, id: &RunId, text: &str) -> Failure {
     match machine.run(id).map(|run| &run.spec) {
         Some(RunSpec::Job(spec)) => {
-            let (count, last) = (spec.completions, spec.completions.saturating_sub(1));
+            let count = spec.completions;
+            let last = spec.completions.saturating_sub(1);
             let text =
                 format!("{text} names no task: {id} has {count}, from {id}/0 to {id}/{last}");
             Failure::problem(Code::InvalidValue, text).at("work_id")

@@ -250,11 +250,9 @@ pub(crate) async fn play_match(
     JsonBody(asked): JsonBody<TrainingMatch>,
 ) -> Answer<Submitted> {
     let TrainingMatch { run_id, model, other, other_model, pairs } = asked;
-    let (run, id, other) = (
-        convert::id("run_id", &run_id)?,
-        convert::id("training_id", &id)?,
-        convert::id("other", &other)?,
-    );
+    let run = convert::id("run_id", &run_id)?;
+    let id = convert::id("training_id", &id)?;
+    let other = convert::id("other", &other)?;
     let (own, other) = requests
         .view(|machine| Ok::<_, Failure>((find(machine, &id)?, find(machine, &other)?)))
         .await??;

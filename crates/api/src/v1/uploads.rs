@@ -36,7 +36,8 @@ pub(super) async fn visible(
 ) -> Answer<BlobStatus> {
     let catalog = app.requests.view(|machine| Arc::clone(machine.catalog())).await?;
     let mut status = blob_status(&catalog, id, queue.as_ref()).ok_or(DataError::Unknown(id))?;
-    let (all, alive) = (catalog.with_parts([id]), app.port.data.alive());
+    let all = catalog.with_parts([id]);
+    let alive = app.port.data.alive();
     let lasting = &lasting_nodes(app.requests.replica()?) & &alive;
     status.copies = all.iter().map(|id| catalog.copies(id, &alive)).min();
     status.safe = Some(all.iter().all(|id| catalog.is_safe(id, &lasting)));
@@ -115,8 +116,8 @@ pub(crate) async fn charge(
     Path((queue, digest)): Path<(String, String)>,
     JsonBody(BlobName { name }): JsonBody<BlobName>,
 ) -> Answer<BlobStatus> {
-    let (queue, blob): (QueueName, BlobId) =
-        (convert::id("queue", &queue)?, convert::id("digest", &digest)?);
+    let queue: QueueName = convert::id("queue", &queue)?;
+    let blob: BlobId = convert::id("digest", &digest)?;
     app.requests
         .commit(Command::ChangeData(DataChange::Charge { queue: queue.clone(), blob }))
         .await?;

@@ -35,7 +35,8 @@ pub(crate) async fn add(
     retry: SessionSlot,
     JsonBody(add): JsonBody<Add>,
 ) -> Answer<Added> {
-    let (work_type, priority) = (add.work_type.clone(), add.priority);
+    let work_type = add.work_type.clone();
+    let priority = add.priority;
     let items = vec![convert::new_item(add)?];
     let added = enqueue(&requests, retry, items).await.map_err(convert::wire_field_of_one)?;
     let Some((work_id, fresh)) = added.first() else {
@@ -168,7 +169,8 @@ pub(crate) async fn complete_batch(
     JsonBody(CompleteBatch { items }): JsonBody<CompleteBatch>,
 ) -> Answer<CompletedBatch> {
     check_count("items", "completions", items.len())?;
-    let (mut commands, mut refused) = (Vec::with_capacity(items.len()), Vec::new());
+    let mut commands = Vec::with_capacity(items.len());
+    let mut refused = Vec::new();
     for item in items {
         match completion(&requests, item).await {
             Ok(command) => {

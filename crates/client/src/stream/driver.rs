@@ -72,7 +72,8 @@ impl Driver {
         calls: mpsc::Receiver<Call>,
         obstacle: Arc<LastFailure>,
     ) -> Result<Self, StreamError> {
-        let (pending, unsent) = (HashMap::new(), VecDeque::new());
+        let pending = HashMap::new();
+        let unsent = VecDeque::new();
         let dialer = Dialer::new(settings)?;
         Ok(Self { dialer, calls, obstacle, pending, unsent, next_number: 0 })
     }
@@ -278,7 +279,8 @@ impl Driver {
             if call.repeats_harmlessly() {
                 self.unsent.push_front(call);
             } else {
-                let (address, cause) = (address.to_owned(), cause.to_owned());
+                let address = address.to_owned();
+                let cause = cause.to_owned();
                 let _ = call.answer.send(Err(StreamError::Lost { address, cause }));
             }
         }

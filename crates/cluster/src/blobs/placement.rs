@@ -128,7 +128,8 @@ pub fn shortfalls(
     alive: &BTreeSet<NodeId>,
     lasting: &BTreeSet<NodeId>,
 ) -> Vec<Shortfall> {
-    let (catalog, lasting) = (facts.catalog(), lasting & alive);
+    let catalog = facts.catalog();
+    let lasting = lasting & alive;
     let live = LazyCell::new(|| facts.live_blobs());
     let short = catalog.blobs().iter().filter_map(|(id, blob)| {
         let count = Some(blob.holders.intersection(alive).count()).filter(|count| *count > 0)?;

@@ -20,7 +20,8 @@ pub fn survey(
     alive: &BTreeSet<NodeId>,
     lasting: &BTreeSet<NodeId>,
 ) -> BTreeMap<BlobId, Risk> {
-    let (catalog, lasting) = (facts.catalog(), lasting & alive);
+    let catalog = facts.catalog();
+    let lasting = lasting & alive;
     let valuable = LazyCell::new(|| facts.valuable_blobs());
     let unstored = catalog.blobs().keys().filter(|id| !catalog.store().blobs.contains(id));
     let risks = unstored.filter_map(|id| match catalog.copies(id, alive) {
@@ -46,7 +47,8 @@ impl RiskWatch {
     /// `None` at the first look. A node that is alone has one copy of everything, which is no news.
     pub fn look(&mut self, mut risks: BTreeMap<BlobId, Risk>, is_alone: bool) -> Option<Alarm> {
         risks.retain(|_, risk| !is_alone || *risk == Risk::Lost);
-        let (last, now) = (self.0.replace(risks)?, self.0.iter().flatten());
+        let last = self.0.replace(risks)?;
+        let now = self.0.iter().flatten();
         let kinds = BTreeSet::from_iter(last.values());
         Some(
             now.filter(|(id, risk)| last.contains_key(id) || kinds.contains(risk))

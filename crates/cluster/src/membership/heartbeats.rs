@@ -73,7 +73,8 @@ impl Heartbeats {
         (member, is_behind_nat): (Entry, bool),
         is_direct: bool,
     ) -> Option<Event> {
-        let (identity, is_alive) = (member.id().clone(), member.state() != foca::State::Down);
+        let identity = member.id().clone();
+        let is_alive = member.state() != foca::State::Down;
         let was_alive = match self.members.get(identity.node_id()) {
             None if self.members.len() >= MEMBERS_MAX => return None,
             None => false,

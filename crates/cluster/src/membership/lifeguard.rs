@@ -147,7 +147,8 @@ impl Lifeguard {
         let probe_number = self.probe.as_ref().map_or(0, |probe| probe.number.wrapping_sub(1));
         for Suspicion { member, was_heard: _ } in self.suspicions.values() {
             let packet_to = |dst: &Identity, message| {
-                let (src, dst) = (own.clone(), dst.clone());
+                let src = own.clone();
+                let dst = dst.clone();
                 let header = Header { src, src_incarnation: self.incarnation, dst, message };
                 codec::packet(&header, core::slice::from_ref(member))
             };
@@ -182,8 +183,9 @@ pub(super) struct Runtime<'a> {
 impl Runtime<'_> {
     /// Starts the timer of a suspicion.
     pub(super) fn suspect(&mut self, member: Entry, wait: Duration) {
-        let (member_id, incarnation, token) =
-            (member.id().clone(), member.incarnation(), self.guard.token);
+        let member_id = member.id().clone();
+        let incarnation = member.incarnation();
+        let token = self.guard.token;
         if self.guard.suspicions.get(&member_id.key()).is_none_or(|held| held.member != member) {
             self.guard.suspicions.insert(member_id.key(), Suspicion { member, was_heard: false });
         }
@@ -278,7 +280,8 @@ impl foca::Runtime<Identity> for Runtime<'_> {
             Notification::Rejoin(own) => {
                 // foca has dropped its timers.
                 self.guard.suspicions.clear();
-                (self.guard.incarnation, self.guard.probe) = (0, None);
+                self.guard.incarnation = 0;
+                self.guard.probe = None;
                 Event::Renewed { generation: own.generation() }
             }
             Notification::DataReceived(header) => return self.received(header),

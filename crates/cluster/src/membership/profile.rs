@@ -123,7 +123,8 @@ impl Profile {
     /// [`ProfileError`] names the first setting at fault.
     pub fn new(wishes: Wishes) -> Result<Self, ProfileError> {
         let it = Self::derived(wishes);
-        let (periods, needed) = (it.probe_period.saturating_mul(2), it.time_needed());
+        let periods = it.probe_period.saturating_mul(2);
+        let needed = it.time_needed();
         let heartbeats = it.heartbeat_interval.saturating_mul(2);
         for (flag, value, least, reason) in [
             ("--swim-ping-interval", it.probe_period, PROBE_PERIOD_MIN, ""),

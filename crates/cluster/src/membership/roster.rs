@@ -120,15 +120,18 @@ mod tests {
     fn a_node_appears_once_by_its_best_sighting() {
         use Link::{Heartbeats, Udp};
         use State::{Alive, Failed, Suspected};
-        let (own, own_past) = (identity("a", 1, 1), identity("a", 0, 9));
-        let (old, new) = (identity("b", 1, 2), identity("b", 2, 3));
+        let own = identity("a", 1, 1);
+        let own_past = identity("a", 0, 9);
+        let old = identity("b", 1, 2);
+        let new = identity("b", 2, 3);
         for (better, worse) in [
             ((&new, Suspected, Udp), (&old, Alive, Udp)),
             ((&old, Suspected, Udp), (&new, Failed, Udp)),
             ((&old, Alive, Heartbeats), (&old, Failed, Udp)),
             ((&old, Suspected, Udp), (&old, Alive, Heartbeats)),
         ] {
-            let (own, past) = ((&own, Alive, Udp), (&own_past, Failed, Udp));
+            let own = (&own, Alive, Udp);
+            let past = (&own_past, Failed, Udp);
             for order in [[better, worse, past], [past, worse, better]] {
                 assert_eq!(of(own, order.into_iter()), [member(own), member(better)]);
             }
@@ -137,7 +140,8 @@ mod tests {
 
     #[test]
     fn the_fingerprint_follows_states_and_not_order() {
-        let (b, c) = (identity("b", 1, 2), identity("c", 1, 3));
+        let b = identity("b", 1, 2);
+        let c = identity("c", 1, 3);
         let of = |members: [(&Identity, State); 2]| {
             fingerprint(members.into_iter().map(|(identity, state)| (identity, state, Link::Udp)))
         };

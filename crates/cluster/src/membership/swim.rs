@@ -329,7 +329,8 @@ mod tests {
     use super::*;
 
     fn member(number: u16) -> Identity {
-        let (name, swim) = (format!("m{number}"), SocketAddr::from(([10, 0, 0, 1], 1 + number)));
+        let name = format!("m{number}");
+        let swim = SocketAddr::from(([10, 0, 0, 1], 1 + number));
         Identity::new(name.parse().unwrap(), 1, swim, format!("{name}:8770"), None).unwrap()
     }
 

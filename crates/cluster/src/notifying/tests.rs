@@ -41,7 +41,8 @@ impl World {
 
     #[expect(clippy::unwrap_in_result, reason = "the name is a constant")]
     fn step(&mut self, seen: &Delivery, step: DeliveryStep) -> Result<Reply, Refusal> {
-        let (receiver, seen) = ("r".parse().unwrap(), (seen.done, seen.tries()));
+        let receiver = "r".parse().unwrap();
+        let seen = (seen.done, seen.tries());
         self.apply(Command::Notify(NotifyChange::Step { receiver, seen, step }))
     }
 
@@ -54,14 +55,17 @@ impl World {
     }
 
     fn note(&mut self, severity: Severity) {
-        let [event_type, title, message] = ["t", "title", ""].map(String::from);
+        let event_type = String::from("t");
+        let title = String::from("title");
+        let message = String::from("");
         let note = Note { event_type, title, message, severity, details: BTreeMap::new() };
         self.apply(Command::Notify(NotifyChange::Send(note))).unwrap();
     }
 
     fn pass(&mut self, seconds: u64) {
         for _ in 0..seconds {
-            let (delivery, now) = (self.delivery(), self.now());
+            let delivery = self.delivery();
+            let now = self.now();
             let waiting = Waiting::of(&self.machine, [delivery.done, u64::MAX], Severity::Warning);
             if let Some(step) = self.sent.next(&delivery, &waiting, self.is_quiet, now) {
                 self.step(&delivery, step.clone()).unwrap();
@@ -201,10 +205,12 @@ fn a_long_quiet_costs_no_message_and_makes_no_gap() {
         (0..1_000).for_each(|_| world.happen(Incident::SyncStarted { blobs: 1 }));
         world.pass(1);
     }
-    (world.is_quiet, world.is_down) = (false, true);
+    world.is_quiet = false;
+    world.is_down = true;
     world.note(Severity::Info);
     world.pass(1);
-    (world.second, world.is_down) = (200_000, false);
+    world.second = 200_000;
+    world.is_down = false;
     world.pass(100);
     assert_eq!(world.tries, [(30, 1), (200_000, 1)]);
     assert!(world.machine.events(0, 1, &[EventKind::ReceiverFailed].into()).events.is_empty());
@@ -238,7 +244,9 @@ fn notes_have_a_rate() {
 fn large_notes_at_their_rate_hold_up_no_alert() {
     let mut world = World::new();
     for _ in 0..3_600 {
-        let [event_type, title, message] = ["t".into(), "title".into(), "x".repeat(1_400)];
+        let event_type = "t".into();
+        let title = "title".into();
+        let message = "x".repeat(1_400);
         let note =
             Note { event_type, title, message, severity: Severity::Info, details: BTreeMap::new() };
         if !has_too_many_notes(&world.machine, world.now()) {

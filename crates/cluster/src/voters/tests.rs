@@ -345,7 +345,8 @@ proptest! {
 fn the_watch_counts_from_the_first_look_and_starts_over_when_a_state_ends() {
     let mut watch = Watch::default();
     let look = |lives, behind| {
-        let (raft_id, silent_for) = (3, None);
+        let raft_id = 3;
+        let silent_for = None;
         vec![Look {
             raft_id,
             node_id: node(3),

@@ -168,7 +168,8 @@ impl Story {
             digest: [u8::try_from(name.len()).unwrap(); 32],
             life: Some(Span::seconds(3_600)),
         };
-        let (invite, anna) = ("invite".parse().unwrap(), "anna".parse().unwrap());
+        let invite = "invite".parse().unwrap();
+        let anna = "anna".parse().unwrap();
         for change in [
             token("anna", Role::Submit, "tenant".parse().ok()),
             token("r", Role::Read, None),
@@ -185,7 +186,8 @@ impl Story {
         ] {
             self.act(Command::ChangeAccess(change));
         }
-        let (run, queue) = ("by-anna".parse().unwrap(), "tenant".parse().unwrap());
+        let run = "by-anna".parse().unwrap();
+        let queue = "tenant".parse().unwrap();
         self.act(Command::SubmitRun { run, queue, spec: job() }.by(&anna));
     }
 
@@ -394,7 +396,8 @@ impl Story {
         self.act(Command::CancelRun { run: run.clone() });
         self.act(Command::ForgetRun { run });
 
-        let (run, later): (RunId, RunId) = ("now".parse().unwrap(), "later".parse().unwrap());
+        let run: RunId = "now".parse().unwrap();
+        let later: RunId = "later".parse().unwrap();
         self.act(Command::SubmitRun { run: run.clone(), queue: queue(), spec: job() });
         self.act(Command::SubmitRunAfter {
             run: later,
@@ -411,7 +414,8 @@ impl Story {
         self.act(Command::CancelTask { run: run.clone(), index: 1 });
         self.step(&run);
 
-        let (from, to) = ("917c398".to_owned(), "eb7caa8".to_owned());
+        let from = "917c398".to_owned();
+        let to = "eb7caa8".to_owned();
         for incident in [
             Incident::SwimRecovered { recoveries: 1 },
             Incident::CheckoutUpdateBegan { from, to },

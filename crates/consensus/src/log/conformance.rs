@@ -48,7 +48,8 @@ impl Expected {
         match (random.random_range(0..8), self.entries.values().nth(at).map(|entry| entry.0)) {
             (0, Some(keep)) => {
                 self.entries.retain(|index, _| *index <= keep.index);
-                (self.ends.last, self.term) = (Some(keep), self.term + 1);
+                self.ends.last = Some(keep);
+                self.term = self.term + 1;
                 Done::wait_for(|done| log.truncate_after(Some(keep), done)).unwrap();
             }
             (1, Some(upto)) => self.purge(log, upto),
@@ -93,9 +94,10 @@ fn store(raft: &Path) -> LogStore {
 #[test]
 fn both_logs_keep_a_random_history_through_restarts() {
     for (protocol, seed) in BOTH.into_iter().flat_map(|it| (0..4).map(move |seed| (it, seed))) {
-        let (directory, case) =
-            (tempfile::tempdir().unwrap(), format!("{protocol:?}, seed {seed}"));
-        let (mut random, mut expected) = (StdRng::seed_from_u64(seed), Expected::default());
+        let directory = tempfile::tempdir().unwrap();
+        let case = format!("{protocol:?}, seed {seed}");
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut expected = Expected::default();
         files::open_as(directory.path(), protocol).unwrap().belong_to(OWNER).unwrap();
         for _life in 0..4 {
             let mut log = files::open_as(directory.path(), protocol).unwrap();
@@ -111,8 +113,9 @@ fn both_logs_keep_a_random_history_through_restarts() {
 #[test]
 fn a_log_moves_back_and_forth_with_its_pending_writes() {
     let directory = tempfile::tempdir().unwrap();
-    let (raft, mut random, mut expected) =
-        (directory.path(), StdRng::seed_from_u64(7), Expected::default());
+    let raft = directory.path();
+    let mut random = StdRng::seed_from_u64(7);
+    let mut expected = Expected::default();
     for to in [Protocol::Bully, Protocol::Raft].repeat(5) {
         let store = store(raft);
         for _ in 0..5 {
@@ -131,8 +134,9 @@ fn a_log_moves_back_and_forth_with_its_pending_writes() {
 #[test]
 fn a_move_that_fails_leaves_the_old_log_in_use_and_the_next_one_begins_anew() {
     let directory = tempfile::tempdir().unwrap();
-    let (raft, mut random, mut expected) =
-        (directory.path(), StdRng::seed_from_u64(7), Expected::default());
+    let raft = directory.path();
+    let mut random = StdRng::seed_from_u64(7);
+    let mut expected = Expected::default();
     let store = store(raft);
     expected.append(store.frozen().as_deref_mut().unwrap(), 5, &mut random);
     fs::create_dir(raft.join("protocol.partial")).unwrap();

@@ -95,7 +95,8 @@ impl Index {
             usize::try_from(index.saturating_sub(first))
                 .map_or(self.slots.len(), |at| at.min(self.slots.len()))
         };
-        let (begin, end) = (place(from), place(to));
+        let begin = place(from);
+        let end = place(to);
         self.slots.range(begin..end.max(begin))
     }
 
@@ -163,7 +164,8 @@ impl Index {
     pub(super) fn append(&mut self, log_id: LogId, payload: Bytes, place: PayloadPlace) {
         self.summary.ends.last = Some(log_id);
         self.cached_bytes = self.cached_bytes.saturating_add(payload.len());
-        let (bytes, checksum) = (payload.len(), crc32fast::hash(&payload));
+        let bytes = payload.len();
+        let checksum = crc32fast::hash(&payload);
         let before = self.slots.back().map_or(0, |slot| slot.through);
         let through = before.saturating_add(bytes as u64);
         let cached = Some(payload);

@@ -67,7 +67,8 @@ impl Journal {
             let run = move || write_all(tables, &waiting, &durable);
             std::thread::Builder::new().name("journal".to_owned()).spawn(run)?
         };
-        let (writes, writer) = (Some(writes), Some(writer));
+        let writes = Some(writes);
+        let writer = Some(writer);
         Ok(Self {
             index,
             reader,

@@ -58,7 +58,8 @@ impl Wal {
         let file = segments.file(tail.segment)?;
         let queue = Arc::new(Queue::new(salt, segment_bytes, tail));
         let flusher = {
-            let (queue, segments) = (Arc::clone(&queue), Arc::clone(&segments));
+            let queue = Arc::clone(&queue);
+            let segments = Arc::clone(&segments);
             let run = move || flush::run(&queue, &segments, file);
             std::thread::Builder::new().name("wal-flush".to_owned()).spawn(run)?
         };

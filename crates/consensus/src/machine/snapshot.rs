@@ -103,7 +103,8 @@ impl SnapshotDirectory {
 
     /// Returns an empty snapshot, for the places where openraft requires one and there is none.
     pub(crate) fn none(&self) -> SnapshotFile {
-        let (file, path) = (Arc::clone(&self.itself), self.path.clone());
+        let file = Arc::clone(&self.itself);
+        let path = self.path.clone();
         SnapshotFile { file, path, in_the_making: false, format: self.format, content: None }
     }
 
@@ -180,7 +181,8 @@ impl SnapshotDirectory {
     /// # Errors
     /// [`io::ErrorKind::StorageFull`] when it does not fit; the snapshot before it stays.
     pub(crate) fn write(&self, frozen: &Frozen, room: u64) -> io::Result<(Snapshot, u64)> {
-        let (meta, (draft, bytes)) = (frozen.meta(), self.write_draft(frozen, room)?);
+        let meta = frozen.meta();
+        let (draft, bytes) = self.write_draft(frozen, room)?;
         let snapshot = self.publish(draft, meta.last_log_id)?;
         Ok((Snapshot { meta, snapshot }, bytes))
     }
@@ -288,7 +290,10 @@ impl Head {
 
     /// Reads the head; its lengths are then known to be those of the file.
     fn read(mut file: &File, path: &Path, known: RangeInclusive<u16>) -> io::Result<Self> {
-        let (mut magic, mut meta, mut body, mut sum) = ([0; 6], [0; 4], [0; 8], [0; 4]);
+        let mut magic = [0; 6];
+        let mut meta = [0; 4];
+        let mut body = [0; 8];
+        let mut sum = [0; 4];
         let mut format = [0; 2];
         file.seek(SeekFrom::Start(0))?;
         for part in [&mut magic[..], &mut format, &mut meta, &mut body, &mut sum] {

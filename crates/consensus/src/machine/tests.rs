@@ -39,18 +39,22 @@ async fn applied_is_published_after_what_it_names() {
 
 /// A request for the lock of these tests.
 fn acquire(owner: &str) -> Command {
-    let (name, owner) = ("deploy".parse().unwrap(), owner.to_owned());
-    let (ttl, wait) = (Span::seconds(1), Some(Span::seconds(60)));
+    let name = "deploy".parse().unwrap();
+    let owner = owner.to_owned();
+    let ttl = Span::seconds(1);
+    let wait = Some(Span::seconds(60));
     Command::LockAcquire { name, owner, ttl, wait, asker: RequestId(1) }
 }
 
 #[tokio::test]
 async fn who_waits_is_woken_by_what_it_waits_for_and_by_nothing_else() {
-    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
     let mut machine = state_machine(&here);
     let entries = [entry(0, 1), entry_of(1, 2, acquire("a")), entry_of(2, 3, acquire("b"))];
     machine.apply(futures::stream::iter(entries.map(Ok))).await.unwrap();
-    let (mut lines, mut events) = (machine.shared.lines_moved(), machine.shared.last_event());
+    let mut lines = machine.shared.lines_moved();
+    let mut events = machine.shared.last_event();
     let entries = [entry(3, 4), entry_of(4, 5, acquire("c"))];
     machine.apply(futures::stream::iter(entries.map(Ok))).await.unwrap();
     assert!(!lines.has_changed().unwrap() && !events.has_changed().unwrap());
@@ -65,7 +69,8 @@ async fn who_waits_is_woken_by_what_it_waits_for_and_by_nothing_else() {
     assert_eq!(*events.borrow_and_update(), 2, "a term, and the name");
 
     let mut behind = state_machine(&there);
-    let (lines, events) = (behind.shared.lines_moved(), behind.shared.last_event());
+    let lines = behind.shared.lines_moved();
+    let events = behind.shared.last_event();
     carry(&mut machine, &mut behind).await;
     assert!(lines.has_changed().unwrap() && events.has_changed().unwrap(), "by a snapshot too");
 }
@@ -96,7 +101,8 @@ async fn an_agent_that_is_too_old_for_the_cluster_says_so() {
 
 #[tokio::test]
 async fn a_snapshot_carries_one_replica_to_another() {
-    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
     let mut source = state_machine(&here);
     source
         .apply(futures::stream::iter((0..=7).map(|index| Ok(entry(index, 5_000)))))

@@ -74,7 +74,8 @@ impl Caller {
         shared: Arc<Shared>,
         transport: Arc<dyn Transport>,
     ) -> Self {
-        let (promises, to_fill_up) = (Promises::default(), AtomicU64::new(0));
+        let promises = Promises::default();
+        let to_fill_up = AtomicU64::new(0);
         Self {
             node_id,
             raft_id,
@@ -526,7 +527,8 @@ mod tests {
     fn link(address: String) -> Arc<Link> {
         let shared = Arc::new(Shared::new(Replica::default(), Clock::start()));
         let caller = Caller::new("a".parse().unwrap(), 1, 1, shared, transport::of_a_test());
-        let (node_id, http_address) = ("b".parse().unwrap(), String::new());
+        let node_id = "b".parse().unwrap();
+        let http_address = String::new();
         let member = Member { node_id, raft_address: address, http_address, zone: None };
         Arc::new(Link::new(Arc::new(caller), 2, member, Purpose::Barrier))
     }

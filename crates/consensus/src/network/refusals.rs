@@ -57,7 +57,8 @@ mod tests {
 
     #[test]
     fn refusals_are_logged_once_a_minute_and_a_second_cluster_is_shown_for_an_hour() {
-        let (refusals, at) = (Refusals::default(), Duration::from_secs);
+        let refusals = Refusals::default();
+        let at = Duration::from_secs;
         let turns = [0, 59, 60, 61].map(|second| refusals.take_log_turn(at(second)));
         assert_eq!(turns, [true, false, true, false]);
         refusals.note_other_cluster("old", "calls", at(0));

@@ -131,7 +131,8 @@ mod tests {
         let order = Arc::new(Mutex::new(Vec::new()));
         let mut waiting = Vec::new();
         for name in 0..32 {
-            let (mut receiver, order) = (receiver.clone(), Arc::clone(&order));
+            let mut receiver = receiver.clone();
+            let order = Arc::clone(&order);
             waiting.push(tokio::spawn(async move {
                 receiver.changed().await.unwrap();
                 order.lock().unwrap().push(name);

@@ -163,7 +163,8 @@ impl ArrivingSnapshot {
         service: &Service,
     ) -> io::Result<SnapshotResponse<TypeConfig>> {
         self.writer.flush().await?;
-        let (file, meta) = (self.file, part.meta.clone());
+        let file = self.file;
+        let meta = part.meta.clone();
         // A damaged one is refused here: inside the raft core it would stop this agent.
         let checked = runtime::aside(move || SnapshotDirectory::check(file, &meta)).await;
         let file = checked.map_err(io::Error::other)??;

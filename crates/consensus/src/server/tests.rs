@@ -20,7 +20,8 @@ async fn connect(to: &Consensus) -> Stream {
 }
 
 fn hello(reminder: Option<(u64, Promise)>) -> Hello {
-    let (cluster_id, node_id) = (String::new(), "b".parse().unwrap());
+    let cluster_id = String::new();
+    let node_id = "b".parse().unwrap();
     let purpose = Purpose::Barrier;
     Hello { magic: MAGIC, format: 1, cluster_id, node_id, raft_id: 7, purpose, reminder }
 }

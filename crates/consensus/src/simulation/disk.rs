@@ -232,7 +232,8 @@ impl Disk {
     #[must_use]
     pub fn copied(&self) -> Self {
         let state = self.lock();
-        let (seen, safe) = (state.safe.clone(), state.safe.clone());
+        let seen = state.safe.clone();
+        let safe = state.safe.clone();
         let copy = DiskState { seen, safe, planted: state.planted, ..DiskState::default() };
         Self(Arc::new(Mutex::new(copy)))
     }

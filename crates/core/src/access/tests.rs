@@ -56,7 +56,8 @@ fn a_reusable_join_token_admits_nodes_until_it_is_revoked() {
         node: node.parse().unwrap(),
         key: [key; 32],
     };
-    let (mut access, create) = (Access::default(), token("fleet", Role::JoinMany, 1));
+    let mut access = Access::default();
+    let create = token("fleet", Role::JoinMany, 1);
     access.apply(&create, at(0)).unwrap();
     assert_eq!(crate::command::Command::ChangeAccess(create).format(), 10);
     assert_eq!(access.apply(&join("a", 7), at(1)), Ok(true));
@@ -73,7 +74,8 @@ fn a_reusable_join_token_admits_nodes_until_it_is_revoked() {
 
 #[test]
 fn an_identity_lasts_for_a_day_after_its_last_renewal() {
-    let (mut access, renew) = (with_node(), AccessChange::Renew([7; 32]));
+    let mut access = with_node();
+    let renew = AccessChange::Renew([7; 32]);
     assert!(access.apply(&renew, at(86_399)).is_ok());
     assert!(access.apply(&renew, at(2 * 86_399)).is_ok());
     assert!(access.apply(&renew, at(2 * 86_399 + 86_400)).is_err());
@@ -95,7 +97,8 @@ fn a_revoked_key_never_returns_and_the_gossip_key_changes() {
 #[test]
 fn agents_that_are_half_a_step_apart_open_each_others_gossip_however_often_the_key_rotates() {
     for every in [1, 29, 59, 61, 125] {
-        let (mut access, mut seen) = (Access::default(), Vec::new());
+        let mut access = Access::default();
+        let mut seen = Vec::new();
         for second in 0..600 {
             if second % every == 0 && second < 400 {
                 access.apply(&AccessChange::RotateGossipKey, at(second)).unwrap();

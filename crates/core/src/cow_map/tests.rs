@@ -95,7 +95,8 @@ fn a_copy_shares_all_values_and_a_change_copies_only_its_own() {
 
 #[test]
 fn keys_are_counted_from_any_number() {
-    let (mut map, keys) = (CowMap::<u32, ()>::default(), [0, 5, 63, 64, 70, 300]);
+    let mut map = CowMap::<u32, ()>::default();
+    let keys = [0, 5, 63, 64, 70, 300];
     for key in keys {
         map.insert(key, ());
     }

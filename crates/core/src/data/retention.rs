@@ -46,7 +46,8 @@ impl Catalog {
     /// These blobs and all that they retain, at any depth.
     #[must_use]
     pub fn with_parts(&self, blobs: impl IntoIterator<Item = BlobId>) -> BTreeSet<BlobId> {
-        let (mut found, mut open) = (BTreeSet::new(), Vec::from_iter(blobs));
+        let mut found = BTreeSet::new();
+        let mut open = Vec::from_iter(blobs);
         while let Some(id) = open.pop() {
             if found.insert(id) {
                 open.extend(self.parts(&id));
@@ -116,8 +117,8 @@ impl Catalog {
             return Ok(());
         }
         let blob = self.blobs.get(&id).ok_or_else(|| format!("{id} is not known"))?;
-        let (UploadUsage { blobs, bytes, bytes_max }, most) =
-            (self.usage(queue), limits::QUEUE_UPLOADS_MAX);
+        let UploadUsage { blobs, bytes, bytes_max } = self.usage(queue);
+        let most = limits::QUEUE_UPLOADS_MAX;
         if blobs >= most || bytes.saturating_add(blob.bytes) > bytes_max {
             return Err(format!(
                 "exceeds the upload quota of the queue {queue}, which uses {bytes} of {bytes_max} bytes and {blobs} of {most} blobs"
@@ -205,7 +206,8 @@ mod tests {
 
     #[test]
     fn parts_stay_as_long_as_the_blob_that_retains_them() {
-        let (mut catalog, [root, part, leaf]) = (catalog(), ALL);
+        let mut catalog = catalog();
+        let [root, part, leaf] = ALL;
         catalog.retain(root, &[part]).unwrap();
         catalog.retain(part, &[leaf]).unwrap();
         assert!(catalog.retain(leaf, &[root]).unwrap_err().contains("itself"));
@@ -219,8 +221,10 @@ mod tests {
 
     #[test]
     fn a_queue_has_its_own_names_and_gets_room_back_when_blobs_go() {
-        let (mut catalog, [shared, own, third]) = (catalog(), ALL);
-        let (queue, name) = (QueueName::default(), String::from("kept"));
+        let mut catalog = catalog();
+        let [shared, own, third] = ALL;
+        let queue = QueueName::default();
+        let name = String::from("kept");
         catalog.set_quota(&queue, 10).unwrap();
         let charged = [shared, own, own, third].map(|id| catalog.charge(&queue, id).is_ok());
         assert_eq!(charged, [true, true, true, false]);

@@ -89,7 +89,9 @@ mod tests {
 
     #[test]
     fn a_blob_is_lost_only_when_neither_a_node_nor_the_store_has_it() {
-        let (mut catalog, [id, unknown]) = (Catalog::default(), [[1; 32], [2; 32]].map(BlobId));
+        let mut catalog = Catalog::default();
+        let id = BlobId([1; 32]);
+        let unknown = BlobId([2; 32]);
         let node: NodeId = "a".parse().unwrap();
         let stored = |is_stored| DataChange::SetStored { blobs: vec![id, unknown], is_stored };
         for (change, expected) in [

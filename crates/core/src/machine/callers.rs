@@ -114,8 +114,8 @@ impl Machine {
                 Err(format!("the runner {name} may serve its own pool only"))
             }
             (command, _) if *role == Role::Runner && self.exceeds_share(name.as_str(), command) => {
-                let (runners, sessions) =
-                    (limits::NAMESPACE_RUNNERS_MAX, limits::NAMESPACE_SESSIONS_MAX);
+                let runners = limits::NAMESPACE_RUNNERS_MAX;
+                let sessions = limits::NAMESPACE_SESSIONS_MAX;
                 Err(format!(
                     "the namespace of {name} may have {runners} runners and {sessions} sessions at most"
                 ))
@@ -301,7 +301,8 @@ impl Machine {
     ) -> Result<Reply, Refusal> {
         let before = self.facts.events.last;
         let reply = self.carry_out(command, expired, grants);
-        let (events, authors) = (&self.facts.events, &mut self.facts.authors);
+        let events = &self.facts.events;
+        let authors = &mut self.facts.authors;
         if let Ok(Reply::SessionOpened(session)) = &reply {
             authors.sessions.insert(*session, caller.clone());
         }

@@ -45,7 +45,8 @@ impl Machine {
         for history in Arc::make_mut(&mut self.facts.history.kept).values_mut() {
             history.drop_unavailable(&self.facts.catalog);
         }
-        let (catalog, retained) = (&self.facts.catalog, self.freeze().retained_blobs());
+        let catalog = &self.facts.catalog;
+        let retained = self.freeze().retained_blobs();
         let mut unneeded = Vec::from_iter(catalog.blobs().keys().copied());
         unneeded.retain(|id| !retained.contains(id) && !catalog.is_available(*id));
         Arc::make_mut(&mut self.facts.catalog).forget(&unneeded, Moment::NEVER);
@@ -107,7 +108,9 @@ impl Machine {
 
     pub(super) fn change_data(&mut self, change: &DataChange) -> Result<Reply, Refusal> {
         let catalog = Arc::make_mut(&mut self.facts.catalog);
-        let (lost, alarm, isolated) = (catalog.lost().len(), catalog.alarm(), catalog.isolates());
+        let lost = catalog.lost().len();
+        let alarm = catalog.alarm();
+        let isolated = catalog.isolates();
         catalog.apply(change, self.facts.now).map_err(|problem| invalid("data", problem))?;
         if catalog.lost().len() < lost {
             self.end_waits_for_holders();

@@ -80,7 +80,8 @@ impl Machine {
         let Some(item) = self.facts.items.get(&id).filter(|item| item.request.notify) else {
             return;
         };
-        let (work_type, status) = (item.request.work_type.clone(), item.status());
+        let work_type = item.request.work_type.clone();
+        let status = item.status();
         self.record(Event::ItemEnded { work_id: id, work_type, status });
     }
 

@@ -42,7 +42,8 @@ impl Machine {
 
     /// Gives each namespace the blobs that its runs use, so that they continue under isolation.
     pub(super) fn grant_used_blobs(&mut self) {
-        let (facts, frozen) = (&self.facts, self.freeze());
+        let facts = &self.facts;
+        let frozen = self.freeze();
         let mut used: BTreeMap<QueueName, Vec<BlobId>> = BTreeMap::new();
         let ids = facts.runs.keys().chain(facts.trainings.keys()).chain(facts.optimizations.keys());
         for (id, scope) in ids.filter_map(|id| Some((id, self.scope_of(id)?))) {

@@ -25,7 +25,8 @@ impl Frozen {
     #[must_use]
     pub fn live_blobs(&self) -> BTreeSet<BlobId> {
         let logs = self.facts.history.logs.iter().flat_map(|it| it.copy.blobs());
-        let (runs, provenance) = (&self.facts.runs, &self.facts.provenance);
+        let runs = &self.facts.runs;
+        let provenance = &self.facts.provenance;
         let failed = provenance.records.keys().flat_map(|id| provenance.failed_blobs(id));
         let code = runs.keys().filter_map(|id| provenance.records.get(id)).flat_map(|it| &it.code);
         let inputs = runs.values().flat_map(|run| run.inputs()).chain(code.map(|it| it.snapshot));
@@ -84,7 +85,8 @@ impl Frozen {
     /// The blobs that the runs of a queue have written and those of its Trainings, with their parts.
     #[must_use]
     pub fn outputs_of(&self, queue: &QueueName) -> BTreeSet<BlobId> {
-        let (facts, catalog) = (&self.facts, self.catalog());
+        let facts = &self.facts;
+        let catalog = self.catalog();
         let runs = facts.runs.values().map(|it| (&it.id, &it.queue, it.spec.pool()));
         let trainings =
             facts.trainings.values().map(|it| (&it.id, &it.queue, it.spec.pools().next()));

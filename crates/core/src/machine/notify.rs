@@ -42,7 +42,8 @@ impl Machine {
     }
 
     fn add_receiver(&mut self, receiver: &ReceiverName) {
-        let (done, receivers) = (self.facts.events.last, &mut self.facts.deliveries.receivers);
+        let done = self.facts.events.last;
+        let receivers = &mut self.facts.deliveries.receivers;
         if receivers.len() >= 2 * RECEIVERS_MAX && !receivers.contains_key(receiver) {
             let oldest =
                 receivers.iter().min_by_key(|(_, it)| it.done).map(|(name, _)| name.clone());
@@ -57,7 +58,8 @@ impl Machine {
         seen: (u64, u32),
         step: &DeliveryStep,
     ) -> Result<(), Refusal> {
-        let (now, last) = (self.facts.now, self.facts.events.last);
+        let now = self.facts.now;
+        let last = self.facts.events.last;
         let stale =
             || invalid("receiver", format!("{receiver} is not where this step has seen it"));
         let delivery = self.facts.deliveries.receivers.get_mut(receiver);
@@ -80,12 +82,14 @@ impl Machine {
             }
             (DeliveryStep::Failed { error, is_refused, pause }, Some(outgoing)) => {
                 outgoing.refused = outgoing.refused.saturating_add(u32::from(*is_refused));
-                (outgoing.error, outgoing.retry_at) = (Some(clip(error)), now.after(*pause));
+                outgoing.error = Some(clip(error));
+                outgoing.retry_at = now.after(*pause);
             }
             (DeliveryStep::GiveUp, Some(outgoing)) => {
-                let (events, error) =
-                    ([seen.0.saturating_add(1), outgoing.up_to], outgoing.error.take());
-                (delivery.done, delivery.outgoing) = (events[1], None);
+                let events = [seen.0.saturating_add(1), outgoing.up_to];
+                let error = outgoing.error.take();
+                delivery.done = events[1];
+                delivery.outgoing = None;
                 let error = error.unwrap_or_else(|| "no reply came".into());
                 self.record(Event::ReceiverFailed { receiver: receiver.clone(), events, error });
             }

@@ -126,7 +126,8 @@ impl Machine {
 /// Repeatable players have the same games again if they have the same openings. So the pairs of one seed count once, and two such
 /// players get at most one pair for each opening.
 fn count(pool: &mut RatingPool, run: &Run) -> Option<()> {
-    let (mut numbers, play) = (pool.numbers(), run.spec.play()?);
+    let mut numbers = pool.numbers();
+    let play = run.spec.play()?;
     let mut entered = BTreeMap::new();
     for player in run.spec.players() {
         // The order of its options does not make another player.
@@ -144,7 +145,9 @@ fn count(pool: &mut RatingPool, run: &Run) -> Option<()> {
     for (matchup, pairs) in (0..).zip(&run.ledger.pairs) {
         let [first, second] =
             run.spec.contestants(matchup)?.map(|it| entered.get(&it.name).copied());
-        let (first, second, mut new) = (first?, second?, 0..u32::try_from(pairs.len()).ok()?);
+        let first = first?;
+        let second = second?;
+        let mut new = 0..u32::try_from(pairs.len()).ok()?;
         if run.spec.is_repeatable(matchup) {
             new.start = pool.take_source(
                 fingerprint(&(first.min(second), first.max(second), play.seed)),

@@ -252,7 +252,8 @@ impl Machine {
             self.keep_cancelled_task(item);
             self.mark_cancelled(item);
         }
-        let (now, owned) = (self.facts.now, self.facts.owners.contains_key(id));
+        let now = self.facts.now;
+        let owned = self.facts.owners.contains_key(id);
         if let Some(run) = self.facts.run_mut(id) {
             self.index.remove_run(run);
             run.ended = Some(now);
@@ -360,7 +361,8 @@ impl Machine {
         }
         self.withdraw_decline(&origin.run, &lease.node);
         self.keep_outputs(&origin, &result.text);
-        let (at, format) = (self.facts.now, self.facts.format);
+        let at = self.facts.now;
+        let format = self.facts.format;
         let Some(run) = self.facts.run_mut(&origin.run) else {
             return;
         };

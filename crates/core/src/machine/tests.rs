@@ -59,7 +59,8 @@ impl Bench {
     }
 
     fn report(&mut self, node: &str) {
-        let (node, capacity) = (node.parse().unwrap(), Some(Capacity::default()));
+        let node = node.parse().unwrap();
+        let capacity = Some(Capacity::default());
         self.apply(Command::SetCapacity { node, capacity, by: ReportedBy::Agent }).unwrap();
     }
 

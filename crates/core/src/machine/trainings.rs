@@ -78,7 +78,8 @@ impl Machine {
 
     /// The preferences of a training with these needs and shards. A node has the games if it holds more than half of them, or lacks few bytes.
     fn trainers(&self, needs: &Needs, shards: &[BlobId]) -> Vec<String> {
-        let (mut all, mut held) = (0_u64, BTreeMap::<&NodeId, u64>::new());
+        let mut all = 0_u64;
+        let mut held = BTreeMap::<&NodeId, u64>::new();
         for blob in shards.iter().filter_map(|shard| self.facts.catalog.blobs().get(shard)) {
             all = all.saturating_add(blob.bytes);
             for node in &blob.holders {
@@ -203,7 +204,8 @@ impl Machine {
             }
             TrainingChange::Update(update) => self.update_training(id, update)?,
             TrainingChange::Retrain { model, reason, by, drops_games } => {
-                let (reason, by) = (reason.clone(), by.clone());
+                let reason = reason.clone();
+                let by = by.clone();
                 self.retrain(
                     id,
                     *model,

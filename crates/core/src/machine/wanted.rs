@@ -46,7 +46,8 @@ impl Machine {
         // A range of an array has one place in its class.
         for (first, range) in self.facts.ranges.iter().filter(|(_, range)| range.ready) {
             if let Some(array) = self.facts.arrays.get(&range.array) {
-                let (queue, demand) = (&array.request.queue, &array.request.needs.demand);
+                let queue = &array.request.queue;
+                let demand = &array.request.needs.demand;
                 add(queue, range.len(*first).saturating_sub(1), demand.gpus_wanted_milli());
             }
         }

@@ -142,7 +142,8 @@ impl Explainer<'_> {
     /// number of kinds, the others count as [`UNEXAMINED`].
     #[must_use]
     pub fn counts(&self) -> BTreeMap<&'static str, u64> {
-        let (facts, index) = (&self.machine.facts, &self.machine.index);
+        let facts = &self.machine.facts;
+        let index = &self.machine.index;
         let suspended = self.machine.suspended_items();
         let mut counts = BTreeMap::from([
             ("suspended", suspended),
@@ -283,17 +284,19 @@ impl Explainer<'_> {
     fn must_stay(&self, id: WorkId) -> Option<Reason> {
         let machine = self.machine;
         let (_, range) = machine.range_of(id)?;
-        let (outstanding, limit) =
-            (machine.index.outstanding(range.array), machine.bounds.array_outstanding);
+        let outstanding = machine.index.outstanding(range.array);
+        let limit = machine.bounds.array_outstanding;
         if outstanding >= limit {
             return Some(Reason::ArrayFull { array: range.array, outstanding, limit });
         }
-        let (held, limit) = (machine.records(), machine.bounds.records);
+        let held = machine.records();
+        let limit = machine.bounds.records;
         if held >= limit {
             return Some(Reason::Full { held, limit });
         }
         let more = machine.array_request(range.array).map_or(0, NewItem::bytes_of_element);
-        let (bytes, limit) = (machine.index.bytes, machine.bounds.bytes);
+        let bytes = machine.index.bytes;
+        let limit = machine.bounds.bytes;
         (bytes.saturating_add(more) > limit).then_some(Reason::TooHeavy { bytes, limit })
     }
 
@@ -370,8 +373,10 @@ impl Explainer<'_> {
         if !self.all_known {
             return None;
         }
-        let (mut other_types, mut lacking_capabilities) = (0_usize, 0_usize);
-        let (mut lacking_labels, mut too_small) = (0_usize, 0_usize);
+        let mut other_types = 0_usize;
+        let mut lacking_capabilities = 0_usize;
+        let mut lacking_labels = 0_usize;
+        let mut too_small = 0_usize;
         for claimer in self.claimers.values().flatten() {
             let lacking = if !claimer.takes(kind.0) {
                 &mut other_types
@@ -437,7 +442,8 @@ impl Explainer<'_> {
     #[must_use]
     pub fn left_out(&self, spec: &RunSpec) -> Vec<&NodeId> {
         let Some(cwd) = spec.cwd() else { return Vec::new() };
-        let (word, mut needs) = (capability::no_folder(cwd), spec.needs());
+        let word = capability::no_folder(cwd);
+        let mut needs = spec.needs();
         needs.capabilities.remove(&capability::with_folder(cwd));
         let is_left_out = |claimer: &&Claimer| {
             claimer.capabilities.contains(&word)
@@ -542,7 +548,8 @@ fn shortage<'a>(
             let left = nodes.map(|node| node.time_left(now).map_or(u64::MAX, |left| left.0));
             let most = left.max()?;
             // In whole minutes, since the time left changes all the time.
-            let (asked, whole) = (u64::from(stay_s.div_ceil(60)) * 1_000, most / 60_000 * 1_000);
+            let asked = u64::from(stay_s.div_ceil(60)) * 1_000;
+            let whole = most / 60_000 * 1_000;
             (milli(stay_s) > most).then_some(Shortage { unit: STAY, asked, most: whole })
         })
 }

@@ -49,7 +49,8 @@ impl Optimization {
     /// The search after the present generation, which had these pairs in its duels; `None` unless it has all of them.
     #[must_use]
     pub fn search_after(&self, results: &[Pentanomial], forfeits: u64) -> Option<SearchState> {
-        let (mut search, mut slopes) = (self.restored()?, self.sums()?);
+        let mut search = self.restored()?;
+        let mut slopes = self.sums()?;
         let duels = Some(self.duels(&search)).filter(|duels| duels.len() == results.len())?;
         let scores: Vec<f64> = results.iter().map(Pentanomial::score).collect::<Option<_>>()?;
         for ([first, second], score) in duels.iter().zip(&scores) {
@@ -104,7 +105,8 @@ impl Optimization {
     }
 
     fn restored(&self) -> Option<Search> {
-        let (spec, size) = (&self.spec, self.spec.parameters.len());
+        let spec = &self.spec;
+        let size = self.spec.parameters.len();
         let seed = spec.chance(Use::Search, 0).bits();
         let Method::Spsa { rate } = spec.method else {
             let strategy = cma::Strategy::new(size, spec.duels as usize, true)?;

@@ -92,7 +92,8 @@ impl Runs<'_> {
         }
         // The advice at the end of a run's message is for runs that a person has submitted.
         let problem = problem.strip_suffix(super::pairs::SUBMIT_AGAIN).unwrap_or(problem);
-        let (Parent { command, id, .. }, minutes) = (parent, left.0.div_ceil(60_000));
+        let Parent { command, id, .. } = parent;
+        let minutes = left.0.div_ceil(60_000);
         Child::Wait(format!(
             "{} failed: {problem}; it is tried again in {minutes} min, or at once after `ringrift {command} resume {id}`",
             run.id

@@ -69,8 +69,8 @@ fn broken_baseline(
         let pairs = decision.as_ref()?.pairs;
         let [_, Faults { crashes, hangs, illegal_moves, time_losses }] =
             run.ledger.faults(matchup, pairs);
-        let (broken, games) =
-            (crashes + hangs + illegal_moves + time_losses, pairs.saturating_mul(2));
+        let broken = crashes + hangs + illegal_moves + time_losses;
+        let games = pairs.saturating_mul(2);
         let (cause, remedy) = match time_losses {
             0 => ("crashed, hung or played an illegal move", "Repair it"),
             _ if time_losses == broken => {

@@ -51,7 +51,8 @@ pub(super) fn step(run: &Run, spec: &JobSpec, items_max: usize) -> Advance {
 }
 
 fn outcome(run: &Run, spec: &JobSpec) -> Option<RunOutcome> {
-    let (done, failed) = (run.ledger.tasks_done, run.ledger.tasks_failed);
+    let done = run.ledger.tasks_done;
+    let failed = run.ledger.tasks_failed;
     let is_over = run.ledger.tasks_ended() >= spec.completions;
     let most = spec.failures_max.filter(|most| failed > *most);
     if !is_over && most.is_none() {
@@ -65,7 +66,8 @@ fn outcome(run: &Run, spec: &JobSpec) -> Option<RunOutcome> {
     let counts = format!("{failed} of {} tasks failed, {done} are done", spec.completions);
     let stopped = most.filter(|_| !is_over);
     let stopped = stopped.map(|most| format!(", and the rest was cancelled (max_failures {most})"));
-    let (stopped, first) = (stopped.unwrap_or_default(), first.unwrap_or_default());
+    let stopped = stopped.unwrap_or_default();
+    let first = first.unwrap_or_default();
     let message = format!("{counts}{stopped}{first}");
     Some(RunOutcome::Failed { reason: "TasksFailed".to_string(), message })
 }

@@ -65,7 +65,8 @@ pub fn plan(optimization: &Optimization, runs: &Runs<'_>) -> OptimizationPlan {
     let Some(run) = optimization.run_id().filter(|_| confirmation.is_none()) else {
         return OptimizationPlan::Rest;
     };
-    let (pause, unreadable) = (limits::OPTIMIZATION_RETRY_PAUSE, "a pair has no score");
+    let pause = limits::OPTIMIZATION_RETRY_PAUSE;
+    let unreadable = "a pair has no score";
     let parent = Parent { command: "optimization", id, resumed: *resumed, pause, unreadable };
     let result = |run: &Run| {
         if optimization.is_searching() {
@@ -83,7 +84,8 @@ pub fn plan(optimization: &Optimization, runs: &Runs<'_>) -> OptimizationPlan {
 }
 
 fn duels(run: &Run) -> OptimizationMove {
-    let (mut results, mut forfeits) = (Vec::new(), 0);
+    let mut results = Vec::new();
+    let mut forfeits = 0;
     for tally in run.ledger.pairs.iter().map(|pairs| pairs.tally(u32::MAX)) {
         results.push(tally.pairs);
         for Faults { crashes, hangs, illegal_moves, time_losses } in tally.faults {

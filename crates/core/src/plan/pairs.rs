@@ -69,7 +69,8 @@ impl<'a> Step<'a> {
         let matchups = run.spec.matchups();
         plan.next.resize(matchups, 0);
         plan.decided.resize(matchups, None);
-        let (enqueue, close) = (Vec::new(), Vec::new());
+        let enqueue = Vec::new();
+        let close = Vec::new();
         let advance = Advance { plan, enqueue, fallen_handled: 0, close, outcome: None };
         Self { run, play, pairs_max, items_max, advance }
     }
@@ -111,7 +112,8 @@ impl<'a> Step<'a> {
         if self.run.spec.has_own_runner()
             && u64::from(last.origin.replay) >= limits::SAME_ERROR_PLAYS_MAX
         {
-            let (index, plays) = (last.origin.index, u32::from(last.origin.replay) + 1);
+            let index = last.origin.index;
+            let plays = u32::from(last.origin.replay) + 1;
             return Some(unplayable(
                 &last.error,
                 &format!("pair {index} has failed {plays} times"),
@@ -152,7 +154,8 @@ impl<'a> Step<'a> {
         let failures = self.run.failures.iter().filter(|it| it.origin.matchup == matchup);
         let has_failed = |index| failures.clone().any(|it| it.origin.index == index);
         let causes: Vec<_> = failures.clone().map(|it| cause(&it.error)).collect();
-        let (cause, plays) = (causes.first()?, causes.len() as u64);
+        let cause = causes.first()?;
+        let plays = causes.len() as u64;
         let is_broken = self.accepted(matchup.into()) == 0
             && (0..FIRST_PAIRS).all(has_failed)
             && plays > limits::SAME_ERROR_PLAYS_MAX

@@ -359,10 +359,8 @@ impl Planner<'_> {
 
     /// Says how many shards the next training waits for.
     fn missing_shards(&self, number: u32) -> Option<Ruling> {
-        let (done, all) = (
-            self.run_of(Stage::Play, number)?.ledger.tasks_done,
-            self.training.spec_of(Stage::Play, number).shards(),
-        );
+        let done = self.run_of(Stage::Play, number)?.ledger.tasks_done;
+        let all = self.training.spec_of(Stage::Play, number).shards();
         (done < all).then(|| {
             Ruling::Wait(format!("no training yet: g{number} has {done} of its {all} shards"))
         })
@@ -397,8 +395,8 @@ impl Planner<'_> {
 
     /// The step that submits a run.
     fn begin(&self, number: u32, stage: Stage) -> Option<Move> {
-        let (spec, generation) =
-            (self.training.spec_of(stage, number), self.training.generation(number)?);
+        let spec = self.training.spec_of(stage, number);
+        let generation = self.training.generation(number)?;
         let run = match (stage, &spec.initial) {
             (Stage::Init, Initial::Program(program)) => {
                 preferring(spec.job(program, (stage, 0), 0..1, &[]), Vec::new())
@@ -427,8 +425,8 @@ impl Planner<'_> {
         shards: impl Iterator<Item = u32>,
         preferences: Vec<String>,
     ) -> Option<RunSpec> {
-        let (spec, review) =
-            (self.training.spec_of(stage, number), self.training.review_for(number));
+        let spec = self.training.spec_of(stage, number);
+        let review = self.training.review_for(number);
         let player =
             DataWord::Input(self.training.digest(self.training.generation(number)?.player)?);
         let mut variables = Vec::from([("MODEL", player.to_string())]);

@@ -131,7 +131,8 @@ impl Checkpoints {
             self.wait = Some((item, until));
             return Resumption::WaitUntil(until);
         }
-        let (chosen, mut lost) = (self.newest_available(catalog), None);
+        let chosen = self.newest_available(catalog);
+        let mut lost = None;
         for (at, checkpoint) in self.kept.iter_mut().enumerate() {
             if Some(at) == chosen {
                 checkpoint.skip = None;

@@ -227,8 +227,8 @@ impl Capacity {
 
     /// The most devices that one task can get.
     pub(crate) fn gpus_of_one_task(&self) -> u64 {
-        let (all, instances) =
-            (u64::from(self.gpu_devices), self.gpus.values().filter(|it| it.is_mig()));
+        let all = u64::from(self.gpu_devices);
+        let instances = self.gpus.values().filter(|it| it.is_mig());
         all.saturating_sub(instances.count() as u64).max(all.min(1))
     }
 
@@ -340,8 +340,8 @@ impl Reserved {
     /// If it lacks GPUs, any suitable device may be the first to become free, so all of them are set aside. Their holders
     /// will return CPUs and memory too, so only the rest of those is set aside.
     pub(crate) fn set_aside(&mut self, demand: &Demand, capacity: &Capacity) {
-        let (mut cpu_milli, mut memory_mib) =
-            (u64::from(demand.cpu_milli), u64::from(demand.memory_mib));
+        let mut cpu_milli = u64::from(demand.cpu_milli);
+        let mut memory_mib = u64::from(demand.memory_mib);
         if let Some(gpus) = self.place_gpus(demand, capacity) {
             self.add(&Share { gpus, ..Share::default() });
         } else {
@@ -431,7 +431,9 @@ mod tests {
     }
 
     fn node(gpu_devices: u16) -> Capacity {
-        let (cpu_milli, memory_mib, disk_free_mib) = (4_000, 1_024, 100);
+        let cpu_milli = 4_000;
+        let memory_mib = 1_024;
+        let disk_free_mib = 100;
         Capacity { cpu_milli, memory_mib, gpu_devices, disk_free_mib, ..Capacity::default() }
     }
 
@@ -488,7 +490,8 @@ mod tests {
 
     #[test]
     fn fractions_share_a_device_and_leave_the_others_whole() {
-        let (node, mut reserved) = (node(3), Reserved::default());
+        let node = node(3);
+        let mut reserved = Reserved::default();
         for (milli, device) in [(500, 0), (600, 1), (400, 1), (500, 0), (10, 2)] {
             let share = reserved.place(&gpu(milli), &node).expect("room");
             assert_eq!(share.gpus, [(device, u16::try_from(milli).unwrap())], "{milli}");
@@ -500,7 +503,8 @@ mod tests {
 
     #[test]
     fn whole_devices_are_the_lowest_free_ones() {
-        let (node, mut reserved) = (node(4), Reserved::default());
+        let node = node(4);
+        let mut reserved = Reserved::default();
         reserved.add(&Share { gpus: [(1, 10)].into(), ..Share::default() });
         let share = reserved.place(&gpu(2_000), &node).expect("room");
         assert_eq!(share.gpus, [(0, 1_000), (2, 1_000)]);
@@ -512,7 +516,8 @@ mod tests {
 
     #[test]
     fn processors_memory_and_the_floor_of_the_disk_bound_a_placement() {
-        let (node, mut reserved) = (node(0), Reserved::default());
+        let node = node(0);
+        let mut reserved = Reserved::default();
         let half = Demand { cpu_milli: 2_000, memory_mib: 512, ..Demand::default() };
         for _ in 0..2 {
             let share = reserved.place(&half, &node).expect("room");

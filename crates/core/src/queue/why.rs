@@ -507,7 +507,8 @@ fn runners(f: &mut fmt::Formatter<'_>, pool: &str, obstacle: Option<&Obstacle>) 
 }
 
 fn would_help(f: &mut fmt::Formatter<'_>, node: &NodeId, short: &Shortage) -> fmt::Result {
-    let (free, asked) = (Shortage { asked: short.most, ..*short }, Thousandths(short.asked));
+    let free = Shortage { asked: short.most, ..*short };
+    let asked = Thousandths(short.asked);
     write!(f, "; with {free} instead of {asked} it would fit on {node} now")
 }
 

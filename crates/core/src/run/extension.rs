@@ -23,7 +23,8 @@ impl Run {
         refuse_if(!is_open, "run_id", || {
             "must be active or inconclusive; any other end of a test is final".into()
         })?;
-        let (before, openings) = (spec.stop.pairs_max, spec.play.openings.available());
+        let before = spec.stop.pairs_max;
+        let openings = spec.play.openings.available();
         refuse_if(pairs_max <= before, "pairs_max", || {
             format!("must be above the current {before}, but is {pairs_max}")
         })?;
@@ -41,7 +42,8 @@ impl Run {
                 decision.kind == DecisionKind::Inconclusive && decision.pairs == before
             });
         }
-        (self.ended, self.outcome) = (None, None);
+        self.ended = None;
+        self.outcome = None;
         self.version += 1;
         Ok(())
     }

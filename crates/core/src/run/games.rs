@@ -140,7 +140,8 @@ impl Games {
 
     fn append(&mut self, matchup: u16, index: u32, bytes: u32) {
         let page = self.extents.entry(matchup).or_default().entry(index / PAGE_PAIRS).or_default();
-        let (page, slot) = (Arc::make_mut(page), (index % PAGE_PAIRS) as usize);
+        let page = Arc::make_mut(page);
+        let slot = (index % PAGE_PAIRS) as usize;
         page.resize(page.len().max(slot + 1), Extent::default());
         page[slot] = Extent { at: self.bytes, bytes, number: self.count };
         self.count += 1;
@@ -164,7 +165,8 @@ impl Games {
     #[must_use]
     pub fn next_pack(&self, catalog: &Catalog) -> Option<(PackedGames, Vec<KeptReport>)> {
         let first = self.unpacked.values().next()?.0;
-        let (mut reports, mut bytes) = (Vec::new(), 0);
+        let mut reports = Vec::new();
+        let mut bytes = 0;
         for (_, report) in self.unpacked.values() {
             bytes += report.bytes();
             let is_lost = |it: &KeptReport| it.lost_blob(catalog).is_some();
@@ -207,8 +209,10 @@ mod tests {
 
     #[test]
     fn a_report_whose_holder_is_absent_keeps_its_blob() {
-        let (mut games, mut catalog) = (Games::default(), Catalog::default());
-        let (node, blob) = (|| "a".parse().unwrap(), BlobId([1; 32]));
+        let mut games = Games::default();
+        let mut catalog = Catalog::default();
+        let node = || "a".parse().unwrap();
+        let blob = BlobId([1; 32]);
         catalog
             .apply(&DataChange::Hold { node: node(), blobs: vec![(blob, 9)] }, Moment(1))
             .unwrap();
@@ -228,7 +232,8 @@ mod tests {
 
     #[test]
     fn a_report_is_found_before_and_after_it_is_packed() {
-        let (mut games, mut blobs) = (Games::default(), BTreeMap::<BlobId, String>::new());
+        let mut games = Games::default();
+        let mut blobs = BTreeMap::<BlobId, String>::new();
         let text = |index: u32| format!("{index},").repeat(1_000);
         let read = |blobs: &BTreeMap<BlobId, String>, report| match report {
             KeptReport::Text(text) => text,

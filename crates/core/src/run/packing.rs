@@ -32,7 +32,8 @@ impl Tasks {
     /// A result with a digest stays, since it retains that blob.
     #[must_use]
     pub fn next_pack(&self, from: u32) -> Option<(String, Vec<PackedTask>)> {
-        let (mut content, mut tasks) = (String::new(), Vec::new());
+        let mut content = String::new();
+        let mut tasks = Vec::new();
         for index in from..=self.done.last_key()? {
             let Some(end) = self.done.get(&index) else { continue };
             if end.text.len() < PACKED_BYTES_MIN || BlobId::all_in(&end.text).next().is_some() {
@@ -51,7 +52,8 @@ impl Tasks {
         let mut at = 0_u64;
         for &PackedTask { index, work_id, bytes } in tasks {
             if let Some(end) = self.done.get_mut(&index).filter(|end| end.work_id == work_id) {
-                let (before, address) = (end.bytes(), StoredResult { blob, at, bytes });
+                let before = end.bytes();
+                let address = StoredResult { blob, at, bytes };
                 end.text = format!(r#"{{"{}":"{address}"}}"#, StoredResult::FIELD).into();
                 self.bytes = self.bytes.saturating_sub(before).saturating_add(end.bytes());
             }
@@ -68,7 +70,8 @@ mod tests {
 
     #[test]
     fn long_results_become_addresses_unless_they_name_a_blob() {
-        let (blob, mut tasks) = (BlobId([1; 32]), Tasks::default());
+        let blob = BlobId([1; 32]);
+        let mut tasks = Tasks::default();
         for index in 0..100 {
             let text = match index {
                 1 => "{}".into(),

@@ -66,7 +66,8 @@ impl Run {
         if !self.counts_repeats_once() {
             return lengths.iter().map(|length| pairs.tally(*length)).collect();
         }
-        let (mut repeats, mut tally) = (RepeatFilter::new(self), Tally::default());
+        let mut repeats = RepeatFilter::new(self);
+        let mut tally = Tally::default();
         let mut rest = pairs.iter().peekable();
         let up_to = |length: &u32| {
             while let Some((_, pair)) = rest.next_if(|(index, _)| index < length) {

@@ -166,7 +166,8 @@ fn every_pair_needs_an_opening_of_its_own() {
     let gives = |openings: Openings, pairs_max: u32| {
         gauntlet_with(|g| {
             g.play.openings = openings;
-            (g.stop.pairs_min, g.stop.pairs_max) = (1, pairs_max);
+            g.stop.pairs_min = 1;
+            g.stop.pairs_max = pairs_max;
         })
     };
     let book = |texts: &[&str]| {
@@ -272,7 +273,8 @@ fn new_fields_of_a_program_need_format_10_and_a_snapshot_is_an_input() {
         assert_eq!(json!(spec), stored);
         let is_input = spec.data_words().unwrap().contains(&DataWord::Input(upload));
         assert_eq!(is_input, field == "upload");
-        let (run, queue) = ("r".parse().unwrap(), "q".parse().unwrap());
+        let run = "r".parse().unwrap();
+        let queue = "q".parse().unwrap();
         assert_eq!(Command::SubmitRun { run, queue, spec }.format(), format, "{field}");
     }
 }

@@ -55,7 +55,8 @@ impl Training {
 
     /// The way on after a divergence, for people.
     pub(crate) fn cure(&self) -> String {
-        let (id, good) = (&self.id, self.last_good());
+        let id = &self.id;
+        let good = self.last_good();
         if self.owner.is_some() && self.champion() == Some(good) {
             return "remove the cause in its object, and apply that".into();
         }

@@ -119,7 +119,9 @@ impl Training {
         let spec = self.spec_of(Stage::Play, number);
         let shares = self.shares(spec.league.as_ref()?, self.generation(number)?.player, is_lost);
         let offset = Chance::new(spec.seed_of(Stage::Play, number, u32::MAX)).unit();
-        let (total, mut reached, mut given) = (sum(&shares), 0.0, 0);
+        let total = sum(&shares);
+        let mut reached = 0.0;
+        let mut given = 0;
         let drawn = shares.into_iter().map(|(opponent, share)| {
             reached += share;
             let end =

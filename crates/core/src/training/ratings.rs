@@ -161,8 +161,9 @@ impl Training {
         if self.spec.gate.is_none() {
             return Vec::new();
         }
-        let (champions, names, mut due) =
-            (self.rated_champions(), self.baseline_names(), Vec::new());
+        let champions = self.rated_champions();
+        let names = self.baseline_names();
+        let mut due = Vec::new();
         let members = self.spec.league.as_ref().map(|_| self.league_members()).unwrap_or_default();
         for (at, &model) in champions.iter().enumerate() {
             let Some(generation) = self.generation(model) else { continue };

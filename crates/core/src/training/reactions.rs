@@ -35,7 +35,9 @@ pub struct Review {
 
 impl Default for Review {
     fn default() -> Self {
-        let (exploration_milli, search_milli, rate_milli) = (UNCHANGED, UNCHANGED, UNCHANGED);
+        let exploration_milli = UNCHANGED;
+        let search_milli = UNCHANGED;
+        let rate_milli = UNCHANGED;
         Self {
             plays_from: 0,
             exploration_milli,

@@ -55,7 +55,8 @@ pub(crate) fn read(line: &str, world: &World) -> Result<Command, String> {
             Command::DrainNode { node, drain, by: ReportedBy::Operator }
         }
         "undrain" => {
-            let (node, by) = (words.next("a node")?, ReportedBy::Operator);
+            let node = words.next("a node")?;
+            let by = ReportedBy::Operator;
             Command::DrainNode { node, drain: None, by }
         }
         "open-session" => Command::OpenSession,
@@ -84,7 +85,8 @@ fn item(words: &mut Words<'_>) -> Result<NewItem, String> {
         let items = words.list(name)?.into_iter().map(Predecessor::Item);
         after.extend(items.map(|on| Dependency { on, ok }));
     }
-    let (cpu_milli, gpu_milli) = (words.milli("cpu")?, words.milli("gpu")?);
+    let cpu_milli = words.milli("cpu")?;
+    let gpu_milli = words.milli("gpu")?;
     let demand = Demand { cpu_milli, gpu_milli, ..Demand::default() };
     let capabilities = words.list("capabilities")?.into_iter().collect();
     Ok(NewItem {
@@ -146,20 +148,23 @@ fn of_worker(verb: &str, words: &mut Words<'_>, world: &World) -> Result<Command
 }
 
 fn of_lock(verb: &str, words: &mut Words<'_>, world: &World) -> Result<Command, String> {
-    let (lock, owner): (String, String) = (words.next("a lock")?, words.next("an owner")?);
+    let lock: String = words.next("a lock")?;
+    let owner: String = words.next("an owner")?;
     let name = lock.parse().map_err(|error| format!("{error}"))?;
     if verb == "unlock" {
         return Ok(Command::LockRelease { name, token: world.token(&lock, Some(&owner))? });
     }
     let ttl = words.span("ttl")?.unwrap_or(Span::seconds(10));
-    let (wait, asker) = (words.span("wait")?, RequestId(world.entries));
+    let wait = words.span("wait")?;
+    let asker = RequestId(world.entries);
     Ok(Command::LockAcquire { name, owner, ttl, wait, asker })
 }
 
 fn of_operator(verb: &str, words: &mut Words<'_>) -> Result<Command, String> {
     if verb == "node" {
         let node = words.next("a node")?;
-        let (cpu_milli, gpu_devices) = (words.milli("cpu")?, words.get("gpus")?.unwrap_or(0));
+        let cpu_milli = words.milli("cpu")?;
+        let gpu_devices = words.get("gpus")?.unwrap_or(0);
         let capacity = Some(Capacity { cpu_milli, gpu_devices, ..Capacity::default() });
         return Ok(Command::SetCapacity { node, capacity, by: ReportedBy::Agent });
     }

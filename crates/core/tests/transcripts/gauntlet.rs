@@ -12,12 +12,16 @@ use super::words::Words;
 
 /// A gauntlet that asks for 200 Elo and may be wrong in one case of five: a few pairs are enough.
 pub(crate) fn submission(words: &mut Words<'_>) -> Result<Command, String> {
-    let (argv, options, limit) = (vec!["own".into()], [].into(), Limit::Nodes(100));
+    let argv = vec!["own".into()];
+    let options = [].into();
+    let limit = Limit::Nodes(100);
     let candidate = Contestant { name: "candidate".into(), argv, options, limit };
     let baseline = |name| Contestant { name, ..candidate.clone() };
     let baselines = words.list("baselines")?.into_iter().map(baseline).collect();
     let play = fixtures::play(words.get("window")?.unwrap_or(2));
-    let (model, elo0_milli, elo1_milli) = (SprtModel::Normalized, 0, 200_000);
+    let model = SprtModel::Normalized;
+    let elo0_milli = 0;
+    let elo1_milli = 200_000;
     let sprt = Sprt { model, elo0_milli, elo1_milli, alpha_ppm: 200_000, beta_ppm: 200_000 };
     let stop = Stop { pairs_min: 1, pairs_max: 10, sprt, baselines: BTreeMap::new() };
     let spec = RunSpec::Gauntlet(GauntletSpec { candidate, baselines, play, stop });

@@ -58,7 +58,9 @@ fn the_machine_does_what_each_transcript_says() {
 /// Plays a transcript and returns it as it should be, or the line that cannot be played.
 fn play(written: &str) -> Result<String, (usize, String)> {
     let mut world = World::default();
-    let (mut played, mut said, mut below_rule) = (String::new(), Vec::new(), false);
+    let mut played = String::new();
+    let mut said = Vec::new();
+    let mut below_rule = false;
     for (number, line) in (1..).zip(written.lines().chain([""])) {
         if line.is_empty() && !said.is_empty() {
             played += &format!("{RULE}\n{}\n", said.join("\n"));

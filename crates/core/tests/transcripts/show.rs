@@ -104,9 +104,10 @@ pub(crate) fn sentences(machine: &Machine, locks: &BTreeSet<LockName>) -> Vec<St
     }
     all.extend(machine.runs().flat_map(|run| gauntlet(machine, run)));
     all.extend(machine.capacities().map(|(node, has, taken)| {
-        let (cpu, cpus) = (whole(taken.cpu_milli), whole(has.capacity.cpu_milli.into()));
-        let (gpu, gpus) =
-            (taken.gpus.values().map(|it| u64::from(*it)).sum(), has.capacity.gpu_devices);
+        let cpu = whole(taken.cpu_milli);
+        let cpus = whole(has.capacity.cpu_milli.into());
+        let gpu = taken.gpus.values().map(|it| u64::from(*it)).sum();
+        let gpus = has.capacity.gpu_devices;
         format!(
             "node {node} has taken {cpu} of {cpus} processors and {} of {gpus} GPUs",
             whole(gpu)
@@ -165,7 +166,8 @@ fn state(item: &Item) -> String {
             let gpus = lease.share.gpus.iter();
             let gpus =
                 gpus.map(|(gpu, milli)| format!(" with {} of GPU {gpu}", whole((*milli).into())));
-            let (gpus, until) = (gpus.collect::<String>(), moment(lease.deadline));
+            let gpus = gpus.collect::<String>();
+            let until = moment(lease.deadline);
             format!("{status} on {}{gpus} until {until}, token {}", lease.node, lease.token)
         }
         State::Dead { error, .. } => format!("dead: {error}"),
@@ -194,7 +196,8 @@ pub(crate) fn thing(machine: &Machine, words: &mut Words<'_>) -> Result<String, 
         })
     } else {
         machine.find(words.next("queue or an item")?).map(|item| {
-            let (request, started) = (&item.request, item.attempts);
+            let request = &item.request;
+            let started = item.attempts;
             let attempts = format!("{started} of {} attempts started", request.attempts_max);
             format!(
                 "{} in queue {}, {}, {attempts}",

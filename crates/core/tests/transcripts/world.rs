@@ -97,7 +97,8 @@ impl World {
         said.retain(|sentence| !self.known.contains(sentence));
         let events = self.machine.events(self.told, usize::MAX, &BTreeSet::new());
         said.extend(events.events.iter().filter_map(|recorded| show::event(&recorded.event)));
-        (self.known, self.told) = (known, self.machine.last_event());
+        self.known = known;
+        self.told = self.machine.last_event();
         said
     }
 

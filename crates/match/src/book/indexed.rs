@@ -42,7 +42,8 @@ impl BookWriter {
 
     /// The content, and the number of openings.
     pub(super) fn finish(mut self) -> Result<(Vec<u8>, u32), String> {
-        let (end, count) = (bounded(self.bytes.len())?, bounded(self.offsets.len())?);
+        let end = bounded(self.bytes.len())?;
+        let count = bounded(self.offsets.len())?;
         self.bytes.extend(self.offsets.into_iter().chain([end, count]).flat_map(u32::to_le_bytes));
         Ok((self.bytes, count))
     }

@@ -53,7 +53,8 @@ pub(super) fn write(board: &Board, variant: Variant) -> String {
 fn rook_file(board: &Board, right: char) -> Option<char> {
     let side = if right.is_ascii_uppercase() { Color::White } else { Color::Black };
     let rooks = board.colored_pieces(side, Piece::Rook) & Rank::First.relative_to(side).bitboard();
-    let (files, king) = (rooks.into_iter().map(|rook| rook.file()), board.king(side).file());
+    let files = rooks.into_iter().map(|rook| rook.file());
+    let king = board.king(side).file();
     let file = char::from(match right {
         'K' | 'k' => files.filter(|file| *file > king).max()?,
         'Q' | 'q' => files.filter(|file| *file < king).min()?,
@@ -64,7 +65,8 @@ fn rook_file(board: &Board, right: char) -> Option<char> {
 
 fn has_standard_castling(board: &Board) -> bool {
     Color::ALL.into_iter().all(|side| {
-        let (rights, king) = (board.castle_rights(side), board.king(side).file());
+        let rights = board.castle_rights(side);
+        let king = board.king(side).file();
         rights.short.is_none_or(|rook| (king, rook) == (File::E, File::H))
             && rights.long.is_none_or(|rook| (king, rook) == (File::E, File::A))
     })

@@ -39,7 +39,8 @@ impl Effort {
     pub(super) fn deviation(mut self, limit: Limit) -> Option<&'static str> {
         let count = Some(self.figures.len()).filter(|count| *count >= SEARCHES_MIN)?;
         self.figures.sort_unstable();
-        let (least, most) = (self.figures[count / 4], self.figures[count * 3 / 4]);
+        let least = self.figures[count / 4];
+        let most = self.figures[count * 3 / 4];
         match limit {
             Limit::Nodes(nodes) if most < nodes / NODES_FACTOR => Some("far fewer nodes"),
             Limit::Nodes(nodes) if least > tolerated(nodes) => Some("far more nodes"),

@@ -94,7 +94,8 @@ impl Announced {
                 .find(|at| value[at + 2..].starts_with(char::is_alphabetic))?,
             _ => return None,
         };
-        let (name, control) = (&value[..at], &value[at + 2..]);
+        let name = &value[..at];
+        let control = &value[at + 2..];
         let (kind, rest) = control.split_once(' ').unwrap_or((control, ""));
         let number = |place| rest.split_ascii_whitespace().nth(place)?.parse::<i64>().ok();
         let kind = match kind {
@@ -125,7 +126,8 @@ impl Announced {
     /// # Errors
     /// When the option does not accept the value. The text says what it accepts.
     pub fn set(&self, value: &str) -> Result<String, String> {
-        let (name, value) = (&self.name, self.checked(value)?);
+        let name = &self.name;
+        let value = self.checked(value)?;
         Ok(if self.kind == OptionKind::Button {
             format!("setoption name {name}")
         } else {
@@ -135,7 +137,8 @@ impl Announced {
 
     /// The same in XBoard.
     pub(super) fn set_in_xboard(&self, value: &str) -> Result<String, String> {
-        let (name, value) = (&self.name, self.checked(value)?);
+        let name = &self.name;
+        let value = self.checked(value)?;
         Ok(match self.kind {
             OptionKind::Command => format!("{name} {value}"),
             OptionKind::Button => format!("option {name}"),

@@ -82,8 +82,8 @@ impl Pipes {
         };
         // A write to an engine that does not read must not block the runner.
         fcntl_setfl(&input, fcntl_getfl(&input)? | OFlags::NONBLOCK)?;
-        let (lines, last_words) =
-            (output::read_lines(output, log.clone())?, Tail::of(errors, log.clone())?);
+        let lines = output::read_lines(output, log.clone())?;
+        let last_words = Tail::of(errors, log.clone())?;
         Ok(Self {
             name: name.to_owned(),
             patience,
@@ -224,7 +224,8 @@ impl Pipes {
 
     /// An engine that had a processor for less than half of the time may yet be a sound one.
     fn silence(&self, awaited: &'static str, patience: Duration, starved: Duration) -> Fault {
-        let (engine, waited_ms) = (self.name.clone(), patience.as_millis());
+        let engine = self.name.clone();
+        let waited_ms = patience.as_millis();
         if starved > patience / 2 {
             let starved_ms = starved.as_millis();
             return Fault::Starved { engine, awaited, waited_ms, starved_ms };

@@ -46,7 +46,8 @@ impl SearchInfo {
         let words = Vec::from_iter(rest.split_ascii_whitespace().take_while(|it| *it != "string"));
         let after = |key: &str| words.iter().skip_while(|it| **it != key).nth(1).copied();
         if let Some(nodes) = after("nodes").and_then(|it| it.parse().ok()) {
-            (self.nodes, self.millis) = (Some(nodes), after("time").and_then(|it| it.parse().ok()));
+            self.nodes = Some(nodes);
+            self.millis = after("time").and_then(|it| it.parse().ok());
         }
         let number = |key: &str| after(key)?.parse::<i32>().ok();
         let score = number("cp")
@@ -113,7 +114,8 @@ mod tests {
     fn fuzzed_figures_are_read_or_refused() {
         let samples = ["info depth 7 score mate -3 nodes 50 time 2", "9 156 1084 48000 Nf3"];
         ringrift_support::fuzz::check(&samples, 20_000, |bytes| {
-            let (line, mut info) = (String::from_utf8_lossy(bytes), SearchInfo::default());
+            let line = String::from_utf8_lossy(bytes);
+            let mut info = SearchInfo::default();
             info.read_uci(&line) || info.read_xboard(&line)
         });
     }

@@ -40,8 +40,8 @@ impl Waits {
     /// An engine's threads wait at the same time, and so does the runner's main thread, so these waits do not add up. The
     /// thread that reads the reply waits after them. Time in which the search ran is never excused.
     pub(super) fn since(&self, before: &Self, elapsed: Duration) -> Duration {
-        let (engine, mut readers) =
-            (growth(&self.engine, &before.engine), growth(&self.runner, &before.runner));
+        let engine = growth(&self.engine, &before.engine);
+        let mut readers = growth(&self.runner, &before.runner);
         let main = readers.remove(&process::id()).unwrap_or_default().waiting;
         let longest = |all: &Threads| all.values().map(|it| it.waiting).max().unwrap_or_default();
         let running = engine.values().map(|it| it.running);
@@ -59,7 +59,8 @@ pub(super) fn process_tree(root: u32) -> Vec<u32> {
     for (parent, id) in ids_in("/proc").filter_map(|id| Some((parent(id)?, id))) {
         children.entry(parent).or_default().push(id);
     }
-    let (mut tree, mut open) = (Vec::new(), vec![root]);
+    let mut tree = Vec::new();
+    let mut open = vec![root];
     while let Some(id) = open.pop() {
         tree.push(id);
         open.extend(children.remove(&id).unwrap_or_default());

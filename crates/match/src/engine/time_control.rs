@@ -25,7 +25,8 @@ impl Clock {
     #[must_use]
     pub fn new(limit: Limit, moves: usize) -> Option<Self> {
         let Limit::Clock { base_ms, increment_ms, moves: period } = limit else { return None };
-        let [base, increment] = [base_ms, increment_ms].map(Duration::from_millis);
+        let base = Duration::from_millis(base_ms);
+        let increment = Duration::from_millis(increment_ms);
         let left = if base.is_zero() { increment } else { base };
         Some(Self { left, increment, base, period: period.into(), moves })
     }

@@ -43,7 +43,8 @@ pub(super) fn shake_hands(
 }
 
 fn await_uciok(pipes: &mut Pipes) -> Result<Vec<Announced>, Fault> {
-    let (mut announced, mut said) = (Vec::new(), None);
+    let mut announced = Vec::new();
+    let mut said = None;
     let outcome = pipes.greet("uci", "uciok", |line| {
         if announced.len() < option::ANNOUNCED_MAX {
             announced.extend(Announced::parse(&line.text));

@@ -97,7 +97,8 @@ impl XBoard {
 
     /// Reads a line such as `feature ping=1 option="Hash -spin 16 1 1024"`, and returns the answers to it.
     fn note(&mut self, line: &str) -> Option<Vec<String>> {
-        let (mut rest, mut answers) = (line.strip_prefix("feature ")?, Vec::new());
+        let mut rest = line.strip_prefix("feature ")?;
+        let mut answers = Vec::new();
         while let Some((name, after)) = rest.split_once('=') {
             let (text, end) = after.strip_prefix('"').map_or((after, ' '), |quoted| (quoted, '"'));
             let (value, after) = text.split_once(end).unwrap_or((text, ""));
@@ -209,7 +210,8 @@ impl XBoard {
     ) -> Result<Option<String>, Fault> {
         self.pings = self.pings.wrapping_add(1);
         pipes.send(&format!("ping {}", self.pings))?;
-        let (pong, mut refusal) = (format!("pong {}", self.pings), None);
+        let pong = format!("pong {}", self.pings);
+        let mut refusal = None;
         pipes.await_line("pong", patience, |line| {
             if ["Illegal move", "Error"].iter().any(|word| line.text.starts_with(word)) {
                 refusal = Some(line.text.clone());
@@ -281,7 +283,8 @@ mod tests {
     fn fuzzed_lines_of_xboard_are_read_or_refused() {
         let samples = [r#"feature ping=1 option="Hash -spin 16 1 64""#, "move e2e4", "move g1f3"];
         ringrift_support::fuzz::check(&samples, 20_000, |bytes| {
-            let (line, mut state) = (String::from_utf8_lossy(bytes), XBoard::default());
+            let line = String::from_utf8_lossy(bytes);
+            let mut state = XBoard::default();
             state.note(&line);
             move_in(&line).is_some_and(|text| Game::default().play_lenient(text).is_ok())
                 || !state.options.is_empty()

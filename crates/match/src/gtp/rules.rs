@@ -55,7 +55,8 @@ impl GoPosition {
 
     fn after(&self, point: usize) -> Result<Stones, &'static str> {
         use RuleSet::{Aga, Chinese, ChineseOgs, Japanese, NewZealand, TrompTaylor};
-        let (mut next, colour) = (self.stones.clone(), u8::from(self.history.len() % 2 == 1));
+        let mut next = self.stones.clone();
+        let colour = u8::from(self.history.len() % 2 == 1);
         if next[point].replace(colour).is_some() {
             return Err("the point is occupied");
         }
@@ -78,7 +79,8 @@ impl GoPosition {
 
     /// Removes the group on a point if it has no liberty, and counts the removed stones.
     fn capture(&self, stones: &mut Stones, point: usize) -> usize {
-        let (mut group, mut open) = (BTreeSet::new(), vec![point]);
+        let mut group = BTreeSet::new();
+        let mut open = vec![point];
         while let Some(at) = open.pop() {
             if stones[at].is_none() {
                 return 0;
@@ -92,7 +94,8 @@ impl GoPosition {
     }
 
     fn neighbours(&self, point: usize) -> impl Iterator<Item = usize> + use<> {
-        let (size, column) = (self.size, point % self.size);
+        let size = self.size;
+        let column = point % self.size;
         let above = Some(point + size).filter(|it| *it < size * size);
         [
             (column > 0).then(|| point - 1),

@@ -112,7 +112,8 @@ impl Search {
                 if tree.stopped {
                     break;
                 }
-                (found.depth, found.score) = (depth, Worth(score));
+                found.depth = depth;
+                found.score = Worth(score);
             }
         }
         found.nodes = tree.nodes;
@@ -181,7 +182,8 @@ impl Tree<'_> {
             return if in_check { mated_at(ply) } else { 0 };
         }
         let before = alpha;
-        let (mut best, mut best_score) = (None, -INFINITY);
+        let mut best = None;
+        let mut best_score = -INFINITY;
         self.path.push(board.hash());
         for (place, candidate) in moves.into_iter().enumerate() {
             let quiet = is_quiet(board, candidate);
@@ -198,7 +200,8 @@ impl Tree<'_> {
                 break;
             }
             if score > best_score {
-                (best, best_score) = (Some(candidate), score);
+                best = Some(candidate);
+                best_score = score;
                 if ply == 0 {
                     self.best = best;
                 }

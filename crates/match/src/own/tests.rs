@@ -119,7 +119,8 @@ fn game(opening: &Game, nodes: [u64; 2]) -> u32 {
 
 #[test]
 fn more_nodes_play_better() {
-    let (weak, strong) = (100, 2_000);
+    let weak = 100;
+    let strong = 2_000;
     let mut points = 0;
     for index in 0..20 {
         let opening = crate::opening::draw(20_261_121, index, 8).unwrap();

@@ -47,7 +47,8 @@ impl Adjudicator {
             *streak
         };
         if let Some(rule) = rules.resign {
-            let (bound, moves) = (i64::from(rule.score), u32::from(rule.move_count));
+            let bound = i64::from(rule.score);
+            let moves = u32::from(rule.move_count);
             let is_due = if rule.two_sided {
                 extend(&mut self.decided, score.is_some_and(|it| it.abs() >= bound)) >= 2 * moves
             } else {
@@ -77,7 +78,8 @@ mod tests {
 
     /// The ply at which these scores end a game whose third ply is a pawn's move.
     fn end(rules: Rules, scores: &str) -> Option<usize> {
-        let (mut game, mut adjudicator) = (Game::default(), Adjudicator::default());
+        let mut game = Game::default();
+        let mut adjudicator = Adjudicator::default();
         let mut plies = "Nf3 Nf6 e3 Nc6 Nc3 Rb8 Rb1 Rg8".split(' ').zip(scores.split(' '));
         plies.find_map(|(text, score)| {
             game.play_lenient(text).unwrap();

@@ -19,9 +19,11 @@ const TIMEOUT_MIN: Duration = Duration::from_secs(60);
 /// The node counts that the pair asks for, by contestant. An error says why this node must not play.
 pub(super) fn prove(spec: &PairSpec) -> Result<BTreeMap<String, u64>, String> {
     let timeout = Duration::from_millis(spec.reply_timeout_ms).max(TIMEOUT_MIN);
-    let (mut counts, mut by_command) = (BTreeMap::new(), BTreeMap::new());
+    let mut counts = BTreeMap::new();
+    let mut by_command = BTreeMap::new();
     for contestant in spec.contestants.iter().chain(spec.trial.iter().flatten()) {
-        let (name, argv) = (&contestant.name, &contestant.argv);
+        let name = &contestant.name;
+        let argv = &contestant.argv;
         let Some(expected) = spec.bench.get(name) else { continue };
         let found = by_command.entry(argv).or_insert_with(|| run(argv, timeout)).as_ref();
         let found = *found.map_err(|cause| format!("{BENCH_FAILURE}{name} failed: {cause}"))?;
@@ -36,7 +38,8 @@ pub(super) fn prove(spec: &PairSpec) -> Result<BTreeMap<String, u64>, String> {
 }
 
 fn run(argv: &[String], timeout: Duration) -> io::Result<u64> {
-    let (group, (output, input)) = (Group::open(ENGINE_NICE)?, io::pipe()?);
+    let group = Group::open(ENGINE_NICE)?;
+    let (output, input) = io::pipe()?;
     // Stockfish prints its total to standard error.
     let mut child = group
         .command(argv)
@@ -60,7 +63,8 @@ fn run(argv: &[String], timeout: Duration) -> io::Result<u64> {
 }
 
 fn last_count(mut output: impl io::BufRead) -> io::Result<u64> {
-    let (mut count, mut last) = (None, String::new());
+    let mut count = None;
+    let mut last = String::new();
     while let Some(line) = next_line(&mut output)? {
         if let Some(reason) = launcher::refusal(&line) {
             return Err(io::Error::other(reason));

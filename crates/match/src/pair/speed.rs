@@ -25,7 +25,9 @@ pub(super) fn scaled(spec: &PairSpec, warnings: &mut Vec<String>) -> Result<Pair
         return Ok(scaled);
     }
     let engine = spec.speed_reference.as_ref().unwrap_or(&spec.contestants[1]);
-    let (name, measured, most) = (&engine.name, measure(spec, engine)?, u64::from(CLOCK_SCALE_MAX));
+    let name = &engine.name;
+    let measured = measure(spec, engine)?;
+    let most = u64::from(CLOCK_SCALE_MAX);
     // A lost log must not cost the game.
     let _ = writeln!(io::stderr(), "{name} searches {measured} nodes per second");
     let speed = measured.clamp(reference.div_ceil(most), reference.saturating_mul(most));

@@ -27,7 +27,8 @@ const FOOLS_MATE: &str = "f2f3 e7e5 g2g4 d8h4";
 #[test]
 fn the_score_is_the_first_contestants() {
     let spec = spec([Limit::Nodes(1); 2], 100);
-    let (opening, mated) = (game("f2f3 e7e5"), game(FOOLS_MATE));
+    let opening = game("f2f3 e7e5");
+    let mated = game(FOOLS_MATE);
     // White is mated: the first contestant in game 0, the second in game 1.
     for (number, score, result) in [(0, Score::Loss, "0-1"), (1, Score::Win, "0-1")] {
         let report = report(&spec, number, &opening, &mated, End::by_rule(Ending::Checkmate));
@@ -112,7 +113,8 @@ fn the_longest_report_fits_into_a_result() {
     }
     let games =
         [0, 1].map(|n| report(&spec, n, &Game::default(), &long, End::by_rule(Ending::PlyLimit)));
-    let (games, opening) = (games.into(), Vec::new());
+    let games = games.into();
+    let opening = Vec::new();
     let whole = PairReport {
         index: 0,
         position: None,

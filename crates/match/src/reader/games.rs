@@ -70,7 +70,8 @@ pub fn for_each_game(
         depth: 0,
         is_numbered: false,
     };
-    let (mut lines, mut is_after_blank) = (TextLines::new(text), false);
+    let mut lines = TextLines::new(text);
+    let mut is_after_blank = false;
     while let Some((number, line)) = lines.next_line()? {
         // A writer was killed within a comment, and another one has appended games.
         if is_after_blank && line.starts_with("[Event \"") {
@@ -187,7 +188,9 @@ impl GameSplitter<'_> {
         self.game.text.clear();
         self.game.tags.clear();
         self.game.moves.clear();
-        (self.game.marker, self.depth, self.is_numbered) = (None, 0, false);
+        self.game.marker = None;
+        self.depth = 0;
+        self.is_numbered = false;
         Ok(())
     }
 }

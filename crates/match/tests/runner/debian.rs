@@ -17,7 +17,8 @@ fn against_own(engine: &str, is_xboard: bool, limit: &Value) -> Value {
     if is_xboard {
         spec["contestants"][0]["options"] = json!({"Protocol": "xboard"});
     }
-    (spec["reply_timeout_ms"], spec["time_margin_ms"]) = (json!(60_000), json!(10_000));
+    spec["reply_timeout_ms"] = json!(60_000);
+    spec["time_margin_ms"] = json!(10_000);
     spec["plies_max"] = json!(120);
     spec
 }
@@ -42,7 +43,8 @@ fn engines_play_without_a_fault_and_python_chess_accepts_their_games() {
         specs.push(spec.clone());
         spec["rules"] = json!({"variant": "chess960"});
         specs.push(spec.clone());
-        (spec["position"], spec["moves"]) = (json!(BACK_RANKS), json!(["b1g1"]));
+        spec["position"] = json!(BACK_RANKS);
+        spec["moves"] = json!(["b1g1"]);
         specs.push(spec);
     }
     let mut games = String::new();

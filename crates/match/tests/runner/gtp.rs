@@ -123,7 +123,8 @@ fn gnu_go_reads_the_sgf_of_its_games_and_finds_the_same_result() {
     let reply = &replies(&[[gnu_go(), gnu_go()]])[0];
     assert_eq!(of_both(reply, "fault"), json!([null, null]));
     for sgf in of_both(reply, "sgf").as_array().unwrap() {
-        let (sgf, file) = (sgf.as_str().unwrap(), tempfile::NamedTempFile::new().unwrap());
+        let sgf = sgf.as_str().unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, sgf).unwrap();
         let script =
             format!("echo final_score | {} -l {}", GNU_GO.join(" "), file.path().display());

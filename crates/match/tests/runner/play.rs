@@ -12,7 +12,8 @@ use crate::program::{PROGRAM, calm, hashes, misbehaving, pair, report};
 fn a_pair_is_repeatable() {
     for limit in [json!({"nodes": 300}), json!({"depth": 3})] {
         let spec = pair(&["own"], &["own"], &limit);
-        let (first, second) = (report(&spec), report(&spec));
+        let first = report(&spec);
+        let second = report(&spec);
         assert_eq!(hashes(&first), hashes(&second));
         assert_eq!(hashes(&first), hashes(&second));
         assert_eq!(first.games.len(), 2);

@@ -31,7 +31,8 @@ fn spec(first: u64, second: u64) -> Value {
 #[test]
 fn stockfish_plays_a_pair_the_same_way_twice() {
     let spec = spec(300, 100);
-    let (first, second) = (report(&spec), report(&spec));
+    let first = report(&spec);
+    let second = report(&spec);
     assert_eq!(first.games.len(), 2);
     for game in &first.games {
         assert!(game.score.is_some() && game.at_fault.is_none(), "{game:?}");

@@ -20,9 +20,10 @@ fn scripted(moves: &str, search: &str, limit: &Value) -> Value {
     );
     let argv = ["/bin/sh", "-c", &script];
     let mut spec = pair(&argv, &argv, limit);
-    (spec["opening_plies"], spec["index"]) = (json!(0), json!(0));
-    (spec["plies_max"], spec["reply_timeout_ms"]) =
-        (json!(moves.split(' ').count()), json!(30_000));
+    spec["opening_plies"] = json!(0);
+    spec["index"] = json!(0);
+    spec["plies_max"] = json!(moves.split(' ').count());
+    spec["reply_timeout_ms"] = json!(30_000);
     spec
 }
 

@@ -63,7 +63,8 @@ fn engines_that_stay_play_the_same_games_as_new_ones() {
     for engine in ["own", stockfish::installed()] {
         let pairs = [0, 1, 2].map(|index| {
             let mut spec = pair(&[engine], &[engine], &json!({"nodes": 300}));
-            (spec["index"], spec["reply_timeout_ms"]) = (json!(index), json!(30_000));
+            spec["index"] = json!(index);
+            spec["reply_timeout_ms"] = json!(30_000);
             spec
         });
         assert_eq!(hashes(&reports(&pairs)[2]), hashes(&report(&pairs[2])), "{engine}");
@@ -72,7 +73,9 @@ fn engines_that_stay_play_the_same_games_as_new_ones() {
 
 #[test]
 fn both_engines_start_again_when_either_contestant_changes() {
-    let [new, old, older] = ["new", "old", "older"].map(Counted::sound);
+    let new = Counted::sound("new");
+    let old = Counted::sound("old");
+    let older = Counted::sound("older");
     let mut stronger = new.against(&older);
     stronger["contestants"][1]["limit"] = json!({"nodes": 21});
     let pairs = [new.against(&old), new.against(&old), new.against(&older), stronger];
@@ -87,7 +90,8 @@ fn an_engine_that_died_between_two_pairs_loses_no_game() {
         "moves=0; while read -r line; do [ $moves -lt 6 ] || break; echo \"$line\"; \
          case $line in go*) moves=$((moves + 1));; esac; done | {PROGRAM} engine"
     );
-    let (new, old) = (Counted::sound("new"), Counted::new("old", &script));
+    let new = Counted::sound("new");
+    let old = Counted::new("old", &script);
     let reports = reports(&[new.against(&old), new.against(&old)]);
     assert!(reports[0].games.iter().all(|game| game.ending == Ending::PlyLimit), "{reports:?}");
     assert_eq!(hashes(&reports[0]), hashes(&reports[1]));
@@ -96,7 +100,8 @@ fn an_engine_that_died_between_two_pairs_loses_no_game() {
 
 #[test]
 fn the_runner_ends_after_twenty_pairs() {
-    let [new, old] = ["new", "old"].map(Counted::sound);
+    let new = Counted::sound("new");
+    let old = Counted::sound("old");
     assert_eq!(reports(&vec![new.against(&old); 21]).len(), 20);
     assert_eq!([new.starts(), old.starts()], [1, 1]);
 }

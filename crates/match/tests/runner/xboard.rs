@@ -24,7 +24,8 @@ fn engines_play_whole_games_by_depth_by_a_clock_and_from_a_book() {
     let mut from_book = spec(&[HOICHESS], &json!({"depth": 2}));
     from_book["position"] = json!(BOOK);
     let mut by_clock = spec(&[HOICHESS], &json!({"clock": {"base_ms": 2_000, "increment_ms": 10}}));
-    (by_clock["plies_max"], by_clock["time_margin_ms"]) = (json!(24), json!(1_000));
+    by_clock["plies_max"] = json!(24);
+    by_clock["time_margin_ms"] = json!(1_000);
     for spec in [
         spec(&[HOICHESS], &json!({"depth": 3})),
         spec(&[FAIRY_MAX], &json!({"depth": 2})),
@@ -88,7 +89,8 @@ fn castler(greeting: &str) -> Value {
     );
     let mut spec = spec(&["/bin/sh", "-c", &script], &json!({"depth": 9}));
     spec["position"] = json!("r3k2r/pppppppp/8/8/8/8/PPPPPPPP/R3K2R b KQkq -");
-    (spec["moves"], spec["plies_max"]) = (json!(["e8g8"]), json!(2));
+    spec["moves"] = json!(["e8g8"]);
+    spec["plies_max"] = json!(2);
     spec
 }
 
@@ -117,7 +119,8 @@ fn an_engine_may_ask_for_time_to_load_and_play_chess960() {
     let mut spec = castler(
         r#"echo feature done=0; sleep 6; echo 'feature ping=1 setboard=1 variants="normal,fischerandom" done=1'"#,
     );
-    (spec["rules"], spec["moves"]) = (json!({"variant": "chess960"}), json!(["e8h8"]));
+    spec["rules"] = json!({"variant": "chess960"});
+    spec["moves"] = json!(["e8h8"]);
     spec["reply_timeout_ms"] = json!(5_000);
     let (report, sent) = with_dialogue(&spec);
     assert_has(&sent, &["new|variant fischerandom|", " b HAha - 0 1|", "|O-O|"]);

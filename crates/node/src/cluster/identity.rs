@@ -118,8 +118,8 @@ impl OwnIdentity {
         token: &str,
         addresses: &[String],
     ) -> Result<IssuedCertificate, IdentityError> {
-        let (client, request) =
-            (Client::new(addresses, Some(token.to_owned()), CALL_TIMEOUT)?, self.request()?);
+        let client = Client::new(addresses, Some(token.to_owned()), CALL_TIMEOUT)?;
+        let request = self.request()?;
         for _ in 1..TRIES_MAX {
             match client.post("/ca/identities", &request).await {
                 Err(error) if may_pass(&error) => tracing::info!(%error, "no identity yet"),

@@ -262,7 +262,9 @@ impl Joiner {
 
     async fn round(&self, addresses: &[String]) -> Result<JoinRound, JoinError> {
         let mut reasons = Vec::with_capacity(addresses.len());
-        let (mut nowhere, mut for_good, mut by_name) = (true, false, false);
+        let mut nowhere = true;
+        let mut for_good = false;
+        let mut by_name = false;
         for address in addresses {
             let client = Client::of_agent(
                 std::slice::from_ref(address),

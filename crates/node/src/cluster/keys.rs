@@ -22,7 +22,8 @@ const SHORT_PAUSE: Duration = Duration::from_secs(1);
 fn standing(replica: &Consensus) -> Standing {
     let now = replica.next_moment();
     replica.read(|machine| {
-        let (keys, identities) = (machine.access().generations(now), machine.access().identities());
+        let keys = machine.access().generations(now);
+        let identities = machine.access().identities();
         let others = keys.accepted.filter(|generation| *generation != keys.sealing);
         let revoked =
             identities.iter().filter(|(_, identity)| identity.is_revoked).map(|(key, _)| *key);
@@ -33,7 +34,8 @@ fn standing(replica: &Consensus) -> Standing {
 
 /// The reply of a replica to a client.
 pub fn in_force(replica: &Consensus, trust: &Trust) -> KeysInForce {
-    let (log_index, standing) = (*replica.applied().borrow(), standing(replica));
+    let log_index = *replica.applied().borrow();
+    let standing = standing(replica);
     set(trust, standing.clone());
     KeysInForce {
         log_index,
@@ -91,7 +93,8 @@ async fn follow_replicas(
     known: &[String],
     mut identity: Option<OwnIdentity>,
 ) -> Result<(), IdentityError> {
-    let (trust, mut log_index) = (peers.authenticator().trust(), 0);
+    let trust = peers.authenticator().trust();
+    let mut log_index = 0;
     let mut has_failed = false;
     for turn in (0..usize::MAX).cycle() {
         let replicas = requests.gossip.members().into_iter().filter(|it| it.raft_address.is_some());

@@ -89,7 +89,8 @@ async fn follow_replicas(requests: &Requests, peers: &Peers) {
 
 /// Whether a majority of all voters has this agent's wish, and the others are dead.
 async fn is_agreed(requests: &Requests, peers: &Peers, voters: &[Member]) -> bool {
-    let (own, replies) = (convert::mode::wish(requests.wish), ask_all(peers, voters).await);
+    let own = convert::mode::wish(requests.wish);
+    let replies = ask_all(peers, voters).await;
     let alive = requests.replicas_alive();
     replies.iter().flatten().count() > voters.len() / 2
         && voters.iter().zip(&replies).all(|(voter, reply)| match reply {
@@ -100,7 +101,8 @@ async fn is_agreed(requests: &Requests, peers: &Peers, voters: &[Member]) -> boo
 
 /// The living voters include the leader, so it asks the others only while the log lacks its own wish.
 async fn grant_wishes(requests: &Requests, consensus: &Consensus, peers: &Peers) {
-    let (mut leadership, mut mode) = (consensus.leadership(), consensus.mode());
+    let mut leadership = consensus.leadership();
+    let mut mode = consensus.mode();
     let mut told = None;
     while mode.wait_for(|state| state.wished != requests.wish).await.is_ok()
         && leadership.wait_for(|leadership| leadership.is_leader).await.is_ok()

@@ -56,11 +56,12 @@ impl Notifier {
     }
 
     async fn serve(&self, requests: &Requests, consensus: &Consensus, receiver: &Receiver) {
-        let (mut sent, mut has_told) = (Sent::default(), false);
+        let mut sent = Sent::default();
+        let mut has_told = false;
         loop {
             tokio::time::sleep(LOOK_INTERVAL).await;
-            let (leads, age) =
-                (consensus.leadership().borrow().is_leader, consensus.out_of_touch());
+            let leads = consensus.leadership().borrow().is_leader;
+            let age = consensus.out_of_touch();
             let is_leaderless = age.is_some_and(|age| age >= LEADERLESS);
             if !std::mem::replace(&mut has_told, is_leaderless) && is_leaderless {
                 self.raise_alarm(requests, consensus, receiver).await;
@@ -91,12 +92,14 @@ impl Notifier {
         receiver: &Receiver,
         sent: &mut Sent,
     ) -> Result<(), Failure> {
-        let (replica, name) = (requests.replica()?, &receiver.name);
+        let replica = requests.replica()?;
+        let name = &receiver.name;
         let commit = |change| requests.commit(Command::Notify(change));
         let Some(delivery) = replica.read(|it| it.deliveries().receivers.get(name).cloned()) else {
             return self.enrol(requests).await;
         };
-        let (now, wall) = (replica.next_moment(), requests.clock.wall());
+        let now = replica.next_moment();
+        let wall = requests.clock.wall();
         let next = replica.read(|machine| {
             let is_quiet = now < machine.deliveries().quiet_until || receiver.is_quiet(wall);
             sent.next(
@@ -118,7 +121,8 @@ impl Notifier {
         let DeliveryStep::Begin(up_to) = step else { return Ok(()) };
         let message =
             replica.read(|machine| Message::of_events(machine, receiver, &delivery, up_to, now));
-        let (tries, chance) = (delivery.tries().saturating_add(1), getrandom::u64().unwrap_or(0));
+        let tries = delivery.tries().saturating_add(1);
+        let chance = getrandom::u64().unwrap_or(0);
         let end = match self.poster.send(receiver, &message, requests.clock.wall()).await {
             Ok(()) => DeliveryStep::Delivered,
             Err(Undelivered { error, is_refused, asked }) => {

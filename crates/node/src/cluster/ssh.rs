@@ -130,7 +130,8 @@ struct Machine {
 
 impl Machine {
     async fn keep(mut self, programs: Programs, stop: CancellationToken) {
-        let (name, clock) = (self.host.node_id.clone(), self.machines.authenticator.clock());
+        let name = self.host.node_id.clone();
+        let clock = self.machines.authenticator.clock();
         let mut backoff = Backoff::new(PAUSE_FIRST, PAUSE_MAX);
         loop {
             let begun = clock.monotonic();
@@ -168,7 +169,8 @@ impl Machine {
             Err(error) => return error,
         };
         let first = self.chance.random_range(PORTS);
-        let (there, back) = (first, first + 1);
+        let there = first;
+        let back = first + 1;
         let here = SocketAddr::new(self.machines.http.ip(), first + 2);
         let options = [
             format!("-L{here}:127.0.0.1:{there}"),
@@ -206,10 +208,12 @@ impl Machine {
         else {
             return "ssh has no standard streams".to_owned();
         };
-        let (mut told, mut complaints) = (lines(stdout), lines(stderr));
+        let mut told = lines(stdout);
+        let mut complaints = lines(stderr);
         let mut last = "the connection ended".to_owned();
         // The first byte must not come before the settings.
-        let (mut beat, mut has_settings) = (tokio::time::interval(BEAT), false);
+        let mut beat = tokio::time::interval(BEAT);
+        let mut has_settings = false;
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
@@ -275,7 +279,8 @@ impl Machine {
     /// Also returns where it says why the machine cannot join.
     fn joiner(&self, port: u16) -> Result<(Joiner, watch::Receiver<Option<String>>), String> {
         let SshMachines { http, advertise, swim, authenticator, chance, .. } = &self.machines;
-        let (node_id, http_address) = (&self.host.node_id, host_and_port(advertise, port));
+        let node_id = &self.host.node_id;
+        let http_address = host_and_port(advertise, port);
         let gossip = GossipConfig {
             node_id: node_id.clone(),
             cluster: String::new(),
@@ -330,7 +335,8 @@ fn advice(reason: &str) -> &'static str {
 fn lines(stream: impl AsyncRead + Send + Unpin + 'static) -> mpsc::Receiver<String> {
     let (lines, come) = mpsc::channel(LINES_WAITING_MAX);
     tokio::spawn(async move {
-        let (mut stream, mut line) = (BufReader::new(stream), Vec::new());
+        let mut stream = BufReader::new(stream);
+        let mut line = Vec::new();
         while (&mut stream)
             .take(LINE_BYTES_MAX)
             .read_until(b'\n', &mut line)

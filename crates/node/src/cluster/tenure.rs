@@ -176,12 +176,15 @@ impl<'a> TenureWatch<'a> {
     }
 
     async fn until_free(&self, orders: &watch::Sender<Orders>) {
-        let (clock, mut news) = (self.requests.clock, orders.subscribe());
-        let (mut handed_over, mut remind_at) = (BTreeSet::new(), None);
+        let clock = self.requests.clock;
+        let mut news = orders.subscribe();
+        let mut handed_over = BTreeSet::new();
+        let mut remind_at = None;
         loop {
             let lifetime = self.lifetime(orders);
             if lifetime.tenure() != Tenure::Leaving {
-                (handed_over, remind_at) = (BTreeSet::new(), None);
+                handed_over = BTreeSet::new();
+                remind_at = None;
                 self.data.cancel_handover();
                 let _either = timeout(REPORT_INTERVAL, news.changed()).await;
                 continue;

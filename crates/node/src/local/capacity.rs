@@ -70,7 +70,8 @@ impl Offer {
             let replied =
                 tokio::time::timeout(GPUS_WAIT, self.gpus.wait_for(Option::is_some)).await;
             let cards = replied.ok().and_then(|cards| cards.ok()?.clone());
-            let (is_known, cards) = (cards.is_some(), cards.unwrap_or_default());
+            let is_known = cards.is_some();
+            let cards = cards.unwrap_or_default();
             let found = cards.gpus.len();
             let Capacity { cpu_milli, memory_mib, gpu_devices, gpu_faults, .. } =
                 offered(self.given, measure::now(&self.data_dir), cards);
@@ -143,7 +144,8 @@ impl Offer {
         let found = gpus.borrow().clone();
         let are_known = found.as_ref().is_some_and(|found| !found.has_driver_failed);
         let found = found.unwrap_or_default();
-        let (given, data_dir) = (*given, data_dir.clone());
+        let given = *given;
+        let data_dir = data_dir.clone();
         // Beside the runtime's threads: a disk that hangs answers this late.
         let measured =
             tokio::task::spawn_blocking(move || offered(given, measure::now(&data_dir), found));
@@ -287,11 +289,15 @@ mod tests {
 
     #[tokio::test]
     async fn an_offer_is_told_in_plain_words() {
-        let (cpu_milli, memory_mib) = (Some(1_000), Some(24_012));
+        let cpu_milli = Some(1_000);
+        let memory_mib = Some(24_012);
         let given = Given { cpu_milli, memory_mib, gpu_devices: Some(2), until: None };
         let client = Client::new(&["127.0.0.1:1".to_owned()], None, Duration::from_secs(1));
-        let (node_id, data_dir) = ("a".parse().unwrap(), PathBuf::from("/"));
-        let (works, restarts_within, client) = (true, Duration::ZERO, client.unwrap());
+        let node_id = "a".parse().unwrap();
+        let data_dir = PathBuf::from("/");
+        let works = true;
+        let restarts_within = Duration::ZERO;
+        let client = client.unwrap();
         let clock = Clock::start();
         let (_, tasks) = mpsc::channel(1);
         let gpus =

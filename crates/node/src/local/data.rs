@@ -202,7 +202,8 @@ impl Source<'_> {
 
 impl Data {
     pub fn new(ways: Ways, folder: PathBuf, config: &Config) -> Self {
-        let (store, disk_limit) = (Store::new(folder), config.disk_limit);
+        let store = Store::new(folder);
+        let disk_limit = config.disk_limit;
         Self(Arc::new(DataState {
             node_id: ways.requests.node_id.clone(),
             ways: watch::Sender::new(Arc::new(ways)),
@@ -308,8 +309,8 @@ impl Data {
         source: Source<'_>,
         partial: &Arc<Partial>,
     ) -> Result<BlobId, DataError> {
-        let (blocks, partial) =
-            (self.receive(content, source, partial).await?, Arc::clone(partial));
+        let blocks = self.receive(content, source, partial).await?;
+        let partial = Arc::clone(partial);
         let _alone = self.0.locks.take(blocks.id()).await;
         Ok(self.on_disk(move |store| store.keep(&partial, &blocks).map(|()| blocks.id())).await?)
     }

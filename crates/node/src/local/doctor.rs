@@ -50,7 +50,8 @@ pub fn main() -> io::Result<()> {
         DoctorCommand::Doctor { no_tasks, flags } => runtime.block_on(of_machine(flags, !no_tasks)),
         DoctorCommand::DoctorTask { others } => runtime.block_on(of_task(others)),
     };
-    let (version, now) = (env!("CARGO_PKG_VERSION").into(), unix_seconds(Clock::start().wall()));
+    let version = env!("CARGO_PKG_VERSION").into();
+    let now = unix_seconds(Clock::start().wall());
     writeln!(io::stdout(), "{}", serde_json::to_string(&MachineReport { version, now, findings })?)
 }
 

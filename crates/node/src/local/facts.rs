@@ -50,8 +50,9 @@ pub struct SharedFacts {
 
 impl SharedFacts {
     pub fn new(requests: Arc<Requests>, peers: Peers, config: &Config, gpus: Cards) -> Self {
-        let (slots, settings_hash, data_dir) =
-            (config.slots, config.hash_of_shared_settings(), config.data_dir.clone());
+        let slots = config.slots;
+        let settings_hash = config.hash_of_shared_settings();
+        let data_dir = config.data_dir.clone();
         Self {
             requests,
             peers,
@@ -138,7 +139,8 @@ impl SharedFacts {
 
     /// The first call fetches the facts that this agent lacks. The second sends those that the partner lacks.
     async fn exchange_with(&self, address: &str) -> anyhow::Result<()> {
-        let (exchange, calls) = (self.exchange().await?, &self.requests.gossip.calls);
+        let exchange = self.exchange().await?;
+        let calls = &self.requests.gossip.calls;
         let news = calls.call_shared(address, "/gossip/facts", &exchange.opening().await?).await?;
         calls.call_shared(address, "/gossip/facts", &exchange.reply_to(&news).await?).await?;
         Ok(())
@@ -201,7 +203,8 @@ fn memory_percent() -> Option<u8> {
     let text = fs::read_to_string("/proc/meminfo").ok()?;
     let field =
         |name: &str| text.split_once(name)?.1.split_whitespace().next()?.parse::<u64>().ok();
-    let (all, available) = (field("MemTotal:")?, field("MemAvailable:")?);
+    let all = field("MemTotal:")?;
+    let available = field("MemAvailable:")?;
     (all.saturating_sub(available) * 100).checked_div(all)?.try_into().ok()
 }
 

@@ -158,7 +158,8 @@ impl Watcher {
             report.into_iter().flatten().for_each(|gpu| self.idle.forget(&gpu));
         }
         for gpu in self.idle.note(busy, now) {
-            let (client, node) = (self.client.clone(), node.clone());
+            let client = self.client.clone();
+            let node = node.clone();
             self.reports.spawn(async move {
                 let incident = NodeIncident::GpuIdle { gpu: gpu.clone() };
                 let error = incidents::report(&client, &node, &incident, None).await.err()?;

@@ -32,7 +32,8 @@ pub fn report_recoveries<'a>(
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
         // Each recovery begins a new generation.
-        let (mut generation, mut reported) = (gossip.generation(), 0);
+        let mut generation = gossip.generation();
+        let mut reported = 0;
         while generation.changed().await.is_ok() {
             let recoveries = gossip.health().recoveries;
             if std::mem::replace(&mut reported, recoveries) == recoveries {

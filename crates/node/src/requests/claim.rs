@@ -172,7 +172,8 @@ impl ClaimQueue {
     /// A queue and its task, which ends when consensus stops or the last handle is gone.
     pub fn new(consensus: Consensus) -> (Self, impl Future<Output = ()> + Send) {
         let (arrivals, arriving) = mpsc::channel(ARRIVALS_MAX);
-        let (waiting, known) = (Arc::default(), Known::default());
+        let waiting = Arc::default();
+        let known = Known::default();
         (Self { arrivals, waiting, known }, serve(consensus, arriving))
     }
 
@@ -433,7 +434,8 @@ impl Line {
                 heads.insert((!is_warm, *number), (is_warm, waiters));
             }
         }
-        let (mut chosen, mut taken) = (Vec::new(), 0_usize);
+        let mut chosen = Vec::new();
+        let mut taken = 0_usize;
         let ready = free;
         while free > 0
             && chosen.len() < ROUND_CLAIMS_MAX
@@ -472,7 +474,8 @@ struct ClaimServer {
 async fn serve(consensus: Consensus, mut arriving: mpsc::Receiver<Waiter>) {
     let mut applied = consensus.applied();
     let mut leadership = consensus.leadership();
-    let (line, rounds) = (Line::default(), FuturesUnordered::new());
+    let line = Line::default();
+    let rounds = FuturesUnordered::new();
     let mut server = ClaimServer { consensus, line, rounds, promised: 0 };
     let mut arrived = Vec::new();
     let mut pause = std::pin::pin!(Fuse::<tokio::time::Sleep>::terminated());
@@ -544,7 +547,8 @@ impl ClaimServer {
     /// of those who wait.
     fn look(&mut self) -> bool {
         while self.rounds.len() < ROUNDS_MAX && self.line.length > 0 {
-            let (line, promised) = (&mut self.line, self.promised);
+            let line = &mut self.line;
+            let promised = self.promised;
             let Some(chosen) = self.consensus.read(|machine| line.choose(machine, promised)) else {
                 return true;
             };
@@ -554,7 +558,8 @@ impl ClaimServer {
             self.promised = self.promised.saturating_add(wanted(&chosen));
             let command = |it: &Waiter| it.slot.wrap(Command::Claim(it.claim.clone()));
             let commands = chosen.iter().map(command);
-            let (consensus, commands) = (self.consensus.clone(), commands.collect());
+            let consensus = self.consensus.clone();
+            let commands = commands.collect();
             self.rounds.push(Box::pin(async move { (chosen, consensus.propose(commands).await) }));
         }
         true

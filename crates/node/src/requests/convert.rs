@@ -208,7 +208,8 @@ pub fn claim(claim: work::Claim) -> Result<(command::Claim, Wanted), Failure> {
     page("max_items", max_items, CLAIM_ITEMS_MAX)?;
     let lease = span("lease_seconds", lease_seconds)?;
     if !(limits::LEASE_MIN..=limits::LEASE_MAX).contains(&lease) {
-        let (least, most) = (limits::LEASE_MIN, limits::LEASE_MAX);
+        let least = limits::LEASE_MIN;
+        let most = limits::LEASE_MAX;
         return Err(Failure::invalid("lease_seconds", format!("must be {least} to {most}")));
     }
     let node = id("node_id", &node_id)?;

@@ -131,8 +131,8 @@ impl Drop for PlaceInLine {
         if self.ended || !last {
             return;
         }
-        let (requests, leave) =
-            (Arc::clone(&self.requests), self.request.leave(Some(self.request.asker)));
+        let requests = Arc::clone(&self.requests);
+        let leave = self.request.leave(Some(self.request.asker));
         // When that fails, the wait ends by itself at its time, and so does the hold.
         tokio::spawn(async move { requests.commit(leave).await.map(drop) });
     }
@@ -205,7 +205,8 @@ async fn wait_for(
 /// Looks at the machine whenever a line has moved, until the wait has an end.
 async fn watch(requests: &Requests, request: &LockRequest, left: Duration) -> Result<End, Failure> {
     let replica = requests.replica()?;
-    let (mut lines, mut leadership) = (replica.lines_moved(), replica.leadership());
+    let mut lines = replica.lines_moved();
+    let mut leadership = replica.leadership();
     let late = tokio::time::sleep(left);
     tokio::pin!(late);
     // Ends with the wait.

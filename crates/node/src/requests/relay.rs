@@ -173,7 +173,8 @@ pub async fn keep_streams<F>(
         tokio::time::sleep(REOPEN_PAUSE).await;
         address
     };
-    let (mut streams, mut addresses) = (FuturesUnordered::new(), BTreeSet::new());
+    let mut streams = FuturesUnordered::new();
+    let mut addresses = BTreeSet::new();
     let mut changes = requests.gossip.changes();
     loop {
         for replica in requests.replicas_alive() {

@@ -177,11 +177,14 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] names the first setting that is wrong or contradicts another.
     pub fn from_args(args: Args) -> Result<Self, ConfigError> {
-        let (membership, modes) = (modes::profile(&args)?, modes::settings(&args)?);
+        let membership = modes::profile(&args)?;
+        let modes = modes::settings(&args)?;
         let listen = listen_address(&args.listen, args.raft_port)?;
         let advertise = Advertised::of(&args, listen)?;
-        let (join_token, given) = (join_token(&args)?, resources::given(&args.resources)?);
-        let (bootstrap, store) = (args.bootstraps(), store::settings(&args)?);
+        let join_token = join_token(&args)?;
+        let given = resources::given(&args.resources)?;
+        let bootstrap = args.bootstraps();
+        let store = store::settings(&args)?;
         let entry = entry(args.join, bootstrap, args.upstream)?;
         let joins = matches!(entry, Entry::Join { addresses: _, bootstrap: false });
         let default = secret::default_directory(args.xdg_state_home, args.home);
@@ -325,7 +328,8 @@ fn join_token(args: &Args) -> Result<Option<String>, ConfigError> {
 }
 
 fn restarts_within_lease(seconds: u32) -> Result<Duration, ConfigError> {
-    let (given, most) = (Span::seconds(seconds.into()), limits::RESTARTS_WITHIN_MAX.0);
+    let given = Span::seconds(seconds.into());
+    let most = limits::RESTARTS_WITHIN_MAX.0;
     if given.0 > most {
         let problem = format!("is {seconds}, and must be at most {}", most / 1_000);
         return Err(setting("--restarts-within", problem));

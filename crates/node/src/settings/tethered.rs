@@ -51,7 +51,8 @@ pub fn args() -> io::Result<Args> {
     io::stdin().lock().take(SETTINGS_BYTES_MAX).read_line(&mut line)?;
     let Settings { words, upstream, secret } = serde_json::from_str(&line)?;
     let mut args = Args::try_parse_from(words).map_err(io::Error::other)?;
-    (args.token, args.upstream) = (Some(secret), Some(upstream));
+    args.token = Some(secret);
+    args.upstream = Some(upstream);
     args.data_dir = args.data_dir.map(std::path::absolute).transpose()?;
     let watch = || {
         // A buffer between would hide that more has come.

@@ -43,7 +43,8 @@ impl Placement {
         if self == Self::Whole {
             return DataWord::read(text).into_iter().map(|it| Ok((0..text.len(), it?))).collect();
         }
-        let (mut found, mut end) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut end = 0;
         for start in starts(text) {
             let (before, rest) = text.split_at(start);
             let is_value = || {
@@ -69,7 +70,9 @@ impl Placement {
         if !self.is_in(text) {
             return Vec::new();
         }
-        let (mut excerpts, mut start, mut is_in_braces) = (Vec::new(), 0, false);
+        let mut excerpts = Vec::new();
+        let mut start = 0;
+        let mut is_in_braces = false;
         for (at, letter) in text.char_indices().filter(|_| self == Self::Anywhere) {
             is_in_braces = letter == '{' || (is_in_braces && letter != '}');
             // An excerpt keeps the space before it, since the beginning of a text is read more strictly.

@@ -66,7 +66,8 @@ impl GauntletSpec {
         let mut sprt = self.stop.sprt;
         if let Some(Hypotheses { elo0_milli, elo1_milli }) = self.stop.baselines.get(&baseline.name)
         {
-            (sprt.elo0_milli, sprt.elo1_milli) = (*elo0_milli, *elo1_milli);
+            sprt.elo0_milli = *elo0_milli;
+            sprt.elo1_milli = *elo1_milli;
         }
         Some(sprt)
     }

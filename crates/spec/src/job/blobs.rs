@@ -87,7 +87,8 @@ impl StoredResult {
     /// Reads the text that `Display` writes.
     pub fn parse(address: &str) -> Option<Self> {
         let mut parts = address.rsplitn(3, ':');
-        let (bytes, at) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+        let bytes = parts.next()?.parse().ok()?;
+        let at = parts.next()?.parse().ok()?;
         Some(Self { blob: parts.next()?.parse().ok()?, at, bytes })
     }
 }

@@ -113,7 +113,8 @@ impl Parameters {
         })?;
         let bytes = names.iter().chain(values()).map(String::len).sum();
         at_most("each", "bytes", bytes, limits::PARAMETERS_BYTES_MAX)?;
-        let (mut uses, mut plain) = (vec![0_usize; names.len()], 0);
+        let mut uses = vec![0_usize; names.len()];
+        let mut plain = 0;
         for text in texts {
             plain += text.len();
             let pieces: Vec<_> = braces.pieces(text, names).collect();

@@ -133,7 +133,8 @@ pub fn spec(
             ));
         }
     };
-    let (duels, pairs_per_duel) = (duels.unwrap_or(usual.0), pairs_per_duel.unwrap_or(usual.1));
+    let duels = duels.unwrap_or(usual.0);
+    let pairs_per_duel = pairs_per_duel.unwrap_or(usual.1);
     let TunedEngine { argv, options, limit } = engine;
     let mut spec = stored::OptimizationSpec {
         method,

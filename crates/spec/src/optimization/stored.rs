@@ -120,7 +120,10 @@ impl Parameter {
     }
 
     fn validate(&self) -> Checked {
-        let [start, min, max, step] = [self.start, self.min, self.max, self.step].map(Real::get);
+        let start = Real::get(self.start);
+        let min = Real::get(self.min);
+        let max = Real::get(self.max);
+        let step = Real::get(self.step);
         let is_plain = !self.name.contains(|it: char| it.is_control() || "{}".contains(it));
         refuse_if(
             !is_plain || !(1..=limits::NAME_BYTES_MAX).contains(&self.name.len()),
@@ -152,7 +155,8 @@ impl Parameter {
 
     /// The value that lies so many steps from the start, folded into the range.
     pub fn at(&self, steps: f64) -> f64 {
-        let [start, step] = [self.start, self.step].map(Real::get);
+        let start = Real::get(self.start);
+        let step = Real::get(self.step);
         let [lower, upper] = [self.min, self.max].map(|end| (end.get() - start) / step);
         start + step * Range::new(lower, upper).unwrap_or(Range::ALL).fold(steps)
     }
@@ -190,7 +194,8 @@ impl OptimizationSpec {
         let mut engine = Contestant { name, ..self.engine.clone() };
         let texts: Vec<String> =
             self.parameters.iter().zip(values).map(|(it, value)| it.text(*value)).collect();
-        let (names, mut used) = (self.names(), Vec::new());
+        let names = self.names();
+        let mut used = Vec::new();
         for word in &mut engine.argv {
             *word = self.braces.fill(word, &names, |at| {
                 used.push(at);
@@ -266,7 +271,8 @@ impl OptimizationSpec {
     pub fn validate(&self) -> Checked {
         // The engine is copied for each contestant, so its size comes first.
         pair::contestant("engine", &self.engine, self.play.reply_timeout, self.play.plies_max)?;
-        let (count, most) = (self.parameters.len(), limits::CMA_PARAMETERS_MAX);
+        let count = self.parameters.len();
+        let most = limits::CMA_PARAMETERS_MAX;
         within("parameters", count, 1..=limits::SPSA_PARAMETERS_MAX)?;
         refuse_if(self.method == Method::Cma && count > most, "parameters", || {
             format!("must be at most {most} for CMA-ES, but are {count}; use SPSA")
@@ -313,7 +319,8 @@ impl OptimizationSpec {
                 SpecError::new(&field, problem.replace("stop.", "confirm."))
             })?;
         }
-        let (pairs, openings) = (self.pairs(1), self.play.openings.available());
+        let pairs = self.pairs(1);
+        let openings = self.play.openings.available();
         refuse_if(u64::from(pairs) > openings, "duels", || {
             format!("need {pairs} openings in each generation, but play has {openings}")
         })?;

@@ -78,7 +78,8 @@ impl Limit {
             let (base, increment) = rest.split_once('+').unwrap_or((rest, "0"));
             let (minutes, seconds) = base.split_once(':').unwrap_or(("0", base));
             let base_ms = millis(minutes)?.checked_mul(60)?.checked_add(millis(seconds)?)?;
-            let (increment_ms, moves) = (millis(increment)?, moves.parse().ok()?);
+            let increment_ms = millis(increment)?;
+            let moves = moves.parse().ok()?;
             (base_ms > 0 || increment_ms > 0).then_some(Self::Clock {
                 base_ms,
                 increment_ms,
@@ -238,7 +239,8 @@ pub const PLIES_DEFAULT: u16 = 400;
 impl Play {
     /// Leaves out a `plies_max` that equals its default, so that equal settings compare equal.
     pub(crate) fn normalized(self) -> Self {
-        let (given, usual) = (self.plies_max, Self { plies_max: None, ..self });
+        let given = self.plies_max;
+        let usual = Self { plies_max: None, ..self };
         Self { plies_max: given.filter(|it| *it != usual.game_length()), ..usual }
     }
 
@@ -342,7 +344,8 @@ fn positions(parsers: Parsers, texts: &[String], variant: Variant) -> Result<Ope
             format!("must be at most {}, not {}; use play.book", limits::OPENINGS_MAX, texts.len());
         return Err(SpecError::new("play.openings", problem));
     }
-    let (mut positions, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut positions = Vec::new();
+    let mut seen = BTreeSet::new();
     for (at, text) in texts.iter().enumerate() {
         let ChessPosition { fen, epd } = (parsers.position)(text, variant == Variant::Chess960)
             .map_err(|error| {

@@ -35,7 +35,8 @@ pub fn place(seed: u64, index: u32, available: u64) -> u64 {
 /// A Feistel network on numbers of two halves with `half` bits each.
 fn permuted(seed: u64, number: u64, half: u32) -> u64 {
     let mask = (1_u64 << half) - 1;
-    let (mut left, mut right) = (number >> half, number & mask);
+    let mut left = number >> half;
+    let mut right = number & mask;
     for round in 0..ROUNDS {
         let key = mixed(seed ^ mixed(round));
         (left, right) = (right, left ^ (mixed(key ^ right) & mask));

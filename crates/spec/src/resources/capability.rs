@@ -152,7 +152,8 @@ mod tests {
     fn a_folder_keeps_a_task_off_nodes_that_lack_it() {
         let deep = |last: &str| format!("/{}/{last}", "é".repeat(100));
         for path in ["/home/eva/exp", &deep("a"), &deep("b")] {
-            let (has, needs) = (words([&no_folder(path)]), words([&with_folder(path)]));
+            let has = words([&no_folder(path)]);
+            let needs = words([&with_folder(path)]);
             assert!(with_folder(path).len() <= limits::NAME_BYTES_MAX, "{path}");
             assert!(!meets(&has, &needs) && meets(&words([]), &needs), "{path}");
             let lacking = only_folder_lacking(&has, &needs).expect("it lacks one");
@@ -160,7 +161,8 @@ mod tests {
         }
         assert_ne!(no_folder(&deep("a")), no_folder(&deep("b")));
         assert_eq!(only_folder_lacking(&words(["spot"]), &words(["!spot"])), None);
-        let (has, needs) = (words([&no_folder("/a")]), words([&with_folder("/a"), "cuda"]));
+        let has = words([&no_folder("/a")]);
+        let needs = words([&with_folder("/a"), "cuda"]);
         assert_eq!(only_folder_lacking(&has, &needs), None, "the node lacks cuda too");
     }
 }

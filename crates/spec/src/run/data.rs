@@ -95,7 +95,8 @@ impl Task {
         &'a self,
         value: impl Fn(usize) -> &'a str,
     ) -> Result<BTreeSet<DataWord>, String> {
-        let (names, braces) = (&self.each.names, self.each.braces);
+        let names = &self.each.names;
+        let braces = self.each.braces;
         let texts = || self.argv.iter().chain(self.env.values());
         let length = |piece: Piece<'_>| match piece {
             Piece::Text(text) | Piece::Unknown(text) => text.len(),

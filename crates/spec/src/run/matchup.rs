@@ -236,7 +236,8 @@ impl RunSpec {
 impl TournamentSpec {
     /// The places of a match-up's players among the contestants; `None` after the last match-up.
     pub fn players_of(&self, matchup: u16) -> Option<(usize, usize)> {
-        let (players, first) = (self.contestants.len(), 2 * usize::from(matchup));
+        let players = self.contestants.len();
+        let first = 2 * usize::from(matchup);
         if self.has_duels {
             (first + 1 < players).then_some((first, first + 1))
         } else {

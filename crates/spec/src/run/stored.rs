@@ -50,7 +50,8 @@ impl RunSpec {
                 (&mut tournament.play.window, &mut tournament.play.priority)
             }
         };
-        (*its_parallelism, *its_priority) = (parallelism, priority);
+        *its_parallelism = parallelism;
+        *its_priority = priority;
     }
 
     /// Whether no clock limits the contestants of a match-up, so that its games should be the same on any machine.

@@ -86,7 +86,8 @@ fn job(spec: &JobSpec) -> Checked {
     each.check(*completions, *persistent, argv.iter().chain(env.values()))?;
     within("parallelism", *parallelism, 1..=limits::RUN_OUTSTANDING_MAX)?;
     within("max_attempts", *attempts_max, 1..=limits::ATTEMPTS_MAX)?;
-    let (least, most) = (Span(1), limits::ATTEMPT_TIMEOUT_MAX);
+    let least = Span(1);
+    let most = limits::ATTEMPT_TIMEOUT_MAX;
     refuse_if(!(least..=most).contains(attempt_timeout), "timeout_seconds", || {
         format!("must be above 0 and at most {most}, but is {attempt_timeout}")
     })?;
@@ -116,7 +117,8 @@ fn demand(demand: &Demand) -> Checked {
     let gpu_milli = demand.gpu_milli;
     refuse_if(!demand.is_placeable(), "resources.gpus", || {
         let device = u32::from(DEVICE_MILLI);
-        let (whole, part) = (gpu_milli / device, gpu_milli % device);
+        let whole = gpu_milli / device;
+        let part = gpu_milli % device;
         format!("must be a part of one device or whole devices, but is {whole}.{part:03}")
     })
 }
@@ -258,7 +260,8 @@ pub const ERROR_PPM_MAX: u32 = 499_999;
 /// Checks that every pair of a match-up has an opening of its own, and what all match-ups together ask
 /// for.
 fn in_all(pairs_field: &str, spec: &RunSpec, play: &Play) -> Checked {
-    let (pairs, available) = (spec.pairs_max(), play.openings.available());
+    let pairs = spec.pairs_max();
+    let available = play.openings.available();
     let field = match &play.openings {
         Openings::Quiet(_) => "play.opening_plies",
         Openings::Book(_) => "play.openings",

@@ -77,7 +77,8 @@ impl GateSpec {
     pub fn opponent(&self, Baseline { name, argv, options, limit }: &Baseline) -> Contestant {
         let mut contestant = self.filled(name.clone(), name);
         if !argv.is_empty() {
-            (contestant.argv, contestant.options) = (argv.clone(), EngineOptions::default());
+            contestant.argv = argv.clone();
+            contestant.options = EngineOptions::default();
         }
         let inherited = contestant.options.iter().filter(|(name, _)| options.get(name).is_none());
         let all =
@@ -101,8 +102,8 @@ impl GateSpec {
         let mut stop = self.stop.clone();
         let sprt = &mut stop.sprt;
         if self.mode == GateMode::NotWorse && sprt.elo0_milli >= 0 {
-            (sprt.elo0_milli, sprt.elo1_milli) =
-                (sprt.elo0_milli.saturating_sub(sprt.elo1_milli), 0);
+            sprt.elo0_milli = sprt.elo0_milli.saturating_sub(sprt.elo1_milli);
+            sprt.elo1_milli = 0;
         }
         stop
     }
@@ -117,7 +118,8 @@ impl GateSpec {
             return None;
         }
         let mut doubled = (1..u32::BITS).map(|bit| self.stop.pairs_max.saturating_mul(1 << bit));
-        let (mut few, mut enough) = (self.stop.pairs_max, doubled.find(|it| passes(*it))?);
+        let mut few = self.stop.pairs_max;
+        let mut enough = doubled.find(|it| passes(*it))?;
         while few + 1 < enough {
             let middle = few.midpoint(enough);
             *(if passes(middle) { &mut enough } else { &mut few }) = middle;
@@ -149,7 +151,8 @@ impl GateSpec {
         )?;
         at_most("rating.baselines", "entries", baselines.len(), BASELINES_MAX)?;
         for (at, baseline) in baselines.iter().enumerate() {
-            let (path, name) = (format!("rating.baselines[{at}]"), &baseline.name);
+            let path = format!("rating.baselines[{at}]");
+            let name = &baseline.name;
             pair::contestant(
                 &path,
                 &self.opponent(baseline),

@@ -173,7 +173,8 @@ impl Trigger {
     #[must_use]
     pub fn figures(&self, games: u64, time: Span) -> String {
         let [minutes, least, most] = [time, self.time_min, self.time_max].map(|it| it.0 / 60_000);
-        let (all, quarter) = (self.games_min, self.games_min / 4);
+        let all = self.games_min;
+        let quarter = self.games_min / 4;
         format!(
             "{games} of {all} new games, {minutes} of {least} min; after {most} min, {quarter} games are enough"
         )
@@ -281,7 +282,8 @@ impl TrainingSpec {
         let mut stop = gate.stop.clone();
         if gate.mode == GateMode::None {
             // A test that is never run needs no openings.
-            (stop.pairs_min, stop.pairs_max) = (1, 1);
+            stop.pairs_min = 1;
+            stop.pairs_max = 1;
         }
         let fixed = self.baselines.iter().map(|it| gate.opponent(it));
         patterns.extend([gate.contestant.clone()].into_iter().chain(fixed).map(|opponent| {

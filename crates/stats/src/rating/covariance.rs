@@ -59,7 +59,8 @@ impl Covariance {
             lower_sum(links.iter().zip(links.iter().zip(scatters).map(scatter)), is_free);
         (0..size).for_each(|at| half[(at, at)] /= 2.0);
         if is_centred {
-            let (players, mut mean) = (size - 1, vec![0.0; size]);
+            let players = size - 1;
+            let mut mean = vec![0.0; size];
             (0..players)
                 .for_each(|player| add(&mut mean, 1.0 / players as f64, responses.row(player)));
             (0..players).for_each(|player| add(responses.row_mut(player), -1.0, &mean));
@@ -92,7 +93,8 @@ impl Covariance {
 
 /// The lower triangle of the second derivatives of the sum of each weight times half the square of its difference.
 fn lower_sum<'a>(weights: impl Iterator<Item = (&'a Link, f64)>, is_free: &[bool]) -> Matrix {
-    let (mut sum, advantage) = (Matrix::zero(is_free.len()), is_free.len() - 1);
+    let mut sum = Matrix::zero(is_free.len());
+    let advantage = is_free.len() - 1;
     // Each link is written into the row of its first player, which is in the processor's cache. The triangles are merged below.
     let mut diagonal = vec![0.0; is_free.len()];
     for (link, weight) in weights {

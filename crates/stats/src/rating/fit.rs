@@ -135,8 +135,8 @@ impl Pool {
         let is_centred = anchors.is_empty();
         let anchors = if is_centred { vec![(0, 0.0)] } else { anchors };
         let (mut totals, records) = self.totals_and_records();
-        let (links, tiers) =
-            (Vec::from_iter(self.meetings.iter().map(Meeting::link)), self.tiers());
+        let links = Vec::from_iter(self.meetings.iter().map(Meeting::link));
+        let tiers = self.tiers();
         self.add_virtual_draws(&tiers, &mut totals);
         // Each player begins at the odds of its score. That saves half of the steps if most players have met.
         let odds =
@@ -165,7 +165,8 @@ impl Pool {
         let swept = self.meetings.iter().filter(|it| is_open(&tiers, it.players));
         let swept = swept.map(|it| self.better_first(it, it.results.games_and_points().1));
         let free = is_free.iter().filter(|is_free| **is_free).count();
-        let (draw_rate, sweeps) = (self.draw_rate(&scores), swept.collect());
+        let draw_rate = self.draw_rate(&scores);
+        let sweeps = swept.collect();
         let transitivity = self.transitivity(&scores, free);
         let covariance = Covariance::new(&links, scatters.clone(), &is_free, is_centred);
         let covariance = covariance.ok_or(PoolError::Diverges)?;
@@ -221,9 +222,10 @@ impl Pool {
     fn transitivity(&self, scores: &[f64], free: usize) -> Option<Transitivity> {
         let freedom = self.meetings.len().checked_sub(free).filter(|freedom| *freedom > 0)?;
         let distances = self.meetings.iter().zip(scores).map(|(meeting, score)| {
-            let ((games, points), (units, own)) =
-                (meeting.results.games_and_points(), meeting.results.units_and_variance());
-            let (seen, most) = (points / games as f64, score * (1.0 - score));
+            let (games, points) = meeting.results.games_and_points();
+            let (units, own) = meeting.results.units_and_variance();
+            let seen = points / games as f64;
+            let most = score * (1.0 - score);
             let variance = match seen.max(1.0 - seen) {
                 _ if units < OWN_VARIANCE_UNITS_MIN * sqrt(freedom as f64) => most,
                 ..LOPSIDED => own,
@@ -233,11 +235,14 @@ impl Pool {
             };
             (meeting, units * (seen - score) / sqrt(f64::max(units * variance, SQUARES_MIN)))
         });
-        let (mut chi_squared, mut furthest, mut distance) = (0.0, self.meetings.first()?, 0.0);
+        let mut chi_squared = 0.0;
+        let mut furthest = self.meetings.first()?;
+        let mut distance = 0.0;
         for (meeting, own) in distances {
             chi_squared += own * own;
             if fabs(own) >= fabs(distance) {
-                (furthest, distance) = (meeting, own);
+                furthest = meeting;
+                distance = own;
             }
         }
         let p = normal::chi_squared_above(chi_squared, freedom);

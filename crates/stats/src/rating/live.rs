@@ -45,7 +45,8 @@ impl LiveFit {
     /// # Errors
     /// As [`Pool::fit`].
     pub fn new(pool: &Pool) -> Result<Self, PoolError> {
-        let (members, solution) = (pool.members.clone(), pool.solve(&[], true)?);
+        let members = pool.members.clone();
+        let solution = pool.solve(&[], true)?;
         let mut live = Self { members, solution, knowledge: 0.0, variances: BTreeMap::new() };
         live.sort();
         Ok(live)
@@ -67,8 +68,8 @@ impl LiveFit {
             let link = Link::new(both, false);
             let [own, of_anchor] = both.map(|at| covariance.response(at, &link));
             line.elo = elo + link.difference(unknowns) * ELO_SCALE;
-            (line.error, line.coin_error) =
-                (error(covariance.of_difference(both)), error(own - of_anchor));
+            line.error = error(covariance.of_difference(both));
+            line.coin_error = error(own - of_anchor);
         }
         Some(fit)
     }
@@ -76,10 +77,10 @@ impl LiveFit {
     /// The lead of one player over another; `None` unless they are two different members.
     #[must_use]
     pub fn lead(&self, players: [usize; 2]) -> Option<Lead> {
-        let (both, Solution { unknowns, covariance, tiers, fit: _ }) =
-            (self.places(players)?, &self.solution);
-        let (lead, variance) =
-            (unknowns[both[0]] - unknowns[both[1]], covariance.of_difference(both));
+        let both = self.places(players)?;
+        let Solution { unknowns, covariance, tiers, fit: _ } = &self.solution;
+        let lead = unknowns[both[0]] - unknowns[both[1]];
+        let variance = covariance.of_difference(both);
         Some(Lead {
             elo: lead * ELO_SCALE,
             error: error(variance),
@@ -155,12 +156,13 @@ mod tests {
 
     #[test]
     fn two_players_that_met_often_have_a_sure_lead_although_their_ratings_are_unsure() {
-        let (often, seldom) =
-            (pairs([2, 5], [100, 800, 3_000, 1_000, 100]), pairs([5, 6], [2, 3, 5, 3, 2]));
+        let often = pairs([2, 5], [100, 800, 3_000, 1_000, 100]);
+        let seldom = pairs([5, 6], [2, 3, 5, 3, 2]);
         let fit = |meetings: &[Meeting]| {
             LiveFit::new(&Pool::split(Vec::from(meetings)).unwrap()[0]).unwrap()
         };
-        let (live, alone) = (fit(&[often, seldom]), fit(&[often]).fit().ratings[0]);
+        let live = fit(&[often, seldom]);
+        let alone = fit(&[often]).fit().ratings[0];
         let lead = live.lead([2, 5]).unwrap();
         assert!(
             (lead.elo - 2.0 * alone.elo).abs() < 1e-3
@@ -190,8 +192,8 @@ mod tests {
         ];
         let pool = Pool::split(meetings).unwrap().remove(0);
         let live = LiveFit::new(&pool).unwrap();
-        let (moved, whole) =
-            (live.anchored(6, 1_500.0).unwrap(), pool.fit(&[(6, 1_500.0)], true).unwrap());
+        let moved = live.anchored(6, 1_500.0).unwrap();
+        let whole = pool.fit(&[(6, 1_500.0)], true).unwrap();
         assert_eq!(moved.ratings.len(), 4);
         for (moved, whole) in moved.ratings.iter().zip(&whole.ratings) {
             assert_eq!(moved.player, whole.player);

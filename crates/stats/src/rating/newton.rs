@@ -47,14 +47,15 @@ impl Link {
 
     /// The strength of the first player less that of the second, with the advantage.
     pub fn difference(&self, unknowns: &[f64]) -> f64 {
-        let ([one, other], advantage) =
-            (self.ends(), unknowns.last().filter(|_| self.has_advantage));
+        let [one, other] = self.ends();
+        let advantage = unknowns.last().filter(|_| self.has_advantage);
         unknowns[one] - unknowns[other] + advantage.unwrap_or(&0.0)
     }
 
     /// The variance of the difference if the unknowns have this covariance. It reads few rows, which is faster in a large matrix.
     pub(super) fn square(&self, covariance: &Matrix, diagonal: &[f64]) -> f64 {
-        let ([one, other], last) = (self.ends(), diagonal.len() - 1);
+        let [one, other] = self.ends();
+        let last = diagonal.len() - 1;
         let players = diagonal[one] + diagonal[other] - 2.0 * covariance[(one, other)];
         let advantage =
             diagonal[last] + 2.0 * (covariance[(last, one)] - covariance[(last, other)]);
@@ -85,7 +86,8 @@ impl<'a> Strengths<'a> {
     #[inline]
     pub fn odds(&self, link: &Link) -> f64 {
         let Some(powers) = &self.powers else { return exp(self.difference(link)) };
-        let ([one, other], advantage) = (link.ends(), powers.last().filter(|_| link.has_advantage));
+        let [one, other] = link.ends();
+        let advantage = powers.last().filter(|_| link.has_advantage);
         powers[one] / powers[other] * advantage.unwrap_or(&1.0)
     }
 
@@ -106,7 +108,8 @@ struct Terms<'a> {
 
 impl<'a> Terms<'a> {
     fn new(links: &'a [Link]) -> Self {
-        let (mut halves, mut start) = ([Vec::new(), Vec::new()], 0);
+        let mut halves = [Vec::new(), Vec::new()];
+        let mut start = 0;
         let head = |link: &Link| (link.ends[0], link.has_advantage);
         for row in links.chunk_by(|one, next| head(one) == head(next)) {
             halves[2 * start / links.len()].push((start, row));
@@ -122,10 +125,12 @@ impl<'a> Terms<'a> {
         size: usize,
         values: impl Fn(usize, &Link, &mut f64) -> [f64; K],
     ) -> [Vec<f64>; K] {
-        let ([first, second], links) = (&self.halves, self.curvatures.len());
+        let [first, second] = &self.halves;
+        let links = self.curvatures.len();
         let middle = second.first().map_or(links, |(start, _)| *start);
         let (of_first, of_second) = self.curvatures.split_at_mut(middle);
-        let (mut sums, mut other) = (vec![[0.0; K]; size], vec![[0.0; K]; size]);
+        let mut sums = vec![[0.0; K]; size];
+        let mut other = vec![[0.0; K]; size];
         add_rows(&mut sums, first, of_first, &values);
         add_rows(&mut other, second, of_second, &values);
         from_fn(|at| sums.iter().zip(&other).map(|(one, other)| one[at] + other[at]).collect())
@@ -141,12 +146,14 @@ fn add_rows<const K: usize>(
     values: &impl Fn(usize, &Link, &mut f64) -> [f64; K],
 ) {
     for &(start, row) in rows {
-        let (head, mut of_row) = (row[0], [0.0; K]);
+        let head = row[0];
+        let mut of_row = [0.0; K];
         let curvatures = &mut curvatures[start - rows[0].0..][..row.len()];
         for ((index, link), curvature) in (start..start + row.len()).zip(row).zip(curvatures) {
             // This copy shows the compiler that the first player stays the same.
             let link = Link { ends: [head.ends[0], link.ends[1]], ..head };
-            let (values, of_second) = (values(index, &link, curvature), &mut sums[link.ends()[1]]);
+            let values = values(index, &link, curvature);
+            let of_second = &mut sums[link.ends()[1]];
             for at in 0..K {
                 of_second[at] += if at == 0 { -values[at] } else { values[at] };
                 of_row[at] += values[at];
@@ -226,7 +233,8 @@ fn solve(
         let one = |at: usize| residual[at] / diagonal[at] + shift * together[at];
         (0..size).map(|at| if is_free[at] { one(at) } else { 0.0 }).collect()
     };
-    let (mut step, mut direction) = (vec![0.0; size], scaled(&residual));
+    let mut step = vec![0.0; size];
+    let mut direction = scaled(&residual);
     let mut square = dot(&residual, &direction);
     let enough = square * RESIDUAL_MIN;
     for _ in 0..PASSES_MAX * size {
@@ -244,7 +252,8 @@ fn solve(
         let mut next = scaled(&residual);
         let next_square = dot(&residual, &next);
         add(&mut next, next_square / square, &direction);
-        (direction, square) = (next, next_square);
+        direction = next;
+        square = next_square;
     }
     step
 }

@@ -187,7 +187,8 @@ impl Pool {
         for _ in 0..self.members.len() {
             let was_complete = changes.iter().all(Option::is_some);
             for link in self.meetings.iter().map(Meeting::link) {
-                let ([first, second], unit) = (link.ends(), i32::from(link.has_advantage));
+                let [first, second] = link.ends();
+                let unit = i32::from(link.has_advantage);
                 match (changes[first], changes[second]) {
                     (Some(one), Some(other)) if one + unit != other => return true,
                     (Some(one), None) => changes[second] = Some(one + unit),

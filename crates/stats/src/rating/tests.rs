@@ -43,7 +43,8 @@ fn intervals_cover_the_truth_and_transitive_pools_pass() {
         (20, 19, 2, 0.935..1.01),
         (5, 1, 3, 0.935..1.01),
     ] {
-        let (mut inside, mut alarms) = (0, 0);
+        let mut inside = 0;
+        let mut alarms = 0;
         for seed in 0..POOLS {
             let fit = pool(ladder(seed, players, reach, count)).fit(&[(0, 0.0)], false).unwrap();
             inside += fit

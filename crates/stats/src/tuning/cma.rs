@@ -56,11 +56,10 @@ impl Strategy {
         let mut weights: Vec<f64> =
             (1..=population).map(|rank| log((population + 1) as f64 / 2.0 / rank as f64)).collect();
         let (better, worse) = weights.split_at_mut(population / 2);
-        let [better_sum, worse_sum]: [f64; 2] = [better.iter().sum(), worse.iter().sum()];
-        let (selected, rejected) = (
-            better_sum * better_sum / dot(better, better),
-            worse_sum * worse_sum / dot(worse, worse),
-        );
+        let better_sum: f64 = better.iter().sum();
+        let worse_sum: f64 = worse.iter().sum();
+        let selected = better_sum * better_sum / dot(better, better);
+        let rejected = worse_sum * worse_sum / dot(worse, worse);
         let path_rate = 2.0 / ((n + 1.3) * (n + 1.3) + selected);
         let generation_rate = f64::min(
             1.0 - path_rate,
@@ -150,7 +149,8 @@ impl Search {
             state.split_last().filter(|(_, rows)| is_point(rows, size * (size + 3)))?;
         let mut rows = rows.chunks(size);
         let mut search = Self::new(strategy, rows.next()?.into(), *step, seed)?;
-        (search.step_path, search.shape_path) = (rows.next()?.into(), rows.next()?.into());
+        search.step_path = rows.next()?.into();
+        search.shape_path = rows.next()?.into();
         rows.enumerate().for_each(|(at, row)| search.shape.row_mut(at).copy_from_slice(row));
         search.generation = generation;
         search.find_axes();
@@ -225,7 +225,8 @@ impl Search {
         add(&mut self.mean, self.step, &shift);
         self.generation = self.generation.saturating_add(1);
 
-        let (whitened, rates) = (self.whitened(&shift), &self.strategy);
+        let whitened = self.whitened(&shift);
+        let rates = &self.strategy;
         let follow = |path: &mut [f64], rate: f64, factor: f64, shift: &[f64]| {
             path.iter_mut().for_each(|value| *value *= 1.0 - rate);
             add(path, factor * sqrt(rate * (2.0 - rate) * rates.selected), shift);
@@ -244,11 +245,13 @@ impl Search {
     /// Keeps the standard deviation along each axis within these bounds. If noise decides the ranks, the distribution shrinks by
     /// chance, and later generations learn nothing.
     pub fn bound_spread(&mut self, least: f64, most: f64) {
-        let (size, step) = (self.mean.len(), core::mem::replace(&mut self.step, 1.0));
+        let size = self.mean.len();
+        let step = core::mem::replace(&mut self.step, 1.0);
         self.shape_path.iter_mut().for_each(|value| *value *= step);
         self.shape = Matrix::zero(size);
         for (axis, length) in self.lengths.iter().enumerate() {
-            let (width, direction) = ((step * length).min(most).max(least), self.axes.row(axis));
+            let width = (step * length).min(most).max(least);
+            let direction = self.axes.row(axis);
             (0..size).for_each(|row| {
                 add(self.shape.row_mut(row), width * width * direction[row], direction)
             });
@@ -297,8 +300,8 @@ impl Search {
         let (variances, axes) = self.shape.clone().eigen();
         let least =
             AXIS_MIN * AXIS_MIN * variances.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
-        (self.axes, self.lengths) =
-            (axes, variances.into_iter().map(|variance| sqrt(variance.max(least))).collect());
+        self.axes = axes;
+        self.lengths = variances.into_iter().map(|variance| sqrt(variance.max(least))).collect();
     }
 }
 

@@ -81,7 +81,8 @@ impl Slopes {
         let [squares, noise] = [squares, noise].map(|triangle| {
             let mut matrix = Matrix::zero(size);
             for ((row, column), sum) in cells(size).zip(triangle) {
-                (matrix[(row, column)], matrix[(column, row)]) = (*sum, *sum);
+                matrix[(row, column)] = *sum;
+                matrix[(column, row)] = *sum;
             }
             matrix
         });

@@ -39,7 +39,8 @@ impl Schedule {
     /// Its move for each net win in that pair, as a part of its change (R).
     #[must_use]
     pub fn rate(&self, parameter: &Parameter, pair: u32) -> f64 {
-        let (pairs, pair) = (f64::from(self.pairs), f64::from(pair.max(1)));
+        let pairs = f64::from(self.pairs);
+        let pair = f64::from(pair.max(1));
         let later = (self.delay * pairs + pairs) / (self.delay * pairs + pair);
         parameter.last_rate * pow(later, self.alpha) * pow(pair / pairs, 2.0 * self.gamma)
     }

@@ -77,9 +77,11 @@ fn a_resumed_search_has_the_same_bits_as_one_that_went_on() {
 
 #[test]
 fn the_intervals_of_slopes_hold_although_parameters_move_together() {
-    let (truth, mut covered) = ([12.0, 0.0, -5.0], 0);
+    let truth = [12.0, 0.0, -5.0];
+    let mut covered = 0;
     for seed in 0..1_000 {
-        let (mut slopes, mut chance) = (Slopes::resume(3, &[]).unwrap(), Chance::new(seed));
+        let mut slopes = Slopes::resume(3, &[]).unwrap();
+        let mut chance = Chance::new(seed);
         for duel in 0..400 {
             assert_eq!(slopes.fit().is_some(), duel >= 50);
             let first = chance.normal();

@@ -48,7 +48,8 @@ fn monte_carlo(input: &Value) -> Value {
     const RUNS: u32 = 4_000;
     expect_only(input, "batch_pairs", 1);
     let law = law_at(&field(input, "base_pentanomial"), number(input, "true_nelo"));
-    let (test, mut chance) = (test(input), Chance::new(20_261_217));
+    let test = test(input);
+    let mut chance = Chance::new(20_261_217);
     let ends: Vec<_> =
         (0..RUNS).map(|_| decide(&test, std::iter::repeat_with(|| chance.among(&law)))).collect();
     let mean = |sum: u64| sum as f64 / f64::from(RUNS);
@@ -85,7 +86,9 @@ fn races(input: &Value) -> Value {
     const RUNS: u32 = 1_000;
     expect_only(input, "true_nelo", 0);
     expect_only(input, "durations", "pairs won finish 2.5 times sooner than others");
-    let (test, slots, mut passed) = (test(input), field(input, "slots"), [0; 2]);
+    let test = test(input);
+    let slots = field(input, "slots");
+    let mut passed = [0; 2];
     for seed in 0..u64::from(RUNS) {
         let mut run = gauntlet(sprt(input), [1, PAIRS_MAX], vec![Pairs::default()]);
         for index in arrivals(seed, slots) {
@@ -123,7 +126,9 @@ fn extending_a_test_keeps_its_error_rates() {
         (0.0, true, Verdict::Promote),
         (60.0, false, Verdict::Reject),
     ] {
-        let (law, mut errors, mut extended) = (law_at(&SELF_PLAY, nelo), 0, 0);
+        let law = law_at(&SELF_PLAY, nelo);
+        let mut errors = 0;
+        let mut extended = 0;
         for seed in 0..u64::from(RUNS) {
             let draw = |index: u32| Chance::of_part(seed, index.into()).among(&law);
             let mut run = gauntlet(sprt, [1, 40], vec![Pairs::default()]);

@@ -105,8 +105,8 @@ impl Case {
                 text.trim_start_matches("at least ").split(' ').next()?.split_once('/')?;
             return Some(some.parse::<f64>().ok()? / all.parse::<f64>().ok()?..=1.0);
         }
-        let (wanted, part) =
-            (wanted.as_f64()?, |name: &str| self.tolerance.get(name).and_then(Value::as_f64));
+        let wanted = wanted.as_f64()?;
+        let part = |name: &str| self.tolerance.get(name).and_then(Value::as_f64);
         // `success_abs` is the tolerance of `success_of_21`.
         let own = part(&format!("{}_abs", name.split('_').next()?));
         let general = part("abs")
@@ -126,7 +126,8 @@ impl Case {
 fn every_case_agrees() {
     let own = ["published.json", "computed.json", "likelihood.json"]
         .map(|name| Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases").join(name));
-    let (mut passed, mut faults) = (0, Vec::new());
+    let mut passed = 0;
+    let mut faults = Vec::new();
     for path in own.into_iter().chain(std::env::var_os("RINGRIFT_CASES").map(PathBuf::from)) {
         let text = std::fs::read_to_string(&path)
             .unwrap_or_else(|error| panic!("cannot read the cases of {}: {error}", path.display()));

@@ -103,7 +103,8 @@ fn updates(input: &Value) -> Value {
         search
             .tell(&points.iter().map(|point| (point.clone(), loss(point))).collect::<Vec<_>>())
             .unwrap();
-        let ([p_sigma, p_c], shape) = (search.paths(), search.shape().collect::<Vec<_>>());
+        let [p_sigma, p_c] = search.paths();
+        let shape = search.shape().collect::<Vec<_>>();
         json!({ "mean": search.mean(), "sigma": search.step(), "p_sigma": p_sigma, "p_c": p_c, "C": shape })
     };
     json!({ "after": field::<Vec<Vec<Vec<f64>>>>(input, "generations").into_iter().map(after).collect::<Vec<_>>() })
@@ -113,8 +114,8 @@ fn updates(input: &Value) -> Value {
 fn searches(input: &Value, population: usize, seeds: u64) -> [Vec<u32>; 2] {
     let loss = objective(&field::<String>(input, "function"));
     let start: f64 = field::<String>(input, "x0").strip_prefix("all ").unwrap().parse().unwrap();
-    let (target, lost) =
-        (input["target"].as_f64().unwrap_or(1e-8), input["lost_fraction"].as_f64().unwrap_or(0.0));
+    let target = input["target"].as_f64().unwrap_or(1e-8);
+    let lost = input["lost_fraction"].as_f64().unwrap_or(0.0);
     let search = |seed| {
         let mut search = Search::new(
             strategy(input, population),
@@ -122,7 +123,8 @@ fn searches(input: &Value, population: usize, seeds: u64) -> [Vec<u32>; 2] {
             number(input, "sigma0"),
             seed,
         )?;
-        let (mut chance, mut evaluations) = (Chance::new(seed), 0);
+        let mut chance = Chance::new(seed);
+        let mut evaluations = 0;
         for generation in 1..=GENERATIONS_MAX {
             let evaluated = (0..).take(population).map(|index| {
                 evaluations += (1..1_000).find(|_| chance.unit() >= lost).unwrap();

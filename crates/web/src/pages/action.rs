@@ -75,10 +75,8 @@ impl Action {
 
     /// `None` if the reader may not do it, or no leader could.
     pub(super) fn button(self, name: &str, made: Made) -> Option<Link> {
-        let ((_, word, text), may) = (
-            WORDS[self as usize],
-            if self.target() == Target::Node { made.may_drain } else { made.may_steer },
-        );
+        let (_, word, text) = WORDS[self as usize];
+        let may = if self.target() == Target::Node { made.may_drain } else { made.may_steer };
         (may && made.age.is_none())
             .then(|| Link::new(format!("{text}…"), format!("/ui/do/{word}/{name}")))
     }
@@ -104,7 +102,8 @@ impl Action {
     /// The page that asks before it is done to a run.
     #[must_use]
     pub fn ask_for_run(self, run: &RunStatus) -> Page {
-        let (id, noun) = (&run.run_id, if run.kind.has_games() { "pair" } else { "task" });
+        let id = &run.run_id;
+        let noun = if run.kind.has_games() { "pair" } else { "task" };
         let running = amount(run.running, noun);
         let (answer, lead) = match self {
             Self::Cancel => (
@@ -183,7 +182,8 @@ pub fn ask_for_rollback(training: &TrainingStatus) -> Page {
 
 /// The buttons that fit a run.
 pub(super) fn of_run(run: &RunStatus, made: Made) -> Vec<Link> {
-    let (is_active, is_job) = (run.phase == Phase::Active, run.kind == RunKind::Job);
+    let is_active = run.phase == Phase::Active;
+    let is_job = run.kind == RunKind::Job;
     let has_items = is_active && (is_job || run.kind.has_games());
     let actions = [
         (is_job && run.failed > 0, Action::Retry),

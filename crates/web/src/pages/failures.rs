@@ -12,7 +12,8 @@ const TEXT_CHARS_MAX: usize = 300;
 
 pub(super) fn by_error(id: &str, groups: &[ErrorGroup]) -> Vec<Part> {
     let row = |ErrorGroup { error, likeness, tasks, shared }: &ErrorGroup| {
-        let (first, error) = (tasks.first()?, Cell::verbatim(error, TEXT_CHARS_MAX));
+        let first = tasks.first()?;
+        let error = Cell::verbatim(error, TEXT_CHARS_MAX);
         Some([
             Cell::link(Link::new(
                 amount(tasks.len() as u64, "task"),
@@ -54,8 +55,8 @@ pub(super) fn of_group(
     };
     let columns =
         [("Task", ""), ("Node", "t m"), ("Attempts", "n m"), ("Took", "n m"), ("Error", "")];
-    let (pager, first) =
-        (Pager::new(page, group.tasks.len(), made.is_report), group.tasks.first().unwrap_or(&0));
+    let pager = Pager::new(page, group.tasks.len(), made.is_report);
+    let first = group.tasks.first().unwrap_or(&0);
     let mut parts = Table::new(columns, pager.shown(&group.tasks).iter().filter_map(row))
         .under("Failed tasks of this group", pager.remark());
     parts.push(pager.buttons(|page| format!("/ui/runs/{id}?error={first}&page={page}")));

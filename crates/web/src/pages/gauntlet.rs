@@ -239,8 +239,8 @@ fn evidence_chart(matchup: &MatchupStatus, path: &MatchupPath, across: [f64; 2])
     let now = points.clone().next_back()?;
     let [low, high] =
         points.clone().fold([lower, upper], |[low, high], [_, llr]| [low.min(llr), high.max(llr)]);
-    let (remark, room) =
-        (format!("log-likelihood ratio against {}", matchup.contestants[1]), 0.12 * (high - low));
+    let remark = format!("log-likelihood ratio against {}", matchup.contestants[1]);
+    let room = 0.12 * (high - low);
     let [llr, passes, fails] = [now[1], upper, lower].map(|it| signed(it, 2));
     let finding = format!(
         "It stands at {llr} after {} pairs. The candidate passes at {passes}, and is rejected at {fails}.",

@@ -38,7 +38,8 @@ pub struct ItemView {
 #[must_use]
 pub fn page(view: &ItemView, made: Made) -> Page {
     let ItemView { name, run, task, item, attempt, output } = view;
-    let (task, item) = (task.as_ref(), item.as_ref());
+    let task = task.as_ref();
+    let item = item.as_ref();
     let node = or_dash(
         item.and_then(|it| it.claimed_by.clone()).or(task.and_then(|it| it.node_id.clone())),
     );
@@ -97,7 +98,8 @@ pub fn page(view: &ItemView, made: Made) -> Page {
 }
 
 fn answer(ItemView { run, task, item, .. }: &ItemView, node: &str) -> (String, String) {
-    let (task, item) = (task.as_ref(), item.as_ref());
+    let task = task.as_ref();
+    let item = item.as_ref();
     let error = task.and_then(|it| it.error.as_deref()).or(item.and_then(|it| it.error.as_deref()));
     let error = error.map(|error| shortened(&in_one_line(error), LEAD_CHARS_MAX));
     let reasons = item.map(|it| &it.why).or(run.as_ref().map(|it| &it.waits)).into_iter().flatten();

@@ -46,8 +46,10 @@ impl JobParts {
 /// The page.
 #[must_use]
 pub fn page(run: &RunStatus, parts: &JobParts, made: Made) -> Page {
-    let (JobParts { ended, survey, running, page, .. }, id) = (parts, run.run_id.as_str());
-    let (done, failed) = (ended.tasks.done.len(), ended.tasks.failed.len());
+    let JobParts { ended, survey, running, page, .. } = parts;
+    let id = run.run_id.as_str();
+    let done = ended.tasks.done.len();
+    let failed = ended.tasks.failed.len();
     let lag = ((survey.order.len(), survey.tasks()) != (done, done + failed)).then(|| {
         let tasks = amount(survey.tasks() as u64, "ended task");
         Part::Note(format!("The tables cover {tasks}. While a large Job runs, they refresh less often than its counts."))
@@ -99,7 +101,8 @@ fn gaps(id: &str, parts: &JobParts) -> Option<Part> {
 }
 
 fn answer(run: &RunStatus) -> String {
-    let (done, tasks) = (count(run.done), amount(run.total, "task"));
+    let done = count(run.done);
+    let tasks = amount(run.total, "task");
     match &run.phase {
         Phase::Succeeded if run.total == 1 => "The task is done".to_owned(),
         Phase::Succeeded => format!("All {tasks} are done"),

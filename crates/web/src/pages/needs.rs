@@ -73,8 +73,8 @@ fn of_run(run: &RunStatus, made: Made) -> Option<Need> {
         }
         None => return None,
     };
-    let (since, buttons) =
-        (format!("{word} {}", moment(at, made.at)), action::of_run(run, made).pop());
+    let since = format!("{word} {}", moment(at, made.at));
+    let buttons = action::of_run(run, made).pop();
     Some(Need {
         mark,
         subject: Link::run(&run.run_id),
@@ -90,7 +90,8 @@ fn of_cluster(status: &Status, made: Made) -> Vec<Need> {
         let text = format!("is not part of a cluster yet: {reason}");
         needs.push(about_nodes(Mark::bad("alone"), &status.node_id, text));
     } else if status.leader_id.is_none() || made.age.is_some() {
-        let (alive, all) = (status.voters_alive, status.voter_node_ids.len());
+        let alive = status.voters_alive;
+        let all = status.voter_node_ids.len();
         let needed = status.voter_quorum_size;
         let text = if alive >= needed {
             "has no leader at the moment, and elects one".to_owned()

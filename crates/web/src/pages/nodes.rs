@@ -96,8 +96,8 @@ fn row(
     held: u64,
     made: Made,
 ) -> [Cell; 9] {
-    let (peer, drain) =
-        (status.peers.get(name), nodes.drained.iter().find(|it| it.node_id == *name));
+    let peer = status.peers.get(name);
+    let drain = nodes.drained.iter().find(|it| it.node_id == *name);
     let faults = node.map(|it| it.capacity.gpu_faults.join("; ")).filter(|it| !it.is_empty());
     let state = match (peer.map(|it| &it.state), faults, drain) {
         (Some(PeerState::Failed), _, _) => Cell::default().marked(Some(Mark::warn("gone"))),
@@ -112,10 +112,8 @@ fn row(
         _ => "",
     };
     let gpus = node.filter(|it| it.capacity.gpu_devices > 0).map(|it| {
-        let (devices, models) = (
-            u64::from(it.capacity.gpu_devices),
-            BTreeSet::from_iter(it.capacity.gpus.iter().map(|gpu| gpu.model.as_str())),
-        );
+        let devices = u64::from(it.capacity.gpu_devices);
+        let models = BTreeSet::from_iter(it.capacity.gpus.iter().map(|gpu| gpu.model.as_str()));
         let plot = Some(CellPlot::Bar(percent(part(it.reserved_gpu_milli, 1_000 * devices))));
         Cell { plot, ..Cell::of(format!("{} of {devices}", thousandths(it.reserved_gpu_milli))) }
             .more(Vec::from_iter(models).join(", "))

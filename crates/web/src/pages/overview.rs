@@ -53,8 +53,8 @@ pub fn page(overview: &Overview<'_>, made: Made) -> Page {
         Insight::Open { runs, nodes, events } => (runs, nodes, events),
         Insight::Closed => Default::default(),
     };
-    let (mut needs, is_closed) =
-        (needs::all(status, runs, nodes, made), matches!(insight, Insight::Closed));
+    let mut needs = needs::all(status, runs, nodes, made);
+    let is_closed = matches!(insight, Insight::Closed);
     let answer = match needs.len() {
         0 if is_closed => "The cluster works".to_owned(),
         0 => "Nothing needs you".to_owned(),
@@ -84,7 +84,8 @@ pub fn page(overview: &Overview<'_>, made: Made) -> Page {
 fn lead(insight: &Insight<'_>, work: Option<&WorkStats>) -> String {
     let tasks = match work {
         Some(work) if work.pending + work.claimed + work.running > 0 => {
-            let (running, waiting) = (count(work.claimed + work.running), count(work.pending));
+            let running = count(work.claimed + work.running);
+            let waiting = count(work.pending);
             format!("Tasks: {running} running, {waiting} waiting.")
         }
         Some(_) => "No task runs or waits.".to_owned(),
@@ -110,7 +111,8 @@ fn facts(overview: &Overview<'_>) -> Vec<Fact> {
         .leader_id
         .as_ref()
         .map_or_else(|| "none leads".to_owned(), |id| format!("{id} leads"));
-    let (alive, voters) = (status.voters_alive, status.voter_node_ids.len());
+    let alive = status.voters_alive;
+    let voters = status.voter_node_ids.len();
     let nodes = format!("{} of {}", status.alive_peers, status.peers.len());
     let mut facts =
         vec![Fact::new("Nodes", nodes, format!("{leader}; {alive} of {voters} voters answer"))];

@@ -15,8 +15,8 @@ const RUNNING_MAX: usize = 20;
 /// The page.
 #[must_use]
 pub fn page(queues: &[Queue], work: &QueueStatus, made: Made) -> Page {
-    let (waiting, held) =
-        (queues.iter().map(|it| it.queued).sum(), queues.iter().map(|it| it.held).sum());
+    let waiting = queues.iter().map(|it| it.queued).sum();
+    let held = queues.iter().map(|it| it.held).sum();
     let answer = match (held, waiting) {
         (0, 0) => "No task runs or waits".to_owned(),
         _ => format!("{} running, {} waiting", amount(held, "task"), count(waiting)),

@@ -56,7 +56,8 @@ pub struct Comparison {
 /// `table` has the players of one of the `pools`, from the place `offset` on.
 #[must_use]
 pub fn page(table: &EloTable, pools: &[EloPool], offset: usize, compared: Comparison) -> Page {
-    let (pool, groups) = (&table.pool, largest_first(table));
+    let pool = &table.pool;
+    let groups = largest_first(table);
     let (answer, lead) = match groups.first().map(|it| it.ratings.as_slice()) {
         Some([EloLine { name, above_next: Some(above), .. }, next, ..]) if offset == 0 => (
             if *above >= CLEAR {

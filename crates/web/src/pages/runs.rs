@@ -27,8 +27,8 @@ pub fn page(runs: &[RunStatus], tab: &str, search: &str, made: Made) -> Page {
     let among = |is_counted: &dyn Fn(&RunStatus) -> bool| {
         runs.iter().filter(|run| is_counted(run)).count() as u64
     };
-    let (failed, stuck) =
-        (among(&|run| run.phase == Phase::Failed), among(&|run| run::stuck(run).is_some()));
+    let failed = among(&|run| run.phase == Phase::Failed);
+    let stuck = among(&|run| run::stuck(run).is_some());
     let active = among(&|run| run.phase == Phase::Active) - stuck;
     let answer = match (failed, stuck) {
         _ if runs.is_empty() && search.is_empty() => "Nothing runs yet".to_owned(),

@@ -306,9 +306,10 @@ fn strength(status: &TrainingStatus) -> Option<Chart> {
         .chain(others().map(|[_, elo]| elo))
         .chain(status.baselines.values().map(|[elo, _]| *elo));
     let [low, high] = values.fold([elo; 2], |[low, high], value| [low.min(value), high.max(value)]);
-    let (first, at) =
-        (f64::from(status.generations.first()?.generation), f64::from(newest.generation));
-    let (last, room) = (f64::from(status.summary.settled).max(at), 0.1 * (high - low).max(10.0));
+    let first = f64::from(status.generations.first()?.generation);
+    let at = f64::from(newest.generation);
+    let last = f64::from(status.summary.settled).max(at);
+    let room = 0.1 * (high - low).max(10.0);
     let words = format!("g{}, {} ± {error:.0}", newest.generation, signed(elo, 0));
     let dots = if others().next().is_some() { "; small dots were not promoted" } else { "" };
     let remark = format!("Elo over {}, with 95 % confidence interval{dots}", anchor(status));

@@ -19,10 +19,8 @@ impl Board {
     pub(crate) fn chess(fen: &str) -> Self {
         let piece = |letter: char| {
             let at = "KQRBNPkqrbnp".find(letter)?;
-            let (side, name) = (
-                ["white", "black"][at / 6],
-                ["king", "queen", "rook", "bishop", "knight", "pawn"][at % 6],
-            );
+            let side = ["white", "black"][at / 6];
+            let name = ["king", "queen", "rook", "bishop", "knight", "pawn"][at % 6];
             // The last character keeps the pawn from becoming an emoji.
             Some((
                 "",
@@ -64,7 +62,8 @@ impl Board {
         let mut rows: Vec<_> = (1..=side).map(|rank| (rank, vec![None; side])).collect();
         for (ply, place) in places.into_iter().enumerate().take(plies) {
             let Some([rank, file]) = place else { continue };
-            let (class, number) = (["first", "second"][ply % 2], ply + 1);
+            let class = ["first", "second"][ply % 2];
+            let number = ply + 1;
             rows[rank].1[file] =
                 Some((class, format!("move {number}, of the {class} side"), number.to_string()));
         }

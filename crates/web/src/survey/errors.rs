@@ -47,7 +47,8 @@ pub(super) fn groups(ended: &EndedTasks) -> Vec<ErrorGroup> {
 
 /// The tasks of the most frequent keys, and all others.
 fn partition(ended: &EndedTasks, key: impl Fn(&TaskEnd) -> String) -> (Vec<Vec<u32>>, Vec<u32>) {
-    let (mut by_key, mut others) = (BTreeMap::<String, Vec<u32>>::new(), Vec::new());
+    let mut by_key = BTreeMap::<String, Vec<u32>>::new();
+    let mut others = Vec::new();
     for (index, end) in &ended.tasks.failed {
         let key = key(end);
         if by_key.len() < COUNTED_MAX || by_key.contains_key(&key) {

@@ -15,7 +15,8 @@ use crate::survey::{EndedTasks, Sort, Survey, TaskValues};
 pub(super) fn ended(texts: impl IntoIterator<Item = impl Into<Box<str>>>) -> EndedTasks {
     let mut ended = EndedTasks::default();
     for (index, text) in (0..).zip(texts) {
-        let (text, node): (Box<str>, _) = (text.into(), "gpu-3".parse().ok());
+        let text: Box<str> = text.into();
+        let node = "gpu-3".parse().ok();
         let is_done = text.starts_with('{');
         let end = TaskEnd {
             work_id: WorkId(1),

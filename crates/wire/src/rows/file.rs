@@ -92,7 +92,8 @@ impl RowFile {
     /// If it is missing or unreadable.
     pub fn row(&self, position: u32) -> io::Result<Row> {
         let range = self.lines.get(position as usize).ok_or(io::ErrorKind::UnexpectedEof)?;
-        let (mut file, mut line) = (File::open(&self.path)?, vec![0; range.len()]);
+        let mut file = File::open(&self.path)?;
+        let mut line = vec![0; range.len()];
         file.seek(SeekFrom::Start(range.start.into()))?;
         file.read_exact(&mut line)?;
         parse(&line).map_err(io::Error::other)
@@ -165,7 +166,9 @@ fn for_each_line(
     path: &Path,
     mut visit: impl FnMut(usize, &[u8]) -> Result<(), String>,
 ) -> io::Result<()> {
-    let (mut file, mut line, mut at) = (BufReader::new(File::open(path)?), Vec::new(), 0);
+    let mut file = BufReader::new(File::open(path)?);
+    let mut line = Vec::new();
+    let mut at = 0;
     for number in 1_u64.. {
         line.clear();
         let visited =

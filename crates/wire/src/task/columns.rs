@@ -52,7 +52,8 @@ pub fn joined(printed: ExactJson, beside: Fields, parameters: &[String]) -> Exac
     if beside.is_empty() {
         return printed;
     }
-    let (own, mut fields) = (printed.fields(), beside);
+    let own = printed.fields();
+    let mut fields = beside;
     drop(printed);
     let mut displaced = Vec::new();
     for (name, value) in own {

@@ -77,7 +77,8 @@ async fn of_programs(
     let Ok(supervisor) = first.supervisors.take().and_then(|it| it.ready_for(first)) else {
         return BatchResult::default();
     };
-    let (mut prepared, mut programs) = (Vec::new(), Vec::new());
+    let mut prepared = Vec::new();
+    let mut programs = Vec::new();
     let late = since_boot().saturating_add(BATCH_TIME_MAX);
     for (attempt, mut deadline) in attempts.into_iter().take_while(|(it, _)| it.reply.is_none()) {
         prepared.push(attempt);

@@ -19,10 +19,13 @@ pub(crate) fn is_reply(line: &[u8]) -> bool {
 /// Writes the bytes of a reply, and returns their number.
 pub(crate) fn decode(mut line: impl BufRead, into: &mut impl Write) -> io::Result<u64> {
     line.skip_until(b'=')?;
-    let (mut written, mut is_escaped, mut plain) = (0, false, Vec::new());
+    let mut written = 0;
+    let mut is_escaped = false;
+    let mut plain = Vec::new();
     loop {
         let block = line.fill_buf()?;
-        let (length, last) = (block.len(), block.strip_suffix(b"\n"));
+        let length = block.len();
+        let last = block.strip_suffix(b"\n");
         if length == 0 {
             return Err(io::Error::other("the reply is incomplete"));
         }

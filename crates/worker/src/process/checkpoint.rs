@@ -118,7 +118,8 @@ impl CheckpointRoot {
         let listener = UnixListener::bind(&new)?;
         self.give_to_tasks(&new)?;
         fs::rename(new, parent.join(CHECKPOINT_SOCKET))?;
-        let (root, path) = (Arc::clone(self), parent.join("checkpoint"));
+        let root = Arc::clone(self);
+        let path = parent.join("checkpoint");
         Ok(CheckpointDir { root, path, listener, has_task: AtomicBool::new(true) })
     }
 

@@ -63,7 +63,8 @@ pub(crate) fn quote_non_finite(json: &[u8]) -> Vec<u8> {
 
 fn replace_non_finite(mut line: &[u8], new: impl Fn(&[u8]) -> Vec<u8>) -> Vec<u8> {
     let mut text = Vec::with_capacity(line.len());
-    let (mut is_text, mut is_escaped) = (false, false);
+    let mut is_text = false;
+    let mut is_escaped = false;
     while let Some((byte, rest)) = line.split_first() {
         let word = NO_NUMBERS.iter().find(|word| !is_text && line.starts_with(word));
         if let Some(word) = word {

@@ -54,7 +54,8 @@ mod tests {
 
     #[test]
     fn a_reused_program_yields_to_all_but_its_own_jobs() {
-        let [own, other] = ["ra.default", "rb.default"].map(part);
+        let own = part("ra.default");
+        let other = part("rb.default");
         let player = TrainingPart { role: "play".to_owned(), programs_key: Some("t".to_owned()) };
         let claimants = [None, Some(&other), Some(&player), Some(&own)];
         assert_eq!(claimants.map(|it| yields(&own, it)), [true, true, true, false]);

@@ -178,7 +178,8 @@ impl Supervisors {
     /// Lets the idle residents live for so long from now on, and returns the keys of their Trainings.
     #[must_use]
     pub fn renew_residents(&self, time: Duration) -> BTreeSet<String> {
-        let (idle, order) = (self.idle(), Order::KeepUntil(since_boot().saturating_add(time)));
+        let idle = self.idle();
+        let order = Order::KeepUntil(since_boot().saturating_add(time));
         idle.residents().for_each(|supervisor| supervisor.tell(&order));
         idle.programs_keys()
     }

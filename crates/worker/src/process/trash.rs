@@ -57,7 +57,8 @@ impl Trash {
     /// # Errors
     /// When it cannot be moved; it is where it was then.
     pub async fn take(&self, directory: &Path) -> io::Result<()> {
-        let (heap, directory) = (self.heap.clone(), directory.to_owned());
+        let heap = self.heap.clone();
+        let directory = directory.to_owned();
         // The disk may hang.
         let taken = tokio::task::spawn_blocking(move || heap.take(&directory)).await;
         if taken.map_err(io::Error::other)?? {
@@ -211,7 +212,8 @@ mod tests {
     #[test]
     fn directories_inside_each_other_go_however_many_they_are() {
         let root = tempfile::tempdir().unwrap();
-        let (heap, left) = (heap(root.path()), root.path().join("left"));
+        let heap = heap(root.path());
+        let left = root.path().join("left");
         fs::create_dir(&left).unwrap();
         nest(&left, LEVELS);
         heap.take(&left).unwrap();
@@ -240,7 +242,8 @@ mod tests {
     #[test]
     fn links_are_removed_and_not_followed() {
         let root = tempfile::tempdir().unwrap();
-        let (heap, left) = (heap(root.path()), root.path().join("left"));
+        let heap = heap(root.path());
+        let left = root.path().join("left");
         let kept = root.path().join("kept");
         fs::create_dir_all(kept.join("inner")).unwrap();
         fs::create_dir(&left).unwrap();

@@ -10,7 +10,8 @@ const PROCESSES_MAX: usize = 4_096;
 
 /// A process and its descendants, up to the limit. Some kernels list no descendants.
 pub(super) fn family(top: u32) -> Vec<PathBuf> {
-    let (mut waiting, mut found) = (vec![top.to_string()], Vec::new());
+    let mut waiting = vec![top.to_string()];
+    let mut found = Vec::new();
     while let Some(pid) = waiting.pop().filter(|_| found.len() < PROCESSES_MAX) {
         let process = Path::new("/proc").join(pid);
         for thread in fs::read_dir(process.join("task")).into_iter().flatten().flatten() {
@@ -82,7 +83,8 @@ mod tests {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        let (pid, _keeps_cat_alive) = (supervisor.id(), supervisor.stdin.take());
+        let pid = supervisor.id();
+        let _keeps_cat_alive = supervisor.stdin.take();
         supervisor.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         assert_eq!(candidates(pid).len(), 2);
         let groups = groups_in_session(pid);

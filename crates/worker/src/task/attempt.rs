@@ -108,7 +108,8 @@ impl Runners {
             batch: pair_batch::seats(item),
             outputs,
         };
-        let (memory_mib, cpu_milli) = (item.memory_mib, milli(item.cpu));
+        let memory_mib = item.memory_mib;
+        let cpu_milli = milli(item.cpu);
         let user = self.user.as_ref().map(|user| user.numbers.clone());
         let attempt = Attempt {
             argv,

@@ -33,7 +33,8 @@ const LAST_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Lets tasks run `ringrift checkpoint` where the CLI is not installed: the agent has that command under that name.
 pub(super) fn provide_command(spool: &Path, environment: &mut BTreeMap<String, String>) {
-    let (directory, path) = (spool.join("bin"), environment.entry("PATH".to_owned()).or_default());
+    let directory = spool.join("bin");
+    let path = environment.entry("PATH".to_owned()).or_default();
     if find_program(Path::new("ringrift"), path).is_some() {
         return;
     }
@@ -65,7 +66,9 @@ pub(super) async fn restore(
         return Ok(CheckpointLink { notice, ..CheckpointLink::default() });
     };
     // The unpacking cannot be interrupted, and its directory must be removed after it.
-    let (files, data, owner) = (root.stage(), Arc::clone(data), root.owner);
+    let files = root.stage();
+    let data = Arc::clone(data);
+    let owner = root.owner;
     let unpacking =
         tokio::spawn(
             async move { data.unpack(tree, files.path.clone(), owner).await.map(|()| files) },

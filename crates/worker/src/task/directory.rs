@@ -63,8 +63,8 @@ async fn provide(
         holding,
         reporter: context.reporter,
     };
-    let (own, is_shared) =
-        (context.runners.spool.attempt_directory(note.work_id, &note.token), output.is_empty());
+    let own = context.runners.spool.attempt_directory(note.work_id, &note.token);
+    let is_shared = output.is_empty();
     if !is_shared {
         let existing = attempt.cwd.as_ref().filter(|_| upload.is_none());
         let folder = context.runners.spool.output_directory(note.work_id, &note.token);

@@ -60,7 +60,8 @@ async fn record(
 ) -> Result<ExactJson, CopyError> {
     let secrets =
         secrets.ok_or_else(|| io::Error::other("the secrets to hide in it are unknown"))?;
-    let (hidden, is_reply) = (secrets.lines().map(str::to_owned).collect(), note.is_persistent);
+    let hidden = secrets.lines().map(str::to_owned).collect();
+    let is_reply = note.is_persistent;
     let path = context
         .runners
         .spool

@@ -63,7 +63,8 @@ pub(super) async fn keep(
     }
     let switches = File::open(logs::switches(&attempt.log)).await.ok();
     let files = std::iter::once(log).chain(switches).collect();
-    let (holding, reporter) = (holding.clone(), context.reporter.clone());
+    let holding = holding.clone();
+    let reporter = context.reporter.clone();
     let copying = tokio::spawn(async move {
         // A short attempt has not told the cluster of its start yet.
         reporter.start(work_id, &holding).await;

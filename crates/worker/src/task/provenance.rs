@@ -55,7 +55,8 @@ pub(super) async fn record(prepared: &mut Prepared, context: TaskContext<'_>) {
         // The wait does not count towards the timeout.
         let Prepared { attempt, note, .. } = prepared;
         note.begun = context.reporter.now();
-        (attempt.begun, attempt.note) = (note.begun, context.runners.for_successor(note));
+        attempt.begun = note.begun;
+        attempt.note = context.runners.for_successor(note);
     }
 }
 
@@ -89,13 +90,14 @@ fn report(
         || item.config.get("payload").is_some()
         || attempt.env.contains_key("VIRTUAL_ENV")
         || ["python", ".py"].iter().any(|it| item.config.json().contains(it));
-    let (work_id, attempt, has_cwd) =
-        (note.work_id, attempt.clone(), item.config.get("cwd").is_some_and(|it| !it.is_null()));
-    let (reporter, interpreters) =
-        (context.reporter.clone(), context.runners.environments.interpreters.clone());
+    let work_id = note.work_id;
+    let attempt = attempt.clone();
+    let has_cwd = item.config.get("cwd").is_some_and(|it| !it.is_null());
+    let reporter = context.reporter.clone();
+    let interpreters = context.runners.environments.interpreters.clone();
     let gpus = context.runners.gpu_access.clone();
-    let (recent, reuse_key) =
-        (Arc::clone(&context.runners.environments.git), item.reuse_key.clone());
+    let recent = Arc::clone(&context.runners.environments.git);
+    let reuse_key = item.reuse_key.clone();
     let report = async move {
         let python = async {
             if may_use_python {
@@ -112,7 +114,8 @@ fn report(
             }
         };
         let (python, git) = tokio::join!(python, git);
-        let (has_python, has_git) = (python.is_some(), git.is_some());
+        let has_python = python.is_some();
+        let has_git = git.is_some();
         // A probe that fails on a busy node is no change.
         if accepted.is_some_and(|it| it.has_python && !has_python || it.has_git && !has_git) {
             return accepted;

@@ -79,7 +79,8 @@ fn invalid(cause: &str) -> Ending {
 }
 
 async fn read_file(path: &Path) -> io::Result<FileResult> {
-    let ((mut file, metadata), mut head) = (data::open(path).await?, Vec::new());
+    let (mut file, metadata) = data::open(path).await?;
+    let mut head = Vec::new();
     (&mut file).take(RESULT_BYTES_MAX as u64).read_to_end(&mut head).await?;
     if !head.trim_ascii_start().starts_with(b"{") {
         return Err(io::Error::other(if head.is_empty() {

@@ -15,7 +15,8 @@ impl Runners {
             .as_ref()
             .ok_or_else(|| InputError::Wrong("this worker keeps no data".to_owned()))?;
         while let Some(blob) = items.iter().find_map(|item| Some(item.row.as_ref()?.blob)) {
-            let (path, files) = (data.input(blob).await?, self.row_files.clone());
+            let path = data.input(blob).await?;
+            let files = self.row_files.clone();
             let position = |item: &WorkItem| {
                 item.row.as_ref().filter(|it| it.blob == blob).map(|it| it.position)
             };

@@ -38,7 +38,8 @@ async fn refusal(work_id: WorkId, holding: &Holding, reporter: &Reporter) -> Cau
     if reporter.starts.send(work_id).await {
         return std::future::pending().await;
     }
-    let (reporter, holding) = (reporter.clone(), holding.clone());
+    let reporter = reporter.clone();
+    let holding = holding.clone();
     // The attempt may end meanwhile. A request that is given up costs its connection, and the next one a handshake.
     let told = tokio::spawn(async move { reporter.start(work_id, &holding).await });
     if told.await.unwrap_or(true) {

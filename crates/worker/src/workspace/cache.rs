@@ -148,13 +148,14 @@ impl WorkspaceCache {
 
     /// Records the use of entries, and returns those that must go.
     fn surplus(&self, now: SystemTime, bytes_max: u64) -> io::Result<Vec<String>> {
-        let (mut used, mut idle) = (BTreeSet::new(), Vec::new());
+        let mut used = BTreeSet::new();
+        let mut idle = Vec::new();
         self.used().retain(|name, entry| used.insert(name.clone()) && Arc::strong_count(entry) > 1);
         let mut sizes = self.sizes.lock().unwrap_or_else(PoisonError::into_inner);
         sizes.retain(|name, _| !used.contains(name));
         for found in fs::read_dir(&self.root).into_iter().flatten().flatten() {
-            let (name, last_use) =
-                (found.file_name().to_string_lossy().into_owned(), found.metadata()?.modified()?);
+            let name = found.file_name().to_string_lossy().into_owned();
+            let last_use = found.metadata()?.modified()?;
             if used.contains(&name) {
                 File::open(found.path())?.set_modified(now)?;
             } else if now.duration_since(last_use).is_ok_and(|unused| unused >= IDLE_AFTER) {
@@ -162,13 +163,15 @@ impl WorkspaceCache {
             }
         }
         idle.sort();
-        let (mut count, mut total) = (0, 0);
+        let mut count = 0;
+        let mut total = 0;
         idle.retain(|(_, name)| {
             let bytes =
                 *sizes.entry(name.clone()).or_insert_with(|| disk_usage(&self.root.join(name)));
             let stays = count < IDLE_WORKSPACES_MAX && total + bytes < bytes_max;
             if stays {
-                (count, total) = (count + 1, total + bytes);
+                count = count + 1;
+                total = total + bytes;
             }
             !stays
         });
@@ -177,7 +180,8 @@ impl WorkspaceCache {
 }
 
 fn disk_usage(root: &Path) -> u64 {
-    let (mut bytes, mut directories) = (0, vec![root.to_owned()]);
+    let mut bytes = 0;
+    let mut directories = vec![root.to_owned()];
     while let Some(directory) = directories.pop() {
         for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
             let Ok(metadata) = entry.metadata() else { continue };
@@ -201,7 +205,8 @@ mod tests {
                 Trash::open(root.path().join("trash")).unwrap(),
             ))
         };
-        let (cache, mut now) = (open(), SystemTime::UNIX_EPOCH);
+        let cache = open();
+        let mut now = SystemTime::UNIX_EPOCH;
         for name in ["adopted", "old", "new"] {
             cache.reset(&cache.pin(name)).await.unwrap();
             fs::create_dir(cache.pin(name).files()).unwrap();
@@ -209,7 +214,8 @@ mod tests {
             now += Duration::from_secs(1);
             assert!(cache.surplus(now, 0).unwrap().is_empty(), "none is idle yet");
         }
-        let (cache, later) = (open(), now + IDLE_AFTER);
+        let cache = open();
+        let later = now + IDLE_AFTER;
         let adopted = cache.pin("adopted");
         cache.sizes.lock().unwrap().extend(["old", "new"].map(|name| (name.to_owned(), 10)));
         assert_eq!(cache.surplus(later, 15).unwrap(), ["old"]);

@@ -21,8 +21,9 @@ pub(super) fn copy(from: &Path, into: &Path, owner: Option<(u32, u32)>) -> io::R
     while let Some((from, into)) = pending.pop() {
         for entry in fs::read_dir(from)? {
             let entry = entry?;
-            let (kind, source, target) =
-                (entry.file_type()?, entry.path(), into.join(entry.file_name()));
+            let kind = entry.file_type()?;
+            let source = entry.path();
+            let target = into.join(entry.file_name());
             if kind.is_symlink() {
                 symlink(fs::read_link(source)?, &target)?;
             } else if kind.is_file() {

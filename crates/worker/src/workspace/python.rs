@@ -89,7 +89,8 @@ impl Installer<'_> {
         environment: Option<&Path>,
         log: PathBuf,
     ) -> Result<(), Unready> {
-        let (script, local) = (self.files.join("installer/main.sh"), self.local_packages());
+        let script = self.files.join("installer/main.sh");
+        let local = self.local_packages();
         let paths = [&*script, Path::new(step), &local].into_iter().chain(environment);
         let arguments = Vec::from_iter(paths.filter_map(Path::to_str));
         let source = self.task.source.cloned().unwrap_or_default();
@@ -120,8 +121,8 @@ impl PythonEnvironment {
 
     /// The task's values of the variables that the requirements refer to, as in `--index-url ${INDEX}`.
     pub(super) fn variables(&self, task: &Requester<'_>) -> Option<String> {
-        let (path, owner) =
-            (self.local_packages.as_ref()?.join("variables"), task.owner().map(|it| it.0));
+        let path = self.local_packages.as_ref()?.join("variables");
+        let owner = task.owner().map(|it| it.0);
         let (file, _) = ringrift_snapshot::open_owned(&path, owner).ok()?;
         let names = io::read_to_string(file.take(VARIABLE_NAMES_BYTES_MAX))
             .ok()
@@ -134,8 +135,8 @@ impl PythonEnvironment {
 
     /// Sets the variables of a task that runs in `project`. Its modules are found there, even if they are not installed.
     pub(super) fn activate(&self, project: &Path, env: &mut BTreeMap<String, String>) {
-        let (root, local) =
-            (self.root.display(), self.local_packages.as_ref().map(|it| it.display().to_string()));
+        let root = self.root.display();
+        let local = self.local_packages.as_ref().map(|it| it.display().to_string());
         let scripts = local.as_ref().map(|it| format!("{it}/bin:")).unwrap_or_default();
         let path = env.get("PATH").map_or("/bin:/usr/bin", String::as_str);
         let variables = [

@@ -138,7 +138,8 @@ impl Requester<'_> {
 
 /// Appends the output of one step to the log of the whole setup, as it comes.
 pub(super) async fn mirrored<T>(of_step: &Path, whole: &Path, step: impl Future<Output = T>) -> T {
-    let (mut step, mut offset) = (Box::pin(step), 0);
+    let mut step = Box::pin(step);
+    let mut offset = 0;
     let mut copy = || {
         let mut source = File::open(of_step)?;
         source.seek(SeekFrom::Start(offset))?;

@@ -115,7 +115,8 @@ fn ringrift(cluster: &Cluster) -> Command {
 
 /// Starts the Training by the command line, as a user would.
 fn start(cluster: &Cluster, args: &Args, output: fn() -> Stdio) -> Outcome<Child> {
-    let (seed, generations) = (args.seed.to_string(), args.generations.to_string());
+    let seed = args.seed.to_string();
+    let generations = args.generations.to_string();
     let words = [
         "training",
         "start",
@@ -159,8 +160,8 @@ async fn trainer(cluster: &Cluster) -> Result<Option<usize>, String> {
 
 /// Kills an agent, and starts it again when the other two have come to a verdict without it.
 async fn kill_for_a_while(cluster: &mut Cluster, at: usize, part: &str) -> Outcome<()> {
-    let (name, pid) =
-        (cluster.agents[at].node_id.clone(), cluster.agents[at].pid().unwrap_or_default());
+    let name = cluster.agents[at].node_id.clone();
+    let pid = cluster.agents[at].pid().unwrap_or_default();
     cluster.agents[at].kill().await;
     say(&format!("       SIGKILL for {part}, {name} (pid {pid})"));
     let before =
@@ -176,15 +177,13 @@ async fn kill_for_a_while(cluster: &mut Cluster, at: usize, part: &str) -> Outco
 
 /// Counts the shards that the manifests name, prints the figures, and returns the digest of the champion.
 async fn examine(cluster: &Cluster, title: &str) -> Outcome<String> {
-    let (client, TrainingStatus { summary, generations, .. }) =
-        (cluster.client()?, status(cluster).await?);
+    let client = cluster.client()?;
+    let TrainingStatus { summary, generations, .. } = status(cluster).await?;
     let mut shards = Vec::new();
     for generation in generations.iter().skip(1) {
         let manifest = generation.manifest.as_ref().ok_or("a model has no manifest")?;
-        let (manifest, own) = (
-            client.get_text(&format!("/data/{manifest}/content")).await?,
-            format!(" g{} ", generation.generation),
-        );
+        let manifest = client.get_text(&format!("/data/{manifest}/content")).await?;
+        let own = format!(" g{} ", generation.generation);
         shards.extend(
             manifest
                 .lines()
@@ -193,8 +192,8 @@ async fn examine(cluster: &Cluster, title: &str) -> Outcome<String> {
         );
     }
     let distinct = BTreeSet::from_iter(&shards).len();
-    let (lost, twice) =
-        ((SHARDS * (generations.len() - 1)).saturating_sub(distinct), shards.len() - distinct);
+    let lost = (SHARDS * (generations.len() - 1)).saturating_sub(distinct);
+    let twice = shards.len() - distinct;
     let champion = summary.champion_digest.ok_or("there is no champion")?;
     say(&format!(
         "{title}  {} games in {distinct} shards, {lost} lost, {twice} counted twice; champion {champion}",

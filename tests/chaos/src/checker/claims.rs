@@ -11,7 +11,9 @@ pub(super) fn check(items: &Items<'_>, clock: &Clock, verdict: &mut Verdict) {
         while let Some((token, grant)) = claims.next() {
             let next = claims.peek().map(|(token, grant)| (**token, **grant));
             let said = item.said.get(token).map(Vec::as_slice).unwrap_or_default();
-            let (id, token, cancels) = (*id, *token, item.cancels.as_slice());
+            let id = *id;
+            let token = *token;
+            let cancels = item.cancels.as_slice();
             Episode { id, token, grant, next, said, cancels }.check(item, clock, verdict);
         }
         unclaimed(item, verdict);

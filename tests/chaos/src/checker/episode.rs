@@ -63,7 +63,8 @@ impl Episode<'_> {
     /// Accepted requests of a holder must lie inside of its claim.
     fn accepted(&self, op: &Op<'_>, clock: &Clock, verdict: &mut Verdict) {
         let Self { id, token, .. } = self;
-        let (lo, hi) = (op.window.lo, op.window.hi);
+        let lo = op.window.lo;
+        let hi = op.window.hi;
         let asked = &op.call.ask;
         if hi < token.index {
             verdict.find(Kind::Order, format!("{asked:?} was answered at {hi}, before its claim"));
@@ -182,7 +183,8 @@ impl Episode<'_> {
 
     /// The claim says how many attempts were started before it, and not given back.
     fn attempts(&self, item: &Item<'_>, verdict: &mut Verdict) {
-        let (mut surely, mut perhaps) = (0, 0);
+        let mut surely = 0;
+        let mut perhaps = 0;
         for (token, said) in item.said.range(..self.token) {
             let mut starts = said.iter().filter(|op| matches!(&op.call.ask, Ask::Start(_)));
             let given_back = said.iter().filter(|op| matches!(&op.call.ask, Ask::Release(_)));

@@ -107,7 +107,8 @@ fn look(index: u64, id: u64, status: Option<&str>, result: Option<&str>) -> Call
 }
 
 fn lock(index: u64, owner: &str) -> Call {
-    let (name, owner) = ("l".to_owned(), owner.to_owned());
+    let name = "l".to_owned();
+    let owner = owner.to_owned();
     let answer = Answer::Locked { token: token(index), expires_ms: time(index) + LEASE };
     done(Ask::Lock { name, owner, ttl_ms: LEASE }, index, answer)
 }
@@ -507,7 +508,8 @@ fn only_an_item_with_many_later_completions_may_be_forgotten() {
     let after = |later: u64| {
         let mut history = life();
         for id in 2..2 + later {
-            let (index, name) = (100 * id, id.to_string());
+            let index = 100 * id;
+            let name = id.to_string();
             history.extend([
                 add(index, id, &name),
                 claim(index + 1, id, &name, 0),

@@ -32,7 +32,8 @@ pub(super) struct Worker {
 
 impl Worker {
     pub(super) fn new(caller: Caller, doubts: mpsc::Sender<Doubt>) -> Self {
-        let (keyed, added) = (VecDeque::new(), VecDeque::new());
+        let keyed = VecDeque::new();
+        let added = VecDeque::new();
         Self { caller, doubts, named: 0, ahead: 0, keyed, added }
     }
 

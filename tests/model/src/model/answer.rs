@@ -16,7 +16,8 @@ impl From<&Result<Reply, Refusal>> for Answer {
                     .iter()
                     .map(|item| match &item.state {
                         State::Claimed(lease) => {
-                            let (attempts, deliveries) = (item.attempts.into(), item.deliveries);
+                            let attempts = item.attempts.into();
+                            let deliveries = item.deliveries;
                             (item.id.0, lease.token, lease.deadline.0, attempts, deliveries)
                         }
                         other => panic!("a claim answered an item that is {other:?}"),

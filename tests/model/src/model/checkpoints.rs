@@ -61,14 +61,16 @@ impl History {
     pub(super) fn choose(&mut self, tree: Option<BlobId>) {
         let chosen = self.kept.iter().position(|it| Some(it.tree) == tree);
         for (at, saved) in self.kept.iter_mut().enumerate() {
-            (saved.passed_over, saved.rejected) = (false, chosen.is_none_or(|chosen| at < chosen));
+            saved.passed_over = false;
+            saved.rejected = chosen.is_none_or(|chosen| at < chosen);
         }
     }
 
     /// Keeps three, three available ones, and the newest of each merit. Returns the merits that have saved one.
     fn trim(&mut self, data: &Data) -> Vec<&'static str> {
         let is_safe = |it: &BlobRow| it.stored || !it.record.holders.is_disjoint(&data.lasting);
-        let (mut seen, mut saving) = (vec![], vec![]);
+        let mut seen = vec![];
+        let mut saving = vec![];
         for (at, saved) in std::mem::take(&mut self.kept).into_iter().enumerate() {
             let merits = data.get(saved.tree).map(|blob| {
                 [
@@ -139,7 +141,8 @@ impl Model {
         if is_overtaken || !is_whole && history.usable(&self.data).is_some_and(|it| it.is_whole) {
             return;
         }
-        (history.last, history.wait) = ((token, sequence), None);
+        history.last = (token, sequence);
+        history.wait = None;
         history.kept.retain(|it| self.format >= 11 && it.tree != tree && !it.rejected);
         let saved = Saved { tree, at: self.now, is_whole, passed_over: false, rejected: false };
         history.kept.insert(0, saved);
@@ -148,7 +151,8 @@ impl Model {
 
     /// Chooses the checkpoint of an item that a node would get, or returns until when it waits.
     pub(super) fn resume(&mut self, at: usize) -> Option<u64> {
-        let (id, key) = (self.rows[at].id, self.rows[at].key());
+        let id = self.rows[at].id;
+        let key = self.rows[at].key();
         let history = self.histories.iter_mut().find(|it| it.key == key && self.format >= 11)?;
         let until = match history.wait.take() {
             Some((item, until)) if item == id => until,
@@ -162,8 +166,8 @@ impl Model {
             }
             self.reached.push("a wait in vain");
         }
-        let (missed, to) =
-            (history.missed(&self.data), history.usable(&self.data).map(|it| it.tree));
+        let missed = history.missed(&self.data);
+        let to = history.usable(&self.data).map(|it| it.tree);
         for saved in &mut history.kept {
             let is_back = saved.passed_over && Some(saved.tree) == to;
             self.reached.extend(is_back.then_some("a checkpoint that came back"));

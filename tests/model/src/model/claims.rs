@@ -26,13 +26,15 @@ impl Model {
         let excluded = (0..self.rows.len()).map(|at| is_other(at) || self.is_excluded(at));
         let excluded: Vec<bool> = excluded.collect();
         let mut walk = Walk::new(self, claim, only.is_none());
-        let (mut answer, mut waiting) = (vec![], vec![]);
+        let mut answer = vec![];
+        let mut waiting = vec![];
         while answer.len() + waiting.len() < claim.limit as usize {
             let Some((at, room)) = self.next_for(claim, &excluded, &mut walk) else {
                 break;
             };
-            let (now, node, deadline) =
-                (self.now, claim.node.to_string(), self.now + claim.lease.0);
+            let now = self.now;
+            let node = claim.node.to_string();
+            let deadline = self.now + claim.lease.0;
             self.lanes.entry(self.rows[at].request.queue.to_string()).or_default().serve(now);
             if let Some(until) = self.resume(at) {
                 // It has had its turn, and takes its room until this claim is over.
@@ -116,7 +118,8 @@ impl Model {
     /// The order of an open row, if its queue held `more` items.
     pub(super) fn rank<'a>(&self, row: &'a Row, walk: &Walk, more: u64) -> Rank<'a> {
         let (_, since, _) = place(row).expect("an open row");
-        let (lane, queue) = (self.lane_of(row), row.request.queue.as_str());
+        let lane = self.lane_of(row);
+        let queue = row.request.queue.as_str();
         let priority = row.request.priority.min(lane.settings.max_priority.unwrap_or(100));
         let aged = (u64::from(priority) + 10 * ((self.now - since) / 300_000)).min(100);
         let share = (lane.level(self.now, self.held_in(queue) + more), queue);

@@ -40,7 +40,8 @@ impl Model {
     }
 
     pub(super) fn change_mode(&mut self, change: ModeChange) -> Answer {
-        let (old, mut wish) = (self.cluster.mode, ModeWish::default());
+        let old = self.cluster.mode;
+        let mut wish = ModeWish::default();
         let new = &mut self.cluster.mode;
         match change {
             ModeChange::Set(it) => wish = it,
@@ -86,7 +87,8 @@ impl Model {
     }
 
     pub(super) fn by(&mut self, caller: &CallerName, command: &Command, expired: u32) -> Answer {
-        let (events, runs) = (self.events.len(), self.runs.len());
+        let events = self.events.len();
+        let runs = self.runs.len();
         let answer = self.carry_out(command, expired);
         let new = events as u64 + 1..=self.events.len() as u64;
         self.cluster.authors.extend(new.map(|seq| (seq, caller.clone())));

@@ -141,7 +141,8 @@ impl Data {
             }
             D::Renew { blobs } => self.each(blobs, |it| it.record.used = Moment(now)),
             D::Charge { queue, blob } => {
-                let ((used, quota), row) = (self.usage(queue), self.get_mut(*blob)?);
+                let (used, quota) = self.usage(queue);
+                let row = self.get_mut(*blob)?;
                 if !row.uploads.contains_key(queue) && used + row.record.bytes > quota {
                     return None;
                 }
@@ -151,7 +152,8 @@ impl Data {
             D::SetStore { location } => {
                 self.store.clone_from(location);
                 for row in self.blobs.iter_mut().filter(|_| location.is_none()) {
-                    (row.stored, row.pinned) = (false, false);
+                    row.stored = false;
+                    row.pinned = false;
                 }
             }
             D::SetStored { blobs, is_stored } => self.each(blobs, |it| it.stored = *is_stored),
@@ -174,7 +176,8 @@ impl Data {
 
 impl Model {
     pub(super) fn change_data(&mut self, change: &DataChange) -> Answer {
-        let (lost, old) = (self.data.ids(BlobRow::is_lost), self.data.alarm);
+        let lost = self.data.ids(BlobRow::is_lost);
+        let old = self.data.alarm;
         if self.data.change(change, self.now).is_none() {
             return INVALID;
         }

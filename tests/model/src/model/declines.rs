@@ -15,7 +15,8 @@ impl Model {
             Err(refused) => return refused,
             Ok(at) => at,
         };
-        let (now, node) = (self.now, self.rows[at].past.node.clone().expect("a holder"));
+        let now = self.now;
+        let node = self.rows[at].past.node.clone().expect("a holder");
         let Some((_, run)) = self.run_of(at) else { return INVALID };
         run.declines.push((now, node, at));
         self.give_back(id, token, 0)

@@ -16,7 +16,8 @@ impl Model {
     pub(super) fn tell_end(&mut self, at: usize, status: Status) {
         let row = &self.rows[at];
         if row.request.notify {
-            let (work_id, work_type) = (WorkId(row.id), row.request.work_type.clone());
+            let work_id = WorkId(row.id);
+            let work_type = row.request.work_type.clone();
             self.tell(Event::ItemEnded { work_id, work_type, status });
         }
     }
@@ -24,7 +25,8 @@ impl Model {
     pub(super) fn die(&mut self, at: usize, cause: Cause) {
         let row = &mut self.rows[at];
         row.standing = Standing::Dead;
-        let (work_id, work_type) = (WorkId(row.id), row.request.work_type.clone());
+        let work_id = WorkId(row.id);
+        let work_type = row.request.work_type.clone();
         let attempts = row.attempts;
         self.tell(Event::ItemDied { work_id, work_type, cause, attempts });
         self.tell_end(at, Status::Dead);

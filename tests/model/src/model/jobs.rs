@@ -48,7 +48,8 @@ impl Job {
 
     pub(super) fn finish(&mut self, index: u32, item: u64, text: &str) {
         let task = &mut self.tasks[index as usize];
-        (task.end, task.result) = (Some((TaskState::Done, Some(item))), Some(text.into()));
+        task.end = Some((TaskState::Done, Some(item)));
+        task.result = Some(text.into());
         task.output = text.split('"').find_map(|it| it.parse().ok()).filter(|_| self.writes);
     }
 }
@@ -95,7 +96,8 @@ impl Model {
         if due.is_empty() && run.fallen.is_empty() && !is_over {
             return Answer::Done;
         }
-        let (time, grace) = (spec.attempt_timeout.0, spec.task.grace.unwrap_or_default().0);
+        let time = spec.attempt_timeout.0;
+        let grace = spec.task.grace.unwrap_or_default().0;
         let items = due.iter().map(|index| NewItem {
             needs: spec.needs.clone(),
             attempts_max: spec.attempts_max,
@@ -136,7 +138,8 @@ impl Model {
         }
         let run = &self.runs[at];
         let RunSpec::Job(spec) = &run.spec else { return INVALID };
-        let (mut again, mut left) = (vec![], run.tasks);
+        let mut again = vec![];
+        let mut left = run.tasks;
         for (index, task) in
             (0..).zip(&run.job.tasks).filter(|it| only.is_none_or(|only| only == it.0))
         {
@@ -175,7 +178,9 @@ impl Model {
             let replay = task.replay + u16::from(index < run.job.next);
             *task = TaskRow { replay, ..TaskRow::default() };
         }
-        (run.outcome, run.tasks, run.failures) = (None, left, left.1.into());
+        run.outcome = None;
+        run.tasks = left;
+        run.failures = left.1.into();
         run.version += 1;
         run.fallen.clear();
         self.tell(Event::RunRetried { run: self.runs[at].id.clone(), tasks });

@@ -25,7 +25,8 @@ impl Model {
         let expires = self.now + ttl;
         let Some(at) = self.locks.iter().position(|lock| lock.name == name) else {
             let token = self.grant();
-            let (name, owner) = (name.to_owned(), owner.to_owned());
+            let name = name.to_owned();
+            let owner = owner.to_owned();
             let told = BTreeSet::from([asker]);
             self.locks.push(HeldLock { name, owner, token, expires, told, line: vec![] });
             return Answer::Locked(token, expires);
@@ -49,7 +50,8 @@ impl Model {
             }
         };
         let (_, longest, last) = &mut line[place];
-        (*longest, *last) = (ttl.max(*longest), until.max(*last));
+        *longest = ttl.max(*longest);
+        *last = until.max(*last);
         Answer::Queued(u32::try_from(place).expect("few"), *last)
     }
 
@@ -98,10 +100,13 @@ impl Model {
             self.locks.remove(at);
             return;
         }
-        let (token, now) = (self.grant(), self.now);
+        let token = self.grant();
+        let now = self.now;
         let lock = &mut self.locks[at];
         let (owner, ttl, _) = lock.line.remove(0);
-        (lock.owner, lock.token, lock.expires) = (owner, token, now + ttl);
+        lock.owner = owner;
+        lock.token = token;
+        lock.expires = now + ttl;
         lock.told.clear();
     }
 }

@@ -32,7 +32,8 @@ impl Model {
         seen: (u64, u32),
         step: DeliveryStep,
     ) -> Option<()> {
-        let (now, last) = (Moment(self.now), self.events.len() as u64);
+        let now = Moment(self.now);
+        let last = self.events.len() as u64;
         let Delivery { done, delivered_at, outgoing } =
             self.deliveries.receivers.get_mut(&receiver)?;
         match step {
@@ -48,7 +49,8 @@ impl Model {
             DeliveryStep::Failed { error, is_refused, pause } => {
                 let message = outgoing.as_mut()?;
                 message.refused += u32::from(is_refused);
-                (message.error, message.retry_at) = (Some(error), Moment(now.0 + pause.0));
+                message.error = Some(error);
+                message.retry_at = Moment(now.0 + pause.0);
             }
             DeliveryStep::GiveUp => {
                 let Outgoing { up_to, error, .. } = outgoing.take()?;

@@ -38,11 +38,13 @@ pub(crate) struct Games {
 
 impl Model {
     pub(super) fn bring_pair(&mut self, at: usize, result: Option<&PairResult>, text: &str) {
-        let (item, node) = (self.rows[at].id, self.rows[at].past.node.clone().expect("a holder"));
+        let item = self.rows[at].id;
+        let node = self.rows[at].past.node.clone().expect("a holder");
         let Some((Origin { run, matchup, index, replay }, row)) = self.run_of(at) else { return };
         let result =
             result.filter(|pair| pair.games.iter().all(|game| game.score.is_ok())).cloned();
-        let (pair, games) = ((matchup, index), &mut row.games);
+        let pair = (matchup, index);
+        let games = &mut row.games;
         match (games.reports.iter().find(|it| it.pair == pair), result, &mut games.compared) {
             (None, None, _) => self.lose(at),
             (None, Some(result), _) => {
@@ -85,7 +87,8 @@ impl Model {
     }
 
     pub(super) fn copy_pair(&mut self, at: usize, matchup: u16, index: u32) -> Answer {
-        let (run, pair) = (&self.runs[at], (matchup, index));
+        let run = &self.runs[at];
+        let pair = (matchup, index);
         if !matches!(&run.spec, RunSpec::Gauntlet(it) if usize::from(matchup) < it.baselines.len())
         {
             return INVALID;
@@ -116,7 +119,8 @@ impl Model {
             return INVALID;
         }
         let loose = self.runs[run].games.reports.iter_mut().filter(|it| it.packed.is_none());
-        let (loose, mut at) = (Vec::from_iter(loose.take(games.count as usize)), 0);
+        let loose = Vec::from_iter(loose.take(games.count as usize));
+        let mut at = 0;
         if loose.first().is_some_and(|it| it.item == games.first.0) {
             for report in loose {
                 let bytes = report.text.len() as u64;
@@ -147,7 +151,8 @@ impl Model {
         }
         self.reached.extend(run.outcome.take().map(|_| "a reopened gauntlet"));
         run.fallen.splice(..0, run.stopped.take().unwrap_or_default());
-        (run.games.extended_to, run.owned) = (Some(pairs), owned);
+        run.games.extended_to = Some(pairs);
+        run.owned = owned;
         run.version += 1;
         self.tell(Event::RunChanged {
             run: self.runs[at].id.clone(),

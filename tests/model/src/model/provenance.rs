@@ -66,7 +66,8 @@ impl Model {
     }
 
     fn use_all(&mut self, blobs: [Option<BlobId>; 2]) -> bool {
-        let (known, mut blobs) = (self.data.ids(|_| true), blobs.into_iter().flatten());
+        let known = self.data.ids(|_| true);
+        let mut blobs = blobs.into_iter().flatten();
         blobs.clone().all(|it| known.contains(&it)) && blobs.all(|it| self.data.touch(it, self.now))
     }
 
@@ -84,7 +85,8 @@ impl Model {
         else {
             return INVALID;
         };
-        let (path, record) = (self.runs[at].path_of(&origin), &mut self.runs[at].record);
+        let path = self.runs[at].path_of(&origin);
+        let record = &mut self.runs[at].record;
         match (report, &row.standing) {
             (AttemptReport::SettingUp, Standing::Held { token, .. }) => {
                 record.setups.extend([(node, *token)])
@@ -136,9 +138,11 @@ impl Model {
         {
             return INVALID;
         }
-        let (answer, run) = (self.retry(at, only, false), &mut self.runs[at]);
+        let answer = self.retry(at, only, false);
+        let run = &mut self.runs[at];
         if let (RunSpec::Job(job), None, true) = (&mut run.spec, &run.outcome, old != upload) {
-            (job.task.workspace.upload, run.job.input) = (Some(upload), Some(upload));
+            job.task.workspace.upload = Some(upload);
+            run.job.input = Some(upload);
             run.record.code.extend(run.record.code.is_empty().then_some((old, None, 0)));
             self.note_code(at);
             self.reached.push("a retry with new code");

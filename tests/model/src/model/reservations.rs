@@ -39,7 +39,8 @@ pub(super) struct Walk {
 }
 
 fn same_line(one: &Row, other: &Row) -> bool {
-    let (one, other) = (&one.request, &other.request);
+    let one = &one.request;
+    let other = &other.request;
     (&one.queue, &one.work_type, &one.needs, one.priority)
         == (&other.queue, &other.work_type, &other.needs, other.priority)
 }
@@ -103,7 +104,8 @@ impl Walk {
     /// Reserves the node for an earlier row whose room `next` would take, if there is one.
     pub(super) fn reserve_before(&mut self, model: &Model, next: &Row) -> bool {
         for (at, (first, has_tried)) in self.passed.clone().into_iter().enumerate() {
-            let (demand, mut used) = (first.request.needs.demand, self.used(model));
+            let demand = first.request.needs.demand;
+            let mut used = self.used(model);
             used.push(model.room_to_keep(&self.node, &used, &demand));
             if has_tried
                 || self.kept.iter().any(|(_, kept, _)| *kept == demand)

@@ -92,7 +92,8 @@ impl Model {
         owned: bool,
         after: &[RunId],
     ) -> Answer {
-        let (queue, job) = (queue.as_str(), Job::of(spec));
+        let queue = queue.as_str();
+        let job = Job::of(spec);
         if let Some(known) = self.runs.iter().find(|row| row.id == *id) {
             let same = known.spec == *spec && known.queue == queue;
             return if same { Answer::Run(false) } else { Answer::Refused("RunConflict") };
@@ -328,7 +329,9 @@ impl Model {
     }
 
     pub(super) fn bring(&mut self, at: usize, brought: &WorkResult) {
-        let (item, node, format) = (self.rows[at].id, self.rows[at].past.node.clone(), self.format);
+        let item = self.rows[at].id;
+        let node = self.rows[at].past.node.clone();
+        let format = self.format;
         let Some((origin, run)) = self.run_of(at) else { return };
         run.declines.retain(|it| Some(&it.1) != node.as_ref());
         run.record.failed.remove(&run.path_of(&origin));
@@ -343,7 +346,8 @@ impl Model {
     }
 
     pub(super) fn lose(&mut self, at: usize) {
-        let (item, format) = (self.rows[at].id, self.format);
+        let item = self.rows[at].id;
+        let format = self.format;
         let Some((origin, run)) = self.run_of(at).filter(|it| it.0.replay != COPY) else { return };
         if let Some(task) = run.job.tasks.get_mut(origin.index as usize).filter(|_| format >= 2) {
             task.end = Some((TaskState::Failed, Some(item)));

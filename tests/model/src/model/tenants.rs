@@ -107,7 +107,8 @@ impl Model {
 
     /// Whether the queue's own limits let so many more like this row be held.
     pub(super) fn has_room(&self, row: &super::Row, more: u64) -> bool {
-        let (queue, demand) = (row.request.queue.as_str(), &row.request.needs.demand);
+        let queue = row.request.queue.as_str();
+        let demand = &row.request.needs.demand;
         let of = |row: &&super::Row| row.request.queue.as_str() == queue;
         let rooms = self.rows.iter().filter(of).filter_map(|row| match &row.standing {
             Standing::Held { room, .. } => Some(room),
@@ -142,7 +143,8 @@ impl Model {
 
     /// The room that a node keeps for a waiting demand, beside the `used` ones.
     pub(super) fn room_to_keep(&self, node: &str, used: &[Room], demand: &Demand) -> Room {
-        let (mut cpu, mut memory) = (u64::from(demand.cpu_milli), u64::from(demand.memory_mib));
+        let mut cpu = u64::from(demand.cpu_milli);
+        let mut memory = u64::from(demand.memory_mib);
         let only_gpus = Demand { gpu_milli: demand.gpu_milli, ..Demand::default() };
         if let Some(room) = self.room_on(node, used, &only_gpus) {
             return Room { cpu, memory, ..room };
@@ -163,7 +165,8 @@ impl Model {
         let Some((capacity, _)) = self.nodes.get(node) else {
             return (*demand == Demand::default()).then(Room::default);
         };
-        let (cpu, memory) = (u64::from(demand.cpu_milli), u64::from(demand.memory_mib));
+        let cpu = u64::from(demand.cpu_milli);
+        let memory = u64::from(demand.memory_mib);
         let cpu_taken: u64 = used.iter().map(|room| room.cpu).sum();
         let memory_taken: u64 = used.iter().map(|room| room.memory).sum();
         if cpu > 0 && cpu_taken + cpu > capacity.cpu_milli.into()

@@ -22,7 +22,8 @@ impl Pairing {
     pub(super) fn compare_events(&self) -> Result<(), TestCaseError> {
         let page = self.machine.events(0, usize::MAX, &BTreeSet::new());
         let told = (1..).zip(&self.model.events).map(|(seq, (at, event))| {
-            let (at, event) = (Moment(*at), event.clone());
+            let at = Moment(*at);
+            let event = event.clone();
             Recorded { seq, at, event }
         });
         let mut recorded: Vec<_> = page.events.into_iter().cloned().collect();

@@ -115,7 +115,8 @@ fn reservations_and_caps_are_those_of_the_model() {
 #[test]
 fn the_model_catches_planted_bugs_of_scheduling() {
     for bug in [Bug::NoReservations, Bug::NoCaps] {
-        let (mut runner, histories) = (runner(9, 0), crowded_history());
+        let mut runner = runner(9, 0);
+        let histories = crowded_history();
         let mut draw = || histories.new_tree(&mut runner).expect("a history").current();
         assert!((0..100).any(|_| play(&draw(), Some(bug)).is_err()), "{bug:?} went unseen");
     }

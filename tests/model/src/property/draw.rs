@@ -135,7 +135,8 @@ impl Dice<'_> {
 
     fn claim(&self) -> Command {
         let (capabilities, labels, work_types) = Default::default();
-        let (limit, lease) = (self.of(&[1, 2, 4]), Span(self.of(&[3_000, 90_000, 90_000])));
+        let limit = self.of(&[1, 2, 4]);
+        let lease = Span(self.of(&[3_000, 90_000, 90_000]));
         let claim = Claim { node: self.node(), capabilities, labels, work_types, limit, lease };
         match self.below(30) {
             0..2 => Command::ClaimItem { work_id: WorkId(self.below(9)), claim },
@@ -152,7 +153,8 @@ impl Dice<'_> {
     }
 
     fn holder(&self) -> Command {
-        let ((work_id, token), error) = (self.held(), "broken".into());
+        let (work_id, token) = self.held();
+        let error = "broken".into();
         match self.below(16) {
             0..3 => Command::Start { work_id, token },
             3..6 => Command::Release { work_id, token, delay: Span(0) },
@@ -160,7 +162,8 @@ impl Dice<'_> {
             7 => Command::Decline { work_id, token, error },
             8 => Command::ExpireNode { node: self.node() },
             9..11 => {
-                let (attempt, switches) = (self.of(&[0, 1, 1, 2]), self.maybe(self.blob()));
+                let attempt = self.of(&[0, 1, 1, 2]);
+                let switches = self.maybe(self.blob());
                 let artifact = Artifact::Log(LogCopy { attempt, log: self.blob(), switches });
                 Command::Keep { work_id, artifact }
             }
@@ -176,7 +179,8 @@ impl Dice<'_> {
     }
 
     fn checkpoint(&self) -> Command {
-        let ((work_id, token), tree) = (self.held(), self.blob());
+        let (work_id, token) = self.held();
+        let tree = self.blob();
         // Checkpoints matter at the next claim.
         if self.one_in(4) {
             return Command::Release { work_id, token, delay: Span(0) };
@@ -201,8 +205,11 @@ impl Dice<'_> {
     }
 
     fn catalog(&self) -> DataChange {
-        let (blob, blobs, queue) = (self.blob(), self.blobs(3), self.queue());
-        let (name, data) = (self.maybe("book".into()), &self.state.model.data);
+        let blob = self.blob();
+        let blobs = self.blobs(3);
+        let queue = self.queue();
+        let name = self.maybe("book".into());
+        let data = &self.state.model.data;
         match self.below(21) {
             0 => DataChange::Name { blob, name },
             1 => {
@@ -235,7 +242,8 @@ impl Dice<'_> {
     fn submit(&self, number: usize) -> Command {
         let mut spec = if number < GAUNTLET { job() } else { gauntlet() };
         if let RunSpec::Job(job) = &mut spec {
-            (job.completions, job.parallelism) = (self.of(&[1, 2, 4]), self.of(&[1, 2, 3]));
+            job.completions = self.of(&[1, 2, 4]);
+            job.parallelism = self.of(&[1, 2, 3]);
             job.failures_max = self.maybe(self.below(2));
             job.task.on_disconnect = self.of(&[OnDisconnect::Stop, OnDisconnect::Continue]);
             match self.below(4) {
@@ -251,7 +259,9 @@ impl Dice<'_> {
             play.demand.cpu_milli = 1_000;
         }
         let after = (0..self.of(&[0, 0, 1, 2])).map(|_| run_id(self.below(3))).collect();
-        let (run, queue, owner) = (run_id(number), self.queue(), self.owner());
+        let run = run_id(number);
+        let queue = self.queue();
+        let owner = self.owner();
         Command::SubmitRunAfter { run, queue, spec, owner, after }
     }
 
@@ -289,7 +299,8 @@ impl Dice<'_> {
     }
 
     fn retry(&self) -> Command {
-        let (run, index) = (self.job_id(), self.of(&[0, 0, 0, 1, 1, 2, 3]));
+        let run = self.job_id();
+        let index = self.of(&[0, 0, 0, 1, 1, 2, 3]);
         let key = (Some(run.clone()), u64::from(index));
         let own = self.state.model.histories.iter().filter(|it| it.key == key);
         let kept = own.flat_map(|it| &it.kept).map(|it| Some(it.tree)).chain([None]);
@@ -347,7 +358,8 @@ impl Dice<'_> {
             return self.submit(GAUNTLET);
         };
         let run = self.mostly([row.id.clone()].into_iter(), run_id(self.below(4)));
-        let (matchup, index) = (self.of(&[0, 0, 0, 1, 2]), self.below(2));
+        let matchup = self.of(&[0, 0, 0, 1, 2]);
+        let index = self.below(2);
         match self.below(13) {
             12 => Command::ReduceCpus { run, cpu_milli: self.of(&[0, 500, 9_000]) },
             10 => Command::FailDeclinedRun(run),
@@ -364,7 +376,8 @@ impl Dice<'_> {
                 Command::PackGames { run, blob: self.blob(), games }
             }
             _ => {
-                let (run, parts) = (GAUNTLET, vec![(matchup, index, self.below(2), true, true)]);
+                let run = GAUNTLET;
+                let parts = vec![(matchup, index, self.below(2), true, true)];
                 let op =
                     Op::Advance { run, stale: false, parts, handle: true, close: None, end: false };
                 let mut command = self.state.concrete(&op);

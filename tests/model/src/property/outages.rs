@@ -36,7 +36,8 @@ fn submit(run: usize, on_disconnect: OnDisconnect, gpu_milli: u32) -> [Op; 2] {
 }
 
 fn op() -> impl Strategy<Value = Op> {
-    let (pick, lease) = (|| 0..12_usize, 10_000);
+    let pick = || 0..12_usize;
+    let lease = 10_000;
     prop_oneof![
         8 => (claim(), 0..NODES).prop_map(move |(claim, node)| {
             Op::Claim(Claim { node: node_id(node), work_types: [].into(), lease: Span(lease), ..claim })

@@ -20,7 +20,9 @@ pub(super) fn compare(machine: &Machine, model: &Model) {
 }
 
 fn catalog(machine: &Machine, model: &Model) {
-    let (catalog, data, frozen) = (machine.catalog(), &model.data, machine.freeze());
+    let catalog = machine.catalog();
+    let data = &model.data;
+    let frozen = machine.freeze();
     assert_eq!(catalog.blobs().len(), data.blobs.len());
     for row in &data.blobs {
         assert_eq!(catalog.blobs().get(&row.id), Some(&row.record));
@@ -60,7 +62,8 @@ fn catalog(machine: &Machine, model: &Model) {
 
 fn items(machine: &Machine, model: &Model) {
     for row in &model.rows {
-        let (item, key) = (machine.item(WorkId(row.id)).expect("no arrays"), row.key());
+        let item = machine.item(WorkId(row.id)).expect("no arrays");
+        let key = row.key();
         assert_eq!(item.origin(), row.origin().as_ref());
         assert_eq!(machine.starts(item.id).unwrap_or(item.attempts.into()), row.past.starts);
         for attempt in 0..3 {
@@ -118,7 +121,9 @@ fn runs(machine: &Machine, model: &Model) {
 }
 
 fn cluster(machine: &Machine, model: &Model) {
-    let (own, access, now) = (&model.cluster, machine.access(), machine.now());
+    let own = &model.cluster;
+    let access = machine.access();
+    let now = machine.now();
     assert_eq!((machine.cluster_id(), machine.format()), (own.name.as_str(), model.format));
     assert_eq!((machine.mode(), machine.absence()), (own.mode, own.absence));
     assert!((0..3).all(|id| machine.members().is_retired(id) == own.retired.contains(&id)));

@@ -138,7 +138,8 @@ pub(crate) async fn a_changed_training_is_updated_and_keeps_other_updates(
     // No pod starts here, so the Training waits for each of these pools.
     spec["generations"] = 3.into();
     for (image, cpu) in [("first", "1000m"), ("second", "2000m")] {
-        (spec["image"], spec["resources"]) = (image.into(), json!({ "cpu": cpu }));
+        spec["image"] = image.into();
+        spec["resources"] = json!({ "cpu": cpu });
         change(world, &spec).await?;
         let pool = wait_for("the open generation has moved", SOON, async || {
             let status: Value = client.get(&path).await.unwrap_or_default();

@@ -20,7 +20,8 @@ const REST: Duration = Duration::from_secs(30);
 pub(crate) async fn ten_thousand_objects_run_once_and_then_rest(world: &World) -> Checked<()> {
     apply(world, "RunnerPool", "idle", json!({ "image": "selfplay" })).await?;
     apply(world, "WorkQueue", "idle", json!({ "namespaces": {} })).await?;
-    let (begin, trace) = (Instant::now(), Trace::new(world, "many"));
+    let begin = Instant::now();
+    let trace = Trace::new(world, "many");
     let names: Vec<String> = (0..OBJECTS).map(|number| format!("many-{number:05}")).collect();
     futures::stream::iter(names.chunks(OBJECTS / CREATORS))
         .map(async |names| {
@@ -42,10 +43,9 @@ pub(crate) async fn ten_thousand_objects_run_once_and_then_rest(world: &World) -
     println!("{OBJECTS} objects were created in {:.0?}", begin.elapsed());
     wait_for("all tasks have run, and the agents keep no run for its object", LIMIT, async || {
         tokio::time::sleep(Duration::from_secs(5)).await;
-        let (lines, owned) = (
-            trace.lines().len(),
-            world.agent.client.owned_runs().await.map_err(|error| error.to_string())?.runs.len(),
-        );
+        let lines = trace.lines().len();
+        let owned =
+            world.agent.client.owned_runs().await.map_err(|error| error.to_string())?.runs.len();
         if lines >= OBJECTS && owned == 0 {
             Ok(Some(()))
         } else {
@@ -67,10 +67,8 @@ pub(crate) async fn ten_thousand_objects_run_once_and_then_rest(world: &World) -
     tokio::time::sleep(REST).await;
     assert!(before == world.api.kubectl(&versions).await?, "something was written at rest");
     assert!(trace.lines() == names, "each task must run once");
-    let (peak, writes) = (
-        world.peak_mib("first")?,
-        world.metric("first", "ringrift_controller_status_writes_total").await?,
-    );
+    let peak = world.peak_mib("first")?;
+    let writes = world.metric("first", "ringrift_controller_status_writes_total").await?;
     println!(
         "{} lines; {writes} statuses written, none in {REST:?} of rest; the controller had at most {peak} MiB",
         names.len()

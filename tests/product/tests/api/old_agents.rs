@@ -35,7 +35,8 @@ impl OldAgents {
 }
 
 async fn answer(mut connection: TcpStream, members: &str) -> std::io::Result<()> {
-    let (mut request, mut piece) = (Vec::new(), [0; 4_096]);
+    let mut request = Vec::new();
+    let mut piece = [0; 4_096];
     let line = loop {
         let read = connection.read(&mut piece).await?;
         request.extend_from_slice(&piece[..read]);

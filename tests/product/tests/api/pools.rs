@@ -247,7 +247,8 @@ pub(crate) async fn many_pools_name_their_volumes_together(world: &World) -> Che
     kubectl("create", [vec![account], pools, pods.clone()].concat()).await?;
     let stored: Value = serde_json::from_str(&kubectl("get", pods.clone()).await?)?;
     let events = stored["items"].as_array().ok_or("kubectl printed no pods")?.iter().flat_map(|pod| {
-        let (name, uid) = (pod["metadata"]["name"].as_str().unwrap_or_default(), &pod["metadata"]["uid"]);
+        let name = pod["metadata"]["name"].as_str().unwrap_or_default();
+        let uid = &pod["metadata"]["uid"];
         let others = if name == "unprepared-0" { 20 } else { 0 };
         (0..=others).map(move |number| json!({
             "apiVersion": "v1", "kind": "Event", "metadata": { "name": format!("{name}.{number:02}") },

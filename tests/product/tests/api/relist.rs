@@ -57,7 +57,8 @@ impl WatchProxy {
     async fn forward(self: Arc<Self>, mut client: BufReader<TcpStream>) -> io::Result<()> {
         let mut line = String::new();
         client.read_line(&mut line).await?;
-        let (is_watch, mut is_cut) = (line.contains("watch=true"), self.is_cut.subscribe());
+        let is_watch = line.contains("watch=true");
+        let mut is_cut = self.is_cut.subscribe();
         if is_watch {
             is_cut.wait_for(|is_cut| !is_cut).await.map_err(io::Error::other)?;
             let path = line.split([' ', '?']).nth(1).unwrap_or_default().to_owned();
@@ -87,7 +88,8 @@ impl WatchProxy {
 
 /// Points the controller's kubeconfig at a proxy. Behind that, `kubectl proxy` adds TLS and the controller's token.
 async fn interpose(world: &World) -> Checked<(Arc<WatchProxy>, Program)> {
-    let (kubeconfig, dir) = (world.account(SYSTEM).await?, world.api.dir());
+    let kubeconfig = world.account(SYSTEM).await?;
+    let dir = world.api.dir();
     let direct = dir.join("direct.conf");
     fs::rename(&kubeconfig, &direct)?;
     let arguments = ["proxy", "--address=127.0.0.1", "--port=0"];

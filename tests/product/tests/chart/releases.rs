@@ -67,7 +67,8 @@ async fn with_defaults(api: &ApiServer) -> Checked<()> {
 
 #[tokio::test]
 async fn one_command_installs_the_crds_and_a_secret_that_lasts() -> Checked<()> {
-    let (api, chart) = (ApiServer::start().await?, chart("ringrift"));
+    let api = ApiServer::start().await?;
+    let chart = chart("ringrift");
     with_defaults(&api).await?;
     api.kubectl(&["get", "crd/gauntlets.ringrift.dev"]).await?;
     let generated = secret(&api).await?;

@@ -30,7 +30,8 @@ async fn a_net_that_has_learnt_hex_is_promoted_and_the_same_seed_gives_the_same_
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = one_agent(dir.path()).await;
     let hexzero = Binaries::locate(None).unwrap().cli().with_file_name("hexzero");
-    let (hexzero, at) = (hexzero.display(), dir.path().display());
+    let hexzero = hexzero.display();
+    let at = dir.path().display();
     std::fs::write(dir.path().join("window"), format!("{at}/shard\n")).unwrap();
     for command in [
         format!("init --seed 1 --out {at}/g0"),
@@ -43,8 +44,8 @@ async fn a_net_that_has_learnt_hex_is_promoted_and_the_same_seed_gives_the_same_
     let gauntlet = format!(
         "gauntlet run --json --runner {hexzero}+pair --seed 3 --elo1 60 --candidate g1={at}/g1@nodes=32 --baseline g0={at}/g0@nodes=32"
     );
-    let [first, second] =
-        [json(&typed(&agent, &gauntlet).await), json(&typed(&agent, &gauntlet).await)];
+    let first = json(&typed(&agent, &gauntlet).await);
+    let second = json(&typed(&agent, &gauntlet).await);
     assert_eq!(first["verdict"], "promote", "{first}");
     assert_eq!(first["matchups"][0]["pentanomial"], second["matchups"][0]["pentanomial"]);
 

@@ -96,7 +96,8 @@ async fn a_node_with_another_file_is_left_out_and_named() {
 
 #[tokio::test]
 async fn the_working_tree_plays_against_a_revision() {
-    let (dir, project) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let project = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = one_agent(dir.path()).await;
     let source =
         format!("#!/bin/sh\ncp version {}/$1\nexec ringrift-match engine\n", dir.path().display());

@@ -134,7 +134,8 @@ async fn calls_during_an_outage_return_and_the_latest_is_stored_afterwards() {
     others.into_iter().for_each(|other| fleet.cluster.restart(other).unwrap());
     let item: Value =
         serde_json::from_str(&fleet.until("get long/0 --json", "\"checkpoint\":").await).unwrap();
-    let (digest, into) = (item["checkpoint"].as_str().unwrap(), fleet.dir.path().join("fetched"));
+    let digest = item["checkpoint"].as_str().unwrap();
+    let into = fleet.dir.path().join("fetched");
     fleet.until(&format!("data get {digest} {}", into.display()), "").await;
     assert_eq!(fleet.file("fetched/state").await, "2\n");
     fleet.until("cancel long", "").await;

@@ -17,7 +17,8 @@ async fn three_agents(dir: &Path, flags: &[String]) -> Cluster {
 
 /// Three blocks, each with other bytes.
 fn large_file(dir: &Path) -> (PathBuf, Vec<u8>) {
-    let (path, bytes) = (dir.join("large"), Vec::from_iter((0..=250).cycle().take(9 << 20)));
+    let path = dir.join("large");
+    let bytes = Vec::from_iter((0..=250).cycle().take(9 << 20));
     std::fs::write(&path, &bytes).unwrap();
     (path, bytes)
 }
@@ -62,7 +63,8 @@ async fn a_damaged_copy_is_removed_and_its_blocks_come_from_the_other_holder_at_
         .and_then(|()| std::fs::write(&damaged, vec![0; bytes.len()]))
         .unwrap();
 
-    let (begin, copy) = (tokio::time::Instant::now(), dir.path().join("copy"));
+    let begin = tokio::time::Instant::now();
+    let copy = dir.path().join("copy");
     let got =
         typed(&cluster.agents[third].http, &format!("data get {digest} {}", copy.display())).await;
     assert!(got.status.success() && std::fs::read(copy).unwrap() == bytes, "{got:?}");
@@ -244,8 +246,8 @@ async fn a_directory_reaches_other_nodes_and_comes_back_as_an_output() {
     std::fs::create_dir_all(project.join("empty")).unwrap();
     let (_, bytes) = large_file(&project);
     std::fs::write(&script, "#!/bin/sh\ncp -R \"${1#*=}\" \"${2#*=}\"\n").unwrap();
-    let ((tree, [_, _, third]), (program, _)) =
-        (put(&cluster, &project).await, put(&cluster, &script).await);
+    let (tree, [_, _, third]) = put(&cluster, &project).await;
+    let (program, _) = put(&cluster, &script).await;
 
     let node = &cluster.agents[third].node_id;
     assert_eq!(json(&ok(&format!("data sync {tree} {node} --json")).await)["parts"]["count"], 2);

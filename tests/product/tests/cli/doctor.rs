@@ -31,8 +31,8 @@ async fn with_driver(program: PathBuf, dir: &Path) -> Command {
 
 #[tokio::test]
 async fn a_task_computes_on_each_inherited_card_and_finds_the_broken_one() {
-    let (dir, address) =
-        (tempfile::tempdir().unwrap(), format!("127.0.0.1:{}", free_port().unwrap()));
+    let dir = tempfile::tempdir().unwrap();
+    let address = format!("127.0.0.1:{}", free_port().unwrap());
     let mut agent = with_driver(Binaries::locate(None).unwrap().agent(), dir.path()).await;
     let _agent = agent.args(FLAGS.split(' ')).args(["--listen", &address]).spawn().unwrap();
     let offered = || async {
@@ -55,7 +55,8 @@ async fn a_task_computes_on_each_inherited_card_and_finds_the_broken_one() {
 
 #[tokio::test]
 async fn a_machine_is_checked_without_an_agent() {
-    let (dir, taken) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut doctor = with_driver(Binaries::locate(None).unwrap().cli(), dir.path()).await;
     let listen = taken.local_addr().unwrap();
     let line = format!("doctor --json --local -- {FLAGS} --gpu-devices 2 --listen {listen}");

@@ -34,7 +34,8 @@ fn without_times(games: &str) -> String {
 async fn engines_stay_for_the_pairs_of_one_run_unless_one_must_restart() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = one_agent(dir.path()).await;
-    let (folder, script) = (dir.path().to_str().unwrap(), dir.path().join("engine.sh"));
+    let folder = dir.path().to_str().unwrap();
+    let script = dir.path().join("engine.sh");
     let engine = format!("echo >> {folder}/starts; exec ringrift-match engine");
     std::fs::write(&script, &engine).unwrap();
 

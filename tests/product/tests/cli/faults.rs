@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use super::{AGREE_LIMIT, one_agent, one_agent_with, ringrift, text};
 
 async fn events(cluster: &Cluster, kinds: &str, count: usize) -> Vec<Value> {
-    let (client, path) = (cluster.client().unwrap(), format!("/events?kinds={kinds}"));
+    let client = cluster.client().unwrap();
+    let path = format!("/events?kinds={kinds}");
     let look = || async {
         let page: Value = client.get(&path).await.map_err(|error| error.to_string())?;
         Ok(page["events"].as_array().filter(|it| it.len() >= count).cloned())
@@ -76,7 +77,8 @@ async fn a_leader_that_cannot_store_a_manifest_says_so_and_goes_on_when_it_can()
         .await
         .unwrap();
     events(&cluster, "run_ended", 2).await;
-    let (blobs, aside) = (dir.path().join("agent-1/data"), dir.path().join("aside"));
+    let blobs = dir.path().join("agent-1/data");
+    let aside = dir.path().join("aside");
     std::fs::rename(&blobs, &aside).unwrap();
     std::fs::write(&blobs, "no folder").unwrap();
     assert!(ringrift(&agent, &["training", "resume", "t"]).await.status.success());

@@ -28,7 +28,8 @@ async fn rows_in_several_blobs_reach_their_tasks_also_in_a_retry() {
         ["rows.csv", "model", "flag"].map(|name| dir.path().join(name).display().to_string());
     std::fs::write(&model, "weights").unwrap();
     let digest = text(&ringrift(&agent, &["data", "put", &model]).await);
-    let (reference, wide) = (format!("ringrift-data:{}", digest.trim()), "é".repeat(50_000));
+    let reference = format!("ringrift-data:{}", digest.trim());
+    let wide = "é".repeat(50_000);
     let row = |n| format!("{n}.10,{},{wide}\n", if n % 9 == 0 { &reference } else { &model });
     std::fs::write(&table, "v,file,wide\n".to_owned() + &String::from_iter((0..50).map(row)))
         .unwrap();

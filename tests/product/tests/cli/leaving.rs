@@ -41,8 +41,8 @@ async fn agents_leave_one_after_another_and_the_last_disk_has_the_blobs() {
 #[tokio::test]
 async fn at_the_end_of_their_time_all_agents_but_the_last_voter_exit() {
     let dir = tempfile::tempdir().unwrap();
-    let (binaries, flags) =
-        (Binaries::locate(None).unwrap(), ["--until=2020-01-01T00:00:00Z".to_owned()]);
+    let binaries = Binaries::locate(None).unwrap();
+    let flags = ["--until=2020-01-01T00:00:00Z".to_owned()];
     let mut cluster = Cluster::start_with(binaries, dir.path(), 2, 0, &flags).unwrap();
     assert_eq!(cluster.agents[1].exit_code(LIMIT).await, Some(0));
     let accepted = || async {

@@ -33,7 +33,8 @@ fn write_book(path: &Path, count: u32) {
 async fn all_games_survive_a_killed_node(pairs: u32, patience: Duration) {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, _) = agents(dir.path(), 3, 1, &[]).await;
-    let (book, file) = (dir.path().join("book.epd"), dir.path().join("games.pgn"));
+    let book = dir.path().join("book.epd");
+    let file = dir.path().join("games.pgn");
     write_book(&book, pairs);
     let leader = cluster.leader().await.unwrap().unwrap();
     let [doomed, other] = [leader, (leader + 1) % 3].map(|at| cluster.agents[at].http.clone());

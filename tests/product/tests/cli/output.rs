@@ -53,7 +53,8 @@ async fn a_cancelled_task_keeps_its_log() {
 async fn binary_output_arrives_unchanged_and_apart_from_standard_error() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = agents(dir.path(), 2, 1, &[]).await;
-    let (file, bytes) = (dir.path().join("bytes"), Vec::from_iter(0..=u8::MAX).repeat(400));
+    let file = dir.path().join("bytes");
+    let bytes = Vec::from_iter(0..=u8::MAX).repeat(400);
     std::fs::write(&file, &bytes).unwrap();
     let script =
         format!("for i in 1 2; do echo warning >&2; cat {}; sleep 0.3; done", file.display());
@@ -92,7 +93,8 @@ async fn incomplete_standard_output_fails_with_the_cause() {
     let (mut cluster, agent) = one_agent(dir.path()).await;
     run_script(&agent, "a", &["--count", "2"], "head -c 17000000 /dev/zero").await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (proxy, behind) = (listener.local_addr().unwrap().to_string(), agent.clone());
+    let proxy = listener.local_addr().unwrap().to_string();
+    let behind = agent.clone();
     tokio::spawn(async move {
         while let Ok((client, _)) = listener.accept().await {
             tokio::spawn(break_logs(client, behind.clone()));
@@ -113,7 +115,8 @@ async fn incomplete_standard_output_fails_with_the_cause() {
 async fn games_are_appended_to_a_file_once() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = one_agent(dir.path()).await;
-    let (file, earlier) = (dir.path().join("games.pgn"), "[Result \"1-0\"]\n\n1. e4 1-0");
+    let file = dir.path().join("games.pgn");
+    let earlier = "[Result \"1-0\"]\n\n1. e4 1-0";
     std::fs::write(&file, earlier).unwrap();
     let broken = "gauntlet run --candidate a=./missing@nodes=9 --baseline b=own@nodes=9";
     let good = "tournament run --run-id t --pairs 1 --plies-max 20 --contestant a=own@nodes=9 --contestant b=own@nodes=5";
@@ -142,7 +145,8 @@ async fn a_request_that_is_too_large_gets_its_refusal() {
         "POST /runs HTTP/1.1\r\nhost: {agent}\r\nauthorization: Bearer {SECRET}\r\ncontent-length: {}\r\n\r\n",
         body.len()
     );
-    let (mut socket, mut status) = (TcpStream::connect(&agent).await.unwrap(), [0; 12]);
+    let mut socket = TcpStream::connect(&agent).await.unwrap();
+    let mut status = [0; 12];
     socket.write_all(&[head.into_bytes(), body].concat()).await.unwrap();
     socket.read_exact(&mut status).await.unwrap();
     assert_eq!(String::from_utf8_lossy(&status), "HTTP/1.1 413");

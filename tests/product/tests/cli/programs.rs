@@ -220,7 +220,8 @@ async fn retry_rules_tell_real_failures_apart() {
     let tries = failures.iter().flat_map(|(cause, words)| {
         let others = failures.iter().map(|(other, _)| *other).filter(|other| other != cause);
         [(cause.to_string(), 2), (Vec::from_iter(others).join(","), 1)].map(|(rules, attempts)| {
-            let (agent, run) = (&agent, format!("{cause}-{attempts}"));
+            let agent = &agent;
+            let run = format!("{cause}-{attempts}");
             async move {
                 let submit =
                     ["submit", "--wait", "--attempts", "2", "--run-id", &run, "--retry-on", &rules];

@@ -39,7 +39,8 @@ async fn claim(agent: &str, request: &Value) -> Value {
 
 #[tokio::test]
 async fn tasks_and_pairs_get_the_same_snapshot_and_no_path_of_the_submitter() {
-    let (state, project) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let state = tempfile::tempdir().unwrap();
+    let project = tempfile::tempdir().unwrap();
     let (_cluster, agent) = one_agent_with(state.path(), 0, &[]).await;
     fs::create_dir(project.path().join("007")).unwrap();
     for (name, content) in [("007/x", "code"), ("job.yaml", JOB), ("training.yaml", TRAINING)] {

@@ -51,7 +51,8 @@ struct Project {
 
 impl Project {
     async fn new() -> Self {
-        let (state, directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let state = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let (cluster, agent) = one_agent(state.path()).await;
         Self { _cluster: cluster, _state: state, agent, directory }
     }
@@ -93,7 +94,8 @@ impl Project {
 #[tokio::test]
 async fn an_update_from_the_file_keeps_flags_environment_and_earlier_updates() {
     let project = Project::new().await;
-    let (spec, root) = (SPEC.replace("SHELL", "sh-of-venv"), project.directory.path());
+    let spec = SPEC.replace("SHELL", "sh-of-venv");
+    let root = project.directory.path();
     symlink("/bin/sh", root.join("sh-of-venv")).unwrap();
     project.write("t.yaml", &spec);
     let activated = format!("--virtual-env {0} --search-path {0}", root.display());

@@ -173,7 +173,8 @@ async fn s3_server(dir: &Path, port: u16) -> (Program, Vec<TempPath>) {
 
 #[tokio::test]
 async fn s3_is_tried_until_it_replies_and_a_training_goes_on_after_all_disks_are_lost() {
-    let (dir, [port, ..]) = (tempfile::tempdir().unwrap(), free_ports().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let [port, ..] = free_ports().unwrap();
     let s3 = format!(
         "{CREDENTIALS} AWS_ENDPOINT_URL=http://127.0.0.1:{port} AWS_ALLOW_HTTP=true \
          AWS_METADATA_ENDPOINT=http://127.0.0.1:{port} RINGRIFT_STORE=s3://fleet/lab"
@@ -203,10 +204,8 @@ async fn s3_is_tried_until_it_replies_and_a_training_goes_on_after_all_disks_are
 #[tokio::test]
 async fn a_restored_cluster_leaves_the_old_objects_alone_and_does_not_depend_on_them() {
     let temporary = tempfile::tempdir().unwrap();
-    let (dir, store) = (
-        temporary.path(),
-        "RINGRIFT_STORE=bucket RINGRIFT_BACKUP_EVERY=1s RINGRIFT_BACKUPS_KEPT=1",
-    );
+    let dir = temporary.path();
+    let store = "RINGRIFT_STORE=bucket RINGRIFT_BACKUP_EVERY=1s RINGRIFT_BACKUPS_KEPT=1";
     let first = StoreNode::start(dir, "first", store, "").await;
     let samples = first.put_samples().await;
     let backup: Value = json(&typed(&first.http, "cluster backup --store --json").await);
@@ -246,7 +245,8 @@ async fn a_restored_cluster_leaves_the_old_objects_alone_and_does_not_depend_on_
 
 #[tokio::test]
 async fn the_only_voter_takes_a_backup_before_it_exits() {
-    let (dir, store) = (tempfile::tempdir().unwrap(), "RINGRIFT_STORE=bucket");
+    let dir = tempfile::tempdir().unwrap();
+    let store = "RINGRIFT_STORE=bucket";
     let old = StoreNode::start(dir.path(), "old", store, "").await;
     old.run("cluster backup --store").await;
     old.run("submit --wait --run-id later -- true").await;
@@ -309,7 +309,8 @@ async fn a_rehearsed_restore_does_not_hide_later_backups() {
 
 #[tokio::test]
 async fn a_silent_cluster_is_not_forked() {
-    let (dir, store) = (tempfile::tempdir().unwrap(), "RINGRIFT_STORE=bucket");
+    let dir = tempfile::tempdir().unwrap();
+    let store = "RINGRIFT_STORE=bucket";
     let living = StoreNode::start(dir.path(), "living", store, "").await;
     living.run("cluster backup --store").await;
     living.program.signal(Signal::STOP).unwrap();
@@ -324,7 +325,8 @@ async fn a_silent_cluster_is_not_forked() {
 /// The chart gives all voters the same flags. Here `127.1` is the name of the first pod, for the same address.
 #[tokio::test]
 async fn empty_voters_that_ask_each_other_restore_unattended() {
-    let (dir, store) = (tempfile::tempdir().unwrap(), "RINGRIFT_STORE=bucket");
+    let dir = tempfile::tempdir().unwrap();
+    let store = "RINGRIFT_STORE=bucket";
     let old = StoreNode::start(dir.path(), "old", store, "").await;
     old.run("submit --run-id kept -- true").await;
     old.run("cluster backup --store").await;

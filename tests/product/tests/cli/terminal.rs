@@ -101,7 +101,8 @@ async fn a_closed_pipe_ends_a_command_without_an_error() {
 
 #[tokio::test]
 async fn completions_manuals_and_the_probe_need_no_agent() {
-    let (dir, nobody) = (tempfile::tempdir().unwrap(), "127.0.0.1:1");
+    let dir = tempfile::tempdir().unwrap();
+    let nobody = "127.0.0.1:1";
     assert!(text(&ringrift(nobody, &["completions", "bash"]).await).contains("--max-failures"));
     assert!(ringrift(nobody, &["man", dir.path().to_str().unwrap()]).await.status.success());
     assert!(dir.path().join("ringrift-submit.1").exists());

@@ -91,7 +91,8 @@ async fn a_project_with_a_module_a_requirement_and_a_tool_runs_on_agents_that_ha
     }
     project.close().unwrap();
 
-    let (mut nodes, mut environments) = (BTreeSet::new(), BTreeSet::new());
+    let mut nodes = BTreeSet::new();
+    let mut environments = BTreeSet::new();
     for (bias, digest) in snapshots {
         succeed(&agent, &format!("submit --wait --upload {digest} --output plots --grid x=0,1,2,3 -- python3 train.py {{x}}")).await;
         let results = outputs(&agent, "last").await;
@@ -109,7 +110,8 @@ async fn a_project_with_a_module_a_requirement_and_a_tool_runs_on_agents_that_ha
 
 #[tokio::test]
 async fn a_setup_runs_once_and_only_the_tasks_of_one_run_share_their_files() {
-    let (state, project) = (tempfile::tempdir().unwrap(), project(&[("tool.c", TOOL)]));
+    let state = tempfile::tempdir().unwrap();
+    let project = project(&[("tool.c", TOOL)]);
     let (_cluster, agent) = one_agent(state.path()).await;
     let at = state.path().display();
     let setup = format!("cc -otool tool.c && echo once >>{at}/setups");
@@ -143,9 +145,11 @@ async fn a_setup_runs_once_and_only_the_tasks_of_one_run_share_their_files() {
 
 #[tokio::test]
 async fn a_run_fails_once_and_only_if_no_node_can_set_up_or_has_the_program() {
-    let (state, project) = (tempfile::tempdir().unwrap(), project(&[]));
+    let state = tempfile::tempdir().unwrap();
+    let project = project(&[]);
     let (_cluster, agent) = agents(state.path(), 2, 2, &[]).await;
-    let (at, upload) = (state.path().display(), format!("--upload {}", project.path().display()));
+    let at = state.path().display();
+    let upload = format!("--upload {}", project.path().display());
     // Both nodes must have offered their slots.
     let meet =
         format!("touch {at}/met.$$; until [ $(ls {at}/met.* | wc -l) = 2 ]; do sleep 0.1; done");
@@ -176,7 +180,8 @@ async fn a_run_fails_once_and_only_if_no_node_can_set_up_or_has_the_program() {
 async fn pairs_play_in_the_uploaded_directory_and_store_outputs() {
     let hexzero = Binaries::locate(None).unwrap().cli().with_file_name("hexzero");
     let runner = format!("echo played >>log; exec {} pair", hexzero.display());
-    let (state, project) = (tempfile::tempdir().unwrap(), project(&[("runner", &runner)]));
+    let state = tempfile::tempdir().unwrap();
+    let project = project(&[("runner", &runner)]);
     let (_cluster, agent) = one_agent(state.path()).await;
     let flags = format!(
         "--pairs 2 --upload {} --setup {}+init+--seed+1+--out+net",
@@ -202,7 +207,8 @@ async fn pairs_play_in_the_uploaded_directory_and_store_outputs() {
 /// Only root can do this.
 #[tokio::test]
 async fn a_task_user_keeps_its_setup_and_its_outputs_across_a_restart_of_the_agent() {
-    let (state, project) = (tempfile::tempdir().unwrap(), project(&[("who", "")]));
+    let state = tempfile::tempdir().unwrap();
+    let project = project(&[("who", "")]);
     fs::set_permissions(&state, Permissions::from_mode(0o1777)).unwrap();
     let flags = ["--task-user=nobody", "--restarts-within=15"].map(str::to_owned);
     let (mut cluster, agent) = one_agent_with(state.path(), 1, &flags).await;

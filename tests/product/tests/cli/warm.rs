@@ -20,7 +20,8 @@ async fn starts(names: [&str; 3], gpus: u32) -> [usize; 3] {
     std::fs::create_dir(&project).unwrap();
     std::fs::write(project.join("roles.py"), include_str!("warm/roles.py")).unwrap();
     let argv = |name: &str| json!(["python3", "roles.py", name, log]);
-    let ([play, train, judge], resources) = (names.map(argv), json!({ "gpus": gpus }));
+    let [play, train, judge] = names.map(argv);
+    let resources = json!({ "gpus": gpus });
     let spec = json!({
         "upload": project, "generations": 3, "lag": 0,
         "generation": { "games": 3, "games_per_shard": 1 },

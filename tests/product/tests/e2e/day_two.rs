@@ -139,7 +139,8 @@ pub(crate) fn a_namespace_goes_after_the_uninstall(lab: &Lab) -> Checked<()> {
 
 /// The three upgrades that the values describe. Each waits until the kubelets have renewed the files of the Secret.
 pub(crate) fn a_new_secret_locks_nobody_out(lab: &Lab) -> Checked<()> {
-    let (old, new) = ("end-to-end", "the-new-secret");
+    let old = "end-to-end";
+    let new = "the-new-secret";
     under_way(lab, "secret", "0.5", 1_800)?;
     for (step, (token, other)) in [(old, new), (new, old), (new, "")].into_iter().enumerate() {
         // A change of a pod lets its kubelet read the Secret at once, and not within a minute.

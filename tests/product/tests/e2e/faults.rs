@@ -77,7 +77,8 @@ pub(crate) fn work_goes_on_without_the_api_server(lab: &Lab, outage: Duration) -
     };
     let restarts_before = restarts()?;
     lab.cluster.stop_api_server()?;
-    let (stopped, first) = (Instant::now(), done()?);
+    let stopped = Instant::now();
+    let first = done()?;
     assert!(lab.shell("kubectl get nodes").is_err(), "the API server must be away");
     let mut last = first;
     while stopped.elapsed() < outage {

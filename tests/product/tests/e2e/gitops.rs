@@ -128,7 +128,8 @@ pub(crate) fn flux_installs_upgrades_and_waits_for_a_verdict(lab: &Lab) -> Check
     };
     release("ringrift-crds", &[], &json!({}))?;
     ready(lab, "helmrelease/ringrift-crds", 1)?;
-    let (files, mut values) = (["charts/ringrift/values.yaml", "values.yaml"], values());
+    let files = ["charts/ringrift/values.yaml", "values.yaml"];
+    let mut values = values();
     release("ringrift", &files, &values)?;
     assert!(holds(&ready(lab, "helmrelease/ringrift", 1)?, "TestSuccess"));
 

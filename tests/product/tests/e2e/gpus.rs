@@ -48,7 +48,8 @@ pub(crate) fn the_image_of_ringrift_finds_its_card(lab: &Lab) -> Checked<()> {
 
 /// A pod of a higher priority takes the card of a runner. The Job has one attempt for each task.
 pub(crate) fn a_preemption_costs_no_attempt(lab: &Lab) -> Checked<()> {
-    let (card, tasks) = (json!({ "nvidia.com/gpu": 1 }), 4);
+    let card = json!({ "nvidia.com/gpu": 1 });
+    let tasks = 4;
     lab.apply("RunnerPool", "preempted", &json!({ "image": IMAGE, "runners": { "min": 2, "max": 2 }, "slotsPerRunner": 2, "resources": card }))?;
     lab.wait("rrp/preempted", LIMIT, |status| status["state"] == "Steady")?;
     lab.job("preempted", "preempted", &["/bin/sleep", "15"], tasks)?;

@@ -70,8 +70,9 @@ impl Lab {
 
     /// Runs commands in the folder of the checkout. `kubectl` is the administrator's, and `anna` is Anna's.
     pub(crate) fn shell(&self, commands: &str) -> Checked<String> {
-        let (root, state, programs) =
-            (self.root.display(), self.state.display(), self.programs.display());
+        let root = self.root.display();
+        let state = self.state.display();
+        let programs = self.programs.display();
         let script = format!(
             "set -eo pipefail; cd '{root}'; export STATE={state} PATH='{state}/bin:{programs}':$PATH
              anna() {{ kubectl --as anna --namespace lab \"$@\"; }}\n{commands}"

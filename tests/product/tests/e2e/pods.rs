@@ -22,7 +22,8 @@ fn output_of(lab: &Lab, job: &str) -> Checked<String> {
 pub(crate) fn a_new_job_gets_the_new_image_and_secret(lab: &Lab) -> Checked<()> {
     lab.shell(&format!("helm upgrade ringrift charts/ringrift {RELEASE} --reset-then-reuse-values --set runners.idleSeconds=300"))?;
     for name in ["old", "new"] {
-        let (digest, env) = (lab.push_app(name)?, set_key(lab, name)?);
+        let digest = lab.push_app(name)?;
+        let env = set_key(lab, name)?;
         let command = ["sh", "-c", "cat /version; echo $KEY $0", "$(KEY)"];
         lab.apply(
             "Job",

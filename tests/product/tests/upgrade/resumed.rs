@@ -25,7 +25,8 @@ const HOLD: &str = r#"
                 time.sleep(0.1)"#;
 
 pub(super) async fn begin(user: &User) {
-    let (dir, project) = (user.dir.to_str().unwrap(), user.dir.join("project"));
+    let dir = user.dir.to_str().unwrap();
+    let project = user.dir.join("project");
     fs::create_dir(&project).unwrap();
     fs::write(project.join("task.sh"), TASK).unwrap();
     user.ok(&format!(

@@ -51,7 +51,8 @@ impl Fleet {
 
     pub(super) fn cut_off(&mut self, name: &NodeId, until: Moment) -> Checked {
         let host = self.host(name);
-        (host.absent_until, host.attempt) = (Some(until), None);
+        host.absent_until = Some(until);
+        host.attempt = None;
         self.apply(Command::ExpireNode { node: name.clone() }).map(drop)
     }
 
@@ -97,7 +98,9 @@ impl Fleet {
         let Some(item) = items.first() else { return Ok(()) };
         let (lease, origin) =
             item.state.lease().zip(item.origin()).ok_or("a claim without a task")?;
-        let (work_id, token, tree) = (item.id, lease.token, self.machine.checkpoint_of(item));
+        let work_id = item.id;
+        let token = lease.token;
+        let tree = self.machine.checkpoint_of(item);
         for id in self.check_start(origin.index, tree)? {
             let can_fetch =
                 self.has_holder(id) || self.store.link != Link::Absent && self.store.has(id);

@@ -99,7 +99,8 @@ impl Fleet {
     /// One tick of the leader's duty for the store.
     pub(super) fn archive(&mut self) -> Checked {
         if matches!(self.store.link, Link::NoStore | Link::Absent) {
-            (self.store.underway, self.troubled_at) = (None, self.now);
+            self.store.underway = None;
+            self.troubled_at = self.now;
             return Ok(());
         }
         let last = self.store.backups.back().map(|it| it.history.name.created);
@@ -138,7 +139,8 @@ impl Fleet {
         if is_backup {
             self.change(archiving::corrections(self.machine.catalog(), &self.store.blobs))?;
         }
-        let (mut round, catalog) = (Round::of(&self.machine.freeze()), self.machine.catalog());
+        let mut round = Round::of(&self.machine.freeze());
+        let catalog = self.machine.catalog();
         if self.flaw == Some(Flaw::WholeBacklog) {
             let lacking = catalog
                 .blobs()
@@ -195,11 +197,13 @@ impl Fleet {
             return Err(format!("a restore does not take {}", history.name));
         }
         self.store.others.retain(|it| !it.name.cluster.starts_with("drill"));
-        (self.store.origin, self.store.backups, self.store.underway) =
-            (origin(&history), VecDeque::new(), None);
-        (self.machine, self.promises) = (machine, promises);
-        let (gone, stored) =
-            (self.hosts_where(|_| true), self.store.blobs.keys().copied().collect());
+        self.store.origin = origin(&history);
+        self.store.backups = VecDeque::new();
+        self.store.underway = None;
+        self.machine = machine;
+        self.promises = promises;
+        let gone = self.hosts_where(|_| true);
+        let stored = self.store.blobs.keys().copied().collect();
         self.promises.limit_to(&stored);
         self.machine.relocate_blobs(
             gone.first().ok_or("there is no node")?,

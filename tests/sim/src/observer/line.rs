@@ -49,7 +49,8 @@ impl Line {
         self.held = None;
         if !self.waiting.is_empty() {
             let (owner, ttl, _) = self.waiting.remove(0);
-            let (expires, told) = (now.after(ttl), BTreeSet::new());
+            let expires = now.after(ttl);
+            let told = BTreeSet::new();
             self.held = Some(Hold { owner, token: None, expires, told });
         }
     }
@@ -112,7 +113,8 @@ impl Line {
         expires: Moment,
     ) -> Result<Option<Granted>, String> {
         let Some(held) = &mut self.held else {
-            let (owner, told) = (owner.to_owned(), BTreeSet::from([asker]));
+            let owner = owner.to_owned();
+            let told = BTreeSet::from([asker]);
             self.held = Some(Hold { owner, token: Some(token), expires, told });
             return Ok(Some(Granted::Now(token)));
         };
@@ -144,7 +146,8 @@ impl Line {
         let mut known = self.waiting.iter_mut().enumerate();
         let (place, until) = match known.find(|(_, (other, _, _))| other == owner) {
             Some((place, (_, longest, last))) => {
-                (*longest, *last) = (ttl.max(*longest), until.max(*last));
+                *longest = ttl.max(*longest);
+                *last = until.max(*last);
                 (place, *last)
             }
             None => {

@@ -37,11 +37,13 @@ impl Told {
             self.note(&recorded.event)?;
         }
         if page.next != self.cursor || self.term != machine.applied().term {
-            let (next, term) = (page.next, machine.applied().term);
+            let next = page.next;
+            let term = machine.applied().term;
             return Err(format!("the cursor is {next}, the term {term}, but {self:?}"));
         }
         // Failed items are never redriven here.
-        let (died, dead) = (self.died.len() as u64, machine.totals().dead);
+        let died = self.died.len() as u64;
+        let dead = machine.totals().dead;
         if died != dead {
             return Err(format!("{died} deaths were told of, {dead} items died"));
         }

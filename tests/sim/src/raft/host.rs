@@ -137,7 +137,8 @@ impl Host {
     /// The agent as others see it.
     pub(crate) fn member(&self) -> Member {
         let address = self.net.address_of(self.id).to_string();
-        let (node_id, raft_address) = (self.name.clone(), address.clone());
+        let node_id = self.name.clone();
+        let raft_address = address.clone();
         Member { node_id, raft_address, http_address: address, zone: None }
     }
 

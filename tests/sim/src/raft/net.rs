@@ -339,7 +339,8 @@ impl Net {
         waker: &Waker,
     ) -> Option<io::Result<usize>> {
         let mut state = self.lock();
-        let (now, weather) = (state.now, state.weather);
+        let now = state.now;
+        let weather = state.weather;
         let Some(pipe) = state.pipes.get_mut(&id).filter(|pipe| pipe.end.is_none()) else {
             return Some(Err(io::ErrorKind::BrokenPipe.into()));
         };
@@ -367,7 +368,8 @@ impl Net {
     /// Its writer closed a direction.
     pub(super) fn forget_writer(&self, id: PipeId) {
         let mut state = self.lock();
-        let (now, weather) = (state.now, state.weather);
+        let now = state.now;
+        let weather = state.weather;
         let machines = state.machines.clone();
         if let Some(pipe) = state.pipes.get_mut(&id) {
             pipe.writer_gone = true;

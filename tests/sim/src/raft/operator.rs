@@ -181,7 +181,8 @@ impl World {
         let Some(target) = (0..self.hosts.len()).find(out) else {
             return;
         };
-        let (host, told) = (&self.hosts[leader], Outbox::clone(&self.told));
+        let host = &self.hosts[leader];
+        let told = Outbox::clone(&self.told);
         let until = now + CHANGE_TIMEOUT;
         self.operator.changing = Some((target, leader, host.life, until));
         let member = self.hosts[target].member();
@@ -228,7 +229,8 @@ impl World {
         self.net.set_weather(fair_weather());
         for host in &mut self.hosts {
             host.wake();
-            (host.hangs_until, host.full_until) = (0, 0);
+            host.hangs_until = 0;
+            host.full_until = 0;
         }
         Ok(())
     }

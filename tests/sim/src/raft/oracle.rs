@@ -258,7 +258,8 @@ impl Oracle {
             let at = usize::try_from(index).unwrap_or(usize::MAX);
             match (self.settled.get(at), own) {
                 (Some(settled), Some(own)) if settled.name != own.name => {
-                    let (name, known) = (own.name, settled.name);
+                    let name = own.name;
+                    let known = settled.name;
                     return Err(format!("host {host} applied {name:?}, others {known:?}"));
                 }
                 // The missing entries are part of a snapshot.
@@ -339,7 +340,8 @@ impl Oracle {
             command => {
                 let which = digest_of(command);
                 let of = |counts: &BTreeMap<u64, u64>| counts.get(&which).copied().unwrap_or(0);
-                let (carried, asked) = (of(&self.carried), of(&self.asked));
+                let carried = of(&self.carried);
+                let asked = of(&self.asked);
                 if carried <= asked {
                     return Ok(());
                 }
@@ -442,7 +444,8 @@ mod tests {
 
     #[test]
     fn one_voter_may_be_added_directly_but_a_replacement_needs_a_joint_step() {
-        let (old, new) = (|| BTreeSet::from([1, 2, 3]), || BTreeSet::from([1, 2, 4]));
+        let old = || BTreeSet::from([1, 2, 3]);
+        let new = || BTreeSet::from([1, 2, 4]);
         assert!(quorums_intersect(&[old()], &[BTreeSet::from([1, 2, 3, 4])]));
         assert!(quorums_intersect(&[old()], &[old(), new()]));
         assert!(!quorums_intersect(&[old()], &[new()]));

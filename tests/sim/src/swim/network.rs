@@ -81,7 +81,8 @@ pub(crate) fn http_address(number: usize) -> String {
 
 #[expect(clippy::expect_used, reason = "the name and the addresses are valid for every number")]
 pub(crate) fn identity(number: usize, generation: u64) -> Identity {
-    let (name, swim) = (format!("gpu-{number:05}").parse().expect("a name"), swim_address(number));
+    let name = format!("gpu-{number:05}").parse().expect("a name");
+    let swim = swim_address(number);
     let raft = (number < REPLICAS).then(|| format!("{}:4321", swim.ip()));
     Identity::new(name, generation, swim, http_address(number), raft).expect("an identity")
 }

@@ -206,7 +206,8 @@ fn a_member_that_sleeps_shorter_than_the_suspicion_is_not_declared_failed() {
 fn a_suspecter_that_missed_the_refutation_in_its_sleep_asks_again_before_it_judges() {
     for seed in 1..=6 {
         let mut network = Network::of(seed, &[Mode::Swim; 2]);
-        (network.passes_udp, network.passes_tcp) = (|_, _| false, |_, _| false);
+        network.passes_udp = |_, _| false;
+        network.passes_tcp = |_, _| false;
         network.within(5, |it| it.sees(0, 1, Suspected));
         network.passes_udp = |_, _| true;
         network.node(0).is_deaf_asleep = true;
@@ -225,7 +226,8 @@ fn a_member_that_is_cut_off_doubts_itself_and_gives_the_others_more_time() {
     assert_eq!(network.blamed(), [9]);
     assert!(network.health(9).swim.unwrap().doubt >= 3);
     assert_eq!(network.health(0).swim.unwrap().doubt, 0, "it has witnesses");
-    (network.passes_udp, network.passes_tcp) = (|_, _| true, |_, _| true);
+    network.passes_udp = |_, _| true;
+    network.passes_tcp = |_, _| true;
     network.within(30, |it| it.all_see(Alive, 0..10) && it.health(9).swim.unwrap().doubt == 0);
 }
 
@@ -281,7 +283,8 @@ fn a_member_that_leaves_is_failed_at_once_and_for_good() {
 #[test]
 fn foreign_and_oversized_messages_are_faults_and_change_nothing() {
     let mut network = Network::of(1, &[Mode::Swim; 3]);
-    let (now, member) = (network.now, &mut network.node(0).membership);
+    let now = network.now;
+    let member = &mut network.node(0).membership;
     let before = member.fingerprint();
     for bytes in [&b""[..], b"x", &[7; 40], &[9; PACKET_BYTES_MAX + 1]] {
         for input in [Input::Datagram(bytes), Input::Called(bytes)] {
@@ -320,7 +323,8 @@ fn a_replica_that_stood_still_does_not_blame_the_senders_of_heartbeats() {
 #[test]
 fn replicas_know_a_member_behind_nat() {
     let mut network = Network::new(1, 0.01);
-    (network.passes_udp, network.passes_tcp) = (|_, to| to != 3, |_, to| to != 3);
+    network.passes_udp = |_, to| to != 3;
+    network.passes_tcp = |_, to| to != 3;
     network.grow(&[Mode::Swim, Mode::Swim, Mode::Swim, Mode::BehindNat]);
     network.run(seconds(200));
     assert!(network.blamed().is_empty() && !network.health(1).is_fallback);
@@ -444,7 +448,8 @@ fn lost_heartbeats_fail_no_member_in_half_a_day() {
 
 #[test]
 fn members_whose_lists_were_filled_without_a_search_do_the_same() {
-    let (profile, nodes) = (Profile::default(), 40);
+    let profile = Profile::default();
+    let nodes = 40;
     let all: Vec<_> = (0..nodes.into()).map(|number| identity(number, 1)).collect();
     let mut searched = Network::new(7, 0.05);
     for (number, own) in all.iter().enumerate() {

@@ -6,7 +6,8 @@ use super::*;
 async fn end_task(agent: &Running, end: Result<Value, &str>) {
     let claimed =
         agent.post("/work/claim", &json!({ "node_id": "x", "wait_seconds": 30 })).await.ok();
-    let (id, token) = (&claimed["work"]["work_id"], &claimed["work"]["token"]);
+    let id = &claimed["work"]["work_id"];
+    let token = &claimed["work"]["token"];
     let (path, body) = match end {
         Ok(result) => {
             ("/work/complete", json!({ "work_id": id, "token": token, "result": result }))

@@ -13,7 +13,8 @@ struct Container {
 
 impl Container {
     async fn new() -> Self {
-        let ((agent, _, token), volume) = (voter().await, TempDir::new().unwrap());
+        let (agent, _, token) = voter().await;
+        let volume = TempDir::new().unwrap();
         std::fs::write(volume.path().join("token"), token).unwrap();
         Self { agent, volume, program: env!("CARGO_BIN_EXE_ringrift-agent").into() }
     }
@@ -70,7 +71,8 @@ async fn a_task_has_a_user_name_and_a_home() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_leader_asks_for_the_image_of_a_runner_until_its_run_has_it() {
-    let (pod, node) = (Container::new().await, "pool:lab:gpu:pod-1");
+    let pod = Container::new().await;
+    let node = "pool:lab:gpu:pod-1";
     let mut runner = pod.start();
     submit(&pod.agent, "r", "lab:gpu", "true").await;
     let asked = || async {
@@ -137,7 +139,8 @@ async fn missing_gpus_are_a_fault_of_the_pool_unless_they_are_assumed() {
         ("", "--gpus=2 --assume-gpus", 2, None),
     ] {
         let pod = Container::new().await;
-        let (volume, mut compiler) = (pod.volume.path(), Command::new("cc"));
+        let volume = pod.volume.path();
+        let mut compiler = Command::new("cc");
         compiler.args(["-shared", "-fPIC", "-o"]).arg(volume.join("libnvidia-ml.so.1"));
         compiler.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/agent/gpus/nvml.c"));
         assert!(compiler.status().await.unwrap().success());

@@ -115,8 +115,9 @@ async fn a_digest_opens_no_blob_of_another_namespace() {
         .await;
         inputs.push(input);
     }
-    let (ours, theirs, person) =
-        (&inputs[0], &inputs[1], token(&issuer, ["lab", "edit", AUDIENCE], 600));
+    let ours = &inputs[0];
+    let theirs = &inputs[1];
+    let person = token(&issuer, ["lab", "edit", AUDIENCE], 600);
     let reads = async |blob: &str| {
         let path = format!("/data/{blob}/content");
         [get(&agent, &runner, &path).await.status, get(&agent, &person, &path).await.status]

@@ -58,7 +58,8 @@ async fn work(
     name: usize,
     rounds: u32,
 ) -> (BTreeSet<String>, BTreeSet<String>) {
-    let (mut acknowledged, mut completed) = (BTreeSet::new(), BTreeSet::new());
+    let mut acknowledged = BTreeSet::new();
+    let mut completed = BTreeSet::new();
     for round in 0..rounds {
         let key = format!("{name}-{round}");
         let item = NewWork {
@@ -107,7 +108,8 @@ async fn the_leader_is_killed_with_requests_on_their_way() {
     .await;
     first.child.kill().await.unwrap();
 
-    let (mut acknowledged, mut completed) = (BTreeSet::new(), BTreeSet::new());
+    let mut acknowledged = BTreeSet::new();
+    let mut completed = BTreeSet::new();
     for worker in workers {
         let (theirs, done) = worker.await.unwrap();
         acknowledged.extend(theirs);

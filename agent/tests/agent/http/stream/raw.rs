@@ -64,8 +64,8 @@ impl Raw {
         let next = async {
             loop {
                 if let Some((message, behind)) = frame::split(&self.inbox, usize::MAX).unwrap() {
-                    let (message, behind) =
-                        (frame::decode("a message", message).unwrap(), behind.len());
+                    let message = frame::decode("a message", message).unwrap();
+                    let behind = behind.len();
                     self.inbox.drain(..self.inbox.len() - behind);
                     return Some(message);
                 }

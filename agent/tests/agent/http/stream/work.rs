@@ -147,7 +147,8 @@ async fn claims_wait_in_line_and_those_that_have_gone_are_skipped() {
     let agent = start("--slots 0").await;
     let client = client(&[&agent.address], None);
     let line = |waiting: u32| {
-        let (agent, wanted) = (&agent, format!("ringrift_waiting_claims {waiting}\n"));
+        let agent = &agent;
+        let wanted = format!("ringrift_waiting_claims {waiting}\n");
         async move { agent.get("/metrics").await.text.contains(&wanted).then_some(()) }
     };
     let gone = {

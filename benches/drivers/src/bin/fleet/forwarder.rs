@@ -39,7 +39,8 @@ impl Forwarder {
         for turn in 0..TRIES_MAX {
             let at = self.last_answerer.load(Ordering::Relaxed) + usize::from(turn);
             let (_, address) = &self.voters[at % self.voters.len()];
-            let (method, headers) = (request.method().clone(), request.headers().clone());
+            let method = request.method().clone();
+            let headers = request.headers().clone();
             let sent = self.peers.forward(method, address, &path, headers, body.to_vec().into());
             if let Ok(reply) = sent.await {
                 let answerer = reply.headers().get(NODE_HEADER).and_then(|it| it.to_str().ok());

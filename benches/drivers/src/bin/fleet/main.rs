@@ -132,7 +132,8 @@ impl Fleet {
 
     fn start(&self, number: u32, node_id: &NodeId, cluster: &ClusterMembers) -> anyhow::Result<()> {
         let forwarder = Arc::new(Forwarder::new(self.peers()?, cluster));
-        let (client, clock) = (self.client()?.through(forwarder), self.authenticator.clock());
+        let client = self.client()?.through(forwarder);
+        let clock = self.authenticator.clock();
         let offer = Offer {
             node_id: node_id.clone(),
             works: true,
@@ -177,7 +178,8 @@ impl Fleet {
         for member in members.iter().cycle() {
             turns.tick().await;
             for voter in self.args.voters.clone() {
-                let (calls, heartbeat) = (calls.clone(), membership::heartbeat_of(member)?);
+                let calls = calls.clone();
+                let heartbeat = membership::heartbeat_of(member)?;
                 tokio::spawn(async move { calls.call(&voter, "/swim/call", &heartbeat).await });
             }
         }
@@ -197,7 +199,8 @@ impl Fleet {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
     ringrift_system::own_process::adapt();
-    let (args, clock) = (FleetArgs::parse(), Clock::start());
+    let args = FleetArgs::parse();
+    let clock = Clock::start();
     let trust = Trust::new(
         Secrets::parse(&std::fs::read_to_string(&args.token_file)?)?,
         &[Ipv4Addr::LOCALHOST.to_string()],

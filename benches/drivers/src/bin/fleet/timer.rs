@@ -54,8 +54,8 @@ impl Drop for Busy<'_> {
 
 impl StandIn for Timer {
     fn run(&self) -> BoxFuture<'_, ()> {
-        let (now, length) =
-            (self.clock.monotonic(), lock(&self.first).pop().unwrap_or(self.length));
+        let now = self.clock.monotonic();
+        let length = lock(&self.first).pop().unwrap_or(self.length);
         let waited = lock(&self.freed).pop_front().map(|at| now.saturating_sub(at).as_secs_f64());
         let mut sample = lock(&self.sample);
         sample.claims.extend(waited);

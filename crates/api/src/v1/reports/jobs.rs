@@ -82,9 +82,12 @@ impl JobCopy {
     ) -> Result<Self, Failure> {
         let ended = Arc::clone(&self.ended);
         let search = stored::blocking(move || {
-            let (Tasks { done, failed, .. }, table) = (&ended.tasks, &ended.parameters.stored);
-            let (mut rows, mut results) = (BTreeMap::new(), BTreeSet::new());
-            let (mut room, mut has_stored) = (TASK_ENDS_BYTES_MAX, table.is_some());
+            let Tasks { done, failed, .. } = &ended.tasks;
+            let table = &ended.parameters.stored;
+            let mut rows = BTreeMap::new();
+            let mut results = BTreeSet::new();
+            let mut room = TASK_ENDS_BYTES_MAX;
+            let mut has_stored = table.is_some();
             for index in tasks.unwrap_or_else(|| done.keys().chain(failed.keys()).collect()) {
                 rows.extend(table.as_ref().and_then(|it| Some((it.locate(index)?.0, index))));
                 let Some(result) = done.get(&index).and_then(stored_result) else { continue };
@@ -97,8 +100,8 @@ impl JobCopy {
             Ok(has_stored.then_some((rows, results)))
         });
         let Some((rows, results)) = search.await? else { return Ok(self) };
-        let (mut blobs, wanted) =
-            (JobBlobs::new(self.ended.parameters.clone()), rows.len() + results.len());
+        let mut blobs = JobBlobs::new(self.ended.parameters.clone());
+        let wanted = rows.len() + results.len();
         // A blob that cannot be fetched leaves gaps, which the reader of its values notes.
         blobs.fetch_results(app, results).await.ok();
         for index in rows.into_values() {
@@ -144,7 +147,8 @@ impl Surveys {
         if job.is_small() {
             return app.requests.compute(move || Arc::new(Survey::of(&job.ended, sort))).await;
         }
-        let (known, version) = (self.find(&job, &sort), job.version);
+        let known = self.find(&job, &sort);
+        let version = job.version;
         let renewal = self.clone().fetch_and_renew(app.clone(), job, sort);
         let Some(known) = known.filter(|it| may_lag || it.version >= version) else {
             return renewal.await;
@@ -171,7 +175,8 @@ impl Surveys {
         job: JobCopy,
         sort: Sort,
     ) -> Result<Arc<Survey>, Failure> {
-        let (job, surveys) = (job.with_blobs(&app, None).await?, self.clone());
+        let job = job.with_blobs(&app, None).await?;
+        let surveys = self.clone();
         self.in_turn(move || surveys.renew(&app.requests, &job, sort)).await
     }
 
@@ -189,7 +194,8 @@ impl Surveys {
         if let Some(known) = self.find(job, &sort).filter(|it| it.version >= job.version) {
             return known.survey;
         }
-        let (key, began) = ((job.identity.clone(), sort.clone()), requests.clock.monotonic());
+        let key = (job.identity.clone(), sort.clone());
+        let began = requests.clock.monotonic();
         let survey = Arc::new(Survey::of(&job.ended, sort));
         let now = requests.clock.monotonic();
         let renew_at = now + now.saturating_sub(began) * PAUSE_FACTOR;

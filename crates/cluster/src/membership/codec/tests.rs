@@ -15,7 +15,9 @@ fn identity(node: &str, swim: &str, raft: Option<&str>) -> Identity {
 
 fn messages() -> Vec<Message<Identity>> {
     let third = identity("third", "[2001:db8::1]:9", Some("third:4321"));
-    let (target, origin, probe_number) = (third.clone(), third, 9);
+    let target = third.clone();
+    let origin = third;
+    let probe_number = 9;
     let mut messages = alloc::vec![
         Message::Ping(1),
         Message::Ack(2),

@@ -94,9 +94,12 @@ fn every_fleet_of_five_settles_and_lets_its_leavers_go() {
 
 #[test]
 fn a_day_of_losing_a_voter_every_90_seconds_keeps_the_majority() {
-    let (rules, mut chance) = (Rules::default(), rand::rngs::StdRng::seed_from_u64(1));
-    let (mut picture, mut watch) = (fleet("LLL", 3), Watch::default());
-    let (mut dead, mut next_id) = (0, 4);
+    let rules = Rules::default();
+    let mut chance = rand::rngs::StdRng::seed_from_u64(1);
+    let mut picture = fleet("LLL", 3);
+    let mut watch = Watch::default();
+    let mut dead = 0;
+    let mut next_id = 4;
     for second in 0..86_400 {
         let dead_for = second % 90;
         if dead_for == 0 {
@@ -109,7 +112,8 @@ fn a_day_of_losing_a_voter_every_90_seconds_keeps_the_majority() {
         }
         if picture.leader == dead {
             let heir = voters(&picture).find(|it| it.raft_id != dead).unwrap().raft_id;
-            (picture.leader, watch) = (heir, Watch::default());
+            picture.leader = heir;
+            watch = Watch::default();
         }
         if has_room(Tenure::Lasting, 3, picture.members.len() - 3, 3) {
             picture.members.push(member(next_id, false));

@@ -22,7 +22,8 @@ impl Story {
         for artifact in [Artifact::Checkpoint { token, checkpoint }, Artifact::Log(log)] {
             self.act(Command::Keep { work_id, artifact });
         }
-        let (node, tree) = (|| name("node-a"), BlobId([0xc8; 32]));
+        let node = || name("node-a");
+        let tree = BlobId([0xc8; 32]);
         self.act(Command::ChangeData(DataChange::Hold { node: node(), blobs: vec![(tree, 9)] }));
         let checkpoint = Some(Checkpoint { tree, sequence: 8, is_whole: true });
         self.act(Command::Keep { work_id, artifact: Artifact::Checkpoint { token, checkpoint } });

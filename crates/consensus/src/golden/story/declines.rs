@@ -10,8 +10,8 @@ impl Story {
     pub(super) fn declines(&mut self) {
         for id in ["declined", "unrunnable"] {
             let RunSpec::Job(job) = job() else { panic!("a Job") };
-            let (run, spec): (RunId, _) =
-                (id.parse().unwrap(), RunSpec::Job(JobSpec { priority: 100, ..job }));
+            let run: RunId = id.parse().unwrap();
+            let spec = RunSpec::Job(JobSpec { priority: 100, ..job });
             self.act(Command::SubmitRun { run: run.clone(), queue: QueueName::default(), spec });
             self.act(Command::StepJob { run, most: 1 });
             let (work_id, token) = self.claim("process");

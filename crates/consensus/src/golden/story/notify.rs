@@ -38,7 +38,8 @@ impl Story {
         for step in steps {
             self.act(Command::Notify(NotifyChange::Send(note.clone())));
             let delivery = &self.machine.deliveries().receivers[&receiver];
-            let (receiver, seen) = (receiver.clone(), (delivery.done, delivery.tries()));
+            let receiver = receiver.clone();
+            let seen = (delivery.done, delivery.tries());
             self.act(Command::Notify(NotifyChange::Step { receiver, seen, step }));
         }
     }

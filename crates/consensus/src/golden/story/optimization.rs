@@ -13,7 +13,10 @@ use super::{Story, gauntlet};
 impl Story {
     pub(super) fn optimization(&mut self) {
         let RunSpec::Gauntlet(gate) = gauntlet() else { panic!("another kind") };
-        let [start, min, max, step] = [1.5, 0.0, 9.0, 0.5].map(Into::into);
+        let start = Into::into(1.5);
+        let min = Into::into(0.0);
+        let max = Into::into(9.0);
+        let step = Into::into(0.5);
         let begin = |method| {
             let spec = OptimizationSpec {
                 braces: ringrift_core::run::Braces::Escaping,

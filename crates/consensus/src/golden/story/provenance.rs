@@ -12,7 +12,8 @@ use super::{Story, claimer, job};
 
 impl Story {
     pub(super) fn provenance(&mut self) {
-        let ([old, new], node) = ([0xd1, 0xd2].map(|it| BlobId([it; 32])), claimer("process").node);
+        let [old, new] = [0xd1, 0xd2].map(|it| BlobId([it; 32]));
+        let node = claimer("process").node;
         self.act(Command::ChangeData(DataChange::Hold {
             node: node.clone(),
             blobs: vec![(old, 9), (new, 9)],
@@ -33,8 +34,9 @@ impl Story {
         let (run, RunSpec::Job(mut spec)): (RunId, _) = ("proven".parse().unwrap(), job()) else {
             panic!("a Job")
         };
-        (spec.task.workspace.cwd, spec.task.workspace.upload, spec.priority) =
-            (None, Some(old), 100);
+        spec.task.workspace.cwd = None;
+        spec.task.workspace.upload = Some(old);
+        spec.priority = 100;
         self.act(Command::SubmitRun {
             run: run.clone(),
             queue: "tenant".parse().unwrap(),

@@ -68,7 +68,8 @@ impl Story {
         else {
             panic!("no claim")
         };
-        let (work_id, token) = (items[0].id, items[0].state.lease().unwrap().token);
+        let work_id = items[0].id;
+        let token = items[0].state.lease().unwrap().token;
         let games =
             [score, Score::Draw].map(|score| GameResult { ending: Ending::Rules, ..game(score) });
         let result = WorkResult { text: "{}".to_owned(), pair: Some(PairResult { games }) };

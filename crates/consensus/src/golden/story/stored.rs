@@ -13,7 +13,8 @@ impl Story {
     /// Packs the games of a gauntlet, and extends it.
     pub(super) fn long_test(&mut self, run: RunId, owner: Owner) {
         let known = self.machine.shared_run(&run).unwrap();
-        let (node, blob) = ("node-a".parse().unwrap(), BlobId([178; 32]));
+        let node = "node-a".parse().unwrap();
+        let blob = BlobId([178; 32]);
         self.act(Command::ChangeData(DataChange::Hold { node, blobs: vec![(blob, 2)] }));
         let (games, _) = known.ledger.games.next_pack(self.machine.catalog()).unwrap();
         self.act(Command::PackGames { run: run.clone(), blob, games });
@@ -22,7 +23,8 @@ impl Story {
     }
 
     pub(super) fn stored_values(&mut self, mut spec: RunSpec) {
-        let (run, blob): (RunId, _) = ("large".parse().unwrap(), BlobId([77; 32]));
+        let run: RunId = "large".parse().unwrap();
+        let blob = BlobId([77; 32]);
         let node = "node-a".parse().unwrap();
         self.act(Command::ChangeData(DataChange::Hold { node, blobs: vec![(blob, 56)] }));
         let RunSpec::Job(job) = &mut spec else { panic!("only a Job has rows") };

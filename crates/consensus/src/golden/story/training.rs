@@ -155,7 +155,9 @@ impl Story {
             limit: None,
         });
         spec.gate.as_mut().unwrap().mode = GateMode::None;
-        (spec.seed_bits, spec.has_state, spec.scales_shards) = (Some(32), true, true);
+        spec.seed_bits = Some(32);
+        spec.has_state = true;
+        spec.scales_shards = true;
         let revised = TrainingSpec { settings: r#"{"lr":0.1}"#.to_owned(), ..*spec.clone() };
         spec.imported = Some(ImportedGames { shards: [blob(1)].into(), positions: Some(9) });
         self.steer("zero", TrainingChange::Start { queue, spec, owner });
@@ -194,14 +196,14 @@ impl Story {
     /// All its commands need format 11.
     fn forked_training(&mut self) {
         let TrainingChange::Start { queue, mut spec, owner } = start() else { panic!("a start") };
-        (spec.initial, spec.fork) = (
-            Initial::Forked,
-            Some(ForkPoint { training: "zero".parse().unwrap(), generation: Some(0) }),
-        );
-        (spec.league, spec.on_divergence, spec.candidate) =
-            (Some(Default::default()), Some(OnDivergence::Rollback), Some(blob(3)));
+        spec.initial = Initial::Forked;
+        spec.fork = Some(ForkPoint { training: "zero".parse().unwrap(), generation: Some(0) });
+        spec.league = Some(Default::default());
+        spec.on_divergence = Some(OnDivergence::Rollback);
+        spec.candidate = Some(blob(3));
         let play = &mut spec.gate.as_mut().unwrap().play;
-        (play.batch, play.timeout) = (Some(8), Some(Span(9_000)));
+        play.batch = Some(8);
+        play.timeout = Some(Span(9_000));
         self.steer("fork", TrainingChange::Start { queue, spec, owner });
         let opponents = vec![(Opponent::Model(0), 1), (Opponent::Baseline("mcts".to_owned()), 1)];
         for (version, step) in (0..).zip([

@@ -124,8 +124,9 @@ impl Tables {
 fn carry_out(connection: &Connection, record: &Record) -> rusqlite::Result<usize> {
     match record {
         Record::Entry(LogId { leader_id, index }, payload) => {
-            let [index, term, leader] =
-                [*index, leader_id.term, leader_id.node_id].map(u64::cast_signed);
+            let index = u64::cast_signed(*index);
+            let term = u64::cast_signed(leader_id.term);
+            let leader = u64::cast_signed(leader_id.node_id);
             let values = params![index, term, leader, crc32fast::hash(payload), &payload[..]];
             connection
                 .prepare_cached("INSERT INTO entries VALUES (?1, ?2, ?3, ?4, ?5)")?
@@ -144,7 +145,8 @@ fn carry_out(connection: &Connection, record: &Record) -> rusqlite::Result<usize
 
 /// The payload of a row that begins with a checksum and a payload; `None` if they do not match.
 fn checked(row: &Row<'_>) -> rusqlite::Result<Option<Bytes>> {
-    let (checksum, payload): (u32, Vec<u8>) = (row.get(0)?, row.get(1)?);
+    let checksum: u32 = row.get(0)?;
+    let payload: Vec<u8> = row.get(1)?;
     Ok((crc32fast::hash(&payload) == checksum).then(|| payload.into()))
 }
 

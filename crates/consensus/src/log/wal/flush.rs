@@ -109,7 +109,8 @@ impl Queue {
             closing: false,
             failed: None,
         };
-        let (work, room) = (Condvar::new(), Condvar::new());
+        let work = Condvar::new();
+        let room = Condvar::new();
         Self { state: Mutex::new(state), work, room, salt, segment_bytes }
     }
 

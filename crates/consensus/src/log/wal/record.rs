@@ -124,7 +124,9 @@ impl SegmentHead {
             return None;
         }
         let mut fields = Fields(content.strip_prefix(&MAGIC)?);
-        let (salt, segment, previous_end) = (fields.number()?, fields.number()?, fields.number()?);
+        let salt = fields.number()?;
+        let segment = fields.number()?;
+        let previous_end = fields.number()?;
         let owner = fields.number()?;
         let has_vote = fields.byte()? == 1;
         let vote = fields.vote()?;
@@ -257,7 +259,9 @@ impl Fields<'_> {
     }
 
     fn log_id(&mut self) -> Option<LogId> {
-        let (term, node, index) = (self.number()?, self.number()?, self.number()?);
+        let term = self.number()?;
+        let node = self.number()?;
+        let index = self.number()?;
         Some(LogId::new(LeaderId::new(term, node), index))
     }
 
@@ -268,7 +272,8 @@ impl Fields<'_> {
     }
 
     fn vote(&mut self) -> Option<Vote> {
-        let (term, node) = (self.number()?, self.number()?);
+        let term = self.number()?;
+        let node = self.number()?;
         let committed = self.byte()? == 1;
         Some(Vote { leader_id: LeaderId::new(term, node), committed })
     }

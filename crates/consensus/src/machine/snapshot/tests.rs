@@ -131,7 +131,8 @@ fn a_snapshot_that_does_not_fit_leaves_the_one_before() {
 
 #[test]
 fn a_checked_snapshot_is_not_read_again() {
-    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
     let (written, _) = open(&here).write(&replica(5).freeze(), ROOM).unwrap();
     let snapshots = open(&there);
     let draft = snapshots.draft().unwrap();

@@ -35,27 +35,34 @@ pub(in crate::server) async fn agent(name: &str, directory: &TempDir) -> Consens
 
 /// A connection of its own, for snapshots.
 fn link(source: &Consensus, target: &Consensus) -> Arc<Link> {
-    let (caller, member) = (Arc::clone(&source.inner.caller), target.this_member().clone());
+    let caller = Arc::clone(&source.inner.caller);
+    let member = target.this_member().clone();
     Arc::new(Link::new(caller, target.inner.raft_id, member, Purpose::Snapshot))
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_that_is_being_installed_or_is_there_is_not_sent_again() {
-    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (source, target) = (agent("a", &here).await, agent("b", &there).await);
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
+    let source = agent("a", &here).await;
+    let target = agent("b", &there).await;
     source.initialize("test".to_owned()).await.unwrap();
     source.compact().await.unwrap();
     let Snapshot { meta, snapshot } = source.inner.snapshots.current().unwrap().unwrap();
     let bytes = std::fs::read(&snapshot.path).unwrap();
-    let (half, total) = (bytes.len() / 2, bytes.len() as u64);
+    let half = bytes.len() / 2;
+    let total = bytes.len() as u64;
     let vote = source.inner.raft.metrics().borrow_watched().vote;
     let begin = Request::SnapshotBegin(SnapshotBegin { meta: meta.clone(), total });
     let part = |offset: usize, data: &[u8]| {
-        let (meta, offset, data) = (meta.clone(), offset as u64, Blob(data.to_vec()));
+        let meta = meta.clone();
+        let offset = offset as u64;
+        let data = Blob(data.to_vec());
         Request::SnapshotPart(SnapshotPart { vote, meta, offset, total, data })
     };
 
-    let (one, other) = (link(&source, &target), link(&source, &target));
+    let one = link(&source, &target);
+    let other = link(&source, &target);
     let begun = one.call(&begin, TIMEOUT).await.unwrap();
     assert!(matches!(begun, Response::SnapshotBegun(0)), "{begun:?}");
     let more = one.call(&part(0, &bytes[..half]), TIMEOUT).await.unwrap();

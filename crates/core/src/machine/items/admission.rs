@@ -59,7 +59,8 @@ impl Machine {
         let mut classes: BTreeSet<(&str, &QueueName, &Needs)> = BTreeSet::new();
         let mut queues: BTreeMap<&QueueName, u64> = BTreeMap::new();
         let mut admissions = Vec::with_capacity(requests.len());
-        let (mut fresh, mut bytes) = (0_u64, 0_u64);
+        let mut fresh = 0_u64;
+        let mut bytes = 0_u64;
         for (at, request) in requests.iter().enumerate() {
             check_request(request, source).map_err(|refusal| of_item(at, refusal))?;
             self.check_room(&request.queue, 0)?;
@@ -103,13 +104,15 @@ impl Machine {
                 ((1, ended_bytes), (self.bounds.follow_ups, self.bounds.follow_up_bytes))
             }
         };
-        let (more, more_bytes) =
-            (fresh.saturating_sub(ended), fresh_bytes.saturating_sub(ended_bytes));
-        let (held, limit) = (self.records(), self.bounds.records.saturating_add(spare));
+        let more = fresh.saturating_sub(ended);
+        let more_bytes = fresh_bytes.saturating_sub(ended_bytes);
+        let held = self.records();
+        let limit = self.bounds.records.saturating_add(spare);
         if more > 0 && held.saturating_add(more) > limit {
             return Err(Refusal::Full { held, limit });
         }
-        let (bytes, limit) = (self.index.bytes, self.bounds.bytes.saturating_add(spare_bytes));
+        let bytes = self.index.bytes;
+        let limit = self.bounds.bytes.saturating_add(spare_bytes);
         if more_bytes > 0 && bytes.saturating_add(more_bytes) > limit {
             return Err(Refusal::TooHeavy { bytes, limit });
         }
@@ -188,7 +191,8 @@ impl Machine {
             Source::OfArray { count } => Some(count),
             Source::Submitter | Source::Planner | Source::Worker { .. } => None,
         };
-        let (queue, index) = (&request.queue, &self.index);
+        let queue = &request.queue;
+        let index = &self.index;
         let forgotten = || self.facts.forgotten.get(&index.forgotten.get(queue, key)?);
         let (work_id, same) = if let Some(id) = index.keys.get(queue, key) {
             let array = self.facts.arrays.get(&id);

@@ -55,7 +55,8 @@ impl Machine {
         let first = WorkId(self.facts.totals.enqueued + 1);
         self.facts.totals.enqueued += u64::from(count);
         let last = WorkId(self.facts.totals.enqueued);
-        let (request, ended) = (Arc::new(request.clone()), ArrayEnds::default());
+        let request = Arc::new(request.clone());
+        let ended = ArrayEnds::default();
         let array =
             Array { request: Arc::clone(&request), created: now, count, left: count, ended };
         if let Some(key) = &request.key {
@@ -106,7 +107,8 @@ impl Machine {
         let ranges = of_array.into_iter().flat_map(|of_array| &of_array.ranges);
         let unclaimed = ranges.filter_map(|first| Some(self.facts.ranges.get(first)?.len(*first)));
         let outstanding = self.index.outstanding(id) as u64;
-        let (count, ended) = (array.count, array.ended);
+        let count = array.count;
+        let ended = array.ended;
         Some(ArrayStatus { count, unclaimed: unclaimed.sum(), outstanding, ended })
     }
 

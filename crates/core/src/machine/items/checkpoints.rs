@@ -47,7 +47,8 @@ impl Machine {
         run: &RunId,
         index: u32,
     ) -> (&[KeptCheckpoint], Option<Fallback>) {
-        let (history, key) = (&self.facts.history, TaskKey::OfJob(run.clone(), index));
+        let history = &self.facts.history;
+        let key = TaskKey::OfJob(run.clone(), index);
         (
             history.kept.get(&key).map_or(&[], Checkpoints::kept),
             history.fallbacks.get(&key).copied(),
@@ -125,9 +126,11 @@ impl Machine {
     ) -> Result<Reply, Refusal> {
         self.length_of("digest", new.tree)?;
         let key = TaskKey::of(self.item(id).ok_or(Refusal::UnknownWork(id))?);
-        let (most, count) = (limits::CHECKPOINTS_MAX, self.tasks_with_checkpoints());
-        let (history, catalog, now) =
-            (&mut self.facts.history, &self.facts.catalog, self.facts.now);
+        let most = limits::CHECKPOINTS_MAX;
+        let count = self.tasks_with_checkpoints();
+        let history = &mut self.facts.history;
+        let catalog = &self.facts.catalog;
+        let now = self.facts.now;
         if count >= most
             && !history.checkpoints.contains_key(&key)
             && !history.kept.contains_key(&key)

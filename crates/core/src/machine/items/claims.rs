@@ -32,7 +32,8 @@ impl Machine {
     ) -> Result<Reply, Refusal> {
         let wanted = check_claim(claim)?;
         let choice = Merge::for_claim(self, claim).choose(wanted);
-        let (honoured, got_work) = (choice.reservations.clone(), !choice.items.is_empty());
+        let honoured = choice.reservations.clone();
+        let got_work = !choice.items.is_empty();
         let reply = self.give(choice, claim, grants);
         self.record_reservations(&claim.node, &honoured, got_work);
         Ok(reply)

@@ -52,7 +52,8 @@ impl Machine {
             if lease.started.is_none() {
                 item.attempts = item.attempts.saturating_add(1);
             }
-            let (result, node) = (text.clone(), lease.node.clone());
+            let result = text.clone();
+            let node = lease.node.clone();
             let then = Box::default();
             item.state = State::Completed(Box::new(Completion { result, token, node, at, then }));
         });
@@ -139,11 +140,13 @@ impl Machine {
         }
         self.check_awaited(item)?;
         self.check_room(&item.request.queue, 1)?;
-        let (held, limit) = (self.records(), self.bounds.records);
+        let held = self.records();
+        let limit = self.bounds.records;
         if held >= limit {
             return Err(Refusal::Full { held, limit });
         }
-        let (bytes, limit) = (self.index.bytes, self.bounds.bytes);
+        let bytes = self.index.bytes;
+        let limit = self.bounds.bytes;
         if bytes.saturating_add(item.request.bytes()) > limit {
             return Err(Refusal::TooHeavy { bytes, limit });
         }
@@ -169,7 +172,8 @@ impl Machine {
         let Some(item) = self.facts.items.get(&id) else {
             return;
         };
-        let (work_type, attempts) = (item.request.work_type.clone(), item.attempts.into());
+        let work_type = item.request.work_type.clone();
+        let attempts = item.attempts.into();
         let begun = begun(item);
         let at = self.facts.now;
         self.alter(id, |item| {
@@ -236,7 +240,8 @@ impl Machine {
             // A planner's step is guarded by the version of its run and never repeats a key.
             if item.origin().is_none() {
                 let digest = digest::of_request(&item.request, None);
-                let (queue, key) = (queue.clone(), key.clone());
+                let queue = queue.clone();
+                let key = key.clone();
                 self.remember_forgotten(ForgottenKey { queue, key, work_id: id, digest });
             }
         }

@@ -43,7 +43,8 @@ impl Machine {
         let Some(lapsed) = self.facts.lapsed.get(&id).filter(|it| it.lease.token == token) else {
             return;
         };
-        let (lapsed, now) = (LapsedClaim::clone(lapsed), self.facts.now);
+        let lapsed = LapsedClaim::clone(lapsed);
+        let now = self.facts.now;
         let lease = Lease { deadline: now.after(limits::LEASE_DEFAULT), ..lapsed.lease.clone() };
         let has_time = self.item(id).is_some_and(|it| lease.due(it.request.attempt_timeout) > now);
         let is_possible = has_time && self.free_share(&lapsed);

@@ -47,7 +47,8 @@ impl Machine {
                 let problem = format!("would be one more than the {} locks", limits::LOCKS_MAX);
                 return Err(invalid("name", problem));
             }
-            let (owner, token) = (owner.to_string(), grants.take());
+            let owner = owner.to_string();
+            let token = grants.take();
             let notified = Notified::Only(asker);
             let lock = Lock { owner, token, acquired: now, expires, notified, waiters: Vec::new() };
             self.put_lock(name, lock);
@@ -161,8 +162,10 @@ impl Machine {
         let Some(Waiter { owner, ttl, until: _ }) = waiters.next() else {
             return;
         };
-        let (token, waiters) = (grants.take(), waiters.collect());
-        let (expires, notified) = (now.after(ttl), Notified::Nobody);
+        let token = grants.take();
+        let waiters = waiters.collect();
+        let expires = now.after(ttl);
+        let notified = Notified::Nobody;
         self.put_lock(name, Lock { owner, token, acquired: now, expires, notified, waiters });
     }
 
@@ -182,7 +185,8 @@ impl Machine {
         let waiting = lock.waiters.len();
         let full = waiting >= limits::LOCK_WAITERS_MAX || in_all >= limits::LOCK_WAITERS_IN_ALL_MAX;
         if place.is_none() && full {
-            let (waiting, in_all) = (waiting as u64, in_all as u64);
+            let waiting = waiting as u64;
+            let in_all = in_all as u64;
             return Err(Refusal::LockCrowded { name: name.clone(), waiting, in_all });
         }
         let position = place.unwrap_or(waiting);

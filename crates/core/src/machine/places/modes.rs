@@ -13,7 +13,8 @@ impl Machine {
     }
 
     pub(in crate::machine) fn change_mode(&mut self, change: ModeChange) -> Reply {
-        let (before, now) = (self.facts.mode, self.facts.mode.after(change));
+        let before = self.facts.mode;
+        let now = self.facts.mode.after(change);
         self.facts.mode = now;
         if now.epoch != before.epoch {
             self.record(Event::ModeChanged { state: now, change });

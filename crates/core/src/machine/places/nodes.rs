@@ -40,12 +40,14 @@ impl Machine {
             return Err(invalid("gpu_devices", problem));
         }
         if !capacity.is_counted_right() {
-            let (count, most) = (capacity.gpu_devices, limits::NODE_GPUS_MAX);
+            let count = capacity.gpu_devices;
+            let most = limits::NODE_GPUS_MAX;
             let problem =
                 format!("must name all {count} devices or none, with numbers below {most}");
             return Err(invalid("gpus", problem));
         }
-        let (most, longest) = (usize::from(limits::NODE_GPUS_MAX), limits::ERROR_BYTES_MAX);
+        let most = usize::from(limits::NODE_GPUS_MAX);
+        let longest = limits::ERROR_BYTES_MAX;
         let faults = &capacity.gpu_faults;
         if faults.len() > most || faults.iter().any(|fault| fault.len() > longest) {
             let problem = format!("must be at most {most} texts of at most {longest} bytes");

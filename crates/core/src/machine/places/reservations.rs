@@ -36,7 +36,8 @@ impl Machine {
         id: WorkId,
         node: &NodeId,
     ) -> Option<(&NewItem, PlaceInClass)> {
-        let (facts, (request, place)) = (&self.facts, self.in_line(id)?);
+        let facts = &self.facts;
+        let (request, place) = self.in_line(id)?;
         let NewItem { queue, priority, needs, .. } = request;
         let capacity = self.capacity(node)?;
         let gpu_milli = Reserved::default().place(&needs.demand, capacity)?.gpu_milli();
@@ -68,7 +69,8 @@ impl Machine {
 
     /// The items that may reserve no further node now.
     pub(in crate::machine) fn fully_reserved(&self) -> BTreeSet<WorkId> {
-        let (mut full, mut counts) = (BTreeSet::new(), BTreeMap::<WorkId, usize>::new());
+        let mut full = BTreeSet::new();
+        let mut counts = BTreeMap::<WorkId, usize>::new();
         for (node, items) in &self.facts.reservations {
             for (id, since) in items.iter().filter(|(id, _)| self.startable(**id, node).is_some()) {
                 let nodes = counts.entry(*id).or_default();

@@ -58,7 +58,8 @@ impl Machine {
         // A run may have no items between two steps, but it still needs its queue for the next one.
         let runs = self.active_runs().filter(|run| run.queue == *name).count() as u64;
         if queued + held + runs > 0 {
-            let (queue, held) = (name.clone(), queued + held);
+            let queue = name.clone();
+            let held = queued + held;
             return Err(Refusal::QueueInUse { queue, held, runs });
         }
         self.facts.queues.remove(name);

@@ -17,7 +17,8 @@ impl Machine {
         result: &str,
     ) -> Option<()> {
         let BatchSummary { blob, pairs } = BatchSummary::in_result(result)?;
-        let (at, run) = (self.facts.now, self.facts.run_mut(&origin.run)?);
+        let at = self.facts.now;
+        let run = self.facts.run_mut(&origin.run)?;
         let indexes = Some(run.spec.batch_at(origin.index)).filter(|it| it.len() == pairs.len())?;
         let accepted = run.ledger.pairs.get_mut(usize::from(origin.matchup))?;
         if !accepted.contains_key(&origin.index) {

@@ -32,7 +32,8 @@ impl Machine {
             return Err(Refusal::StaleRun { run: id.clone(), current, planned });
         }
         let mut spec = run.spec.clone();
-        let (parallelism, priority) = (spec.parallelism(), spec.priority());
+        let parallelism = spec.parallelism();
+        let priority = spec.priority();
         let before = self.facts.changed_runs.get(id).copied().unwrap_or(ChangedRun {
             suspended: false,
             first_parallelism: parallelism,

@@ -134,8 +134,8 @@ impl Machine {
             return Ok(Reply::Done);
         };
         preference::add(&mut copy.needs.capabilities, [preference::not_on(node)]);
-        let (is_compared, copy) =
-            (accepted.is_some() && (index + 1).is_multiple_of(PAIRS_PER_COMPARISON), [copy]);
+        let is_compared = accepted.is_some() && (index + 1).is_multiple_of(PAIRS_PER_COMPARISON);
+        let copy = [copy];
         let has_had_one =
             copy[0].key.as_ref().is_some_and(|key| self.keyed(&run.queue, key).is_some());
         if !has_had_one {

@@ -56,8 +56,8 @@ impl Machine {
     /// Records the outputs of a result.
     pub(super) fn keep_outputs(&mut self, origin: &Origin, result: &str) {
         let Some(run) = self.run(&origin.run).filter(|_| !origin.is_trial()) else { return };
-        let (has_patterns, is_job) =
-            (!run.spec.program().workspace.output.is_empty(), matches!(run.spec, RunSpec::Job(_)));
+        let has_patterns = !run.spec.program().workspace.output.is_empty();
+        let is_job = matches!(run.spec, RunSpec::Job(_));
         if !has_patterns
             && self.provenance(&origin.run).is_none_or(|it| it.failed_outputs.is_empty())
         {

@@ -51,7 +51,9 @@ impl Machine {
         // The contestants of duels differ only in their values.
         let playing = spec.contestants(if spec.has_duels() { 0 } else { origin.matchup });
         let playing = playing.into_iter().flatten().map(|it| (it, true));
-        let (mut checks, mut seen, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
+        let mut checks = Vec::new();
+        let mut seen = BTreeSet::new();
+        let mut bytes = 0;
         for (contestant, plays) in playing.chain(spec.typical_players().map(|it| (it, false))) {
             for (name, is_program) in
                 contestant.file_names(play).into_iter().filter(|it| seen.insert(it.0.clone()))

@@ -60,8 +60,8 @@ impl Machine {
     ) -> Result<Reply, Refusal> {
         self.run(id).ok_or_else(|| Refusal::UnknownRun(id.clone()))?;
         let unknown = || invalid("index", format!("is {index}, but the run has no such task"));
-        let (task, key) =
-            (self.task(id, index).ok_or_else(unknown)?, TaskKey::OfJob(id.clone(), index));
+        let task = self.task(id, index).ok_or_else(unknown)?;
+        let key = TaskKey::OfJob(id.clone(), index);
         if let Some(tree) = checkpoint {
             let history = self.facts.history.kept.get(&key);
             if history.is_none_or(|all| all.kept().iter().all(|it| it.tree != tree)) {

@@ -119,7 +119,8 @@ impl Machine {
     }
 
     fn end_of(&self, id: WorkId, begun: Option<Moment>, text: &str) -> Option<(Origin, TaskEnd)> {
-        let (item, at) = (self.item(id)?, self.facts.now);
+        let item = self.item(id)?;
+        let at = self.facts.now;
         let origin = item.origin()?.clone();
         let end = TaskEnd {
             work_id: id,
@@ -212,7 +213,8 @@ impl Machine {
         let replay = replay.unwrap_or(0);
         let text =
             if self.make_room_for_task(id, CANCELLED) { CANCELLED.into() } else { Box::default() };
-        let (work_id, at) = (TaskEnd::NO_ITEM, self.facts.now);
+        let work_id = TaskEnd::NO_ITEM;
+        let at = self.facts.now;
         let end = TaskEnd { work_id, replay, node: None, attempts: 0, took: Span(0), at, text };
         self.keep_end(id, index, end, false);
         self.count_failure(Origin { run: id.clone(), matchup: 0, index, replay }, CANCELLED.into());

@@ -77,7 +77,8 @@ pub(in crate::machine) fn of_request(request: &NewItem, count: Option<u32>) -> [
         fnv.number(u64::from(count));
     }
     let digest = fnv.end();
-    let [high, low] = [digest >> 64, digest & u128::from(u64::MAX)];
+    let high = digest >> 64;
+    let low = digest & u128::from(u64::MAX);
     [u64::try_from(high).unwrap_or_default(), u64::try_from(low).unwrap_or_default()]
 }
 

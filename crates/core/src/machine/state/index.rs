@@ -321,7 +321,8 @@ impl Index {
             return;
         };
         let first = of_group.ready.first().copied().filter(|_| of_group.held == 0);
-        let (before, wanted) = (of_group.front, first.map(|place| place.id));
+        let before = of_group.front;
+        let wanted = first.map(|place| place.id);
         if before == wanted {
             return;
         }

@@ -155,8 +155,8 @@ impl Machine {
             ("runs", self.facts.runs.len(), self.bounds.runs),
             ("past runs", self.facts.past_runs.len(), limits::PAST_RUNS_MAX),
         ];
-        let (bytes, most) =
-            (self.index.bytes, self.bounds.bytes.saturating_add(self.bounds.follow_up_bytes));
+        let bytes = self.index.bytes;
+        let most = self.bounds.bytes.saturating_add(self.bounds.follow_up_bytes);
         findings.expect(bytes <= most, "bounds", || format!("{bytes} bytes of at most {most}"));
         for (what, held, most) in bounds {
             findings.expect(held <= most, "bounds", || format!("{held} {what} of at most {most}"));
@@ -268,7 +268,8 @@ impl Machine {
     /// the newest of them after every entry is a look at all.
     fn check_events(&self, findings: &mut Violations) {
         let Events { kept, last } = &self.facts.events;
-        let (first, now) = (self.facts.events.first_kept(), self.facts.now);
+        let first = self.facts.events.first_kept();
+        let now = self.facts.now;
         let next = first.saturating_add(kept.len() as u64);
         findings.expect(next == last.saturating_add(1), "events have no gaps", || {
             format!("{} from {first}, the last is {last}", kept.len())
@@ -323,7 +324,8 @@ impl Machine {
             last_error: _,
             last_node,
         } = item;
-        let (attempts, claims_lost) = (u32::from(*attempts), u32::from(*claims_lost));
+        let attempts = u32::from(*attempts);
+        let claims_lost = u32::from(*claims_lost);
         let now = self.facts.now;
         findings.expect(id.0 <= self.facts.totals.enqueued, "numbers are given in order", || {
             format!("{id} after {}", self.facts.totals.enqueued)

@@ -164,7 +164,9 @@ fn arrays_wait_while_there_are_too_many_records_and_retries_go_on() {
     let held = bench.claim("n", 9);
     assert_eq!(ids(&held), [1, 2]);
     assert_eq!(bench.machine.explain(&[]).why(WorkId(3)), [Reason::Full { held: 2, limit: 2 }]);
-    let (work_id, token, delay) = (WorkId(2), held[1].1, Span::default());
+    let work_id = WorkId(2);
+    let token = held[1].1;
+    let delay = Span::default();
     bench.apply(Command::Release { work_id, token, delay }).expect("released");
     assert_eq!(ids(&bench.claim("n", 9)), [2]);
     bench.apply(Command::Cancel { work_id: WorkId(4) }).expect("what ends needs no room");

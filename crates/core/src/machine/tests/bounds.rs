@@ -93,7 +93,8 @@ fn a_full_queue_refuses_more_but_goes_on_completing() {
 #[test]
 fn what_ends_makes_room_for_what_follows_from_it() {
     let mut bench = Bench::default();
-    (bench.machine.bounds.records, bench.machine.bounds.follow_ups) = (2, 1);
+    bench.machine.bounds.records = 2;
+    bench.machine.bounds.follow_ups = 1;
     bench.enqueue(vec![task("a"), task("a")]);
     assert!(matches!(bench.apply(Command::Enqueue(vec![task("a")])), Err(Refusal::Full { .. })));
     let end = |bench: &mut Bench, follow_ups| {
@@ -116,7 +117,8 @@ fn large_items_fill_the_queue_before_many_do() {
     let item = |bytes: usize| NewItem { payload: Payload::Opaque("x".repeat(bytes)), ..task("a") };
     let most = 2 * item(1_000).bytes();
     assert_eq!(item(1_000).bytes(), limits::RECORD_BYTES + 1_001);
-    (bench.machine.bounds.bytes, bench.machine.bounds.follow_up_bytes) = (most, 0);
+    bench.machine.bounds.bytes = most;
+    bench.machine.bounds.follow_up_bytes = 0;
     bench.enqueue(vec![item(1_000)]);
     assert!(!bench.machine.is_full());
     let heavy = |bytes| Err(Refusal::TooHeavy { bytes, limit: most });
@@ -190,7 +192,8 @@ fn a_run_waits_while_there_are_too_many_kinds_and_goes_on_after() {
     let step = |bench: &mut Bench, room: Option<u64>| {
         let known = bench.machine.run(&run).expect("the run");
         let room = room.unwrap_or_else(|| bench.machine.room_for(known));
-        let (version, advance) = (known.version, plan(known, room)?);
+        let version = known.version;
+        let advance = plan(known, room)?;
         Some(bench.apply(Command::AdvanceRun { run: run.clone(), version, advance }))
     };
     // The planner sees that there is no room for it; one that does not is refused, and not for good.

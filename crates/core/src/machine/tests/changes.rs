@@ -23,7 +23,9 @@ fn small_job() -> RunSpec {
 }
 
 pub(super) fn submit(name: &str, spec: RunSpec, after: &[&str]) -> Command {
-    let (run, queue, after) = (id(name), QueueName::default(), after.iter().map(|it| id(it)));
+    let run = id(name);
+    let queue = QueueName::default();
+    let after = after.iter().map(|it| id(it));
     Command::SubmitRunAfter { run, queue, spec, owner: None, after: after.collect() }
 }
 
@@ -162,7 +164,8 @@ fn a_change_is_refused_for_another_version_and_beyond_bounds() {
     let stale = Refusal::StaleRun { run: id("g"), current: 0, planned: 7 };
     assert_eq!(bench.apply(by_version(7)), Err(stale));
     assert_eq!(bench.apply(by_version(0)), Ok(Reply::Done));
-    let (none, urgent) = (Some(0), Some(limits::PRIORITY_MAX + 1));
+    let none = Some(0);
+    let urgent = Some(limits::PRIORITY_MAX + 1);
     for bad in [
         RunChange { parallelism: none, ..RunChange::default() },
         RunChange { priority: urgent, ..RunChange::default() },
@@ -271,7 +274,8 @@ fn a_waiting_task_learns_when_a_node_should_be_free() {
     let mut bench = Bench::default();
     bench.apply(Command::RaiseFormat { format: FORMAT }).expect("raised");
     let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
-    (spec.parallelism, spec.attempt_timeout) = (4, Span::seconds(590));
+    spec.parallelism = 4;
+    spec.attempt_timeout = Span::seconds(590);
     bench.apply(submit("r", RunSpec::Job(spec), &[])).expect("submitted");
     bench.plan("r");
     let said = |bench: &mut Bench, after_ms| {

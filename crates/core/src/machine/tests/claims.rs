@@ -192,7 +192,8 @@ fn an_attempt_that_is_given_back_does_not_count() {
         let held = bench.claim("n", 1)[0];
         bench.start(held).expect("started");
         assert_eq!(bench.attempts(id), 1);
-        let ((work_id, token), delay) = (held, Span::default());
+        let (work_id, token) = held;
+        let delay = Span::default();
         assert_eq!(bench.apply(Command::Release { work_id, token, delay }), Ok(Reply::Done));
         assert_eq!((bench.status(id), bench.attempts(id)), (Status::Ready, 0));
         assert!(fenced(&bench.apply(Command::Release { work_id, token, delay })), "once");

@@ -29,7 +29,9 @@ fn a_reference_inside_an_argument_stays_text_in_a_run_of_format_9() {
 
 #[test]
 fn a_run_keeps_the_parts_of_its_input_but_does_not_show_them_to_its_queue() {
-    let (mut bench, part, spare) = (Bench::with_nodes(&[]), BlobId([2; 32]), BlobId([3; 32]));
+    let mut bench = Bench::with_nodes(&[]);
+    let part = BlobId([2; 32]);
+    let spare = BlobId([3; 32]);
     let blobs = vec![(ROOT, 1), (part, 1), (spare, 1)];
     bench
         .apply(Command::ChangeData(DataChange::Hold { node: "a".parse().unwrap(), blobs }))

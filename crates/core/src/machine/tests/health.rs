@@ -63,7 +63,8 @@ fn a_lost_node_is_given_up_and_a_voter_is_not() {
 #[test]
 fn the_holder_of_a_large_input_may_claim_first() {
     for (bytes, waits) in [(BYTES_THAT_MATTER, true), (BYTES_THAT_MATTER - 1, false)] {
-        let (mut bench, blob) = (Bench::with_nodes(&["holder", "other"]), BlobId([7; 32]));
+        let mut bench = Bench::with_nodes(&["holder", "other"]);
+        let blob = BlobId([7; 32]);
         let change =
             DataChange::Hold { node: "holder".parse().unwrap(), blobs: vec![(blob, bytes)] };
         bench.apply(Command::ChangeData(change)).unwrap();

@@ -23,9 +23,12 @@ fn running(on_disconnect: OnDisconnect, grace: Option<Span>) -> (Bench, [(WorkId
             .unwrap();
     }
     let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
-    (spec.task.on_disconnect, spec.task.grace) = (on_disconnect, grace);
-    (spec.attempts_max, spec.needs.demand.gpu_milli) = (1, 1_000);
-    let (run, spec): (RunId, _) = ("long".parse().unwrap(), RunSpec::Job(spec));
+    spec.task.on_disconnect = on_disconnect;
+    spec.task.grace = grace;
+    spec.attempts_max = 1;
+    spec.needs.demand.gpu_milli = 1_000;
+    let run: RunId = "long".parse().unwrap();
+    let spec = RunSpec::Job(spec);
     bench
         .apply(Command::SubmitRun { run: run.clone(), queue: QueueName::default(), spec })
         .unwrap();
@@ -38,7 +41,8 @@ fn running(on_disconnect: OnDisconnect, grace: Option<Span>) -> (Bench, [(WorkId
 }
 
 fn lost(bench: &mut Bench, claims: &[(WorkId, Token)]) -> Vec<WorkId> {
-    let (node, lease) = ("a".parse().unwrap(), Span::seconds(10));
+    let node = "a".parse().unwrap();
+    let lease = Span::seconds(10);
     match bench.apply(Command::Heartbeat { node, claims: claims.to_vec(), lease }) {
         Ok(Reply::Renewed { lost, .. }) => lost,
         other => panic!("{other:?}"),

@@ -21,7 +21,8 @@ fn ask_as(
     wait: Option<Span>,
     asker: RequestId,
 ) -> Result<Reply, Refusal> {
-    let (owner, ttl) = (owner.into(), Span::seconds(5));
+    let owner = owner.into();
+    let ttl = Span::seconds(5);
     bench.apply(Command::LockAcquire { name: name(), owner, ttl, wait, asker })
 }
 

@@ -240,12 +240,14 @@ fn cmaes_goes_on_learning_where_noise_decides_most_ranks() {
     let loss = |generations| {
         let of_seed = |seed| {
             let mut spec = spec(Method::Cma, &[59.0], [generations, 32, 1]);
-            (spec.play.seed, spec.parameters[0].step) = (seed, 3.0.into());
+            spec.play.seed = seed;
+            spec.parameters[0].step = 3.0.into();
             -elo(searched(spec).run_spec().unwrap().players().next().unwrap())
         };
         (0..6).map(of_seed).sum::<f64>() / 6.0
     };
-    let [short, long] = [60, 1_500].map(loss);
+    let short = loss(60);
+    let long = loss(1_500);
     assert!(long < 1.5 && long < short / 2.0, "{short} and {long} Elo are left");
 }
 
@@ -378,7 +380,8 @@ fn an_engine_keeps_the_variables_of_its_shell() {
 #[test]
 fn a_value_goes_into_its_argument_or_becomes_an_option() {
     let mut spec = spec(spsa(), &[0.25, 7.0], [0, 1, 1]);
-    (spec.parameters[0].decimals, spec.engine.argv) = (3, vec!["engine".into(), "--c={p0}".into()]);
+    spec.parameters[0].decimals = 3;
+    spec.engine.argv = vec!["engine".into(), "--c={p0}".into()];
     assert_eq!(
         [-0.4, 0.4, 1.6].map(|value| Parameter {
             min: (-9.0).into(),

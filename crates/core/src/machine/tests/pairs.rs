@@ -32,7 +32,8 @@ fn games_of(origin: &Origin) -> PairResult {
 
 impl Bench {
     fn begin(&mut self, run: &str, spec: TournamentSpec) -> RunId {
-        let (run, spec): (RunId, _) = (run.parse().unwrap(), RunSpec::Tournament(spec));
+        let run: RunId = run.parse().unwrap();
+        let spec = RunSpec::Tournament(spec);
         self.apply(Command::SubmitRun { run: run.clone(), queue: Default::default(), spec })
             .unwrap();
         run
@@ -65,14 +66,17 @@ impl Bench {
 
 #[test]
 fn all_match_ups_of_a_large_tournament_get_their_whole_window() {
-    let (mut bench, mut spec) = (Bench::with_nodes(&["a"]), tournament(100, 1));
+    let mut bench = Bench::with_nodes(&["a"]);
+    let mut spec = tournament(100, 1);
     let named = |at| Contestant { name: format!("p{at}"), ..spec.contestants[0].clone() };
-    (spec.contestants, spec.play.window) = ((0..24).map(named).collect(), 12);
+    spec.contestants = (0..24).map(named).collect();
+    spec.play.window = 12;
     let run = bench.begin("r", spec);
     let (trial, _) = bench.take("a").unwrap();
     bench.complete(trial).unwrap();
     for _ in 0..4 {
-        let (machine, run) = (&bench.machine, bench.machine.run(&run).unwrap());
+        let machine = &bench.machine;
+        let run = bench.machine.run(&run).unwrap();
         let step = next_command(run, machine.room_for_step(run, 0), machine.format());
         bench.apply(step.unwrap()).unwrap();
     }
@@ -82,7 +86,8 @@ fn all_match_ups_of_a_large_tournament_get_their_whole_window() {
 #[test]
 fn a_slow_pair_is_sent_to_another_node_and_counts_once() {
     for (limit, is_copied) in [(Limit::Nodes(100), true), (Limit::MoveTime(Span(100)), false)] {
-        let (mut bench, mut spec) = (Bench::with_nodes(&["slow", "quick"]), tournament(12, 1));
+        let mut bench = Bench::with_nodes(&["slow", "quick"]);
+        let mut spec = tournament(12, 1);
         spec.contestants[0].limit = limit;
         spec.play.window = 12;
         let run = bench.begin("r", spec);
@@ -158,8 +163,9 @@ fn repeatable_players_count_no_more_pairs_than_there_are_openings() {
         let mut bench = Bench::with_nodes(&["a"]);
         for (run, seed) in [("one", 1), ("two", 2), ("again", 2)] {
             let mut spec = tournament(4, seed);
-            (spec.contestants[0].limit, spec.play.runner, spec.play.openings) =
-                (limit, vec!["r".into()], Openings::Numbered(6));
+            spec.contestants[0].limit = limit;
+            spec.play.runner = vec!["r".into()];
+            spec.play.openings = Openings::Numbered(6);
             bench.begin(run, spec);
             bench.play_all(&["a"], games_of);
         }
@@ -172,7 +178,8 @@ fn repeatable_players_count_no_more_pairs_than_there_are_openings() {
 
 #[test]
 fn a_fit_follows_imports_and_not_a_pool_that_was_made_anew() {
-    let (mut bench, pool): (_, RunId) = (Bench::with_nodes(&[]), "p".parse().unwrap());
+    let mut bench = Bench::with_nodes(&[]);
+    let pool: RunId = "p".parse().unwrap();
     let mut change = |change, earlier| {
         bench
             .apply(Command::ChangeRatings { pool: pool.clone(), change })
@@ -208,7 +215,8 @@ fn a_fit_follows_imports_and_not_a_pool_that_was_made_anew() {
 
 #[test]
 fn an_inconclusive_gauntlet_goes_on_after_a_snapshot_and_keeps_its_games() {
-    let (mut bench, id): (_, RunId) = (Bench::with_nodes(&["a"]), "r".parse().unwrap());
+    let mut bench = Bench::with_nodes(&["a"]);
+    let id: RunId = "r".parse().unwrap();
     let submit =
         Command::SubmitRun { run: id.clone(), queue: Default::default(), spec: gauntlet() };
     let extend = |pairs_max| Command::ExtendRun { run: id.clone(), pairs_max, owner: None };

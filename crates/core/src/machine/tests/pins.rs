@@ -41,9 +41,10 @@ fn the_first_result_pins_the_build_of_its_architecture() {
         [(1, "x86_64", true), (2, "x86_64", false), (2, "aarch64", true)]
     {
         let mut spec = spec("./dev");
-        (spec.play.runner, spec.play.openings) =
-            (["pair".into()].into(), Openings::Numbered(1_000));
-        let (mut bench, id) = (Bench::default(), "g".parse::<RunId>().unwrap());
+        spec.play.runner = ["pair".into()].into();
+        spec.play.openings = Openings::Numbered(1_000);
+        let mut bench = Bench::default();
+        let id = "g".parse::<RunId>().unwrap();
         bench.apply(Command::RaiseFormat { format: FORMAT }).unwrap();
         bench.apply(submit("g", RunSpec::Gauntlet(spec), &[])).unwrap();
         bench.plan("g");

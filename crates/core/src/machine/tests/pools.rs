@@ -17,7 +17,8 @@ const OURS: &str = "pool:lab:gpu:x2xkq";
 
 fn job_of(pool: &str) -> RunSpec {
     let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
-    (spec.completions, spec.parallelism) = (100, 10);
+    spec.completions = 100;
+    spec.parallelism = 10;
     spec.needs.capabilities.insert(pool::capability(pool));
     RunSpec::Job(spec)
 }

@@ -32,7 +32,8 @@ fn prefetch(bench: &mut Bench, node: &str) -> Vec<WorkId> {
 
 /// Each node holds three small items of priority 10, and more of them wait.
 fn busy(format: u16, nodes: &[&str], small: Size) -> (Bench, Vec<(WorkId, Token)>) {
-    let (mut bench, mut held) = (Bench::default(), Vec::new());
+    let mut bench = Bench::default();
+    let mut held = Vec::new();
     bench.apply(Command::RaiseFormat { format }).unwrap();
     bench.enqueue(vec![sized(small, 10); 30]);
     for name in nodes {
@@ -108,7 +109,8 @@ fn an_item_that_could_not_start_on_the_idle_node_reserves_none() {
     ];
     for (case, change) in changes.into_iter().enumerate() {
         let (mut bench, _) = busy(FORMAT, &["a"], ONE_CPU);
-        let (mut large, mut settings) = (sized([4, 0, 1], 100), QueueSettings::default());
+        let mut large = sized([4, 0, 1], 100);
+        let mut settings = QueueSettings::default();
         change(&mut large, &mut settings);
         let large = in_team(&mut bench, settings, large);
         bench.enqueue(vec![large]);

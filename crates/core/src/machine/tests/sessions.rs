@@ -70,13 +70,15 @@ fn what_ends_or_keeps_work_is_carried_out_in_a_full_session() {
     bench.apply(say(0, 0, Command::Tick)).expect("done");
     let held = bench.claim("n", 2);
     let claims = held.clone();
-    let (node, lease) = (claimer("n").node, claimer("n").lease);
+    let node = claimer("n").node;
+    let lease = claimer("n").lease;
     let renewed = bench.apply(say(1, 0, Command::Heartbeat { node, claims, lease }));
     assert_eq!(renewed, Ok(Reply::Renewed { renewed: 2, lost: vec![] }));
     let (work_id, token) = held[0];
     let result = WorkResult { text: "{}".into(), pair: None };
     let complete = || {
-        let (result, then) = (result.clone(), vec![]);
+        let result = result.clone();
+        let then = vec![];
         say(2, 0, Command::Complete { work_id, token, result, then })
     };
     let done = Ok(Reply::Completed { then: vec![] });

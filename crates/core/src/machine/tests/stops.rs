@@ -34,7 +34,8 @@ fn cancel(bench: &mut Bench, held: (WorkId, Token)) {
 }
 
 fn beat(bench: &mut Bench, held: (WorkId, Token)) {
-    let (node, lease) = (claimer("n").node, Span::seconds(10));
+    let node = claimer("n").node;
+    let lease = Span::seconds(10);
     let told = bench.apply(Command::Heartbeat { node, claims: vec![held], lease });
     assert_eq!(told, Ok(Reply::Renewed { renewed: 0, lost: vec![held.0] }));
 }
@@ -110,7 +111,8 @@ fn a_node_that_is_gone_or_has_less_stops_nothing() {
     assert_eq!(held.0, ids[1]);
     cancel(&mut bench, held);
     has(&mut bench, "other", 0);
-    let ((work_id, token), delay) = (held, Span::default());
+    let (work_id, token) = held;
+    let delay = Span::default();
     let refused = bench.apply(Command::Release { work_id, token, delay });
     assert!(matches!(refused, Err(Refusal::Fenced { .. })));
 }

@@ -136,7 +136,8 @@ fn results_may_come_between_the_plan_of_a_step_and_the_step() {
     assert_eq!(bench.machine.run_items(&id()).outstanding, 2, "the run is suspended");
 
     assert!(matches!(next_command(&run, 100, 1), Some(Command::AdvanceRun { .. })), "in format 1");
-    let (run, queue): (RunId, _) = ("match".parse().expect("a name"), QueueName::default());
+    let run: RunId = "match".parse().expect("a name");
+    let queue = QueueName::default();
     let submit = Command::SubmitRun { run: run.clone(), queue, spec: gauntlet() };
     bench.apply(submit).expect("submitted");
     let refused = bench.apply(Command::StepJob { run, most: 1 });
@@ -349,7 +350,8 @@ fn one_task_is_not_retried_when_the_others_would_end_the_run_again() {
 fn a_run_whose_owner_awaits_its_end_is_not_retried() {
     let mut bench = Bench::default();
     bench.apply(Command::RaiseFormat { format: FORMAT }).expect("raised");
-    let (queue, owner) = (QueueName::default(), "controller".parse().expect("a name"));
+    let queue = QueueName::default();
+    let owner = "controller".parse().expect("a name");
     let submit = Command::SubmitOwnedRun { run: id(), queue, spec: job(), owner };
     bench.apply(submit).expect("submitted");
     bench.play_out(&[1]);
@@ -382,7 +384,8 @@ fn results_make_room_by_forgetting_jobs_and_nothing_else() {
     let mut bench = Bench::default();
     bench.apply(Command::RaiseFormat { format: FORMAT }).expect("raised");
     let match_of_yesterday: RunId = "match".parse().expect("a name");
-    let (run, queue) = (match_of_yesterday.clone(), QueueName::default());
+    let run = match_of_yesterday.clone();
+    let queue = QueueName::default();
     bench
         .apply(Command::SubmitRun { run: run.clone(), queue, spec: gauntlet() })
         .expect("submitted");
@@ -401,7 +404,9 @@ fn a_task_loses_no_attempt_with_its_node_but_not_for_ever() {
     spec.attempts_max = 1;
     let mut bench = Bench::default();
     bench.apply(Command::RaiseFormat { format: FORMAT }).expect("raised");
-    let (run, queue, spec) = (id(), QueueName::default(), RunSpec::Job(spec));
+    let run = id();
+    let queue = QueueName::default();
+    let spec = RunSpec::Job(spec);
     bench.apply(Command::SubmitRun { run, queue, spec }).expect("submitted");
     assert!(bench.step());
     let lose = |bench: &mut Bench| {
@@ -472,7 +477,8 @@ fn no_slots_are_wanted_for_cancelled_tasks() {
 /// Runs a Job of a namespace, whose results have 10,000 bytes each. Returns the number of results that it keeps.
 fn kept_of(bench: &mut Bench, namespace: &str, name: &str, completions: u32) -> usize {
     let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
-    (spec.completions, spec.parallelism) = (completions, completions);
+    spec.completions = completions;
+    spec.parallelism = completions;
     spec.needs.capabilities.insert(pool::capability(&format!("{namespace}:p")));
     let run: RunId = name.parse().expect("a name");
     let submit = Command::SubmitRun {
@@ -526,7 +532,8 @@ fn the_specs_of_a_namespace_that_creates_and_deletes_large_jobs_stay_bounded() {
     bench.machine.bounds.task_bytes = 400_000;
     let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
     spec.needs.capabilities.insert(pool::capability("lab:p"));
-    (spec.completions, spec.task.persistent) = (1_000, true);
+    spec.completions = 1_000;
+    spec.task.persistent = true;
     spec.task.each.names = vec!["s".into()];
     spec.task.each.rows = vec![vec!["7".to_owned()]; 1_000].into();
     let id = |number: u32| format!("r{number}").parse::<RunId>().expect("a name");

@@ -51,7 +51,8 @@ fn serve(bench: &mut Bench, items: u32, pause: u64) -> BTreeMap<String, u32> {
         let State::Claimed(lease) = &item.state else { panic!("{item:?}") };
         *served.entry(item.request.queue.to_string()).or_default() += 1;
         let result = WorkResult { text: "{}".into(), pair: None };
-        let (work_id, token) = (item.id, lease.token);
+        let work_id = item.id;
+        let token = lease.token;
         apply(bench, Command::Complete { work_id, token, result, then: vec![] });
         bench.now += pause;
     }
@@ -83,7 +84,8 @@ fn queues_share_what_is_held_by_weight_too() {
     bench.now += 5_000;
     bench.claim("n", 60);
     let held = |name| bench.machine.queues()[&queue(name)].1.held;
-    let (heavy, light) = (held("heavy"), held("light"));
+    let heavy = held("heavy");
+    let light = held("light");
     assert!(heavy >= 2 * light, "{heavy} and {light}, on the way to three to one");
 }
 

@@ -307,7 +307,8 @@ impl Loop {
     }
 
     fn update(&mut self, edit: impl FnOnce(&mut TrainingSpec)) -> Result<Reply, Refusal> {
-        let (base, mut spec) = (self.training().revision(), self.training().spec.clone());
+        let base = self.training().revision();
+        let mut spec = self.training().spec.clone();
         edit(&mut spec);
         assert_eq!(spec.validate(), Ok(()));
         self.bench.now += 1;

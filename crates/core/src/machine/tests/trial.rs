@@ -55,7 +55,8 @@ fn a_trial_without_a_report_lets_the_pairs_begin() {
 #[test]
 fn a_run_of_another_game_needs_its_format_and_has_no_trial() {
     let RunSpec::Gauntlet(mut spec) = gauntlet() else { panic!("it is a gauntlet") };
-    (spec.play.runner, spec.play.openings) = (["hexzero".into()].into(), Openings::Numbered(1_000));
+    spec.play.runner = ["hexzero".into()].into();
+    spec.play.openings = Openings::Numbered(1_000);
     let command = submit("g", RunSpec::Gauntlet(spec), &[]);
     assert_eq!(command.format(), FORMAT_WITH_ANY_GAME);
     let mut bench = Bench::default();

@@ -27,7 +27,8 @@ impl Machine {
                 "must be one that was played, but the games of g0 were imported",
             ));
         }
-        (generation.wants_replay, generation.replayed) = (true, None);
+        generation.wants_replay = true;
+        generation.replayed = None;
         // The pause may have suspended an earlier replay of this generation.
         if self.facts.format >= FORMAT_WITH_TRAINING_FIXES
             && let Training { state: TrainingState::Paused, children, .. } = self.training(id)?
@@ -45,7 +46,8 @@ impl Machine {
         [champion, model]: [u32; 2],
         by_hand: &ByHand,
     ) -> Result<(), Refusal> {
-        let (catalog, now) = (Arc::clone(&self.facts.catalog), self.facts.now);
+        let catalog = Arc::clone(&self.facts.catalog);
+        let now = self.facts.now;
         let training = self.training(id)?;
         let is_held = |digest: &BlobId| {
             catalog.blobs().contains_key(digest) && !catalog.lost().contains(digest)
@@ -132,7 +134,8 @@ impl Machine {
         if next > limits::GENERATIONS_MAX {
             return Err(invalid("generations", "are used up; start another Training"));
         }
-        let (champion, last) = (training.champion().unwrap_or(0), training.spec.generations);
+        let champion = training.champion().unwrap_or(0);
+        let last = training.spec.generations;
         self.crown_by_hand(id, [champion, model], &by_hand)?;
         if self.facts.format >= FORMAT_11 {
             self.abandon_models(id, model, drops_games)?;

@@ -157,7 +157,8 @@ impl Machine {
         let run = stage.run(id, number).ok_or_else(|| invalid("training_id", "is too long"))?;
         self.generation(id, number)?;
         let Training { queue, children, .. } = self.training(id)?;
-        let (queue, before) = (queue.clone(), children.get(&run).map(|(_, submitted)| *submitted));
+        let queue = queue.clone();
+        let before = children.get(&run).map(|(_, submitted)| *submitted);
         let now = self.submit_child((&run, before), &queue, spec)?;
         let training = self.training(id)?;
         training.children.insert(run, (number, now));
@@ -188,10 +189,13 @@ impl Machine {
         number: u32,
         replayed: &[(u32, BlobId)],
     ) -> Result<(), Refusal> {
-        let (catalog, now) = (Arc::clone(&self.facts.catalog), self.facts.now);
+        let catalog = Arc::clone(&self.facts.catalog);
+        let now = self.facts.now;
         let generation = self.generation(id, number)?;
         let Some(played) = &mut generation.played else { return Ok(()) };
-        let (mut shards, [mut same, mut other]) = (played.shards.to_vec(), [0, 0]);
+        let mut shards = played.shards.to_vec();
+        let mut same = 0;
+        let mut other = 0;
         for (index, digest) in replayed {
             let Some(shard) = usize::try_from(*index).ok().and_then(|index| shards.get_mut(index))
             else {
@@ -203,7 +207,8 @@ impl Machine {
             }
         }
         generation.wants_replay &= replayed.len() < shards.len();
-        (played.shards, generation.replayed) = (shards.into(), Some([same, other]));
+        played.shards = shards.into();
+        generation.replayed = Some([same, other]);
         // A training may have failed for want of these shards.
         self.training(id)?.resumed = now;
         self.tell_news(id, number, TrainingNews::Replayed { same, other });
@@ -255,7 +260,8 @@ impl Machine {
         plays_from: u32,
         by_hand: Option<ByHand>,
     ) -> Result<(), Refusal> {
-        let (since, training) = (self.facts.now, self.training(id)?);
+        let since = self.facts.now;
+        let training = self.training(id)?;
         let after = training
             .numbered()
             .rev()

@@ -22,7 +22,8 @@ impl Machine {
         id: &RunId,
         SpecUpdate { base, spec, declared, by }: &SpecUpdate,
     ) -> Result<(), Refusal> {
-        let (now, training) = (self.facts.now, self.training(id)?);
+        let now = self.facts.now;
+        let training = self.training(id)?;
         let current = TrainingSpec { imported: None, ..training.spec.clone() };
         let is_new = *spec != current;
         if is_new {
@@ -42,7 +43,8 @@ impl Machine {
         if is_new {
             let replaced = core::mem::replace(&mut training.spec, spec.clone());
             training.revisions.push(Arc::new(Revision { replaced, at: now, by: by.clone() }));
-            let (next, revision) = (training.next_generation(), training.revision());
+            let next = training.next_generation();
+            let revision = training.revision();
             let news = TrainingNews::Updated(revision, training.state);
             self.tell_news(id, next, news);
             self.apply_timeouts(id);
@@ -98,7 +100,8 @@ impl Machine {
 
     /// The declared spec keeps its own number, so that applying it again does not undo this.
     pub(super) fn set_last_generation(&mut self, id: &RunId, last: u32) -> Result<(), Refusal> {
-        let (format, training) = (self.facts.format, self.training(id)?);
+        let format = self.facts.format;
+        let training = self.training(id)?;
         training.check_last_generation(last).map_err(refused)?;
         if format >= FORMAT_10 && last != training.spec.generations {
             training.declared.get_or_insert_with(|| Arc::new(training.spec.clone()));

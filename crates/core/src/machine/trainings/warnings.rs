@@ -38,7 +38,9 @@ impl Machine {
     /// It has no times, since watchers print each new text.
     fn hang(&self, training: &Training, run: &Run, now: Moment) -> Option<String> {
         let item = self.straggler(training, run, now)?;
-        let (index, node, id) = (item.origin()?.index, item.last_node.as_ref()?, &training.id);
+        let index = item.origin()?.index;
+        let node = item.last_node.as_ref()?;
+        let id = &training.id;
         let (task, role) = match run.spec.play() {
             Some(_) => (format!("pair {index} of {} ({})", run.id, item.id), "gate"),
             None if Stage::Train.is_of(run.id.as_str()) => (run.id.to_string(), "train"),
@@ -98,7 +100,8 @@ impl Machine {
 
 fn impassable_gate(training: &Training) -> Option<String> {
     let gate = training.spec.gate.as_ref()?;
-    let (needed, most) = (gate.pairs_lacking()?, gate.stop.pairs_max);
+    let needed = gate.pairs_lacking()?;
+    let most = gate.stop.pairs_max;
     Some(format!(
         "no model can pass the gate: one that wins every game needs {needed} pairs, but gate.stop.pairs_max is {most}; raise it, or set gate.mode to not_worse"
     ))

@@ -35,7 +35,8 @@ impl Machine {
     /// `None` also if the end of this item frees no resource that is wanted.
     fn forecast(&self, id: WorkId, wanted: &Demand) -> Option<Forecast> {
         let item = self.item(id)?;
-        let (lease, origin) = (item.state.lease()?, item.origin()?);
+        let lease = item.state.lease()?;
+        let origin = item.origin()?;
         let wants_gpu = wanted.gpu_milli > 0 || wanted.gpu_memory_mib > 0;
         let frees = if wants_gpu {
             !lease.share.gpus.is_empty()
@@ -66,7 +67,8 @@ impl Machine {
         let cpu_milli = free(capacity.cpu_milli, reserved.cpu_milli);
         let memory_mib = free(capacity.memory_mib, reserved.memory_mib);
         let fits = |less: Demand, unit, amount: fn(&Demand) -> u64| {
-            let (asked, most) = (amount(demand), amount(&less));
+            let asked = amount(demand);
+            let most = amount(&less);
             let helps = (1..asked).contains(&most) && reserved.place(&less, capacity).is_some();
             helps.then_some(Shortage { unit, asked, most })
         };

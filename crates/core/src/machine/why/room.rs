@@ -12,11 +12,15 @@ use crate::queue::why::{Reason, Reservation};
 impl Explainer<'_> {
     /// `None` if some node has room.
     pub(super) fn no_room(&self, kind: TypeAndNeeds<'_>, item: Option<WorkId>) -> Option<Reason> {
-        let (machine, demand) = (self.machine, &kind.1.demand);
+        let machine = self.machine;
+        let demand = &kind.1.demand;
         let stated = &machine.facts.capacities;
         let able = || stated.iter().filter(|(node, _)| self.is_able(node, kind));
-        let (mut large_enough, mut own, mut other) = (0_usize, None, None);
-        let (idle, mut may_reserve) = (Reserved::default(), false);
+        let mut large_enough = 0_usize;
+        let mut own = None;
+        let mut other = None;
+        let idle = Reserved::default();
+        let mut may_reserve = false;
         for (node, has) in able().filter(|(node, _)| self.is_large_enough(node, demand)) {
             large_enough += 1;
             let taken = machine.index.nodes.get(node).map_or(&idle, |of| &of.reserved);
@@ -53,11 +57,13 @@ impl Explainer<'_> {
         node: &NodeId,
         mut taken: Reserved,
     ) -> Option<Reservation> {
-        let (machine, facts) = (self.machine, &self.machine.facts);
+        let machine = self.machine;
+        let facts = &self.machine.facts;
         let band = |(request, place): (&NewItem, PlaceInClass)| {
             place.aged(&facts.settings(&request.queue), facts.now) / limits::BAND_WIDTH
         };
-        let (waiting, capacity) = (machine.startable(id, node)?, machine.capacity(node)?);
+        let waiting = machine.startable(id, node)?;
+        let capacity = machine.capacity(node)?;
         let mut ahead =
             machine.reserved_on(node).filter(|it| it.1.id != id && band(*it) >= band(waiting));
         let (_, place) = ahead.find(|(request, _)| {

@@ -145,7 +145,8 @@ impl Race {
     /// The real planner.
     fn in_index_order(mut self) -> bool {
         let mut world = World::new(Self::spec(), self.script.clone());
-        let (mut now, mut started) = (0, 0);
+        let mut now = 0;
+        let mut started = 0;
         while world.run.outcome.is_none() {
             world.plan_all();
             let asked = world.run.plan.next[0];
@@ -185,7 +186,8 @@ fn arrival_order_would_promote_equals_and_index_order_does_not() {
     let share = |passes: fn(Race) -> bool| {
         (0..RUNS).filter(|seed| passes(Race::new(*seed))).count() as f64 / RUNS as f64
     };
-    let (index, arrival) = (share(Race::in_index_order), share(Race::in_arrival_order));
+    let index = share(Race::in_index_order);
+    let arrival = share(Race::in_arrival_order);
     assert!(index <= 0.09, "index order promoted {index} of the equals");
     assert!(arrival >= 0.3, "arrival order promoted only {arrival}: the experiment is too tame");
 }

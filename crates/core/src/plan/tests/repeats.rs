@@ -17,7 +17,8 @@ pub(super) fn play_out(
             run.ledger.pairs[0].insert(index, play(index));
         }
         while let Some(advance) = plan(&run, 0) {
-            (run.plan, run.outcome) = (advance.plan, advance.outcome);
+            run.plan = advance.plan;
+            run.outcome = advance.outcome;
         }
         if run.outcome.is_some() {
             return report(&run, RunItems::default());
@@ -33,7 +34,8 @@ fn all_won(mut spec: RunSpec, once: bool, at_once: u32, moves: fn(u32) -> u32) -
         RunSpec::Tournament(spec) => &mut spec.play,
         RunSpec::Job(_) => panic!("a Job has no pairs"),
     };
-    (play.runner, play.counts_repeats_once) = (vec!["runner".into()], once);
+    play.runner = vec!["runner".into()];
+    play.counts_repeats_once = once;
     play_out(spec, at_once, |index| {
         let mut won = pair([Score::Win; 2]);
         won.games[0].moves_hash = moves(index).into();
@@ -61,7 +63,8 @@ fn repeats_between_new_games_do_not_change_the_test() {
     let plain = all_won(gauntlet(1, 8, 1, 1_000), true, 1, |index| index);
     let tripled = all_won(gauntlet(1, 8, 1, 1_000), true, 1, |index| index / 3);
     assert_eq!(tripled.verdict, Some(Verdict::Promote));
-    let (plain, tripled) = (&plain.matchups[0], &tripled.matchups[0]);
+    let plain = &plain.matchups[0];
+    let tripled = &tripled.matchups[0];
     assert_eq!((tripled.pentanomial, tripled.llr), (plain.pentanomial, plain.llr));
     assert_eq!(tripled.pairs_used, 3 * plain.pairs_used - 2);
 }

@@ -86,7 +86,8 @@ fn equal_players_are_promoted_no_more_often_than_alpha() {
             };
             (0..runs).map(verdict).filter(|it| *it == Some(Verdict::Promote)).count()
         };
-        let (equal, stronger) = (promoted(600, 0.0), promoted(40, 1.0));
+        let equal = promoted(600, 0.0);
+        let stronger = promoted(40, 1.0);
         // 5 % of 600, and three standard deviations.
         assert!(equal <= 46 && stronger >= 36, "{players} players: {equal}, {stronger}");
     }

@@ -108,7 +108,8 @@ fn the_interval_after_a_stop_covers_the_truth_in_94_to_97_of_100_gauntlets() {
     let test = spec(1).test(0).unwrap();
     for nelo in [0.0, 15.0, 30.0, 60.0] {
         let truth = elo_of(&law_at(&SELF_PLAY, nelo));
-        let (mut covered, mut above) = (0, 0);
+        let mut covered = 0;
+        let mut above = 0;
         play(&[nelo], |reading| {
             let estimate = test.estimate(&reading.counts[0]).unwrap();
             covered += u32::from(covers(&estimate, truth));

@@ -81,7 +81,8 @@ pub(crate) fn fresh(spec: RunSpec) -> Run {
 
 impl World {
     pub(crate) fn new(spec: RunSpec, script: Script) -> Self {
-        let (outstanding, keys) = (Vec::new(), BTreeSet::new());
+        let outstanding = Vec::new();
+        let keys = BTreeSet::new();
         Self { run: fresh(spec), script, outstanding, keys, queue_max: u64::MAX }
     }
 

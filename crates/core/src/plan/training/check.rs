@@ -69,8 +69,9 @@ impl Planner<'_> {
         let second = self.replays(number, SAMPLE, &node)?;
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let other = differing(&shards, &second).count();
-        let ([same, other], mut findings) =
-            ([second.len() - other, other].map(count), Findings::default());
+        let same = count(second.len() - other);
+        let other = count(other);
+        let mut findings = Findings::default();
         let first = differing(&shards, &second).next();
         // Two nodes cannot outvote each other, so only a signal can decide between them.
         if let Some((index, witness)) = first.filter(|_| signal.is_some() || players(&shards) > 2) {
@@ -153,8 +154,8 @@ impl Planner<'_> {
             let mean = by_node.values().flatten().sum::<f64>() / shards.len() as f64;
             // The sum of a node's distances has a variance that grows with its shards, and with those of the others.
             let distance = |values: &[f64]| {
-                let (sum, own) =
-                    (values.iter().map(|value| value - mean).sum::<f64>(), values.len());
+                let sum = values.iter().map(|value| value - mean).sum::<f64>();
+                let own = values.len();
                 sum * sum / (own * (shards.len() - own).max(1)) as f64
             };
             let (node, own) = by_node

@@ -55,7 +55,8 @@ impl ResultFields {
     fn numbers(&self) -> (Vec<(String, f64)>, bool) {
         let mut open =
             VecDeque::from_iter(self.0.iter().map(|(name, value)| (name.clone(), value)));
-        let (mut numbers, mut is_partial) = (Vec::new(), self.has(StoredResult::FIELD));
+        let mut numbers = Vec::new();
+        let mut is_partial = self.has(StoredResult::FIELD);
         while let Some((path, value)) = open.pop_front() {
             match value {
                 _ if path.len() > limits::NAME_BYTES_MAX => is_partial = true,
@@ -82,7 +83,8 @@ pub(super) fn means<'a>(
     except: &[&str],
     room: usize,
 ) -> Metrics {
-    let (mut means, mut is_partial) = (BTreeMap::<String, (f64, f64)>::new(), false);
+    let mut means = BTreeMap::<String, (f64, f64)>::new();
+    let mut is_partial = false;
     for (numbers, lacks_some) in results.map(ResultFields::numbers) {
         is_partial |= lacks_some;
         for (name, number) in

@@ -53,7 +53,8 @@ impl Planner<'_> {
             };
             (model, self.of_run(model, stage, rated))
         };
-        let (mut active, mut failed) = (0, 0);
+        let mut active = 0;
+        let mut failed = 0;
         let has_room = |(_, ruling): &(u32, Ruling)| {
             *(if matches!(ruling, Ruling::Stuck(_)) { &mut failed } else { &mut active }) += 1;
             active <= MEETINGS_AT_ONCE_MAX && failed <= MEETINGS_FAILED_MAX

@@ -41,7 +41,8 @@ pub(super) type Shards = BTreeMap<u32, Printed>;
 fn tasks(run: &Run) -> Option<Shards> {
     let RunSpec::Job(job) = &run.spec else { return None };
     let one = |(row, end): (&Vec<String>, &TaskEnd)| {
-        let (index, fields) = (row.last()?.parse::<u32>().ok()?, ResultFields::read(&end.text)?);
+        let index = row.last()?.parse::<u32>().ok()?;
+        let fields = ResultFields::read(&end.text)?;
         let output = fields.blob("output")?;
         Some((index, Printed { output, node: end.node.clone(), index, took: end.took, fields }))
     };

@@ -75,8 +75,8 @@ impl Planner<'_> {
             Order::Free(_) => self.training.next_generation(),
         };
         let exploration_milli = (before.exploration_milli * DECAY / UNCHANGED).max(UNCHANGED);
-        let (mut review, mut findings) =
-            (Review { plays_from, exploration_milli, ..before }, Findings::default());
+        let mut review = Review { plays_from, exploration_milli, ..before };
+        let mut findings = Findings::default();
         if let Some(finding @ Finding::Pace { pace, .. }) =
             spec.react.pace.and_then(|rule| self.pace(rule, reviewed, before.pace))
         {
@@ -107,14 +107,16 @@ impl Planner<'_> {
         let champion = |generation: u32| {
             self.training.reigns.iter().rev().find(|it| it.after <= generation).map(|it| it.model)
         };
-        let (from, to) = (champion(last.checked_sub(rule.generations)?)?, champion(last)?);
+        let from = champion(last.checked_sub(rule.generations)?)?;
+        let to = champion(last)?;
         let [elo, error] = self.training.gain(from, to)?;
         let class = |elo: f64| match elo {
             _ if elo < rule.elo_slow.into() => Pace::Stalled,
             _ if elo > rule.elo_fast.into() => Pace::Fast,
             _ => Pace::Steady,
         };
-        let (lower, upper) = (class(elo - NINETY * error), class(elo + NINETY * error));
+        let lower = class(elo - NINETY * error);
+        let upper = class(elo + NINETY * error);
         let includes_old =
             [lower, upper].contains(&old) || (lower, upper) == (Pace::Stalled, Pace::Fast);
         (!includes_old).then(|| Finding::Pace {

@@ -85,13 +85,16 @@ impl Planner<'_> {
                 .map(|(.., it)| it.positions)
                 .fold(0, u64::saturating_add)
         };
-        let (wanted, mut positions, mut shards, mut oldest) =
-            (spec.window.positions(since(0)), 0_u64, 0, number);
+        let wanted = spec.window.positions(since(0));
+        let mut positions = 0_u64;
+        let mut shards = 0;
+        let mut oldest = number;
         for (older, _, played) in games().rev().take_while(|(.., played)| !played.shards.is_empty())
         {
             shards += played.shards.len();
             if older >= first_new || positions < wanted && shards <= limits::WINDOW_SHARDS_MAX {
-                (positions, oldest) = (positions.saturating_add(played.positions), older);
+                positions = positions.saturating_add(played.positions);
+                oldest = older;
             }
         }
         let [manifest, details] = self.list(games().filter(|(it, ..)| *it >= oldest))?;
@@ -125,7 +128,8 @@ impl Planner<'_> {
         &self,
         window: impl Iterator<Item = (u32, &'a Generation, &'a Played)>,
     ) -> Option<[String; 2]> {
-        let (mut manifest, mut details) = (String::new(), String::new());
+        let mut manifest = String::new();
+        let mut details = String::new();
         for (number, generation, played) in window {
             let player = format!("g{}", generation.player);
             for (index, shard) in (0..).zip(played.shards.iter()) {

@@ -171,7 +171,8 @@ mod tests {
 
     #[test]
     fn pairs_in_any_order_give_the_totals_and_the_snapshot_of_a_plain_map() {
-        let (mut pairs, mut plain) = (Pairs::default(), CowMap::<u32, Pair>::default());
+        let mut pairs = Pairs::default();
+        let mut plain = CowMap::<u32, Pair>::default();
         let mut chance = Chance::new(1);
         let mut indexes = Vec::from_iter((0..1_000).filter(|index| *index != 800));
         while !indexes.is_empty() {

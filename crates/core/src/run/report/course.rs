@@ -46,7 +46,8 @@ impl Course {
             RunSpec::Gauntlet(spec) => (spec.test(matchup.into()), spec.stop.pairs_min),
             RunSpec::Job(_) | RunSpec::Tournament(_) => (None, 0),
         };
-        let (used, counts) = (report.pairs_used, Pentanomial::from(report.pentanomial));
+        let used = report.pairs_used;
+        let counts = Pentanomial::from(report.pentanomial);
         let accepted = run.ledger.pairs.get(usize::from(matchup))?;
         let step = used.div_ceil(POINTS_MAX).max(1);
         let lengths = Vec::from_iter((0..used.div_ceil(step)).rev().map(|back| used - back * step));

@@ -101,8 +101,9 @@ pub(super) fn standings(spec: &RunSpec, matchups: &[MatchupReport]) -> Vec<Stand
     let is_over = matchups.iter().all(|matchup| matchup.pairs_used >= matchup.pairs_max);
     for (line, records) in table.iter_mut().zip(records) {
         if is_over && let Some(estimate) = Estimate::against_all(&records) {
-            (line.elo, line.elo_lower, line.elo_upper) =
-                (estimate.elo, estimate.lower, estimate.upper);
+            line.elo = estimate.elo;
+            line.elo_lower = estimate.lower;
+            line.elo_upper = estimate.upper;
         }
         line.games = line.wins + line.draws + line.losses;
         line.points = f64::from(line.wins) + f64::from(line.draws) / 2.0;

@@ -29,7 +29,8 @@ pub(super) fn figures(pairs: &Pairs) -> Vec<NodeFigures> {
     let scores: Vec<[u32; 5]> = tallies().map(|it| it.pairs.into()).collect();
     let faults: Vec<[u32; 2]> =
         tallies().map(|it| [it.faulty_pairs, it.count() - it.faulty_pairs]).collect();
-    let (by_scores, by_faults) = (outliers(&scores), outliers(&faults));
+    let by_scores = outliers(&scores);
+    let by_faults = outliers(&faults);
     let nodes = pairs.by_node().iter().enumerate().map(|(at, (node, tally))| NodeFigures {
         node: node.clone(),
         tally: *tally,

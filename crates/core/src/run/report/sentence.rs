@@ -20,7 +20,8 @@ pub(super) fn of(
             format!("{}{}", verdict_sentence(report, *verdict), repeats(report))
         }
         Some(RunOutcome::Standings) => {
-            let (pairs, leader) = (amount(report.done, "pair"), leader(report, "is first"));
+            let pairs = amount(report.done, "pair");
+            let leader = leader(report, "is first");
             format!("{pairs}; {leader}{}", repeats(report))
         }
         Some(RunOutcome::Succeeded) if report.total == 1 => "done".to_string(),
@@ -94,7 +95,8 @@ fn verdict_sentence(report: &RunReport, verdict: Verdict) -> String {
             Verdict::Reject => "failed",
             Verdict::Inconclusive => "neither passed nor failed",
         };
-        let (pairs, elo) = (amount(matchup.pairs_used.into(), "pair"), elo(matchup));
+        let pairs = amount(matchup.pairs_used.into(), "pair");
+        let elo = elo(matchup);
         return format!("{word}: {candidate} {judgement} against {baseline} in {pairs}, {elo}");
     }
     let decided = |kind| report.matchups.iter().filter(move |one| one.decision == Some(kind));
@@ -102,10 +104,12 @@ fn verdict_sentence(report: &RunReport, verdict: Verdict) -> String {
     let pairs = amount(used, "pair");
     // The first rejection has ended all match-ups.
     if let Some(failed) = decided(DecisionKind::AcceptH0).next() {
-        let (baseline, round) = (&failed.contestants[1], amount(failed.pairs_used.into(), "pair"));
+        let baseline = &failed.contestants[1];
+        let round = amount(failed.pairs_used.into(), "pair");
         return format!("{word}: failed against {baseline} after {round}, {pairs} in all");
     }
-    let (passed, all) = (decided(DecisionKind::AcceptH1).count(), report.matchups.len());
+    let passed = decided(DecisionKind::AcceptH1).count();
+    let all = report.matchups.len();
     format!("{word}: passed against {passed} of {all} baselines in {pairs}")
 }
 
@@ -130,7 +134,8 @@ fn leader(report: &RunReport, verb: &str) -> String {
         return format!("{} has {:.1} points from {} games", one.name, one.points, one.games);
     }
     let equal = report.standings.iter().filter(|line| line.place == 1).count();
-    let (points, games) = (first.points, first.games);
+    let points = first.points;
+    let games = first.games;
     if equal > 1 {
         return format!("{equal} players share the lead with {points:.1} points");
     }

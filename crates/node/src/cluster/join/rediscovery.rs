@@ -66,7 +66,8 @@ impl Rediscovery {
         if !self.consensus.is_initialized() || self.consensus.is_returning() {
             return;
         }
-        let (status, roster) = (self.consensus.status(), self.gossip.members());
+        let status = self.consensus.status();
+        let roster = self.gossip.members();
         let members = [status.voters, status.learners].concat();
         let own = &self.consensus.this_member().node_id;
         let told = self.untold.len().min(TOLD_PER_LOOK);

@@ -15,9 +15,11 @@ pub(super) async fn watch(consensus: &Consensus, data: &Data, archiver: &Archive
     while leads(consensus).await {
         let mut watch = RiskWatch::default();
         while consensus.leadership().borrow().is_leader {
-            let (facts, alive, lasting) =
-                (consensus.read(Machine::freeze), data.alive(), lasting_nodes(consensus));
-            let (recorded, is_alone) = (facts.catalog().alarm(), alive.len() <= 1);
+            let facts = consensus.read(Machine::freeze);
+            let alive = data.alive();
+            let lasting = lasting_nodes(consensus);
+            let recorded = facts.catalog().alarm();
+            let is_alone = alive.len() <= 1;
             let is_backup_overdue = archiver.is_overdue(facts.catalog());
             let risks = aside(move || risk::survey(&facts, &alive, &lasting)).await.ok();
             let found = risks

@@ -130,7 +130,8 @@ impl Archiver {
                 return;
             }
             tracing::info!(timeout = ?LAST_BACKUP_TIMEOUT, "writing a last backup to the store");
-            let (now, mut backups) = (self.clock.wall(), self.last_backup.subscribe());
+            let now = self.clock.wall();
+            let mut backups = self.last_backup.subscribe();
             self.request_backup(Some(now.0));
             let written =
                 backups.wait_for(|last| last.as_ref().is_some_and(|it| it.created >= now));
@@ -158,7 +159,9 @@ impl Archiver {
     }
 
     async fn lead(&self, consensus: &Consensus, data: &Data) {
-        let (mut schedule, mut is_failing, mut pause) = (None, false, PAUSE);
+        let mut schedule = None;
+        let mut is_failing = false;
+        let mut pause = PAUSE;
         loop {
             tokio::time::sleep(pause).await;
             let outcome = self.step(consensus, data, &mut schedule).await;
@@ -189,7 +192,8 @@ impl Archiver {
         schedule: &mut Option<Schedule>,
     ) -> Result<()> {
         let Some(archive) = self.archive(consensus, data).await? else { return Ok(()) };
-        let (now, period) = (self.clock.monotonic(), self.settings.backup_period);
+        let now = self.clock.monotonic();
+        let period = self.settings.backup_period;
         if schedule.as_ref().is_none_or(|due| now >= due.probe) {
             archive.open().await?;
             self.last_backup.send_replace(archive.bucket.backups(&archive.cluster).await?.pop());
@@ -226,7 +230,8 @@ impl Archiver {
                 .await
                 .context("cannot delete expired objects")?;
         } else if now >= due.search {
-            let (begun, round) = (self.clock.monotonic(), archive.next_round().await?);
+            let begun = self.clock.monotonic();
+            let round = archive.next_round().await?;
             due.search =
                 self.clock.monotonic() + (self.clock.monotonic() - begun) * SEARCH_PAUSE_FACTOR;
             archive.upload(&round).await?;

@@ -29,7 +29,8 @@ struct Announced {
 impl Announced {
     fn read(machine: &Machine, online: &BTreeSet<NodeId>) -> Self {
         let kinds = [EventKind::LeaderElected, EventKind::AgentOnline].into();
-        let (page, mut announced) = (machine.events(0, usize::MAX, &kinds), Self::default());
+        let page = machine.events(0, usize::MAX, &kinds);
+        let mut announced = Self::default();
         // The events of long-running agents may have been dropped.
         if page.gap {
             announced.online.clone_from(online);
@@ -48,7 +49,8 @@ impl Announced {
 
 /// Records while this agent leads. Returns when consensus has stopped.
 pub(super) async fn announce(consensus: &Consensus, gossip: &Gossip) {
-    let (mut members, mut events) = (gossip.changes(), consensus.last_event());
+    let mut members = gossip.changes();
+    let mut events = consensus.last_event();
     let mut announced = None;
     while leads(consensus).await {
         if consensus.read(Machine::format) >= FORMAT_10 {
@@ -73,7 +75,8 @@ async fn record(
     before: Option<Announced>,
 ) -> Option<Announced> {
     let leadership = consensus.leadership().borrow().clone();
-    let (term, leader) = (leadership.term, leadership.leader.filter(|_| leadership.is_leader)?);
+    let term = leadership.term;
+    let leader = leadership.leader.filter(|_| leadership.is_leader)?;
     let online = online(consensus, gossip);
     let before = match before.filter(|it| it.term == Some(term)) {
         Some(before) => before,

@@ -39,7 +39,8 @@ fn facts_with_blobs(machine: &Machine) -> Option<Frozen> {
 /// Has blobs copied that lack a second or a safe copy. Returns when consensus has stopped.
 pub(super) async fn copy(consensus: &Consensus, data: &Data) {
     while leads(consensus).await {
-        let (mut copying, mut is_failing) = (Copying::default(), false);
+        let mut copying = Copying::default();
+        let mut is_failing = false;
         while consensus.leadership().borrow().is_leader {
             let error = copy_once(consensus, data, &mut copying).await;
             tell_of_duty(
@@ -56,13 +57,16 @@ pub(super) async fn copy(consensus: &Consensus, data: &Data) {
 
 /// Returns the first error.
 async fn copy_once(consensus: &Consensus, data: &Data, copying: &mut Copying) -> Option<String> {
-    let (facts, lasting) = (consensus.read(facts_with_blobs)?, &lasting_nodes(consensus));
+    let facts = consensus.read(facts_with_blobs)?;
+    let lasting = &lasting_nodes(consensus);
     if facts.catalog().lasting() != lasting {
         let _next_pass =
             change_data(consensus, vec![DataChange::SetLasting { nodes: lasting.clone() }]).await;
     }
-    let (alive, safe, now, mut moved) =
-        (data.alive(), lasting.clone(), consensus.next_moment(), std::mem::take(copying));
+    let alive = data.alive();
+    let safe = lasting.clone();
+    let now = consensus.next_moment();
+    let mut moved = std::mem::take(copying);
     let look = aside(move || {
         let mut short = placement::shortfalls(&facts, &alive, &safe);
         // Chance keeps the same failures from ending each pass.
@@ -82,7 +86,8 @@ async fn copy_once(consensus: &Consensus, data: &Data, copying: &mut Copying) ->
             .map_err(|error| format!("{}: {error}", blob.id))
     };
     let mut outcomes = futures::stream::iter(short).map(one).buffer_unordered(COPIES_AT_ONCE_MAX);
-    let (mut first_error, mut failures) = (None, 0);
+    let mut first_error = None;
+    let mut failures = 0;
     while let Some(outcome) = outcomes.next().await {
         failures = if outcome == Ok(true) { 0 } else { failures + 1 };
         first_error = first_error.or(outcome.err());
@@ -102,7 +107,8 @@ pub(super) async fn forget(consensus: &Consensus, data: &Data) {
         // Another agent may lead by now, and it has its own view of the nodes.
         let is_leader = consensus.leadership().borrow().is_leader;
         let Some(facts) = consensus.read(facts_with_blobs).filter(|_| is_leader) else { continue };
-        let (format, now) = (consensus.read(Machine::format), consensus.next_moment());
+        let format = consensus.read(Machine::format);
+        let now = consensus.next_moment();
         let changes = aside(move || {
             [absence::give_up(facts.catalog(), &seen, format), facts.clean_up(now)].concat()
         });

@@ -15,7 +15,8 @@ const LOOKS_BEFORE: u32 = 60;
 /// Raises the format while this agent leads. Returns when consensus has stopped.
 pub(super) async fn raise_format(consensus: &Consensus) {
     while leads(consensus).await {
-        let (leadership, mut looks) = (consensus.leadership(), 0_u32);
+        let leadership = consensus.leadership();
+        let mut looks = 0_u32;
         let mut last = NextFormat::None;
         while leadership.borrow().is_leader {
             tokio::time::sleep(LOOK_INTERVAL).await;

@@ -16,9 +16,11 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 /// Watches while this agent leads. Returns when consensus has stopped.
 pub(super) async fn watch(consensus: &Consensus, gossip: &Gossip) {
     while leads(consensus).await {
-        let (leadership, mut away) = (consensus.leadership(), BTreeMap::<NodeId, Moment>::new());
+        let leadership = consensus.leadership();
+        let mut away = BTreeMap::<NodeId, Moment>::new();
         while leadership.borrow().is_leader {
-            let (members, now) = (gossip.members(), consensus.next_moment());
+            let members = gossip.members();
+            let now = consensus.next_moment();
             let is_there = |node: &NodeId| {
                 members.iter().any(|it| it.node_id == *node && it.state != State::Failed)
             };

@@ -27,7 +27,8 @@ enum Loop {
 
 /// Steps all loops while this agent leads. Returns when consensus has stopped.
 pub(super) async fn step(consensus: &Consensus, data: &Data) {
-    let (mut events, mut problems) = (consensus.last_event(), BTreeMap::new());
+    let mut events = consensus.last_event();
+    let mut problems = BTreeMap::new();
     let mut is_failing = false;
     while leads(consensus).await {
         events.borrow_and_update();

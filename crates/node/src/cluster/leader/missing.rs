@@ -327,7 +327,8 @@ mod tests {
         assert!(
             !is_worth_a_look(Link::Relay, true, true) && is_worth_a_look(Link::Relay, false, true)
         );
-        let (mut departures, failed) = (Departures::default(), [member("a", 1, State::Failed)]);
+        let mut departures = Departures::default();
+        let failed = [member("a", 1, State::Failed)];
         let suspect = departures.suspects(&failed, |_| true).remove(0);
         departures.settle(suspect);
         departures.suspects(&[member("a", 1, State::Alive)], |_| true);

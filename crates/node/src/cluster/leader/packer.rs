@@ -41,7 +41,8 @@ pub(super) async fn run(consensus: &Consensus, data: &Data) {
                 searched.insert(run, bytes);
             }
         }
-        let (now, mut pause) = (consensus.next_moment(), LOOK_PERIOD);
+        let now = consensus.next_moment();
+        let mut pause = LOOK_PERIOD;
         for run in consensus.read(|machine| machine.games_to_pack(now)) {
             match pack_games(consensus, data, &run).await {
                 // More may be due.
@@ -68,7 +69,8 @@ fn large_jobs(machine: &Machine) -> Vec<(RunId, u64)> {
 
 async fn pack(consensus: &Consensus, data: &Data, run: &RunId) -> Result<(), PackError> {
     let ended = consensus.read(|machine| Some(machine.run(run)?.ledger.tasks.clone()));
-    let (ended, mut from): (Arc<Tasks>, _) = (Arc::new(ended.unwrap_or_default()), 0);
+    let ended: Arc<Tasks> = Arc::new(ended.unwrap_or_default());
+    let mut from = 0;
     // Each round begins after the tasks of the one before.
     loop {
         let ended = Arc::clone(&ended);

@@ -150,7 +150,8 @@ async fn step(consensus: &Consensus, id: RunId, before: u32) -> (RunId, Planned)
 }
 
 async fn propose_step(consensus: &Consensus, run: Arc<Run>, room: u64, format: u16) -> Planned {
-    let (version, ended) = (run.version, run.ledger.tasks_ended());
+    let version = run.version;
+    let ended = run.ledger.tasks_ended();
     let id = run.id.clone();
     // Many new pairs take milliseconds to judge; the runtime's threads serve others meanwhile.
     let command = match aside(move || next_command(&run, room, format)).await {

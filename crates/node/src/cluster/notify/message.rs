@@ -118,7 +118,8 @@ impl Message {
         up_to: u64,
         now: Moment,
     ) -> Self {
-        let (range, cluster) = ([delivery.done, up_to], machine.cluster_id().to_owned());
+        let range = [delivery.done, up_to];
+        let cluster = machine.cluster_id().to_owned();
         let Waiting { events, has_gap, .. } = Waiting::of(machine, range, receiver.least);
         let mut message = Self {
             id: format!("{cluster}-{}-{}-{up_to}", receiver.name, delivery.done),
@@ -170,8 +171,8 @@ impl Message {
         for mut events in kinds.into_values() {
             events.sort_by_key(|it| std::cmp::Reverse((it.event.severity(), it.seq)));
             for (at, recorded) in events.iter().take(each).enumerate() {
-                let (event, rest) =
-                    (convert::event::one(machine, recorded), events.len().saturating_sub(each));
+                let event = convert::event::one(machine, recorded);
+                let rest = events.len().saturating_sub(each);
                 let more = if at + 1 == each && rest > 0 {
                     format!(" (and {rest} more)")
                 } else {
@@ -191,10 +192,8 @@ impl Message {
         else {
             return;
         };
-        let (severity, all) = (
-            gravest.event.severity(),
-            Vec::from_iter(lines.iter().map(|(_, line, _)| line.as_str())),
-        );
+        let severity = gravest.event.severity();
+        let all = Vec::from_iter(lines.iter().map(|(_, line, _)| line.as_str()));
         let text = if all.len() == 1 && first.len() <= TITLE_BYTES_MAX {
             String::new()
         } else {

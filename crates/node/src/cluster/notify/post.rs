@@ -63,8 +63,9 @@ impl Poster {
             is_refused: true,
             asked: None,
         })?;
-        let (mut url, body, seconds) =
-            (receiver.url.clone(), message.body(receiver, wall).to_string(), wall.0 / 1_000);
+        let mut url = receiver.url.clone();
+        let body = message.body(receiver, wall).to_string();
+        let seconds = wall.0 / 1_000;
         if receiver.kind == ReceiverKind::Discord {
             adapt_for_discord(&mut url);
         }
@@ -88,7 +89,8 @@ impl Poster {
             Ok(reply) if reply.status().is_success() => Ok(()),
             Ok(reply) => Err(refusal(&reply)),
             Err(error) => {
-                let (is_refused, error) = (error.is_connect(), error.without_url());
+                let is_refused = error.is_connect();
+                let error = error.without_url();
                 let causes =
                     std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
                 let cause = causes.last().map(ToString::to_string).unwrap_or_default();

@@ -30,7 +30,8 @@ enum AtAddress {
 pub(super) async fn finds_cluster(config: &Config, peers: &Peers) -> Result<bool> {
     let own = config.advertise.http_address(config.listen.port());
     let clock = peers.authenticator().clock();
-    let (begun, mut logged) = (clock.monotonic(), String::new());
+    let begun = clock.monotonic();
+    let mut logged = String::new();
     loop {
         let others = config.join_addresses().iter().filter(|address| **address != own);
         let replies = join_all(Vec::from_iter(others.map(|address| ask(peers, address)))).await;

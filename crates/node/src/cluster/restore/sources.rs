@@ -38,7 +38,8 @@ pub fn at_start<'a>(
             );
             return Ok(());
         }
-        let (wanted, now) = (config.store.backup.as_deref(), peers.authenticator().clock().wall());
+        let wanted = config.store.backup.as_deref();
+        let now = peers.authenticator().clock().wall();
         from_store((bucket, wanted), directory, node_id.clone(), now).await?.print_summary();
         Ok(())
     })
@@ -79,7 +80,8 @@ pub(super) fn from_file(
     file.rewind().map_err(BackupError::Io)?;
     let mut backup = Reader::open(BufReader::new(&file))?;
     let on_disk = unpack_blobs(&mut backup, directory.data())?;
-    let (head, has_blobs) = (backup.head().clone(), backup.omissions().is_some());
+    let head = backup.head().clone();
+    let has_blobs = backup.omissions().is_some();
     file.rewind().map_err(BackupError::Io)?;
     let mut blobs = BlobCounts::default();
     let relocate = |machine: &mut Machine| {
@@ -97,7 +99,8 @@ pub(super) fn from_file(
             }
         }
     };
-    let (data_dir, cluster_id) = (directory.path().to_owned(), drawn_cluster_id()?);
+    let data_dir = directory.path().to_owned();
+    let cluster_id = drawn_cluster_id()?;
     let restored = restore::restore_with(file, &data_dir, &node_id, &cluster_id, now, relocate);
     let restored = restored.map_err(Refused::Restore)?;
     origin::write(&data_dir, &cluster_id, Moment(head.created_ms))

@@ -102,7 +102,8 @@ fn last_line(output: &Output) -> String {
 }
 
 fn digest(files: &[(&str, PathBuf)]) -> io::Result<String> {
-    let (mut context, mut chunk) = (Context::new(&SHA256), vec![0; CHUNK_BYTES]);
+    let mut context = Context::new(&SHA256);
+    let mut chunk = vec![0; CHUNK_BYTES];
     for (_, path) in files {
         let mut file = File::open(path)?;
         loop {

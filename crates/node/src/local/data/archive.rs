@@ -200,11 +200,13 @@ pub(crate) fn unpack_blobs(
     backup: &mut Reader<impl Read>,
     directory: PathBuf,
 ) -> Result<BTreeSet<BlobId>, BackupError> {
-    let (store, mut unpacked) = (Store::new(directory), BTreeSet::new());
+    let store = Store::new(directory);
+    let mut unpacked = BTreeSet::new();
     let whole = usize::try_from(BLOCK_BYTES).map_err(io::Error::other)?;
     while let Some(id) = backup.next_blob()? {
         let partial = store.partial(id.digits())?;
-        let (mut hashes, mut block) = (NewBlocks::default(), Vec::new());
+        let mut hashes = NewBlocks::default();
+        let mut block = Vec::new();
         let mut write = |block: &[u8]| {
             partial.write(hashes.bytes() / BLOCK_BYTES, block).map(|()| hashes.add(block))
         };

@@ -162,7 +162,8 @@ mod tests {
     fn the_digest_is_that_of_plain_blake3_and_each_block_is_checked_alone() {
         let all: Vec<u8> = (0..=250).cycle().take(5 * BLOCK + 1).collect();
         for length in [0, 1, BLOCK, BLOCK + 1, 2 * BLOCK, 3 * BLOCK, 5 * BLOCK + 1] {
-            let (blob, blocks) = (&all[..length], of(&all[..length]));
+            let blob = &all[..length];
+            let blocks = of(&all[..length]);
             assert_eq!(blake3::hash(blob), blocks.id().0, "{length}");
             assert_eq!(Blocks::read(blocks.id(), &blocks.to_bytes()).as_ref(), Some(&blocks));
             for (number, block) in (0..).zip(blob.chunks(BLOCK)) {
@@ -179,7 +180,8 @@ mod tests {
 
     #[test]
     fn a_list_of_another_blob_is_refused() {
-        let (blocks, other) = (of(&vec![1; BLOCK + 1]), of(&vec![2; BLOCK + 1]));
+        let blocks = of(&vec![1; BLOCK + 1]);
+        let other = of(&vec![2; BLOCK + 1]);
         assert_eq!(Blocks::read(blocks.id(), &other.to_bytes()), None);
         ringrift_support::fuzz::check(&[blocks.to_bytes()], 20_000, |bytes| {
             Blocks::read(blocks.id(), bytes).inspect(|read| assert!(!read.has(1, &[]))).is_some()

@@ -48,7 +48,8 @@ impl Data {
                     body.into_data_stream().map_err(io::Error::other).boxed(),
                 ));
             }
-            let (peers, longest) = (peers.any_node(), SYNC_WAIT * SYNC_ROUNDS_MAX);
+            let peers = peers.any_node();
+            let longest = SYNC_WAIT * SYNC_ROUNDS_MAX;
             let reply =
                 peers.send(method, &member.http_address, path, |it| it.timeout(longest)).await?;
             Ok::<_, CallError>((
@@ -203,8 +204,8 @@ impl Data {
     pub fn fetch(&self, id: BlobId) -> BoxFuture<'_, Result<PathBuf, DataError>> {
         Box::pin(async move {
             if self.copy_to_disk(id, PageCache::Keep).await? {
-                let (place, data) =
-                    (Arc::clone(&self.0.reports).acquire_owned().await, self.clone());
+                let place = Arc::clone(&self.0.reports).acquire_owned().await;
+                let data = self.clone();
                 tokio::spawn(async move {
                     let _compared_later = data.report(vec![id]).await;
                     drop(place);
@@ -263,12 +264,10 @@ impl Data {
         // Callers ask again and again during a long copy. They wait here, so that each blob takes one place at most.
         let turn = self.0.sync_turns.take(id).await;
         let place = Arc::clone(&self.0.syncs).try_acquire_owned();
-        let (place, data) = (
-            place.map_err(|_full| {
-                DataError::Unavailable("too many copies are on their way".to_owned())
-            })?,
-            self.clone(),
-        );
+        let place = place.map_err(|_full| {
+            DataError::Unavailable("too many copies are on their way".to_owned())
+        })?;
+        let data = self.clone();
         let copy = tokio::spawn(async move {
             let _held = (turn, place);
             // The catalog may not know a copy that was here before.

@@ -131,7 +131,9 @@ impl Data {
         let avoided =
             || self.0.placing.avoided_until.lock().unwrap_or_else(PoisonError::into_inner);
         avoided().retain(|_, until| self.now() < *until);
-        let (mut placer, mut has_copied, mut problem) = (Placer::new(blob, &sites), false, None);
+        let mut placer = Placer::new(blob, &sites);
+        let mut has_copied = false;
+        let mut problem = None;
         while let Some(target) = placer.next_target() {
             if avoided().contains_key(&target) {
                 continue;

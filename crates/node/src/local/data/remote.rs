@@ -49,7 +49,8 @@ impl RemoteData {
             return Ok(self.store.path(id));
         }
         let partial = self.store.partial(id.digits())?;
-        let (mut hashes, mut block) = (NewBlocks::default(), Vec::new());
+        let mut hashes = NewBlocks::default();
+        let mut block = Vec::new();
         let mut write = |block: &[u8]| {
             let number = hashes.bytes() / BLOCK_BYTES;
             hashes.add(block);
@@ -69,7 +70,8 @@ impl RemoteData {
         let downloaded =
             downloaded.map_err(|error| of_disk.map_or_else(|| error.into(), DataError::Disk));
         downloaded.and_then(|_| Ok(write(&block)?)).inspect_err(|_| partial.discard())?;
-        let (blocks, store) = (hashes.finish(), self.store.clone());
+        let blocks = hashes.finish();
+        let store = self.store.clone();
         if blocks.id() != id {
             return Err(DataError::Unavailable(format!("the download of {id} has another digest")));
         }
@@ -155,7 +157,8 @@ impl TaskData for RemoteData {
 
     fn outputs(&self, files: Vec<tokio::fs::File>) -> BoxFuture<'_, Result<Vec<BlobId>, String>> {
         Box::pin(async move {
-            let (route, mut blobs) = (format!("/nodes/{}/outputs", self.node), Vec::new());
+            let route = format!("/nodes/{}/outputs", self.node);
+            let mut blobs = Vec::new();
             for file in &files {
                 // Each try opens the checked file anew, from its beginning.
                 let path = PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));

@@ -31,7 +31,8 @@ impl Data {
     /// Returns only on a lasting node.
     pub fn follow_safe_copies(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let (clock, mut voters_at) = (self.ways().requests.clock, Duration::ZERO);
+            let clock = self.ways().requests.clock;
+            let mut voters_at = Duration::ZERO;
             let due =
                 |it: &mut SafeCopies| Vec::from_iter(it.due(clock.monotonic()).take(QUESTIONS_MAX));
             while let Some(blobs) = self.safe_copies(due) {

@@ -73,7 +73,8 @@ impl Store {
     /// Refuses `bytes` more if the disk would be full, or more than `percent` of it is in use.
     pub(super) fn check_room(&self, bytes: u64, percent: u8) -> io::Result<()> {
         let folder = self.folder("partial")?;
-        let (used, free) = (disk::used(&folder), disk::free(&folder));
+        let used = disk::used(&folder);
+        let free = disk::free(&folder);
         if used <= percent && free >= bytes.saturating_add(SPARE_BYTES) {
             return Ok(());
         }
@@ -157,8 +158,9 @@ impl Store {
 
     /// The list of hashes is damaged or missing, and the blob itself may be whole.
     fn hash_again(&self, id: BlobId) -> io::Result<Blocks> {
-        let (file, mut blocks, mut block) =
-            (File::open(self.path(id))?, NewBlocks::default(), Vec::new());
+        let file = File::open(self.path(id))?;
+        let mut blocks = NewBlocks::default();
+        let mut block = Vec::new();
         while (&file).take(BLOCK_BYTES).read_to_end(&mut block)? > 0 {
             blocks.add(&block);
             block.clear();

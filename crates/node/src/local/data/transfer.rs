@@ -68,7 +68,8 @@ impl Data {
         let blocks = self.ask_holders(&holders, 0, &path, |list| Blocks::read(id, &list)).await?;
         let download = &self.begin_download(blocks, cache).await?;
         let feeder = &self.find_feeder(&download.blocks, &holders).await;
-        let (holders, is_fed) = (&holders, &AtomicBool::new(true));
+        let holders = &holders;
+        let is_fed = &AtomicBool::new(true);
         let one = |(turn, number): (usize, u64)| async move {
             self.pace(download.blocks.length(number)).await;
             let _place = self.0.fetching.acquire().await;
@@ -100,7 +101,8 @@ impl Data {
     }
 
     async fn begin_download(&self, blocks: Blocks, cache: PageCache) -> io::Result<Arc<Download>> {
-        let (id, percent) = (blocks.id(), self.0.disk_limit);
+        let id = blocks.id();
+        let percent = self.0.disk_limit;
         let _only_writer = self.0.downloads.writers.take(id).await;
         let begun = self.on_disk(move |store| {
             let partial = store.partial(id.digits())?;
@@ -130,8 +132,10 @@ impl Data {
             Ok(content) => StreamReader::new(content),
             Err(error) => return Ok(Err(error)),
         };
-        let (length, percent) = (download.blocks.length(number), self.0.disk_limit);
-        let (mut hashed, mut piece) = (Box::new(hasher(number)), piece_for(length));
+        let length = download.blocks.length(number);
+        let percent = self.0.disk_limit;
+        let mut hashed = Box::new(hasher(number));
+        let mut piece = piece_for(length);
         loop {
             let offset = hashed.count();
             if let Err(error) = fill(&mut piece, &mut content, patience).await {

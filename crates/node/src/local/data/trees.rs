@@ -108,7 +108,8 @@ impl Trees {
         id: BlobId,
     ) -> Result<Input, InputError> {
         let alone = self.locks.take(id).await;
-        let (path, pin) = (self.store.tree(id), self.cache().pin(id));
+        let path = self.store.tree(id);
+        let pin = self.cache().pin(id);
         if pin.is_some() && path.is_dir() {
             return Ok(Input { path, pins: Vec::from_iter(pin) });
         }
@@ -151,7 +152,8 @@ impl Trees {
 
     /// Makes room for a tree, and fetches its parts.
     async fn prepare(&self, data: &dyn TaskData, tree: &StoredSnapshot) -> Result<(), InputError> {
-        let (bytes, percent) = (disk_bytes(tree), self.disk_limit);
+        let bytes = disk_bytes(tree);
+        let percent = self.disk_limit;
         let has_room = self
             .on_disk(move |store| store.check_room(bytes.saturating_mul(2), percent))
             .await
@@ -229,7 +231,8 @@ mod tests {
 
     #[test]
     fn idle_directories_go_in_the_order_of_their_use_and_pinned_ones_stay() {
-        let (mut cache, ids) = (Cache::default(), [1, 2, 3].map(|byte| BlobId([byte; 32])));
+        let mut cache = Cache::default();
+        let ids = [1, 2, 3].map(|byte| BlobId([byte; 32]));
         let _running = cache.add(ids[0], 10);
         for id in [ids[1], ids[2], ids[1]] {
             cache.add(id, 10);

@@ -63,7 +63,8 @@ impl Data {
         if status.location.as_deref() != Some(bucket.location()) {
             return Err(refused("has another --store than the leader"));
         }
-        let (uploads, data) = (&self.0.uploads, self.clone());
+        let uploads = &self.0.uploads;
+        let data = self.clone();
         let held = (self.lock_upload(id).await, Arc::clone(&uploads.places).acquire_owned().await);
         let leader =
             self.ways().requests.consensus.clone().filter(|it| it.leadership().borrow().is_leader);

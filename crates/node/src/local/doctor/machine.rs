@@ -40,7 +40,8 @@ pub(super) fn disk(data_dir: &Path, limit: u8) -> Finding {
         let message = format!("cannot write in {}: {error}", existing.display());
         return Topic::Disk.failed(message, "change its owner, or choose another --data-dir");
     }
-    let (used, free_mib) = (disk::used(existing), disk::free(existing) >> 20);
+    let used = disk::used(existing);
+    let free_mib = disk::free(existing) >> 20;
     let state = format!("{}: {used} % used, {free_mib} MiB free", data_dir.display());
     if free_mib < FREE_MIB_MIN {
         let message = format!("{state}; an agent needs {FREE_MIB_MIN} MiB");

@@ -12,7 +12,8 @@ use crate::requests::{Requests, convert};
 pub(super) async fn correct(requests: &Requests, peers: &Peers) -> Option<i64> {
     let consensus = requests.consensus.as_ref()?;
     let wall = || convert::unix_seconds(requests.clock.wall());
-    let (voters, mut alive) = (consensus.status().voters, requests.replicas_alive());
+    let voters = consensus.status().voters;
+    let mut alive = requests.replicas_alive();
     alive.retain(|member| voters.iter().any(|voter| voter.node_id == member.node_id));
     let offsets = join_all(alive.into_iter().map(|voter| async move {
         if voter.node_id == requests.node_id {

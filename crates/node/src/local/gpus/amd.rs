@@ -39,9 +39,11 @@ pub(super) fn find(root: &Path) -> Option<Inventory> {
         )
     };
     // Devices with the same hive are linked. Those that are linked to none have 0.
-    let (hives, ids) = (read("hive_id"), read("unique_id"));
+    let hives = read("hive_id");
+    let ids = read("unique_id");
     let card = |(number, node): (usize, &PathBuf)| {
-        let (hive, id) = (hives[number], ids[number]);
+        let hive = hives[number];
+        let id = ids[number];
         let first = hives.iter().position(|other| hive != 0 && *other == hive);
         let group = first.map_or(0, |first| u16::try_from(first + 1).unwrap_or(0));
         // Up to Linux 6.17, all partitions of a card have its id.
@@ -72,7 +74,8 @@ fn gpu(id: String, node: &Path, group: u16) -> Option<Gpu> {
         .filter(|bank| VIDEO_MEMORY.map(Some).contains(&property(bank, "heap_type")))
         .filter_map(|bank| property(&bank, "size_in_bytes"))
         .sum();
-    let (memory_mib, properties) = (mebibytes(memory), text(&node.join("properties")));
+    let memory_mib = mebibytes(memory);
+    let properties = text(&node.join("properties"));
     let version = property(&properties, "gfx_target_version").unwrap_or(0);
     // The name of all recent chips is `ip discovery`.
     let model = match version {

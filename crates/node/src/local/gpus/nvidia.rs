@@ -107,7 +107,9 @@ fn ask_program() -> io::Result<Inventory> {
 
 fn queried(line: &str) -> Option<Gpu> {
     let mut fields = line.splitn(4, ", ").skip(1).map(str::to_owned);
-    let (id, memory, model) = (fields.next()?, fields.next()?, fields.next()?);
+    let id = fields.next()?;
+    let memory = fields.next()?;
+    let model = fields.next()?;
     let memory_mib = match memory.as_str() {
         // The card shares the memory of its machine.
         "[N/A]" | "[Not Supported]" => {
@@ -161,7 +163,8 @@ mod tests {
         let listing = "GPU 0: GB10 (UUID: GPU-a)\nGPU 1: A100 (UUID: GPU-b)\n  \
                        MIG 3g.20gb     Device  0: (UUID: MIG-c)\n";
         let gpus = |line| with_instances(queried(line).unwrap(), listing).gpus;
-        let [unified, divided] = ["0:1, GPU-a, [N/A], GB10", "0:2, GPU-b, 40960, A100"].map(gpus);
+        let unified = gpus("0:1, GPU-a, [N/A], GB10");
+        let divided = gpus("0:2, GPU-b, 40960, A100");
         assert!(unified[0].id == "GPU-a" && unified[0].memory_mib > 0, "{unified:?}");
         assert_eq!((divided[0].id.as_str(), divided[0].memory_mib), ("MIG-c", 19_073));
     }

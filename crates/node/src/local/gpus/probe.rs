@@ -118,7 +118,8 @@ pub fn main(words: impl Iterator<Item = OsString>) -> ExitCode {
 
 fn find(args: &ProbeArgs) -> Found {
     let variable = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
-    let (root, of_nvidia) = (Path::new("/"), nvidia::find());
+    let root = Path::new("/");
+    let of_nvidia = nvidia::find();
     let absence = of_nvidia.absence.clone();
     // A failure of NVIDIA's driver must not replace its cards by others.
     let of_amd = absence.as_ref().and_then(|_| amd::find(root));
@@ -126,7 +127,8 @@ fn find(args: &ProbeArgs) -> Found {
     let absence = absence.filter(|_| !is_amd);
     let mut found = usable(of_amd.unwrap_or(of_nvidia), is_amd, &args.gpu_devices, variable);
     found.access.library_path = libraries::path();
-    let (count, expected) = (found.gpus.len(), usize::from(args.expect));
+    let count = found.gpus.len();
+    let expected = usize::from(args.expect);
     if count < expected && found.faults.is_empty() {
         let cause = absence.unwrap_or_else(|| {
             format!("check {NVIDIA_VARIABLE} in its image, and whether cards are time-sliced")

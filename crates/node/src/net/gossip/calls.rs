@@ -77,7 +77,8 @@ impl SealedCalls {
         mut calls: mpsc::Receiver<(String, Vec<u8>)>,
         detector: Weak<GossipSender>,
     ) {
-        let (this, detector) = (&self, &detector);
+        let this = &self;
+        let detector = &detector;
         let carry = |(address, message): (String, Vec<u8>)| async move {
             let request = match this.call(&address, "/swim/call", &message).await {
                 Ok(reply) => Request::Replied(address, reply),

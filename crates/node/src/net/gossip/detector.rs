@@ -156,7 +156,8 @@ impl Detector {
         if self.machine.wants_swim() {
             match self.socket.take().map_or_else(|| bind(self.listen), Ok) {
                 Ok(socket) => {
-                    (self.socket, self.problem) = (Some(socket), None);
+                    self.socket = Some(socket);
+                    self.problem = None;
                     self.step(Input::StartSwim(&[]));
                 }
                 Err(error) => {
@@ -182,7 +183,9 @@ impl Detector {
         }
         tracing::info!(?mode, "the mode of membership has changed");
         if mode == Mode::Http {
-            (self.socket, self.timers, self.problem) = (None, Timers::default(), None);
+            self.socket = None;
+            self.timers = Timers::default();
+            self.problem = None;
         }
         self.tick();
     }
@@ -191,7 +194,9 @@ impl Detector {
         if self.problem.as_ref() != Some(&problem) {
             tracing::warn!(problem, "swim is not running; using heartbeats until it restarts");
         }
-        (self.socket, self.timers, self.problem) = (None, Timers::default(), Some(problem));
+        self.socket = None;
+        self.timers = Timers::default();
+        self.problem = Some(problem);
     }
 
     fn receive(&mut self, buffer: &mut [u8]) {
@@ -226,7 +231,8 @@ impl Detector {
 
     /// Returns the reply to a call.
     fn step(&mut self, input: Input<'_>) -> Vec<u8> {
-        let (now, had_swim) = (self.now(), self.machine.health().swim.is_some());
+        let now = self.now();
+        let had_swim = self.machine.health().swim.is_some();
         // After a panic the state of SWIM is dropped, so it does not matter what it was.
         let effects = catch_unwind(AssertUnwindSafe(|| self.machine.step(now, input)));
         let effects = effects.unwrap_or_else(|_printed| self.machine.step(now, Input::StopSwim));

@@ -252,7 +252,8 @@ mod tests {
 
     #[test]
     fn only_the_own_clusters_datagrams_open() {
-        let (mut ours, mut theirs) = (envelope("s", "blue", 1), envelope("s", "blue", 2));
+        let mut ours = envelope("s", "blue", 1);
+        let mut theirs = envelope("s", "blue", 2);
         let datagram = ours.seal(b"ping").unwrap();
         assert_eq!(datagram.len(), b"ping".len() + OVERHEAD_BYTES);
         assert!(!datagram.windows(4).any(|part| part == b"ping"), "it is encrypted");
@@ -276,7 +277,8 @@ mod tests {
 
     #[test]
     fn a_datagram_is_taken_once() {
-        let (mut ours, mut theirs) = (envelope("s", "blue", 1), envelope("s", "blue", 2));
+        let mut ours = envelope("s", "blue", 1);
+        let mut theirs = envelope("s", "blue", 2);
         let sent: Vec<_> = (0..=500).map(|_| ours.seal(b"ping").unwrap()).collect();
         assert!(theirs.open(&sent[500]).is_ok());
         assert!(theirs.open(&sent[400]).is_ok(), "late, but new");
@@ -288,13 +290,15 @@ mod tests {
 
     #[test]
     fn a_secret_is_changed_while_gossip_goes_on() {
-        let (mut one, mut other) = (envelope("old", "blue", 1), envelope("old", "blue", 2));
+        let mut one = envelope("old", "blue", 1);
+        let mut other = envelope("old", "blue", 2);
         for step in ["old\nnew", "new\nold", "new"] {
             for turn in [0, 1] {
                 let changed = if turn == 0 { &one } else { &other };
                 let secrets = Secrets::parse(step).unwrap();
                 assert!(changed.authenticator.trust().replace(secrets).unwrap());
-                let (ping, ack) = (one.seal(b"ping").unwrap(), other.seal(b"ack").unwrap());
+                let ping = one.seal(b"ping").unwrap();
+                let ack = other.seal(b"ack").unwrap();
                 assert!(other.open(&ping).is_ok() && one.open(&ack).is_ok(), "{step:?} {turn}");
             }
         }
@@ -302,8 +306,8 @@ mod tests {
 
     #[test]
     fn fuzzed_datagrams_are_refused() {
-        let (samples, mut theirs) =
-            ([envelope("s", "blue", 1).seal(b"ping").unwrap()], envelope("s", "blue", 2));
+        let samples = [envelope("s", "blue", 1).seal(b"ping").unwrap()];
+        let mut theirs = envelope("s", "blue", 2);
         ringrift_support::fuzz::check(&samples, 20_000, |bytes| theirs.open(bytes).is_ok());
     }
 }

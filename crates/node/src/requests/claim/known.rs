@@ -149,7 +149,8 @@ mod tests {
 
     #[test]
     fn who_claims_is_known_until_it_is_gone() {
-        let (known, machine) = (Known::default(), Machine::default());
+        let known = Known::default();
+        let machine = Machine::default();
         known.note(&claim("a", "gpu"), at(0));
         known.note(&claim("a", "gpu"), at(1));
         known.note(&claim("a", "tpu"), at(2));
@@ -161,7 +162,8 @@ mod tests {
 
     #[test]
     fn a_node_whose_agent_has_died_claims_no_more() {
-        let (known, machine) = (Known::default(), Machine::default());
+        let known = Known::default();
+        let machine = Machine::default();
         known.note(&claim("a", "gpu"), at(0));
         known.note(&claim("b", "gpu"), at(0));
         let lost = || [claim("a", "gpu").node].into();
@@ -172,7 +174,8 @@ mod tests {
 
     #[test]
     fn a_crowd_is_bounded_and_nothing_is_said_of_it() {
-        let (known, machine) = (Known::default(), Machine::default());
+        let known = Known::default();
+        let machine = Machine::default();
         for skill in 0..=OF_NODE_MAX {
             known.note(&claim("a", &skill.to_string()), at(skill as u64));
         }

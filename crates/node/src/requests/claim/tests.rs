@@ -52,10 +52,12 @@ fn line(claims: &[(&str, &str)]) -> (Line, Vec<oneshot::Receiver<Outcome>>) {
 }
 
 fn line_at(machine: &Machine, claims: &[(&str, &str)]) -> (Line, Vec<oneshot::Receiver<Outcome>>) {
-    let (mut line, mut ends) = (Line::default(), Vec::new());
+    let mut line = Line::default();
+    let mut ends = Vec::new();
     for (node, work_type) in claims {
         let (answer, answered) = oneshot::channel();
-        let (claim, state) = (claim(node, work_type), Arc::default());
+        let claim = claim(node, work_type);
+        let state = Arc::default();
         line.push_back(Waiter { claim, slot: SessionSlot::default(), answer, state }, machine);
         ends.push(answered);
     }
@@ -88,7 +90,8 @@ fn chosen_of_cold_and_warm(machine: &Machine) -> Vec<Waiter> {
     for (node, run) in [("warm-for-another", Some("sweep")), ("warm", None)] {
         let (answer, end) = oneshot::channel();
         let claim = Claim { capabilities: [capability::warm(run)].into(), ..claim(node, "a") };
-        let (slot, state) = (SessionSlot::default(), Arc::default());
+        let slot = SessionSlot::default();
+        let state = Arc::default();
         line.push_back(Waiter { claim, slot, answer, state }, machine);
         ends.push(end);
     }
@@ -109,7 +112,8 @@ fn an_item_that_comes_again_prefers_no_node() {
     };
     let replies = apply(2, Command::Claim(claim("warm", "a")));
     let [Ok(Reply::Claimed(items))] = replies.as_slice() else { panic!("{replies:?}") };
-    let (work_id, token) = (items[0].id, items[0].state.lease().unwrap().token);
+    let work_id = items[0].id;
+    let token = items[0].state.lease().unwrap().token;
     apply(3, Command::Release { work_id, token, delay: Span(0) });
     assert_eq!(names(&chosen_of_cold_and_warm(&machine)), ["cold"]);
 }

@@ -63,9 +63,11 @@ pub(super) fn due_benches(
     origin: &Origin,
     item: &Item,
 ) -> Option<BTreeMap<String, Option<u64>>> {
-    let (expected, node) = (run.spec.play()?.bench.as_ref()?, &item.state.lease()?.node);
+    let expected = run.spec.play()?.bench.as_ref()?;
+    let node = &item.state.lease()?.node;
     // All duels have one engine.
-    let (has_duels, at) = (run.spec.has_duels(), usize::from(origin.matchup));
+    let has_duels = run.spec.has_duels();
+    let at = usize::from(origin.matchup);
     let proofs = if has_duels { &run.ledger.pairs } else { run.ledger.pairs.get(at..=at)? };
     if proofs.iter().any(|it| it.by_node().contains_key(node)) {
         return None;

@@ -38,7 +38,8 @@ pub fn capacity(given: &wire::Capacity, restarts_within: Option<Span>) -> core::
 
 /// Checks the time for which tasks outlive their agent.
 pub fn restarts_within(seconds: f64) -> Result<Span, Failure> {
-    let (field, most) = ("restarts_within_seconds", super::seconds(RESTARTS_WITHIN_MAX));
+    let field = "restarts_within_seconds";
+    let most = super::seconds(RESTARTS_WITHIN_MAX);
     if seconds > most {
         return Err(Failure::invalid(field, format!("must be at most {most}, but is {seconds}")));
     }

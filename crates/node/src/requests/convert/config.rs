@@ -169,7 +169,8 @@ pub(crate) fn row_address(machine: &Machine, item: &Item) -> Option<Box<RowAddre
 
 /// The config of a task without its program; `None` unless the item `before` it has the same persistent program.
 pub(crate) fn without_program(machine: &Machine, before: &Item, item: &Item) -> Option<ExactJson> {
-    let (before, origin) = (before.origin()?, item.origin()?);
+    let before = before.origin()?;
+    let origin = item.origin()?;
     let run = machine.run(&origin.run).filter(|run| machine.training_of_run(run).is_none())?;
     let RunSpec::Job(JobSpec { task, .. }) = &run.spec else { return None };
     // The program's variables name the run and the round, and output patterns may have parameters.

@@ -36,7 +36,8 @@ const ANNOUNCEMENT_DELAY_MAX: Span = Span::seconds(60);
 /// A page, with what the consumer needs to go on.
 pub fn page(machine: &Machine, page: &EventPage<'_>) -> event::Events {
     let EventPage { events, next, first_kept, gap } = page;
-    let (cluster_id, names) = (machine.cluster_id(), LegacyNames::default());
+    let cluster_id = machine.cluster_id();
+    let names = LegacyNames::default();
     event::Events {
         events: events.iter().map(|recorded| named(machine, recorded, &names)).collect(),
         next: *next,
@@ -53,7 +54,8 @@ pub fn one(machine: &Machine, recorded: &Recorded) -> event::Event {
 
 fn named(machine: &Machine, recorded: &Recorded, names: &LegacyNames) -> event::Event {
     let Recorded { seq, at, event } = recorded;
-    let (cluster_id, data) = (machine.cluster_id(), data(machine, event));
+    let cluster_id = machine.cluster_id();
+    let data = data(machine, event);
     event::Event {
         seq: *seq,
         id: format!("{cluster_id}/{seq}"),
@@ -143,15 +145,17 @@ pub fn cloud_event(cluster_id: &str, event: &event::Event) -> Value {
     }
     // The numbers are those of OpenTelemetry.
     event["severitynumber"] = (9 + 4 * Severity::named(severity).map_or(0, |it| it as u8)).into();
-    (event["sequence"], event["severitytext"]) =
-        (format!("{seq:020}").into(), severity.as_str().into());
+    event["sequence"] = format!("{seq:020}").into();
+    event["severitytext"] = severity.as_str().into();
     event
 }
 
 /// A CloudEvent that says that the events up to its `sequence` are no longer kept.
 pub fn gap(page: &event::Events) -> Value {
-    let (cluster_id, lost) = (&page.cluster_id, page.first_kept.saturating_sub(1));
-    let (id, data) = (format!("{cluster_id}/gap-{lost}"), json!({ "first_kept": page.first_kept }));
+    let cluster_id = &page.cluster_id;
+    let lost = page.first_kept.saturating_sub(1);
+    let id = format!("{cluster_id}/gap-{lost}");
+    let data = json!({ "first_kept": page.first_kept });
     let time = rfc3339(page.events.first().map_or(0.0, |it| it.time));
     let mut event = envelope(cluster_id, &id, "gap", &time, data);
     event["sequence"] = format!("{lost:020}").into();
@@ -276,7 +280,8 @@ fn data(machine: &Machine, event: &Event) -> Value {
 }
 
 fn fell_back(machine: &Machine, id: WorkId, fallback: Fallback) -> Value {
-    let (task, id) = (task(machine, id), id.to_string());
+    let task = task(machine, id);
+    let id = id.to_string();
     let message = format!("{} {}", task.as_ref().unwrap_or(&id), super::data::fallback(fallback));
     json!({ "work_id": id, "task": task, "lost": fallback.lost, "checkpoint": fallback.to, "message": message })
 }

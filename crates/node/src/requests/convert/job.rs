@@ -166,7 +166,8 @@ mod tests {
         };
         let Reply::Claimed(items) = apply(&mut machine, Command::Claim(claim)) else { panic!() };
         let State::Claimed(lease) = &items[0].state else { panic!() };
-        let (work_id, token) = (items[0].id, lease.token);
+        let work_id = items[0].id;
+        let token = lease.token;
         apply(&mut machine, Command::Start { work_id, token });
         let node = Some("gpu-1".to_owned());
         assert_eq!(short(&machine), (JobStatus::Running, node));

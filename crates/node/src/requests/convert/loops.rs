@@ -127,10 +127,12 @@ pub fn status<'a>(
         .or_else(|| active.iter().find(stands).filter(|_| status.running == 0))
     {
         status.message = format!("{}; {}: {}", status.message, run.run_id, run.message);
-        (status.waits, status.pool) = (run.waits.clone(), run.pool.clone());
+        status.waits = run.waits.clone();
+        status.pool = run.pool.clone();
     }
     if let Some(trouble) = trouble {
-        (status.reason, status.message) = (Some(RunFailure::NeedsAttention), trouble);
+        status.reason = Some(RunFailure::NeedsAttention);
+        status.message = trouble;
     }
     Some(status)
 }
@@ -138,7 +140,9 @@ pub fn status<'a>(
 fn of_training(machine: &Machine, it: &Training, why: Option<&String>) -> RunStatus {
     let summary = training::summary(it);
     let champion = summary.champion.map(|model| format!("g{model}"));
-    let (settled, last, games) = (it.settled, it.spec.generations, summary.games);
+    let settled = it.settled;
+    let last = it.spec.generations;
+    let games = summary.games;
     let parts = [
         Some(format!(
             "{settled} of {last} generations, {games} games, champion {}",
@@ -175,7 +179,8 @@ fn of_training(machine: &Machine, it: &Training, why: Option<&String>) -> RunSta
 
 fn of_optimization(machine: &Machine, it: &Optimization) -> RunStatus {
     let summary = optimization::summary(it);
-    let (pairs, all) = (summary.pairs, summary.pairs_max);
+    let pairs = summary.pairs;
+    let all = summary.pairs_max;
     let verdict = summary.confirmation.map(|test| test.verdict);
     let values = it.spec.parameters.iter().zip(&it.search.values);
     RunStatus {

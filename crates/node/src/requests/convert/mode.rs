@@ -29,7 +29,8 @@ pub const fn protocol(protocol: Protocol) -> wire::Protocol {
 }
 
 pub fn modes(modes: Modes) -> wire::Modes {
-    let (membership, consensus) = (membership(modes.membership), consensus(modes.consensus));
+    let membership = membership(modes.membership);
+    let consensus = consensus(modes.consensus);
     wire::Modes { phase: modes.phase(), membership, consensus }
 }
 
@@ -57,7 +58,8 @@ pub(crate) fn learned(told: &wire::LoggedModes) -> Option<ModeState> {
         let membership = membership_of(&told.membership).ok()?;
         Some(Modes { membership, consensus: consensus_of(&told.consensus).ok()? })
     };
-    let (modes, previous) = (of(&told.modes)?, told.previous.as_ref().and_then(of));
+    let modes = of(&told.modes)?;
+    let previous = told.previous.as_ref().and_then(of);
     let wished = ModeWish::default();
     Some(ModeState {
         modes,

@@ -48,8 +48,8 @@ pub fn summary(optimization: &Optimization) -> wire::OptimizationSummary {
 
 /// The parameters with their values and slopes.
 pub fn parameters(optimization: &Optimization) -> Vec<wire::ParameterStatus> {
-    let (Optimization { spec, search, path, .. }, slopes) =
-        (optimization, optimization.slopes().unwrap_or_default());
+    let Optimization { spec, search, path, .. } = optimization;
+    let slopes = optimization.slopes().unwrap_or_default();
     let all = spec.parameters.iter().zip(&search.values).enumerate();
     let statuses = all.map(|(at, (parameter, value))| {
         let points = path.iter().filter_map(|(generation, values)| {

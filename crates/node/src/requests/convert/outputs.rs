@@ -24,7 +24,8 @@ pub fn page(machine: &Machine, id: &RunId, bounds: PageBounds) -> Option<OutputP
 pub fn failed_page(machine: &Machine, id: &RunId, bounds: PageBounds) -> Option<OutputPage> {
     let _known = machine.outputs(id)?;
     let all = machine.provenance(id).into_iter().flat_map(|it| &it.failed_outputs);
-    let (mut rest, mut outputs) = ((0..).zip(all).skip(bounds.from as usize), Vec::new());
+    let mut rest = (0..).zip(all).skip(bounds.from as usize);
+    let mut outputs = Vec::new();
     for (_, (path, files)) in rest.by_ref().take(bounds.tasks) {
         let beside = if files.matching.is_some() { ".named" } else { "" };
         for (blob, suffix) in [(files.matching, ""), (files.named, beside)] {
@@ -38,7 +39,8 @@ pub fn failed_page(machine: &Machine, id: &RunId, bounds: PageBounds) -> Option<
 fn of_job(machine: &Machine, id: &RunId, bounds: PageBounds) -> Option<OutputPage> {
     let page = machine.tasks(id, bounds, |state| state == TaskState::Done)?;
     let spec = &machine.run(id)?.spec;
-    let (words, mut outputs) = (spec.data_words().unwrap_or_default(), Vec::new());
+    let words = spec.data_words().unwrap_or_default();
+    let mut outputs = Vec::new();
     let has_patterns = !spec.program().workspace.output.is_empty();
     // A named output must not collide with a matching file.
     let separator = if has_patterns { '.' } else { '/' };

@@ -157,7 +157,8 @@ pub(super) fn warnings(machine: &Machine, id: &RunId) -> Vec<String> {
         all.extend(
             gaps.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()),
         );
-        let (unmatched, failed) = (record.unmatched, record.failed_outputs.len());
+        let unmatched = record.unmatched;
+        let failed = record.failed_outputs.len();
         all.extend((unmatched > 0).then(|| format!("no file matched the output patterns in {unmatched} of its tasks; their logs list the files")));
         all.extend((failed > 0).then(|| format!("{failed} of its tasks left files when they failed: `ringrift outputs {id} DIR --failed`")));
     }
@@ -181,8 +182,10 @@ fn pairs(
 }
 
 fn commit_difference([(one, here), (other, there)]: [&NodeGroup; 2]) -> Option<String> {
-    let (here, there) = (here.first()?, there.first()?);
-    let (a, b) = (&one.git.as_ref()?.commit, &other.git.as_ref()?.commit);
+    let here = here.first()?;
+    let there = there.first()?;
+    let a = &one.git.as_ref()?.commit;
+    let b = &other.git.as_ref()?.commit;
     (a != b).then(|| {
         format!("{}: {a:.12} on {here}, {b:.12} on {there}", subject("commit", here == there))
     })
@@ -192,7 +195,8 @@ fn package_difference(
     machine: &Machine,
     [(one, here), (other, there)]: [&NodeGroup; 2],
 ) -> Option<String> {
-    let (here, there) = (here.first()?, there.first()?);
+    let here = here.first()?;
+    let there = there.first()?;
     let first = machine.environment(one).filter(|_| one.environment != other.environment)?;
     let (name, versions) = first.first_difference(machine.environment(other)?)?;
     let [a, b] = versions.map(|it| it.map_or("absent", String::as_str));

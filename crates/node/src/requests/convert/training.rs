@@ -45,7 +45,8 @@ pub fn change(
         }
         TrainingAction::Replay { generation } => return Ok(TrainingChange::Replay { generation }),
         TrainingAction::Drop { model } if training.candidate() == Some(model) => {
-            let (version, step) = (training.version, TrainingStep::Skip);
+            let version = training.version;
+            let step = TrainingStep::Skip;
             return Ok(TrainingChange::Step { version, generation: model, step });
         }
         TrainingAction::Drop { model } => {
@@ -286,7 +287,8 @@ pub(super) fn of_news(training: &RunId, generation: u32, news: &TrainingNews) ->
             json!({ "against": against, "pentanomial": pairs })
         }
     };
-    (data["training_id"], data["generation"]) = (training.as_str().into(), generation.into());
+    data["training_id"] = training.as_str().into();
+    data["generation"] = generation.into();
     data
 }
 

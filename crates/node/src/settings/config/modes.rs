@@ -16,10 +16,12 @@ const BULLY_TIME_MIN: Duration = Duration::from_secs(1);
 const TIME_MAX: Duration = Duration::from_secs(86_400);
 
 pub(super) fn settings(args: &Args) -> Result<ModeSettings, ConfigError> {
-    let (given, usual) = (&args.consensus, BullyTimes::default());
+    let given = &args.consensus;
+    let usual = BullyTimes::default();
     let time = |flag, given: Option<Duration>, least: Duration, usual| match given {
         Some(time) if !(least..=TIME_MAX).contains(&time) => {
-            let (least, most) = (least.as_secs(), TIME_MAX.as_secs());
+            let least = least.as_secs();
+            let most = TIME_MAX.as_secs();
             Err(setting(flag, format!("is {}, and must be {least} to {most}", time.as_secs_f64())))
         }
         Some(_) | None => Ok(given.unwrap_or(usual)),

@@ -59,6 +59,7 @@ pub(super) fn settings(args: &Args) -> Result<StoreSettings, ConfigError> {
             "it names the backup to restore",
         ));
     }
-    let (backups_kept, restores) = (given.backups_kept.get().into(), given.restore && founds);
+    let backups_kept = given.backups_kept.get().into();
+    let restores = given.restore && founds;
     Ok(StoreSettings { bucket, is_disabled, backup_period, backups_kept, restores, backup })
 }

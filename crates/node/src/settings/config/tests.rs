@@ -45,7 +45,8 @@ fn what_the_node_has_is_measured_unless_given() {
     assert_eq!(given(""), Given::default());
     assert_eq!(given("--cpus auto --memory-mib auto --gpus auto"), Given::default());
     let until = Some(Moment(1_798_135_200_000));
-    let (cpu_milli, memory_mib) = (Some(3_500), Some(2_048));
+    let cpu_milli = Some(3_500);
+    let memory_mib = Some(2_048);
     let all = Given { cpu_milli, memory_mib, gpu_devices: Some(2), until };
     let flags = "--cpus 3.5 --memory-mib 2048 --gpus 2 --until 2026-12-24T18:00:00Z";
     assert_eq!(given(flags), all);

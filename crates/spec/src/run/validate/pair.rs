@@ -98,7 +98,8 @@ pub fn contestant(path: &str, one: &Contestant, reply_timeout: Span, plies_max: 
             format!("must be below the reply timeout of {reply_timeout}, but is {time}")
         }),
         Limit::Clock { .. } => {
-            let (longest, most) = (limit.thinking_time(plies_max), limits::CLOCK_TIME_MAX);
+            let longest = limit.thinking_time(plies_max);
+            let most = limits::CLOCK_TIME_MAX;
             refuse_if(longest > most, &field, || {
                 format!(
                     "lets a player think for {longest} in {plies_max} plies, but the most is {most}"

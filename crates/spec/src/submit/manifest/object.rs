@@ -64,7 +64,8 @@ fn as_in_pods(mut spec: TrainingSpec) -> TrainingSpec {
     spec.priority = spec.gate.is_none().then_some(priority);
     if let Some(program) = &mut spec.initial.program {
         // It has one task.
-        (program.resources, program.parallelism) = (spec.play.resources, None);
+        program.resources = spec.play.resources;
+        program.parallelism = None;
     }
     if let Some(gate) = &mut spec.gate {
         gate.resources = spec.play.resources;

@@ -122,7 +122,8 @@ pub(super) fn in_resource(kind: &str, path: &str) -> String {
     let moved = if kind == "Job" { MOVED_IN_JOB } else { MOVED_IN_OTHERS };
     let outer = moved.iter().filter_map(|(from, to)| Some((*from, *to, below(path, from)?)));
     let (from, to, rest) = outer.max_by_key(|(from, _, _)| from.len()).unwrap_or(("", "", path));
-    let (mut spelled, mut parent) = (to.to_owned(), last(from));
+    let mut spelled = to.to_owned();
+    let mut parent = last(from);
     let mut is_users = false;
     for (at, part) in rest.split('.').enumerate() {
         let (name, index) = part.split_at(part.find('[').unwrap_or(part.len()));

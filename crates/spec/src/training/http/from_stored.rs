@@ -49,7 +49,8 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         on_divergence,
         candidate,
     } = *spec;
-    let (shared, priority) = (&play.task, play.priority);
+    let shared = &play.task;
+    let priority = play.priority;
     let Workspace { cwd, upload, setup, output } = shared.workspace.clone();
     let (order, lag, when) = schedule(order);
     let baselines = test.iter().flat_map(|gate| baselines.iter().map(move |it| baseline(it, gate)));
@@ -159,12 +160,14 @@ fn baseline(baseline: &Baseline, gate: &GateSpec) -> http::RatingBaseline {
 
 fn gate(GateSpec { contestant, mut play, stop, mode }: GateSpec, players: &JobSpec) -> http::Gate {
     let play::http::Contestant { name: _, argv, options, limit } = contestant.into();
-    let (own, shared) = (&mut play.workspace, &players.task.workspace);
+    let own = &mut play.workspace;
+    let shared = &players.task.workspace;
     if own.cwd == shared.cwd
         && own.upload == shared.upload
         && (own.setup.is_some() || shared.setup.is_none())
     {
-        (own.cwd, own.upload) = (None, None);
+        own.cwd = None;
+        own.upload = None;
         own.setup.take_if(|setup| Some(&*setup) == shared.setup.as_ref());
     }
     let reserved = std::mem::take(&mut play.demand.cpu_milli);

@@ -198,13 +198,15 @@ fn gate_of(
         ));
     }
     if play.cwd.is_none() && play.upload.is_none() {
-        (play.cwd, play.upload) = (training.cwd.clone(), training.upload.clone());
+        play.cwd = training.cwd.clone();
+        play.upload = training.upload.clone();
         play.setup = play.setup.or_else(|| training.setup.clone());
     }
     let stop = stop_of(stop, &play);
     let mut play = play_of(parsers, play::http::Play { priority, ..play }, id, demand(resources)?)?;
     play.reserve_threads(options.threads());
-    (play.batch, play.timeout) = (batch_pairs, timeout_seconds.map(Span::seconds));
+    play.batch = batch_pairs;
+    play.timeout = timeout_seconds.map(Span::seconds);
     Ok(GateSpec {
         contestant: play::http::Contestant { name: "model".to_owned(), argv, options, limit }
             .into(),
@@ -239,8 +241,8 @@ fn order_of(
 pub fn trigger(
     http::When { games_min, hours_min, hours_max }: http::When,
 ) -> Result<Trigger, SpecError> {
-    let (time_min, time_max) =
-        (span("hours_min", hours_min * 3_600.0)?, span("hours_max", hours_max * 3_600.0)?);
+    let time_min = span("hours_min", hours_min * 3_600.0)?;
+    let time_max = span("hours_max", hours_max * 3_600.0)?;
     Ok(Trigger { games_min, time_min, time_max })
 }
 

@@ -155,7 +155,9 @@ impl From<http::Learning> for Learning {
 impl From<http::League> for League {
     fn from(league: http::League) -> Self {
         let http::League { champion, earlier, baselines, size, prioritized } = league;
-        let [champion, earlier, size] = [champion, earlier, size].map(Some);
+        let champion = Some(champion);
+        let earlier = Some(earlier);
+        let size = Some(size);
         Self { champion, earlier, baselines, size, prioritized: Some(prioritized) }
     }
 }

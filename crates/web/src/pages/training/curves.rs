@@ -25,7 +25,8 @@ pub(super) fn scores(status: &TrainingStatus) -> Vec<Chart> {
     }
     let one = |(name, points): (&str, Vec<[f64; 2]>)| {
         let [generation, score] = *points.last()?;
-        let (words, across) = (format!("g{generation}, {score:.0} %"), across(status));
+        let words = format!("g{generation}, {score:.0} %");
+        let across = across(status);
         let mut chart = Chart::of_fractions(
             [&format!("score/{name}"), &format!("Champions against {name}"), "generation"],
             "percent of the points; 50 is equal strength".to_owned(),
@@ -88,8 +89,8 @@ fn line_chart(
     let (finite, faults): (Vec<[f64; 2]>, Vec<[f64; 2]>) =
         points.iter().partition(|[_, value]| value.is_finite());
     let values = || finite.iter().map(|[_, value]| value.clamp(-VALUE_MAX, VALUE_MAX));
-    let [low, high] =
-        [values().reduce(f64::min), values().reduce(f64::max)].map(Option::unwrap_or_default);
+    let low = Option::unwrap_or_default(values().reduce(f64::min));
+    let high = Option::unwrap_or_default(values().reduce(f64::max));
     // The labels of a nearly constant curve would need too many digits.
     let room = (0.1 * (high - low)).max(0.01 * high.abs());
     let room = if room > 1.0 / VALUE_MAX { room } else { 1.0 };

@@ -64,7 +64,9 @@ impl CheckpointDir {
         let uploads =
             link.uploads.as_ref().ok_or_else(|| io::Error::other("only tasks have checkpoints"))?;
         keep_waiting(caller).await?;
-        let (source, selection, files) = (self.path.clone(), self.selection(), self.root.stage());
+        let source = self.path.clone();
+        let selection = self.selection();
+        let files = self.root.stage();
         let owner = self.root.owner.map(|(uid, _gid)| uid);
         let copy = move || {
             ringrift_snapshot::copy(&source, &selection, &files.path, owner)

@@ -84,12 +84,15 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
     }
 
     fn reply(&mut self) -> Copied {
-        let (mut error, mut retry, mut has_result) = (None, true, false);
+        let mut error = None;
+        let mut retry = true;
+        let mut has_result = false;
         self.is_muted = true;
         self.sequence(*b"{}", |this| {
             match (this.name()?.as_str(), this.peek()?) {
                 ("result", _) if !has_result => {
-                    (this.is_muted, has_result) = (false, true);
+                    this.is_muted = false;
+                    has_result = true;
                     this.value(0)?;
                     this.is_muted = true;
                 }
@@ -161,7 +164,9 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
     /// Returns the beginning of the text.
     fn string(&mut self, hides: bool) -> Copied<String> {
         self.punctuation(b'"')?;
-        let (mut raw, mut text, mut beginning) = (Vec::new(), String::new(), String::new());
+        let mut raw = Vec::new();
+        let mut text = String::new();
+        let mut beginning = String::new();
         loop {
             let is_last = self.read_piece(&mut raw)?;
             // A piece may end inside a character, whose bytes then wait for the next one.

@@ -35,7 +35,8 @@ impl ByteReply {
         let (is_reply, length) = if let Some(line) = line {
             (bytes::is_reply(line), line.len() as u64)
         } else {
-            let (file, mut header) = (File::open(path).ok()?, Vec::new());
+            let file = File::open(path).ok()?;
+            let mut header = Vec::new();
             (&file).take(bytes::HEADER_BYTES_MAX).read_to_end(&mut header).ok()?;
             (bytes::is_reply(&header), file.metadata().ok()?.len())
         };
@@ -85,7 +86,8 @@ impl ResultPacks {
         reply: ByteReply,
         context: TaskContext<'_>,
     ) -> io::Result<StoredResult> {
-        let ((address, mut stored), path) = (oneshot::channel(), reply.path.clone());
+        let (address, mut stored) = oneshot::channel();
+        let path = reply.path.clone();
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner).push(Unpacked {
             run: run.to_owned(),
             reply,
@@ -117,7 +119,8 @@ impl ResultPacks {
         let Some(own) = waiting.extract_if(.., |it| it.reply.path == path).next() else {
             return Vec::new();
         };
-        let (run, mut length) = (own.run.clone(), own.reply.length);
+        let run = own.run.clone();
+        let mut length = own.reply.length;
         let fits = |it: &mut Unpacked| {
             it.run == run && {
                 length += it.reply.length;

@@ -23,7 +23,8 @@ impl Dice<'_> {
             membership: self.maybe(self.of(&[MembershipMode::Http, MembershipMode::Swim])),
             consensus: self.maybe(self.of(&[ConsensusMode::Hybrid, ConsensusMode::Raft])),
         };
-        let (node, yes) = (self.node(), self.one_in(2));
+        let node = self.node();
+        let yes = self.one_in(2);
         let incidents =
             [Incident::GpuIdle { gpu: "0".into() }, Incident::SyncCompleted { blobs: 1 }];
         match self.below(10) {
@@ -40,7 +41,8 @@ impl Dice<'_> {
 
     pub(super) fn access(&self) -> AccessChange {
         let name = self.name(&["anna", "anna", "anna", "bob", "node-0", "secret"]);
-        let (node, key) = (self.node(), [self.below(3); 32]);
+        let node = self.node();
+        let key = [self.below(3); 32];
         match self.below(12) {
             0..3 => {
                 let role = self.of(&[Role::Read, Role::Join, Role::JoinMany]);
@@ -58,13 +60,17 @@ impl Dice<'_> {
     }
 
     pub(super) fn notify(&self) -> NotifyChange {
-        let (receiver, model) = (self.name(&["chat", "chat", "mail"]), &self.state.model);
+        let receiver = self.name(&["chat", "chat", "mail"]);
+        let model = &self.state.model;
         let known = model.deliveries.receivers.get(&receiver).map(|it| (it.done, it.tries()));
-        let (to, is_refused) = (self.below(model.events.len() + 4), self.one_in(2));
+        let to = self.below(model.events.len() + 4);
+        let is_refused = self.one_in(2);
         let step = match self.below(11) {
             0 => {
-                let (event_type, title) = ("test".into(), self.name(&[" ", "title"]));
-                let ((message, details), severity) = (Default::default(), Severity::Error);
+                let event_type = "test".into();
+                let title = self.name(&[" ", "title"]);
+                let (message, details) = Default::default();
+                let severity = Severity::Error;
                 return NotifyChange::Send(Note { event_type, title, message, severity, details });
             }
             1 => return NotifyChange::Quiet(Span::seconds(self.of(&[0, 604_800, 604_801]))),
@@ -80,7 +86,8 @@ impl Dice<'_> {
 
     pub(super) fn ratings(&self) -> Command {
         let row = |_| {
-            let (won, lost) = (self.below(3), self.below(2));
+            let won = self.below(3);
+            let lost = self.below(2);
             let counted =
                 self.of(&[Counted::Games([lost, 0, won]), Counted::Pairs([0, lost, 0, 0, won])]);
             ([(); 2].map(|()| self.name(&["a", "b", "c", "d"])), counted)

@@ -63,8 +63,8 @@ async fn a_fallback_is_shown_everywhere_and_a_retry_can_choose() {
     );
     let first = node.checkpoints().await;
     node.lose(&first[0]).await;
-    let (log, said) =
-        (node.log_after("retry train --wait").await, format!("fell back to {}", first[1]));
+    let log = node.log_after("retry train --wait").await;
+    let said = format!("fell back to {}", first[1]);
     assert!(log.contains(&format!("{said}\nfrom 2\n")), "{log}");
     node.shows("get train/0", &said).await;
     node.shows("events", &said).await;

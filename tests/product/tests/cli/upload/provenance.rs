@@ -45,7 +45,8 @@ impl Desk {
             .map_err(|_late| script)
             .unwrap()
             .unwrap();
-        let (said, code) = (text(&output), output.status.code());
+        let said = text(&output);
+        let code = output.status.code();
         assert!(
             code == Some(status) && parts.iter().all(|it| said.contains(it)),
             "{script}: {code:?}, not {status} with {parts:?}\n{said}"
@@ -163,7 +164,8 @@ async fn a_failed_probe_neither_shows_nor_hides_a_change() {
 
 #[tokio::test]
 async fn nodes_that_differ_in_their_packages_are_named() {
-    let (state, project) = (tempfile::tempdir().unwrap(), project(&[]));
+    let state = tempfile::tempdir().unwrap();
+    let project = project(&[]);
     let (_cluster, agent) = agents(state.path(), 2, 1, &[]).await;
     let at = state.path().display();
     let meet =

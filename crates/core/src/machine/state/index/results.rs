@@ -73,7 +73,8 @@ impl KeptResults {
     /// Finds room for `more` bytes of a run. A namespace may fill three quarters of `limit`; runs without a pool may fill all
     /// of it. When all is full, the namespace that keeps most gives room.
     pub(in crate::machine) fn room(&self, pool: Option<&str>, more: u64, limit: u64) -> ResultRoom {
-        let (namespace, own) = (namespace_of(pool), self.held(namespace_of(pool)));
+        let namespace = namespace_of(pool);
+        let own = self.held(namespace_of(pool));
         let giver = if !namespace.is_empty() && own.saturating_add(more) > limit / 4 * 3 {
             self.ended.get(namespace)
         } else if self.total.saturating_add(more) > limit {

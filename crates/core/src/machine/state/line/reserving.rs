@@ -163,7 +163,8 @@ impl<'a> Merge<'a> {
         searched: u64,
         next: &Contender<'_>,
     ) -> Option<LineSearch> {
-        let ((machine, node), now) = (self.reserving.node?, self.facts.now);
+        let (machine, node) = self.reserving.node?;
+        let now = self.facts.now;
         let next_turn = (self.lanes[next.lane].level(now, 0), next.lane);
         let mut head = passed.head;
         for ahead in searched..limits::RESERVATION_DEPTH as u64 {

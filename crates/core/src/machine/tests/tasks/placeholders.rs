@@ -10,7 +10,8 @@ fn a_stored_job_keeps_its_placeholder_rule_when_it_is_submitted_again() {
     let RunSpec::Job(mut stored) = job() else { panic!("a Job") };
     stored.task.argv.push("{lr} ${lr}".into());
     stored.task.each.names = vec!["lr".into()];
-    (stored.completions, stored.task.each.rows) = (1, [vec!["25".to_owned()]].into());
+    stored.completions = 1;
+    stored.task.each.rows = [vec!["25".to_owned()]].into();
     let mut again = stored.clone();
     again.task.each.bind(false, again.task.argv.iter()).expect("bound");
     let [stored, again] = [stored, again].map(|spec| Command::SubmitRun {

@@ -32,7 +32,8 @@ fn a_job_retains_its_rows_their_references_and_its_results() {
     let work_id = bench.machine.task(&id(), 0).unwrap().work_id.unwrap();
     let tasks = vec![PackedTask { index: 0, work_id, bytes: 10 }];
     bench.apply(Command::PackResults { run: id(), blob: results, tasks }).unwrap();
-    let (facts, unused_since) = (bench.machine.freeze(), Moment(bench.now + 1));
+    let facts = bench.machine.freeze();
+    let unused_since = Moment(bench.now + 1);
     assert_eq!(
         facts.clean_up(unused_since.after(BLOB_GRACE)),
         [DataChange::Forget { blobs: vec![spare], unused_since }]

@@ -11,8 +11,10 @@ use crate::training::{GateResult, Stage};
 fn verdict(batch: Option<u32>, seed: u64) -> GateResult {
     let mut spec = spec(Order::Lockstep(0), 1);
     let gate = spec.gate.as_mut().unwrap();
-    (gate.play.batch, gate.stop.pairs_max) = (batch, 38);
-    let (mut world, id) = (Loop::new(spec, seed), Stage::Gate.run(&id(), 1).unwrap());
+    gate.play.batch = batch;
+    gate.stop.pairs_max = 38;
+    let mut world = Loop::new(spec, seed);
+    let id = Stage::Gate.run(&id(), 1).unwrap();
     world.until(|it| it.has_run(Stage::Gate, 1));
     let scores = |index: u32| {
         let mut chance = Chance::of_part(seed, index.into());

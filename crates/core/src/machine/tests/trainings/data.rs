@@ -43,7 +43,8 @@ fn runs_and_blobs_do_not_grow_with_the_generations_but_for_champions_and_manifes
         assert_eq!((world.bench.machine.runs().count(), blobs.len()), (0, counts.1));
         counts
     };
-    let [(runs, blobs), later] = [18, 22].map(kept);
+    let (runs, blobs) = kept(18);
+    let later = kept(22);
     assert_eq!(later, (runs, blobs + 2 * 4));
 }
 

@@ -9,7 +9,8 @@ fn only_the_champion_stays_unless_it_is_deleted_too() {
         let mut world = Loop::new(spec.clone(), 1);
         world.bench = Bench::default();
         world.bench.apply(Command::RaiseFormat { format }).unwrap();
-        let (queue, owner) = (QueueName::default(), "controller".parse().ok());
+        let queue = QueueName::default();
+        let owner = "controller".parse().ok();
         world.change(TrainingChange::Start { queue, spec: Box::new(spec), owner }).unwrap();
         world.rest();
         let champion = world.training().digest(world.training().champion().unwrap()).unwrap();

@@ -8,7 +8,8 @@ use crate::training::{Baseline, Generation, Reign};
 fn gated(mode: GateMode, pairs_max: u32, generations: u32) -> TrainingSpec {
     let mut spec = spec(Order::Lockstep(0), generations);
     let gate = spec.gate.as_mut().unwrap();
-    (gate.mode, gate.stop.pairs_max) = (mode, pairs_max);
+    gate.mode = mode;
+    gate.stop.pairs_max = pairs_max;
     gate.stop.sprt = Sprt {
         model: SprtModel::Normalized,
         elo0_milli: 0,
@@ -103,7 +104,8 @@ fn ratings_that_fall_behind_leave_champions_out_and_stay_linked() {
 fn thousands_of_champions_are_all_rated_and_few_are_kept() {
     let mut world = Loop::new(TrainingSpec { gate: None, ..spec(Order::Lockstep(0), 1) }, 5);
     let mut training = world.rest().clone();
-    let (first, reign) = (training.generations.pop().unwrap(), training.reigns.pop().unwrap());
+    let first = training.generations.pop().unwrap();
+    let reign = training.reigns.pop().unwrap();
     for number in 1..=2_100_u32 {
         let mut model = first.model.unwrap();
         model.digest = hash(&number.to_string());

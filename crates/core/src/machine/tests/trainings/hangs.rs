@@ -6,7 +6,8 @@ use crate::training::Stage;
 /// The first shard of g1 runs, and all other work is done.
 fn with_running_shard() -> (Loop, (WorkId, Token)) {
     let mut spec = spec(Order::Lockstep(0), 2);
-    (spec.play.attempt_timeout, spec.play.attempts_max) = (DAY, 3);
+    spec.play.attempt_timeout = DAY;
+    spec.play.attempts_max = 3;
     let mut world = Loop::new(spec, 1);
     world.until(|it| it.has_run(Stage::Play, 1));
     while world.feed() {}

@@ -7,7 +7,8 @@ fn a_paused_training_begins_nothing() {
     let mut world = Loop::new(spec(Order::Lockstep(1), 3), 4);
     world.until(|it| it.settled == 1);
     world.change(TrainingChange::Pause).unwrap();
-    let (held, done) = (world.held.len(), world.done.len());
+    let held = world.held.len();
+    let done = world.done.len();
     assert_eq!(world.rest().state, TrainingState::Paused);
     assert!(world.done.len() <= done + held);
     world.change(TrainingChange::Resume { generations: Some(4) }).unwrap();
@@ -41,7 +42,8 @@ fn a_replay_that_a_pause_has_suspended_goes_on_when_a_person_asks_again() {
 fn after_a_dropped_candidate_the_trainer_goes_on_from_the_champion_with_all_games() {
     let mut world = Loop::new(spec(Order::Lockstep(0), 2), 4);
     let training = world.until(|it| it.children.contains_key(&"t.g1.gate".parse().unwrap()));
-    let (version, generation) = (training.version, training.candidate().unwrap());
+    let version = training.version;
+    let generation = training.candidate().unwrap();
     world.change(TrainingChange::Step { version, generation, step: TrainingStep::Skip }).unwrap();
     let training = world.rest();
     assert_eq!((training.champion(), training.candidate()), (Some(2), None));

@@ -121,7 +121,8 @@ fn in_lockstep_the_order_of_tasks_changes_no_reaction() {
         Reactions { pace: PACE, plateau: PLATEAU, quality: true, rollback: ROLLBACK, audit_ppm: 0 };
     let end = |seed| {
         let mut world = Loop::new(reacting(react, 1, 12), seed);
-        (world.weak, world.bad) = ((7..=11).collect(), &["t.g2.rate.g1", "t.g3.redo.g1"]);
+        world.weak = (7..=11).collect();
+        world.bad = &["t.g2.rate.g1", "t.g3.redo.g1"];
         assert_eq!(world.rest().state, TrainingState::Complete, "seed {seed}");
         assert_eq!(world.events(EventKind::ModelRolledBack), 1, "seed {seed}");
         (world.champion_digest(), world.findings())
@@ -169,7 +170,8 @@ fn checked(react: Reactions, wrong: Option<(&'static str, u32)>) -> Loop {
     let mut spec = TrainingSpec { games: 240, ..reacting(react, 0, 1) };
     spec.play.parallelism = 24;
     let mut world = Loop::new(spec, 5);
-    (world.nodes, world.wrong) = (&["a", "b", "c"], wrong);
+    world.nodes = &["a", "b", "c"];
+    world.wrong = wrong;
     world.rest();
     world
 }
@@ -177,7 +179,8 @@ fn checked(react: Reactions, wrong: Option<(&'static str, u32)>) -> Loop {
 #[test]
 fn the_shards_of_a_node_that_stands_out_are_replaced() {
     let react = Reactions { quality: true, ..Reactions::default() };
-    let (sound, mut world) = (checked(react, None), checked(react, Some(("b", 40))));
+    let sound = checked(react, None);
+    let mut world = checked(react, Some(("b", 40)));
     assert_eq!((sound.findings(), sound.count("t.g1.check1")), (vec![], 0));
     let [(1, Finding::WrongNode { node, signal: Some(Signal::Length), replaced })] =
         &world.findings()[..]
@@ -242,7 +245,8 @@ fn a_doubted_node_is_no_witness_for_itself() {
     };
     spec.play.parallelism = 24;
     let mut world = Loop::new(spec, 5);
-    (world.nodes, world.wrong) = (&["a", "b", "c"], Some(("b", 40)));
+    world.nodes = &["a", "b", "c"];
+    world.wrong = Some(("b", 40));
     world.until(|it| it.children.keys().any(|run| run.as_str() == "t.g1.check1"));
     world.nodes = &["b"];
     world.rest();
@@ -264,7 +268,8 @@ fn a_rollback_spares_a_champion_that_has_made_up_for_the_loss() {
 fn a_second_meeting_that_fails_does_not_stop_the_training() {
     let mut world =
         Loop::new(reacting(Reactions { rollback: ROLLBACK, ..Reactions::default() }, 0, 4), 3);
-    (world.bad, world.broken) = (&["t.g2.rate.g1"], "redo.g1");
+    world.bad = &["t.g2.rate.g1"];
+    world.broken = "redo.g1";
     let state = world.rest().state;
     assert_eq!(state, TrainingState::Complete, "{}", world.why());
 }
@@ -304,7 +309,8 @@ fn the_best_gpu_may_claim_a_training_first() {
 
 /// Reports an idle GPU, and returns whether that became an event.
 fn is_idle_told(world: &mut Loop) -> bool {
-    let (before, node) = (world.events(EventKind::GpuIdle), "a".parse().unwrap());
+    let before = world.events(EventKind::GpuIdle);
+    let node = "a".parse().unwrap();
     let incident = Incident::GpuIdle { gpu: "GPU-a".into() };
     world.bench.apply(Command::RecordIncident { node, incident }).unwrap();
     world.events(EventKind::GpuIdle) > before
@@ -345,8 +351,8 @@ fn in_format_8_a_trainer_that_waits_still_hides_an_idle_gpu() {
 
 #[test]
 fn only_its_owner_ends_a_training_that_has_one() {
-    let (mut world, owned): (_, RunId) =
-        (Loop::new(spec(Order::Lockstep(0), 1), 8), "owned".parse().unwrap());
+    let mut world = Loop::new(spec(Order::Lockstep(0), 1), 8);
+    let owned: RunId = "owned".parse().unwrap();
     let start = TrainingChange::Start {
         queue: QueueName::default(),
         spec: Box::new(spec(Order::Lockstep(0), 1)),

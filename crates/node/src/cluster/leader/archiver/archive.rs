@@ -58,7 +58,8 @@ impl Archive<'_> {
 
     /// Copies the blobs that only ancestors have, and corrects the catalog by a listing.
     pub(super) async fn reconcile(&self) -> Result<()> {
-        let (catalog, mut stored) = (self.catalog(), self.bucket.blobs(&self.cluster).await?);
+        let catalog = self.catalog();
+        let mut stored = self.bucket.blobs(&self.cluster).await?;
         for ancestor in self.ancestors() {
             let absent =
                 catalog.store().blobs.union(catalog.lost()).filter(|id| !stored.contains_key(id));
@@ -106,7 +107,8 @@ impl Archive<'_> {
         };
         let uploads =
             futures::stream::iter(round.uploads.clone()).map(one).buffer_unordered(UPLOADS_MAX);
-        let (mut batches, mut outcome) = (uploads.ready_chunks(UPLOADS_PER_ENTRY), Ok(()));
+        let mut batches = uploads.ready_chunks(UPLOADS_PER_ENTRY);
+        let mut outcome = Ok(());
         while let Some(results) = batches.next().await {
             let done = Vec::from_iter(results.iter().flatten().copied());
             self.record(done, true).await?;

@@ -8,7 +8,8 @@ use super::*;
 
 /// One event of each kind, and of each form of its data, as a snapshot has them.
 fn samples() -> Vec<Event> {
-    let (blob, modes) = (format!("blake3:{}", "0".repeat(64)), ModeState::default());
+    let blob = format!("blake3:{}", "0".repeat(64));
+    let modes = ModeState::default();
     let text = std::fs::read_to_string(concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/src/requests/convert/event/samples.jsonl"
@@ -25,10 +26,13 @@ fn samples() -> Vec<Event> {
 
 #[test]
 fn each_kind_has_an_event_with_the_fields_of_the_table() {
-    let (machine, schema) = (Machine::default(), schema());
-    let (mut kinds, mut originals) = (BTreeSet::new(), BTreeSet::new());
+    let machine = Machine::default();
+    let schema = schema();
+    let mut kinds = BTreeSet::new();
+    let mut originals = BTreeSet::new();
     for event in samples() {
-        let (kind, data) = (event.kind(), data(&machine, &event));
+        let kind = event.kind();
+        let data = data(&machine, &event);
         let fields = &schema["oneOf"][kind as usize]["properties"]["data"]["properties"];
         assert!(
             fields.as_object().unwrap().keys().collect::<BTreeSet<_>>()
@@ -79,9 +83,11 @@ fn the_page_of_events_has_the_table() {
         EventKind::ALL.map(row).concat()
     );
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/events.md");
-    let (page, [begin, end]) =
-        (std::fs::read_to_string(path).unwrap(), ["<!-- kinds:begin -->", "<!-- kinds:end -->"]);
-    let (before, after) = (page.split_once(begin).unwrap().0, page.split_once(end).unwrap().1);
+    let page = std::fs::read_to_string(path).unwrap();
+    let begin = "<!-- kinds:begin -->";
+    let end = "<!-- kinds:end -->";
+    let before = page.split_once(begin).unwrap().0;
+    let after = page.split_once(end).unwrap().1;
     let wanted = format!("{before}{begin}{table}{end}{after}");
     if std::env::var_os("RINGRIFT_RECORD").is_some() {
         return std::fs::write(path, wanted).unwrap();

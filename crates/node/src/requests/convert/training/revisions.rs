@@ -146,7 +146,8 @@ pub(super) fn history(training: &Training) -> Vec<wire::RevisionStatus> {
         [document["pool"], document["train_pool"]] = pools(spec).map(Value::from);
         document
     };
-    let (mut history, mut generation) = (Vec::new(), 0);
+    let mut history = Vec::new();
+    let mut generation = 0;
     for (revision, it) in (1..).zip(&training.revisions) {
         while training.generation(generation).is_some_and(|it| it.revisions.newest() < revision) {
             generation += 1;
