@@ -116,9 +116,12 @@ pub fn serve(
             }
         };
         let is_behind_nat = app.requests.gossip.profile().mode == Mode::BehindNat;
-        let relayed = relay::keep_streams(&app.requests, &app.port.peers, |stream| {
-            port.clone().serve_replica(stream, &places)
-        });
+        let relayed = relay::keep_streams(
+            &app.requests.node_id,
+            &app.requests.gossip,
+            &app.port.peers,
+            |stream| port.clone().serve_replica(stream, &places),
+        );
         tokio::select! {
             () = stop.cancelled() => {}
             () = accept => {}

@@ -3,5 +3,6 @@
 mod connect_timeout;
 pub mod gossip;
 pub mod incidents;
+pub mod limits;
 pub mod peers;
 pub mod reachability;

@@ -8,11 +8,11 @@ use axum::extract::{Path, State};
 use ringrift_core::command::{Command, Reply};
 use ringrift_core::id::{NodeId, Token, WorkId};
 use ringrift_core::limits;
+use ringrift_node::net::limits::WAITS_MAX;
 use ringrift_node::requests::Requests;
 use ringrift_node::requests::convert::{self, Wanted};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::session::SessionSlot;
-use ringrift_node::settings::config::WAITS_MAX;
 use ringrift_wire::problem::Problem;
 use ringrift_wire::warm::{ProgramsNeeded, ProgramsQuery};
 use ringrift_wire::work::{

@@ -20,7 +20,7 @@ use hyper::upgrade::OnUpgrade;
 use ringrift_core::id::NodeId;
 use tokio::sync::Semaphore;
 
-use super::Requests;
+use crate::net::gossip::{Gossip, State};
 use crate::net::peers::{CALL_TIMEOUT, Lost, Peers, REPLY_BYTES_MAX};
 
 /// The value of the header `Upgrade` that opens a stream.
@@ -156,7 +156,8 @@ async fn exchange(
 
 /// Keeps a stream open to each living replica, for ever. `serve` serves HTTP on one until it breaks.
 pub async fn keep_streams<F>(
-    requests: &Requests,
+    node_id: &NodeId,
+    gossip: &Gossip,
     peers: &Peers,
     serve: impl Fn(reqwest::Upgraded) -> F,
 ) where
@@ -164,9 +165,8 @@ pub async fn keep_streams<F>(
 {
     let serve = &serve;
     let stream_to = |address: String| async move {
-        let served = async {
-            serve(open(peers, &address, &requests.node_id).await.map_err(io::Error::other)?).await
-        };
+        let served =
+            async { serve(open(peers, &address, node_id).await.map_err(io::Error::other)?).await };
         if let Err(error) = served.await {
             tracing::debug!(address, %error, "a stream to a replica ended");
         }
@@ -175,9 +175,9 @@ pub async fn keep_streams<F>(
     };
     let mut streams = FuturesUnordered::new();
     let mut addresses = BTreeSet::new();
-    let mut changes = requests.gossip.changes();
+    let mut changes = gossip.changes();
     loop {
-        for replica in requests.replicas_alive() {
+        for replica in gossip.replicas(State::Alive) {
             if addresses.insert(replica.http_address.clone()) {
                 streams.push(stream_to(replica.http_address));
             }
