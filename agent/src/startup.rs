@@ -16,12 +16,12 @@ use ringrift_client::ClientError;
 use ringrift_consensus::{Consensus, ConsensusConfig, ConsensusError};
 use ringrift_core::command::FORMAT;
 use ringrift_core::id::NodeId;
+use ringrift_net::gossip::{Gossip, GossipConfig, GossipError, Mode};
+use ringrift_net::peers::Peers;
 use ringrift_node::cluster::clones::{self, ClonedDirectory};
 use ringrift_node::cluster::identity::{IdentityError, OwnIdentity};
 use ringrift_node::cluster::join::{JoinError, Joiner};
 use ringrift_node::cluster::restore;
-use ringrift_node::net::gossip::{Gossip, GossipConfig, GossipError, Mode};
-use ringrift_node::net::peers::Peers;
 use ringrift_node::requests::Requests;
 use ringrift_node::requests::admission::{
     NAMESPACE_BODIES_KIB_MAX, NAMESPACE_CONNECTIONS_MAX, Shares,

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 
 use ringrift_api::AppState;
+use ringrift_net::reachability;
 use ringrift_node::local::capacity::Offer;
-use ringrift_node::net::reachability;
 use ringrift_node::settings::config::{Advertised, Config};
 
 /// Says what the node offers and which commands to try, once it can reach the leader.

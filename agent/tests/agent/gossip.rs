@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use ringrift_auth::Authenticator;
-use ringrift_node::net::gossip::{Gossip, GossipConfig, GossipError, Profile, State};
-use ringrift_node::net::peers::Peers;
+use ringrift_net::gossip::{Gossip, GossipConfig, GossipError, Profile, State};
+use ringrift_net::peers::Peers;
 use ringrift_system::clock::Clock;
 use ringrift_trust::{Secrets, Trust};
 

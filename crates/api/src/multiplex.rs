@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hyper::server::conn::http2::Builder;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use ringrift_node::net::limits::REQUESTS_MAX;
+use ringrift_net::limits::REQUESTS_MAX;
 use ringrift_trust::tls::MULTIPLEX_PROTOCOL;
 use tokio::runtime::{self, Handle, Runtime};
 use tokio_rustls::rustls::ServerConfig;

@@ -5,6 +5,5 @@
 
 pub mod cluster;
 pub mod local;
-pub mod net;
 pub mod requests;
 pub mod settings;

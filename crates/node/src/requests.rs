@@ -12,7 +12,6 @@ pub mod failure;
 pub mod lock;
 pub mod metrics;
 pub mod over_http;
-pub mod relay;
 pub mod seen;
 pub mod session;
 
@@ -30,6 +29,8 @@ use ringrift_core::machine::{Claimer, Explainer, Machine};
 use ringrift_core::mode::{ModeState, ModeWish};
 use ringrift_core::queue::pool::Obstacle;
 use ringrift_core::ratings::PoolFit;
+use ringrift_net::gossip::Gossip;
+use ringrift_net::peers::Peers;
 use ringrift_system::clock::Clock;
 use ringrift_wire::problem::Code;
 use tokio::sync::{Semaphore, watch};
@@ -39,8 +40,6 @@ use self::claim::ClaimQueue;
 use self::failure::Failure;
 use self::lock::LockWaits;
 use self::session::SessionSlot;
-use crate::net::gossip::Gossip;
-use crate::net::peers::Peers;
 use crate::requests::metrics::Metrics;
 
 /// Carries requests out on this agent.

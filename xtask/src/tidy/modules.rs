@@ -14,7 +14,7 @@ type Arrows = BTreeMap<String, BTreeSet<String>>;
 /// Directories that only group modules. Those in one of them point one way too.
 const GROUPS: &[(&str, &[&str])] = &[
     ("crates/api", &["compat", "middleware", "v1"]),
-    ("crates/node", &["cluster", "local", "net", "requests", "settings"]),
+    ("crates/node", &["cluster", "local", "requests", "settings"]),
     ("cli", &["commands", "input", "output"]),
 ];
 

@@ -11,9 +11,9 @@ use ringrift_core::queue::resources::{Capacity, ReportedBy};
 use ringrift_core::queue::tenant::QueueSettings;
 use ringrift_core::run::{JobSpec, RunOutcome, RunSpec, Task};
 use ringrift_core::time::Span;
+use ringrift_net::gossip::{Gossip, GossipConfig, Profile, State as Presence};
+use ringrift_net::peers::Peers;
 use ringrift_node::cluster::leader;
-use ringrift_node::net::gossip::{Gossip, GossipConfig, Profile, State as Presence};
-use ringrift_node::net::peers::Peers;
 use ringrift_system::clock::Clock;
 use tokio_util::sync::CancellationToken;
 

@@ -23,7 +23,7 @@ use ringrift_auth::places::Place;
 use ringrift_core::access::{Digest, Principal, Role};
 use ringrift_core::id::QueueName;
 use ringrift_core::queue::pool;
-use ringrift_node::net::peers::REVOKED_FIELD;
+use ringrift_net::peers::REVOKED_FIELD;
 use ringrift_node::requests::admission::Share;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{caller, convert};

@@ -8,7 +8,7 @@ use axum::extract::{Path, State};
 use ringrift_core::command::{Command, Reply};
 use ringrift_core::id::{NodeId, Token, WorkId};
 use ringrift_core::limits;
-use ringrift_node::net::limits::WAITS_MAX;
+use ringrift_net::limits::WAITS_MAX;
 use ringrift_node::requests::Requests;
 use ringrift_node::requests::convert::{self, Wanted};
 use ringrift_node::requests::failure::Failure;

@@ -8,11 +8,10 @@ use std::time::Duration;
 use futures::future::{BoxFuture, join_all};
 use reqwest::Method;
 use ringrift_core::id::NodeId;
+use ringrift_net::peers::{Peers, collect_reply};
 use ringrift_system::data_dir::DataDir;
 use ringrift_wire::status::{RaftStatus, Status};
 use serde::de::DeserializeOwned;
-
-use crate::net::peers::{Peers, collect_reply};
 
 /// Earlier peers that are asked where the member is. Any living one knows.
 const PEERS_ASKED: usize = 8;

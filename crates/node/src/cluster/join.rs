@@ -15,6 +15,7 @@ use ringrift_auth::Authenticator;
 use ringrift_client::{Client, ClientError};
 use ringrift_consensus::{Consensus, MembershipError};
 use ringrift_core::machine::Machine;
+use ringrift_net::gossip::Gossip;
 use ringrift_system::backoff::Backoff;
 use ringrift_system::clock::Clock;
 use ringrift_wire::problem::Code;
@@ -23,7 +24,6 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 pub use super::join::rediscovery::Rediscovery;
-use crate::net::gossip::Gossip;
 use crate::settings::config::Entry;
 
 /// First pause between two rounds of asking, and the longest one.

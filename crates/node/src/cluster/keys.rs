@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use ringrift_consensus::Consensus;
+use ringrift_net::peers::{ASK_BACKOFF, ASK_TIMEOUT, Peers, Revoked};
 use ringrift_trust::pin::fixed_from_hex;
 use ringrift_trust::{Standing, Trust};
 use ringrift_wire::access::KeysInForce;
 
 use super::identity::{IdentityError, OwnIdentity};
-use crate::net::peers::{ASK_BACKOFF, ASK_TIMEOUT, Peers, Revoked};
 use crate::requests::Requests;
 
 /// Time between two questions of a client. A step of a rotation takes a minute, so two questions in a row may fail.

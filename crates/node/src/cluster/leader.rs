@@ -35,11 +35,11 @@ use ringrift_core::event::{Duty, Incident};
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
+use ringrift_net::gossip::Gossip;
+use ringrift_net::relay::Relay;
 use tokio_util::sync::CancellationToken;
 
 use crate::local::data::Data;
-use crate::net::gossip::Gossip;
-use crate::requests::relay::Relay;
 
 /// Does the leader's duties until `stop` is cancelled.
 pub fn run(

@@ -7,10 +7,10 @@ use futures::future::{BoxFuture, join_all};
 use ringrift_consensus::{Consensus, Member};
 use ringrift_core::command::Command;
 use ringrift_core::mode::{ModeChange, ModeState};
+use ringrift_net::gossip::State;
+use ringrift_net::peers::{ASK_BACKOFF, ASK_TIMEOUT, Peers};
 use ringrift_wire::mode::AgentModes;
 
-use crate::net::gossip::State;
-use crate::net::peers::{ASK_BACKOFF, ASK_TIMEOUT, Peers};
 use crate::requests::{Requests, convert};
 
 /// Time between two questions of a client to a replica. Agents of different modes work together meanwhile.

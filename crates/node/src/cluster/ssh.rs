@@ -21,6 +21,8 @@ use program::Programs;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use ringrift_auth::Authenticator;
+use ringrift_net::gossip::{Gossip, GossipConfig, Profile};
+use ringrift_net::peers::Peers;
 use ringrift_system::backoff::Backoff;
 use ringrift_wire::status::Join;
 use tokio::io::{
@@ -33,8 +35,6 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::join::Joiner;
-use crate::net::gossip::{Gossip, GossipConfig, Profile};
-use crate::net::peers::Peers;
 use crate::settings::config::{Entry, Ssh, SshHost, host_and_port, own_address};
 use crate::settings::tethered::{BEAT, COMMAND, LEFT, READY, Settings};
 

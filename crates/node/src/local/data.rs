@@ -34,6 +34,9 @@ use ringrift_cluster::safe_copies::SafeCopies;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
+use ringrift_net::gossip::State;
+use ringrift_net::peers::Peers;
+use ringrift_net::relay::Relay;
 use ringrift_store::Bucket;
 use ringrift_wire::data::{Compared, DataReport, OnDisk};
 use ringrift_wire::problem::{Code, Retry};
@@ -43,11 +46,8 @@ use tokio::sync::{OwnedMutexGuard, Semaphore, watch};
 use trees::Trees;
 use upload::StoreUploads;
 
-use crate::net::gossip::State;
-use crate::net::peers::Peers;
 use crate::requests::Requests;
 use crate::requests::failure::Failure;
-use crate::requests::relay::Relay;
 use crate::settings::config::Config;
 
 /// Blocks that are read at once, and as many that are fetched. A check takes 4 MiB of memory.

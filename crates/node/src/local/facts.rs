@@ -15,13 +15,13 @@ use std::time::Duration;
 
 use exchange::Exchange;
 use futures::future::BoxFuture;
+use ringrift_net::gossip::{Link, State};
+use ringrift_net::peers::Peers;
 use ringrift_system::disk;
 use ringrift_wire::status::{NodeFacts, Role};
 use tokio::sync::{OnceCell, watch};
 
 use super::gpus::{Cards, Found};
-use crate::net::gossip::{Link, State};
-use crate::net::peers::Peers;
 use crate::requests::{Requests, convert};
 use crate::settings::config::Config;
 

@@ -19,14 +19,13 @@ use ringrift_cluster::idle::IdleGpus;
 use ringrift_core::id::NodeId;
 pub use ringrift_core::queue::resources::Gpu;
 use ringrift_core::time::Span;
+use ringrift_net::incidents;
 use ringrift_system::clock::Clock;
 use ringrift_wire::admin::NodeIncident;
 use ringrift_wire::run::RunStatus;
 use ringrift_worker::gpus::{GpuAccess, GpuTask};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-
-use crate::net::incidents;
 
 /// Time between two looks. A device can fail, and a driver can be installed while the agent runs.
 const LOOK_INTERVAL: Duration = Duration::from_secs(600);

@@ -28,6 +28,7 @@ use ringrift_core::id::{NodeId, ZoneName};
 use ringrift_core::limits;
 use ringrift_core::queue::capability;
 use ringrift_core::time::Span;
+use ringrift_net::limits::WAITS_MAX;
 use ringrift_trust::pin::Pin;
 use ringrift_trust::{Secrets, secret};
 use ringrift_worker::OtherUser;
@@ -35,7 +36,6 @@ pub use ssh::{Ssh, SshHost};
 pub use store::StoreSettings;
 
 use super::args::Args;
-use crate::net::limits::WAITS_MAX;
 
 /// Addresses to join: any one is enough, a few are for safety.
 const JOIN_ADDRESSES_MAX: usize = 64;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use reqwest::{Request, Response};
 use ringrift_client::Transport;
-use ringrift_node::net::peers::Peers;
+use ringrift_net::peers::Peers;
 use ringrift_wire::NODE_HEADER;
 use ringrift_wire::status::ClusterMembers;
 

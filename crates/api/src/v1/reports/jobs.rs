@@ -13,7 +13,7 @@ use ringrift_core::run::RunSpec;
 use ringrift_core::run::stored::StoredResult;
 use ringrift_core::run::tasks::{TaskEnd, Tasks};
 use ringrift_core::time::Moment;
-use ringrift_node::net::peers::REPLY_BYTES_MAX;
+use ringrift_net::peers::REPLY_BYTES_MAX;
 use ringrift_node::requests::Requests;
 use ringrift_node::requests::failure::Failure;
 use ringrift_web::survey::{EndedTasks, Sort, Survey};

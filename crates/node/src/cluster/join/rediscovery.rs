@@ -13,9 +13,8 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use ringrift_consensus::{Consensus, Member};
 use ringrift_core::id::NodeId;
+use ringrift_net::gossip::{self, Gossip, State};
 use tokio_util::sync::CancellationToken;
-
-use crate::net::gossip::{self, Gossip, State};
 
 /// How often the members are compared. Gossip itself finds those out of whom it knows anybody sooner.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);

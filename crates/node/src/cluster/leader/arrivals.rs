@@ -10,9 +10,9 @@ use ringrift_core::id::NodeId;
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::pool;
+use ringrift_net::gossip::{Gossip, State};
 
 use crate::cluster::leader::leads;
-use crate::net::gossip::{Gossip, State};
 
 /// Agents that start together share a log entry.
 const PAUSE_MIN: Duration = Duration::from_millis(100);

@@ -17,11 +17,11 @@ use ringrift_core::command::{Command, Reply};
 use ringrift_core::id::NodeId;
 use ringrift_core::limits::{EVICTION_GRACE, RESTARTS_WITHIN_MAX};
 use ringrift_core::queue::resources::Capacity;
+use ringrift_net::gossip::{Gossip, Link, Member, State};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::cluster::leader::leads;
-use crate::net::gossip::{Gossip, Link, Member, State};
 
 /// Nodes that are looked at at once. A rack that lost its power is dozens.
 const CHECKS_AT_ONCE_MAX: usize = 16;

@@ -9,10 +9,10 @@ use futures::future::{BoxFuture, join_all};
 use reqwest::Method;
 use ringrift_consensus::Consensus;
 use ringrift_core::id::NodeId;
+use ringrift_net::peers::{Peers, collect_reply};
 use ringrift_wire::problem::{Code, Problem};
 
 use super::leads;
-use crate::net::peers::{Peers, collect_reply};
 
 /// Time between two probes, and the timeout of one. A voter looks for its leader for two seconds.
 const PROBE_PERIOD: Duration = Duration::from_secs(5);

@@ -5,11 +5,11 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use futures::future::join_all;
 use reqwest::Method;
+use ringrift_net::peers::{Lost, Peers, collect_reply};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::status::RaftStatus;
 
 use crate::cluster::clones::TIMEOUT;
-use crate::net::peers::{Lost, Peers, collect_reply};
 use crate::settings::config::Config;
 
 /// A closed port counts only after this time, since its agent may be restarting.

@@ -11,6 +11,7 @@ use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
 use ringrift_core::time::Moment;
+use ringrift_net::peers::Peers;
 use ringrift_store::{Bucket, Chosen};
 use ringrift_system::data_dir::DataDir;
 use ringrift_wire::backup::{BackupError, Reader};
@@ -20,7 +21,6 @@ use super::{Begun, BlobCounts, Refused};
 use crate::cluster::join::drawn_cluster_id;
 use crate::cluster::origin;
 use crate::local::data::unpack_blobs;
-use crate::net::peers::Peers;
 use crate::settings::config::Config;
 
 /// Carries out `--restore`, unless this agent or one that it joins is part of a cluster.

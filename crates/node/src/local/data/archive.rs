@@ -10,6 +10,7 @@ use axum::http::Method;
 use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _};
 use ringrift_core::data::BlobId;
+use ringrift_net::gossip::Member;
 use ringrift_store::{Bucket, Content};
 use ringrift_wire::backup::{BackupError, Reader};
 use ringrift_wire::status::RaftStatus;
@@ -20,7 +21,6 @@ use tokio_util::io::{ReaderStream, StreamReader};
 use super::blocks::{BLOCK_BYTES, Blocks, NewBlocks};
 use super::store::{PageCache, Store};
 use super::{Data, DataError, Source};
-use crate::net::gossip::Member;
 
 /// The default of 4 KiB would cost a write to the socket each.
 const PART_BUFFER_BYTES: usize = 256 * 1024;

@@ -9,12 +9,12 @@ use std::time::Duration;
 use axum::http::Method;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
+use ringrift_net::gossip::{Link, Member, State};
+use ringrift_net::peers::ASK_TIMEOUT;
 use ringrift_wire::data::Feeder;
 
 use super::Data;
 use super::blocks::Blocks;
-use crate::net::gossip::{Link, Member, State};
-use crate::net::peers::ASK_TIMEOUT;
 
 /// With one, a slow node would hold up all that came later.
 const FANOUT: usize = 2;

@@ -13,6 +13,8 @@ use ringrift_client::chunks;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
+use ringrift_net::gossip::{Link, Member, State};
+use ringrift_net::peers::{CALL_TIMEOUT, REPLY_BYTES_MAX};
 use ringrift_snapshot::{Part, Selection, Summary};
 use ringrift_store::Content;
 use ringrift_system::disk;
@@ -25,8 +27,6 @@ use tokio_util::io::StreamReader;
 use super::blocks::BLOCK_LENGTH;
 use super::store::PageCache;
 use super::{Data, DataError, SYNC_ROUNDS_MAX, SYNC_WAIT, Source, Ways, insist, trees};
-use crate::net::gossip::{Link, Member, State};
-use crate::net::peers::{CALL_TIMEOUT, REPLY_BYTES_MAX};
 
 pub(super) type CallError = Box<dyn std::error::Error + Send + Sync>;
 

@@ -8,10 +8,10 @@ use std::sync::atomic::Ordering;
 
 use futures::StreamExt as _;
 use ringrift_core::data::BlobId;
+use ringrift_net::gossip::{Member, State};
 use ringrift_wire::data::Synced;
 
 use super::{Data, DataError, SYNC_ROUNDS_MAX, patience_for};
-use crate::net::gossip::{Member, State};
 
 /// Blobs in transit at once. Most are on another node already and need only its confirmation.
 const HANDOVERS_MAX: usize = 16;

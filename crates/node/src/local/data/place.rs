@@ -8,11 +8,11 @@ use futures::future::BoxFuture;
 use ringrift_cluster::blobs::placement::{Placer, Shortfall, Sites, StoreUse, Target};
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
+use ringrift_net::gossip::{Link, State};
 use ringrift_wire::store::StoreStatus;
 use tokio::time::timeout;
 
 use super::{Data, DataError, SYNC_ROUNDS_MAX, Source, patience_for};
-use crate::net::gossip::{Link, State};
 use crate::settings::config::Config;
 
 /// The leader's word about lasting nodes and the store is used for this time.

@@ -14,6 +14,8 @@ use axum::body::Bytes;
 use axum::http::Method;
 use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_core::data::BlobId;
+use ringrift_net::gossip::Member;
+use ringrift_net::peers::CALL_TIMEOUT;
 use ringrift_store::Content;
 use rustix::buffer::spare_capacity;
 use tokio::io::AsyncReadExt as _;
@@ -25,8 +27,6 @@ use super::blocks::{BLOCK_BYTES, Blocks, hasher};
 use super::fetch::{CallError, in_turn};
 use super::store::{PageCache, Partial};
 use super::{AT_ONCE_MAX, BlobLocks, Data, DataError};
-use crate::net::gossip::Member;
-use crate::net::peers::CALL_TIMEOUT;
 
 /// Bytes that are read or written at once. They stay in the cache of a CPU between the socket and the file.
 const PIECE_BYTES: u64 = 512 << 10;

@@ -16,11 +16,11 @@ use chitchat::{
     ProtocolVersion, spawn_chitchat,
 };
 use ringrift_core::id::NodeId;
+use ringrift_net::gossip::Profile;
 use ringrift_wire::status::NodeFacts;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::encoding::{decode, encode};
-use crate::net::gossip::Profile;
 
 /// Stand-ins for addresses: that of every node, of the sender of the present message, and of the next partner.
 const NOWHERE: SocketAddr = stand_in(1);

@@ -2,9 +2,9 @@
 
 use futures::future::join_all;
 use ringrift_cluster::clocks;
+use ringrift_net::peers::Peers;
 use ringrift_wire::status::Health;
 
-use crate::net::peers::Peers;
 use crate::requests::{Requests, convert};
 
 /// Measures the seconds by which this clock is ahead, and keeps them out of cluster time. `None` on a client,

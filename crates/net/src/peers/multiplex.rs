@@ -21,7 +21,7 @@ use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::CALL_TIMEOUT;
-use crate::net::limits::REQUESTS_MAX;
+use crate::limits::REQUESTS_MAX;
 
 /// Silence before a ping. A worker's heartbeats find a dead connection sooner.
 const PING_INTERVAL: Duration = Duration::from_secs(30);

@@ -20,8 +20,8 @@ use hyper::upgrade::OnUpgrade;
 use ringrift_core::id::NodeId;
 use tokio::sync::Semaphore;
 
-use crate::net::gossip::{Gossip, State};
-use crate::net::peers::{CALL_TIMEOUT, Lost, Peers, REPLY_BYTES_MAX};
+use crate::gossip::{Gossip, State};
+use crate::peers::{CALL_TIMEOUT, Lost, Peers, REPLY_BYTES_MAX};
 
 /// The value of the header `Upgrade` that opens a stream.
 pub const UPGRADE: &str = "ringrift-relay";

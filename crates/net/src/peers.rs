@@ -38,7 +38,7 @@ const SHARED_BODY_BYTES_MAX: usize = 256 * 1024;
 /// A question that this agent asks for itself, such as for a status view.
 pub const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Before a question is repeated, so many times its duration is added to the pause. Each one may cost a slow agent a handshake.
-pub(crate) const ASK_BACKOFF: u32 = 8;
+pub const ASK_BACKOFF: u32 = 8;
 
 /// The name of the TLS alert that refuses a new connection of a revoked node.
 const REVOKED_ALERT: &str = "CertificateRevoked";
@@ -47,7 +47,7 @@ pub const REVOKED_FIELD: &str = "certificate";
 
 /// The cluster has revoked the identity of this agent.
 #[derive(Debug)]
-pub(crate) struct Revoked;
+pub struct Revoked;
 
 /// The way to other agents; cheap to clone.
 #[derive(Debug, Clone)]
@@ -96,7 +96,7 @@ impl Peers {
     }
 
     /// As [`Peers::ask`], but it tells a refusal of this agent's identity from other failures.
-    pub(crate) async fn ask_or_revoked<T: DeserializeOwned>(
+    pub async fn ask_or_revoked<T: DeserializeOwned>(
         &self,
         address: &str,
         path: &str,
@@ -118,7 +118,7 @@ impl Peers {
     }
 
     /// Sends a request over the multiplexed connection if one is open, which saves a handshake. It opens none.
-    pub(crate) async fn call_within(
+    pub async fn call_within(
         &self,
         timeout: Duration,
         method: Method,
@@ -136,7 +136,7 @@ impl Peers {
     }
 
     /// Whether a question to this address needs no handshake.
-    pub(crate) fn is_connected(&self, address: &str) -> bool {
+    pub fn is_connected(&self, address: &str) -> bool {
         self.shared.is_open(address)
     }
 

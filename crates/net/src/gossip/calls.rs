@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 
 use super::envelope::Envelope;
 use super::inbox::{GossipSender, Request};
-use crate::net::peers::{Lost, Peers, WholeReply, whole_reply};
+use crate::peers::{Lost, Peers, WholeReply, whole_reply};
 
 /// Calls of the detector that are on their way, and as many that wait. Further ones are lost, as on a bad network.
 pub(super) const CALLS_MAX: usize = 64;
