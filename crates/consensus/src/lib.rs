@@ -15,6 +15,7 @@ mod barrier;
 mod blob;
 mod bully;
 mod compaction;
+pub mod duty;
 mod electorate;
 mod entry;
 mod errors;

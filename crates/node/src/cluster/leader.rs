@@ -31,9 +31,6 @@ pub use reachable::stay_reachable;
 use ringrift_consensus::{Consensus, ProposeError};
 use ringrift_core::command::Command;
 use ringrift_core::data::DataChange;
-use ringrift_core::event::{Duty, Incident};
-use ringrift_core::id::NodeId;
-use ringrift_core::limits;
 use ringrift_core::machine::Machine;
 use ringrift_net::gossip::Gossip;
 use ringrift_net::relay::Relay;
@@ -101,36 +98,4 @@ async fn change_data(consensus: &Consensus, changes: Vec<DataChange>) -> Result<
         }
     }
     Ok(())
-}
-
-/// Records an event about the leader, if all members can read it.
-async fn tell(consensus: &Consensus, node: &NodeId, incident: Incident) {
-    let command = Command::RecordIncident { node: node.clone(), incident };
-    if command.format() <= consensus.read(Machine::format)
-        && let Err(error) = consensus.propose(vec![command]).await
-    {
-        tracing::debug!(%error, "cannot record an event of the leader");
-    }
-}
-
-/// Records that a duty has begun to fail, or works again. `is_failing` is the state that was recorded last.
-async fn tell_of_duty(
-    consensus: &Consensus,
-    node: &NodeId,
-    (duty, is_failing): (Duty, &mut bool),
-    error: Option<&String>,
-) {
-    if std::mem::replace(is_failing, error.is_some()) != error.is_some() {
-        tell(consensus, node, Incident::Duty { duty, error: error.map(|error| clipped(error)) })
-            .await;
-    }
-}
-
-fn clipped(error: &str) -> String {
-    error[..error.floor_char_boundary(limits::ERROR_BYTES_MAX)].to_owned()
-}
-
-/// Waits until this agent leads; false when consensus has stopped.
-async fn leads(consensus: &Consensus) -> bool {
-    consensus.leadership().wait_for(|leadership| leadership.is_leader).await.is_ok()
 }

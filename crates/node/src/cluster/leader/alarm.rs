@@ -1,13 +1,14 @@
 //! Records blobs at risk and overdue backups in the log, from which events, metrics and the web UI have them.
 
 use ringrift_cluster::blobs::risk::{self, RiskWatch};
+use ringrift_consensus::duty::leads;
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::data::{Alarm, DataChange};
 use ringrift_core::machine::Machine;
 
 use super::archiver::Archiver;
 use super::blobs::lasting_nodes;
-use crate::cluster::leader::{change_data, leads};
+use crate::cluster::leader::change_data;
 use crate::local::data::Data;
 
 /// Returns when consensus has stopped.

@@ -12,6 +12,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::BoxFuture;
 use ringrift_cluster::blobs::risk;
 use ringrift_consensus::Consensus;
+use ringrift_consensus::duty::{DutyHealth, clipped, leads};
 use ringrift_core::command::{Command, FORMAT_10};
 use ringrift_core::data::{Catalog, DataChange};
 use ringrift_core::event::Duty;
@@ -23,7 +24,6 @@ use ringrift_wire::store::{StoreStatus, StoredBackup};
 use tokio::sync::watch;
 
 use self::archive::Archive;
-use crate::cluster::leader::{clipped, leads, tell_of_duty};
 use crate::cluster::origin;
 use crate::local::data::Data;
 use crate::settings::config::StoreSettings;
@@ -160,13 +160,13 @@ impl Archiver {
 
     async fn lead(&self, consensus: &Consensus, data: &Data) {
         let mut schedule = None;
-        let mut is_failing = false;
+        let mut health = DutyHealth::new(Duty::Archiver);
         let mut pause = PAUSE;
         loop {
             tokio::time::sleep(pause).await;
             let outcome = self.step(consensus, data, &mut schedule).await;
             let problem = outcome.err().map(|error| clipped(&format!("{error:#}")));
-            match (&problem, is_failing) {
+            match (&problem, health.is_failing()) {
                 (Some(error), false) => {
                     tracing::warn!(%error, "the store is not up to date; trying again")
                 }
@@ -174,13 +174,7 @@ impl Archiver {
                 (Some(_), true) | (None, false) => {}
             }
             pause = if problem.is_some() { PAUSE_MAX.min(pause * 2) } else { PAUSE };
-            tell_of_duty(
-                consensus,
-                data.node_id(),
-                (Duty::Archiver, &mut is_failing),
-                problem.as_ref(),
-            )
-            .await;
+            health.update(consensus, data.node_id(), problem.as_deref()).await;
             self.problem.send_replace(problem);
         }
     }

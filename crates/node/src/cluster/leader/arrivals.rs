@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ringrift_consensus::Consensus;
+use ringrift_consensus::duty::leads;
 use ringrift_core::command::{Command, FORMAT_10};
 use ringrift_core::event::{Event, EventKind, Incident};
 use ringrift_core::id::NodeId;
@@ -11,8 +12,6 @@ use ringrift_core::limits;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::pool;
 use ringrift_net::gossip::{Gossip, State};
-
-use crate::cluster::leader::leads;
 
 /// Agents that start together share a log entry.
 const PAUSE_MIN: Duration = Duration::from_millis(100);

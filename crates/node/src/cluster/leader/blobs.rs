@@ -8,13 +8,14 @@ use ringrift_cluster::blobs::absence;
 use ringrift_cluster::blobs::placement::{self, Shortfall, Sites, StoreUse};
 use ringrift_cluster::copying::Copying;
 use ringrift_cluster::voters::Tenure;
+use ringrift_consensus::duty::{DutyHealth, leads, record_incident};
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::data::DataChange;
 use ringrift_core::event::Duty;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::{Frozen, Machine};
 
-use crate::cluster::leader::{change_data, leads, tell, tell_of_duty};
+use crate::cluster::leader::change_data;
 use crate::local::data::Data;
 
 /// Time between two searches for blobs with too few copies.
@@ -40,16 +41,10 @@ fn facts_with_blobs(machine: &Machine) -> Option<Frozen> {
 pub(super) async fn copy(consensus: &Consensus, data: &Data) {
     while leads(consensus).await {
         let mut copying = Copying::default();
-        let mut is_failing = false;
+        let mut health = DutyHealth::new(Duty::Copier);
         while consensus.leadership().borrow().is_leader {
             let error = copy_once(consensus, data, &mut copying).await;
-            tell_of_duty(
-                consensus,
-                data.node_id(),
-                (Duty::Copier, &mut is_failing),
-                error.as_ref(),
-            )
-            .await;
+            health.update(consensus, data.node_id(), error.as_deref()).await;
             tokio::time::sleep(COPY_PERIOD).await;
         }
     }
@@ -76,7 +71,7 @@ async fn copy_once(consensus: &Consensus, data: &Data, copying: &mut Copying) ->
     let (short, incident);
     (short, incident, *copying) = look.await.ok()?;
     if let Some(incident) = incident {
-        tell(consensus, data.node_id(), incident).await;
+        record_incident(consensus, data.node_id(), incident).await;
     }
     let one = |blob: Shortfall| async move {
         let nodes = data.nodes_that_reach(&blob.holders);

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use ringrift_consensus::duty::leads;
 use ringrift_consensus::{Consensus, NextFormat};
-
-use crate::cluster::leader::leads;
 
 /// Time between two looks at the members.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);

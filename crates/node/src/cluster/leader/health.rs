@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ringrift_consensus::Consensus;
+use ringrift_consensus::duty::leads;
 use ringrift_core::id::NodeId;
 use ringrift_core::time::Moment;
 use ringrift_net::gossip::{Gossip, State};
-
-use crate::cluster::leader::leads;
 
 /// Time between two looks. The rules count in minutes.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);

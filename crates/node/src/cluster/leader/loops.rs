@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ringrift_consensus::duty::{DutyHealth, clipped, leads, record_incident};
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::command::{Command, Refusal};
 use ringrift_core::event::{Duty, Incident};
@@ -11,7 +12,6 @@ use ringrift_core::id::RunId;
 use ringrift_core::plan::optimization::OptimizationPlan;
 use ringrift_core::plan::training::Move;
 
-use crate::cluster::leader::{clipped, leads, tell, tell_of_duty};
 use crate::local::data::{Data, Source};
 
 /// The end of a run is an event, and wakes the planners at once. Their rules about time are looked at this often.
@@ -29,7 +29,7 @@ enum Loop {
 pub(super) async fn step(consensus: &Consensus, data: &Data) {
     let mut events = consensus.last_event();
     let mut problems = BTreeMap::new();
-    let mut is_failing = false;
+    let mut health = DutyHealth::new(Duty::Planner);
     while leads(consensus).await {
         events.borrow_and_update();
         let loops: Vec<Loop> = consensus.read(|machine| {
@@ -52,23 +52,14 @@ pub(super) async fn step(consensus: &Consensus, data: &Data) {
                     let (Loop::Training(of) | Loop::Optimization(of)) = it.clone();
                     // The text of a problem may change with each try.
                     if problems.insert(it.clone(), problem.clone()).is_none() {
-                        tell(
-                            consensus,
-                            data.node_id(),
-                            Incident::StepFailed { of, error: clipped(&problem) },
-                        )
-                        .await;
+                        let incident = Incident::StepFailed { of, error: clipped(&problem) };
+                        record_incident(consensus, data.node_id(), incident).await;
                     }
                 }
             }
         }
-        tell_of_duty(
-            consensus,
-            data.node_id(),
-            (Duty::Planner, &mut is_failing),
-            problems.values().next(),
-        )
-        .await;
+        let problem = problems.values().next().map(String::as_str);
+        health.update(consensus, data.node_id(), problem).await;
         if !has_moved {
             tokio::time::sleep(PAUSE_MIN).await;
             let patience = if loops.is_empty() { Duration::MAX } else { LOOK_PERIOD };

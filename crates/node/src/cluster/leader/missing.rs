@@ -12,6 +12,7 @@ use std::io;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use ringrift_consensus::duty::leads;
 use ringrift_consensus::{Committed, Consensus};
 use ringrift_core::command::{Command, Reply};
 use ringrift_core::id::NodeId;
@@ -20,8 +21,6 @@ use ringrift_core::queue::resources::Capacity;
 use ringrift_net::gossip::{Gossip, Link, Member, State};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
-
-use crate::cluster::leader::leads;
 
 /// Nodes that are looked at at once. A rack that lost its power is dozens.
 const CHECKS_AT_ONCE_MAX: usize = 16;

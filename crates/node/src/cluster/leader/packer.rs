@@ -5,6 +5,7 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ringrift_consensus::duty::leads;
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::command::{Command, FORMAT_10, Refusal};
 use ringrift_core::data::{BlobId, Catalog};
@@ -15,7 +16,6 @@ use ringrift_core::run::games::KeptReport;
 use ringrift_core::run::stored::StoredResult;
 use ringrift_core::run::tasks::Tasks;
 
-use crate::cluster::leader::leads;
 use crate::local::data::{Data, DataError, Source};
 use crate::local::games;
 

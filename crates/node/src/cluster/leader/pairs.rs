@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use ringrift_consensus::Consensus;
-
-use crate::cluster::leader::leads;
+use ringrift_consensus::duty::leads;
 
 /// Time between two looks. A slow pair has taken many seconds.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);

@@ -5,14 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use ringrift_consensus::duty::leads;
 use ringrift_consensus::{Consensus, ProposeError, aside};
 use ringrift_core::command::{CommandClass, Refusal};
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
 use ringrift_core::plan::next_command;
 use ringrift_core::run::Run;
-
-use crate::cluster::leader::leads;
 
 /// Runs that are planned at once. A run that changes meanwhile is copied, so this bounds that memory too.
 const PLANS_AT_ONCE_MAX: usize = 4;

@@ -8,11 +8,10 @@ use std::time::Duration;
 use futures::future::{BoxFuture, join_all};
 use reqwest::Method;
 use ringrift_consensus::Consensus;
+use ringrift_consensus::duty::leads;
 use ringrift_core::id::NodeId;
 use ringrift_net::peers::{Peers, collect_reply};
 use ringrift_wire::problem::{Code, Problem};
-
-use super::leads;
 
 /// Time between two probes, and the timeout of one. A voter looks for its leader for two seconds.
 const PROBE_PERIOD: Duration = Duration::from_secs(5);

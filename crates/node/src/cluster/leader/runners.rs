@@ -7,10 +7,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ringrift_consensus::Consensus;
+use ringrift_consensus::duty::leads;
 use ringrift_core::command::Command;
 use ringrift_core::id::NodeId;
-
-use crate::cluster::leader::leads;
 
 /// Time between two looks. A runner opens a broken stream again after a second.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use ringrift_consensus::duty::leads;
 use ringrift_consensus::{Consensus, ProposeError};
 use ringrift_core::command::Command;
 use ringrift_core::machine::Machine;
 use ringrift_core::time::{Moment, Span};
-
-use crate::cluster::leader::leads;
 
 /// A tick lets pass everything that is due, so ticking more often would only fill the log.
 const TICK_INTERVAL: Duration = Duration::from_millis(100);

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use ringrift_consensus::duty::leads;
 use ringrift_core::command::{Command, FORMAT_11};
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
 use ringrift_core::run::{Pair, Run};
 
-use crate::cluster::leader::leads;
 use crate::requests::Requests;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);

@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use ringrift_cluster::membership::State;
 use ringrift_cluster::voters::{Change, Decision, Look, Picture, Watch, decide};
+use ringrift_consensus::duty::leads;
 use ringrift_consensus::{Consensus, Electorate, MemberProgress, MembershipError, Outlook};
 use ringrift_core::time::Span;
 use ringrift_net::gossip::{Gossip, Member};
 use ringrift_system::clock::Clock;
-
-use crate::cluster::leader::leads;
 
 /// How often the leader looks: twice in the time within which a member that is well is heard.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
