@@ -30,7 +30,7 @@ use ringrift_node::cluster::leader::Archiver;
 use ringrift_node::cluster::notify::Notifier;
 use ringrift_node::local::capacity::Offer;
 use ringrift_node::local::checkout::Checkout;
-use ringrift_node::local::data::{Data, Ways};
+use ringrift_node::local::data::{Connections, Data};
 use ringrift_node::local::facts::SharedFacts;
 use ringrift_node::requests::Requests;
 use ringrift_node::requests::failure::Failure;
@@ -115,8 +115,12 @@ impl AppState {
         let gpus = offer.gpus.clone();
         let requests = Arc::new(requests);
         let relay = Arc::<Relay>::default();
-        let ways = Ways {
-            requests: Arc::clone(&requests),
+        let connections = Connections {
+            node_id: requests.node_id.clone(),
+            clock: requests.clock,
+            consensus: requests.consensus.clone(),
+            gossip: requests.gossip.clone(),
+            upstream: requests.upstream.clone(),
             peers: peers.clone(),
             relay: Arc::clone(&relay),
             own_client: own_client.clone(),
@@ -133,8 +137,8 @@ impl AppState {
             legacy: config.legacy.clone(),
             spool: data_dir.spool(),
             data: match data {
-                Some(data) => data.reconnect(ways),
-                None => Data::new(ways, data_dir.data(), config),
+                Some(data) => data.reconnect(connections),
+                None => Data::new(connections, data_dir.data(), &config.data_settings()),
             },
             archiver: Archiver::new(config.store.clone(), data_dir.path(), requests.clock),
             match_program: config.match_program.clone(),

@@ -31,24 +31,22 @@ pub use remote::RemoteData;
 use ring::digest::{Context, SHA256};
 use ringrift_client::{Client, ClientError};
 use ringrift_cluster::safe_copies::SafeCopies;
+use ringrift_consensus::Consensus;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
-use ringrift_net::gossip::State;
+use ringrift_net::gossip::{Gossip, State};
 use ringrift_net::peers::Peers;
 use ringrift_net::relay::Relay;
 use ringrift_store::Bucket;
+use ringrift_system::clock::Clock;
 use ringrift_wire::data::{Compared, DataReport, OnDisk};
-use ringrift_wire::problem::{Code, Retry};
+use ringrift_wire::problem::Retry;
 use store::{Partial, Store};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::sync::{OwnedMutexGuard, Semaphore, watch};
 use trees::Trees;
 use upload::StoreUploads;
-
-use crate::requests::Requests;
-use crate::requests::failure::Failure;
-use crate::settings::config::Config;
 
 /// Blocks that are read at once, and as many that are fetched. A check takes 4 MiB of memory.
 const BLOCKS_AT_ONCE_MAX: usize = 8;
@@ -100,27 +98,32 @@ impl From<ClientError> for DataError {
     }
 }
 
-impl From<DataError> for Failure {
-    fn from(error: DataError) -> Self {
-        let code = match &error {
-            DataError::Unknown(_) | DataError::Lost(_) => Code::NotFound,
-            DataError::Refused(_) => Code::InvalidValue,
-            DataError::Disk(error) if error.kind() == io::ErrorKind::NotFound => Code::NotFound,
-            DataError::Disk(error) if error.kind() == io::ErrorKind::StorageFull => {
-                Code::StorageFull
-            }
-            DataError::Unavailable(_) | DataError::Disk(_) => Code::Unavailable,
-        };
-        Self::problem(code, error.to_string())
-    }
-}
-
-/// The ways from this node to the rest of the cluster.
-pub struct Ways {
-    pub requests: Arc<Requests>,
+/// The connections of this node to its cluster, which change with the agent's role.
+pub struct Connections {
+    pub node_id: NodeId,
+    pub clock: Clock,
+    /// `None` on a client, which has no replica of the catalog.
+    pub consensus: Option<Consensus>,
+    pub gossip: Gossip,
+    /// `host:port` of the agent that has started this one over SSH.
+    pub upstream: Option<String>,
     pub peers: Peers,
     pub relay: Arc<Relay>,
+    /// A client of this agent itself, which forwards requests to the leader.
     pub own_client: Client,
+}
+
+/// The settings of a node's blobs.
+#[derive(Debug, Clone)]
+pub struct DataSettings {
+    /// The object store, if this node can use it itself.
+    pub bucket: Option<Bucket>,
+    /// Percent of the disk that may be in use before uploads and copies are refused.
+    pub disk_limit: u8,
+    /// Mebibytes a second that this node may fetch.
+    pub rate: Option<NonZeroU32>,
+    /// Whether the machine has a known end, so that its blobs need a copy elsewhere.
+    pub is_temporary: bool,
 }
 
 /// The blobs of this node; cheap to clone.
@@ -129,7 +132,7 @@ pub struct Data(Arc<DataState>);
 
 struct DataState {
     node_id: NodeId,
-    ways: watch::Sender<Arc<Ways>>,
+    connections: watch::Sender<Arc<Connections>>,
     store: Store,
     trees: Trees,
     bucket: Option<Bucket>,
@@ -201,17 +204,17 @@ impl Source<'_> {
 }
 
 impl Data {
-    pub fn new(ways: Ways, folder: PathBuf, config: &Config) -> Self {
+    pub fn new(connections: Connections, folder: PathBuf, settings: &DataSettings) -> Self {
         let store = Store::new(folder);
-        let disk_limit = config.disk_limit;
+        let disk_limit = settings.disk_limit;
         Self(Arc::new(DataState {
-            node_id: ways.requests.node_id.clone(),
-            ways: watch::Sender::new(Arc::new(ways)),
+            node_id: connections.node_id.clone(),
+            connections: watch::Sender::new(Arc::new(connections)),
             trees: Trees::new(store.clone(), disk_limit),
             store,
             disk_limit,
-            bucket: config.store.bucket.clone(),
-            pace: config.data_rate.map(|rate| (rate, Mutex::default())),
+            bucket: settings.bucket.clone(),
+            pace: settings.rate.map(|rate| (rate, Mutex::default())),
             serving: Arc::new(Semaphore::new(BLOCKS_AT_ONCE_MAX)),
             fetching: Semaphore::new(BLOCKS_AT_ONCE_MAX),
             syncs: Arc::new(Semaphore::new(SYNCS_MAX)),
@@ -219,8 +222,8 @@ impl Data {
             sync_turns: BlobLocks::default(),
             locks: BlobLocks::default(),
             is_leaving: AtomicBool::new(false),
-            safe_copies: config.is_temporary().then(Mutex::default),
-            placing: Placing::new(config),
+            safe_copies: settings.is_temporary.then(Mutex::default),
+            placing: Placing::new(settings),
             uploads: StoreUploads::new(),
             downloads: transfer::Downloads::default(),
             feed_trees: Mutex::default(),
@@ -231,19 +234,19 @@ impl Data {
         &self.0.node_id
     }
 
-    /// Switches to the ways of the agent's next role. Running tasks keep their locks and cached directories.
-    pub fn reconnect(&self, ways: Ways) -> Self {
-        self.0.ways.send_replace(Arc::new(ways));
+    /// Switches to the connections of the agent's next role. Running tasks keep their locks and cached directories.
+    pub fn reconnect(&self, connections: Connections) -> Self {
+        self.0.connections.send_replace(Arc::new(connections));
         self.clone()
     }
 
-    fn ways(&self) -> Arc<Ways> {
-        Arc::clone(&self.0.ways.borrow())
+    fn connections(&self) -> Arc<Connections> {
+        Arc::clone(&self.0.connections.borrow())
     }
 
     /// The members that are not known to be dead.
     pub fn alive(&self) -> BTreeSet<NodeId> {
-        let members = self.ways().requests.gossip.members().into_iter();
+        let members = self.connections().gossip.members().into_iter();
         members
             .filter(|member| member.state != State::Failed)
             .map(|member| member.node_id)
@@ -388,9 +391,10 @@ impl Data {
             }
             Ok(report)
         });
-        let Ways { requests, own_client, .. } = &*self.ways();
-        own_client
-            .post::<_, DataReport>(&format!("/nodes/{}/data", requests.node_id), &report.await?)
+        let connections = self.connections();
+        connections
+            .own_client
+            .post::<_, DataReport>(&format!("/nodes/{}/data", connections.node_id), &report.await?)
             .await?;
         Ok(())
     }
@@ -435,7 +439,7 @@ impl Data {
             let mut was_empty = false;
             loop {
                 // It grows when this node returns from an absence, and tasks may be waiting for its blobs.
-                let mut generation = self.ways().requests.gossip.generation();
+                let mut generation = self.connections().gossip.generation();
                 generation.mark_unchanged();
                 let compared = self.compare(was_empty).await.inspect_err(
                     |error| tracing::debug!(%error, "cannot compare the blobs with the catalog"),
@@ -453,16 +457,18 @@ impl Data {
 
     /// Returns the number of blobs on the disk.
     async fn compare(&self, was_empty: bool) -> Result<usize, DataError> {
-        let Ways { requests, own_client, .. } = &*self.ways();
-        let now = requests.clock.wall();
+        let connections = self.connections();
+        let now = connections.clock.wall();
         let here = self.on_disk(move |store| Ok(store.sweep(now))).await?;
         self.safe_copies(|it| it.set_blobs(&here));
         if here.is_empty() && was_empty {
             return Ok(0);
         }
         let on_disk = OnDisk { blobs: here.iter().map(ToString::to_string).collect() };
-        let Compared { unknown, to_report } =
-            own_client.post(&format!("/nodes/{}/data/compare", requests.node_id), &on_disk).await?;
+        let Compared { unknown, to_report } = connections
+            .own_client
+            .post(&format!("/nodes/{}/data/compare", connections.node_id), &on_disk)
+            .await?;
         let [unknown, to_report] = [unknown, to_report]
             .map(|ids| ids.iter().filter_map(|id| id.parse().ok()).collect::<Vec<BlobId>>());
         for id in unknown {

@@ -3,10 +3,14 @@
 //! All doors use them. The stream differs in one case: when too many claims wait, it says `BACKPRESSURE`, so that
 //! its client tries again soon.
 
+use std::io;
+
 use ringrift_consensus::{DiskFull, ProposeError, SnapshotError};
 use ringrift_core::check::SpecError;
 use ringrift_core::command::{Refusal, Reply};
 use ringrift_wire::problem::{Code, Problem};
+
+use crate::local::data::DataError;
 
 /// Seconds after which a full queue is worth another try.
 const FULL_RETRY_SECONDS: u64 = 5;
@@ -181,6 +185,21 @@ impl From<Refusal> for Failure {
             Refusal::RunStopping(_) => refused(Code::RunStopping).at("run_id").retry_after(1),
             Refusal::StaleRun { .. } => refused(Code::RunChanged).at("version"),
         }
+    }
+}
+
+impl From<DataError> for Failure {
+    fn from(error: DataError) -> Self {
+        let code = match &error {
+            DataError::Unknown(_) | DataError::Lost(_) => Code::NotFound,
+            DataError::Refused(_) => Code::InvalidValue,
+            DataError::Disk(error) if error.kind() == io::ErrorKind::NotFound => Code::NotFound,
+            DataError::Disk(error) if error.kind() == io::ErrorKind::StorageFull => {
+                Code::StorageFull
+            }
+            DataError::Unavailable(_) | DataError::Disk(_) => Code::Unavailable,
+        };
+        Self::problem(code, error.to_string())
     }
 }
 

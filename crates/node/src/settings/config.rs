@@ -36,6 +36,7 @@ pub use ssh::{Ssh, SshHost};
 pub use store::StoreSettings;
 
 use super::args::Args;
+use crate::local::data::DataSettings;
 
 /// Addresses to join: any one is enough, a few are for safety.
 const JOIN_ADDRESSES_MAX: usize = 64;
@@ -270,6 +271,17 @@ impl Config {
     #[must_use]
     pub const fn is_temporary(&self) -> bool {
         self.given.until.is_some() || self.exit_when_idle.is_some()
+    }
+
+    /// The part of these settings that the node's blobs need.
+    #[must_use]
+    pub fn data_settings(&self) -> DataSettings {
+        DataSettings {
+            bucket: self.store.bucket.clone(),
+            disk_limit: self.disk_limit,
+            rate: self.data_rate,
+            is_temporary: self.is_temporary(),
+        }
     }
 
     /// The HTTP addresses of `--join`.

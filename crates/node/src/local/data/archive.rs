@@ -93,10 +93,10 @@ impl Data {
 
     /// The leader, or the only agent that a machine of `--ssh` reaches; `None` if this agent leads.
     pub(super) async fn other_leader(&self) -> Result<Option<Member>, DataError> {
-        let ways = self.ways();
-        let RaftStatus { leader_id, .. } = ways.own_client.get("/raft/status").await?;
+        let connections = self.connections();
+        let RaftStatus { leader_id, .. } = connections.own_client.get("/raft/status").await?;
         let leader =
-            self.upstream().or_else(|| ways.requests.gossip.member(&leader_id?.parse().ok()?));
+            self.upstream().or_else(|| connections.gossip.member(&leader_id?.parse().ok()?));
         let leader =
             leader.ok_or_else(|| DataError::Unavailable("no leader is known".to_owned()))?;
         Ok(Some(leader).filter(|it| it.node_id != *self.node_id()))

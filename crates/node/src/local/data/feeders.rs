@@ -59,8 +59,7 @@ impl Data {
     }
 
     fn reachable(&self, node: &NodeId) -> Option<Member> {
-        self.ways()
-            .requests
+        self.connections()
             .gossip
             .member(node)
             .filter(|it| it.state == State::Alive && it.link != Link::Relay)

@@ -26,7 +26,7 @@ use tokio_util::io::StreamReader;
 
 use super::blocks::BLOCK_LENGTH;
 use super::store::PageCache;
-use super::{Data, DataError, SYNC_ROUNDS_MAX, SYNC_WAIT, Source, Ways, insist, trees};
+use super::{Connections, Data, DataError, SYNC_ROUNDS_MAX, SYNC_WAIT, Source, insist, trees};
 
 pub(super) type CallError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -38,7 +38,7 @@ impl Data {
         method: Method,
         path: &str,
     ) -> Result<Content, CallError> {
-        let Ways { peers, relay, .. } = &*self.ways();
+        let Connections { peers, relay, .. } = &*self.connections();
         let exchange = async {
             if member.link == Link::Relay {
                 let request = Request::builder().method(method).uri(path).body(Body::empty())?;
@@ -97,9 +97,9 @@ impl Data {
 
     /// The other holders that are alive, in an order of chance, and whether the record has room for one more.
     pub(super) async fn holders(&self, id: BlobId) -> Result<(Vec<Member>, bool), DataError> {
-        let requests = &self.ways().requests;
+        let connections = self.connections();
         // A replica spares the leader a request. If its copy is out of date, the fetch fails, and a later try has a newer copy.
-        let own = requests.replica().ok().and_then(|replica| {
+        let own = connections.consensus.as_ref().and_then(|replica| {
             replica.read(|machine| Some(machine.catalog().blobs().get(&id)?.holders.clone()))
         });
         let own = Vec::from_iter(own.iter().flatten().map(ToString::to_string));
@@ -111,7 +111,7 @@ impl Data {
         if names.is_empty() {
             return Err(DataError::Lost(id));
         }
-        if names == [requests.node_id.as_str()] {
+        if names == [connections.node_id.as_str()] {
             return self.report(vec![id]).await.and(Err(DataError::Lost(id)));
         }
         Ok(self.holders_among(&names))
@@ -119,7 +119,7 @@ impl Data {
 
     /// The leader's record of a blob.
     pub(super) async fn record_of(&self, id: BlobId) -> Result<BlobStatus, DataError> {
-        match self.ways().own_client.get(&format!("/data/{id}")).await {
+        match self.connections().own_client.get(&format!("/data/{id}")).await {
             Err(error) if error.problem().is_some_and(|it| it.code == Code::NotFound) => {
                 Err(DataError::Unknown(id))
             }
@@ -129,12 +129,12 @@ impl Data {
 
     /// The agent that has started this one over SSH. No other is in reach, and gossip does not know its name.
     pub(super) fn upstream(&self) -> Option<Member> {
-        let requests = &self.ways().requests;
-        let http_address = requests.upstream.clone()?;
+        let connections = self.connections();
+        let http_address = connections.upstream.clone()?;
         Some(Member {
             node_id: "upstream".parse().ok()?,
             http_address,
-            ..requests.gossip.members().pop()?
+            ..connections.gossip.members().pop()?
         })
     }
 
@@ -177,11 +177,11 @@ impl Data {
 
     /// The result of [`Self::holders`] for a record with these names.
     pub(super) fn holders_among(&self, names: &[String]) -> (Vec<Member>, bool) {
-        let requests = &self.ways().requests;
-        let mut holders = requests.gossip.members();
+        let connections = self.connections();
+        let mut holders = connections.gossip.members();
         holders.retain(|it| {
             it.state != State::Failed
-                && it.node_id != requests.node_id
+                && it.node_id != connections.node_id
                 && names.iter().any(|name| name == it.node_id.as_str())
         });
         holders.sort_by_cached_key(|it| (it.state != State::Alive, getrandom::u32().ok()));
@@ -191,7 +191,7 @@ impl Data {
     /// Waits until so many more bytes keep to the rate of this node.
     pub(super) async fn pace(&self, bytes: u64) {
         let Some((rate, next)) = &self.0.pace else { return };
-        let now = self.ways().requests.clock.monotonic();
+        let now = self.connections().clock.monotonic();
         let until = {
             let mut next = next.lock().unwrap_or_else(PoisonError::into_inner);
             *next = now.max(*next) + Duration::from_secs(bytes) / (1 << 20) / rate.get();
@@ -241,9 +241,9 @@ impl Data {
         needs_spare_room: bool,
     ) -> BoxFuture<'a, Result<bool, DataError>> {
         Box::pin(async move {
-            let requests = &self.ways().requests;
-            if *node != requests.node_id {
-                let member = requests.gossip.member(node);
+            let connections = self.connections();
+            if *node != connections.node_id {
+                let member = connections.gossip.member(node);
                 let member =
                     member.ok_or_else(|| DataError::Refused(format!("there is no node {node}")))?;
                 let action = if needs_spare_room { "sync?spare=true" } else { "sync" };
@@ -349,8 +349,12 @@ impl TaskData for Data {
             self.store(StreamReader::new(Box::pin(chunks(part.reader()))), source)
         };
         Box::pin(async move {
-            trees::store_directory(&self.ways().own_client, (directory, selection, owner), store)
-                .await
+            trees::store_directory(
+                &self.connections().own_client,
+                (directory, selection, owner),
+                store,
+            )
+            .await
         })
     }
 
@@ -359,7 +363,7 @@ impl TaskData for Data {
     }
 
     fn renew(&self, blobs: Vec<BlobId>) -> BoxFuture<'_, ()> {
-        Box::pin(async move { drop(self.ways().own_client.missing_blobs(&blobs).await) })
+        Box::pin(async move { drop(self.connections().own_client.missing_blobs(&blobs).await) })
     }
 
     fn outputs(&self, files: Vec<tokio::fs::File>) -> BoxFuture<'_, Result<Vec<BlobId>, String>> {

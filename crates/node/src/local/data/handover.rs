@@ -19,7 +19,7 @@ const HANDOVERS_MAX: usize = 16;
 impl Data {
     /// Whether other nodes must not rely on the copies here. A machine of `--ssh` may go with the agent that asks.
     pub fn is_leaving(&self) -> bool {
-        self.0.is_leaving.load(Ordering::SeqCst) || self.ways().requests.upstream.is_some()
+        self.0.is_leaving.load(Ordering::SeqCst) || self.connections().upstream.is_some()
     }
 
     pub(crate) fn cancel_handover(&self) {
@@ -31,7 +31,7 @@ impl Data {
         done: &BTreeSet<BlobId>,
     ) -> Result<BTreeSet<BlobId>, DataError> {
         self.0.is_leaving.store(true, Ordering::SeqCst);
-        let now = self.ways().requests.clock.wall();
+        let now = self.connections().clock.wall();
         Ok(&self.on_disk(move |store| Ok(store.sweep(now))).await? - done)
     }
 
@@ -62,7 +62,7 @@ impl Data {
             Err(DataError::Lost(_)) => self.report(vec![id]).await.map(|()| Vec::new())?,
             Err(error) => return Err(error),
         };
-        let mut others = self.ways().requests.gossip.members();
+        let mut others = self.connections().gossip.members();
         others.retain(|it| it.state == State::Alive && it.node_id != *self.node_id());
         // Holders need no transfer, and replicas tend to stay longest.
         others.sort_by_cached_key(|it| {

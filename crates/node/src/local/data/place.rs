@@ -12,8 +12,7 @@ use ringrift_net::gossip::{Link, State};
 use ringrift_wire::store::StoreStatus;
 use tokio::time::timeout;
 
-use super::{Data, DataError, SYNC_ROUNDS_MAX, Source, patience_for};
-use crate::settings::config::Config;
+use super::{Data, DataError, DataSettings, SYNC_ROUNDS_MAX, Source, patience_for};
 
 /// The leader's word about lasting nodes and the store is used for this time.
 const STATUS_TTL: Duration = Duration::from_secs(5);
@@ -33,8 +32,8 @@ pub(super) struct Placing {
 }
 
 impl Placing {
-    pub(super) fn new(config: &Config) -> Self {
-        let is_near_store = config.is_temporary() && config.store.bucket.is_some();
+    pub(super) fn new(settings: &DataSettings) -> Self {
+        let is_near_store = settings.is_temporary && settings.bucket.is_some();
         let store_use = if is_near_store { StoreUse::First } else { StoreUse::Last };
         Self { store_use, status: tokio::sync::Mutex::default(), avoided_until: Mutex::default() }
     }
@@ -42,7 +41,7 @@ impl Placing {
 
 impl Data {
     pub(super) fn now(&self) -> Duration {
-        self.ways().requests.clock.monotonic()
+        self.connections().clock.monotonic()
     }
 
     pub(super) async fn store_status(&self) -> Result<Arc<StoreStatus>, DataError> {
@@ -50,7 +49,7 @@ impl Data {
         if let Some((_, status)) = known.as_ref().filter(|(until, _)| self.now() < *until) {
             return Ok(Arc::clone(status));
         }
-        let status = match self.ways().own_client.get("/cluster/store?brief=true").await {
+        let status = match self.connections().own_client.get("/cluster/store?brief=true").await {
             Ok(status) => Arc::new(status),
             // During an election, the last word is better than none.
             Err(error) => Arc::clone(&known.as_ref().ok_or(error)?.1),
@@ -105,7 +104,7 @@ impl Data {
 
     /// The nodes that can fetch a blob from these holders, and serve it.
     pub(crate) fn nodes_that_reach(&self, holders: &BTreeSet<NodeId>) -> Vec<NodeId> {
-        let mut members = self.ways().requests.gossip.members();
+        let mut members = self.connections().gossip.members();
         // Only replicas have a way to a node behind NAT.
         let is_hidden = members
             .iter()

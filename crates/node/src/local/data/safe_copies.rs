@@ -12,7 +12,7 @@ use ringrift_wire::data::BlobStatus;
 use ringrift_wire::problem::Code;
 use ringrift_wire::status::RaftStatus;
 
-use super::{Data, DataError, Ways};
+use super::{Data, DataError};
 
 /// Time between two looks for blobs to ask about. The leader may vanish right after a task.
 const LOOK_PAUSE: Duration = Duration::from_millis(500);
@@ -31,7 +31,7 @@ impl Data {
     /// Returns only on a lasting node.
     pub fn follow_safe_copies(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let clock = self.ways().requests.clock;
+            let clock = self.connections().clock;
             let mut voters_at = Duration::ZERO;
             let due =
                 |it: &mut SafeCopies| Vec::from_iter(it.due(clock.monotonic()).take(QUESTIONS_MAX));
@@ -48,20 +48,20 @@ impl Data {
     }
 
     async fn ask_for_copies(&self, blobs: Vec<BlobId>) -> Result<(), ClientError> {
-        let Ways { requests, own_client, .. } = &*self.ways();
-        let RaftStatus { mut voters, .. } = own_client.get("/raft/status").await?;
+        let connections = self.connections();
+        let RaftStatus { mut voters, .. } = connections.own_client.get("/raft/status").await?;
         voters.retain(|name| name != self.node_id().as_str());
         self.safe_copies(|it| it.voters = voters);
         for id in blobs {
             let (is_stored, holders) =
-                match own_client.get::<BlobStatus>(&format!("/data/{id}")).await {
+                match connections.own_client.get::<BlobStatus>(&format!("/data/{id}")).await {
                     Err(error) if error.problem().is_some_and(|it| it.code == Code::NotFound) => {
                         // The next comparison would delete such a blob, so it needs no copy.
-                        (self.0.store.is_old(id, requests.clock.wall()), Vec::new())
+                        (self.0.store.is_old(id, connections.clock.wall()), Vec::new())
                     }
                     reply => reply.map(|blob| (blob.stored, blob.holders))?,
                 };
-            self.safe_copies(|it| it.learn(id, is_stored, holders, requests.clock.monotonic()));
+            self.safe_copies(|it| it.learn(id, is_stored, holders, connections.clock.monotonic()));
         }
         Ok(())
     }

@@ -67,7 +67,7 @@ impl Data {
         let data = self.clone();
         let held = (self.lock_upload(id).await, Arc::clone(&uploads.places).acquire_owned().await);
         let leader =
-            self.ways().requests.consensus.clone().filter(|it| it.leadership().borrow().is_leader);
+            self.connections().consensus.clone().filter(|it| it.leadership().borrow().is_leader);
         if leader.is_none() && self.now() < *uploads.paused_until.borrow() {
             return Err(refused("has just failed to reach the store"));
         }
