@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_api::AppState;
+use ringrift_blobs::data::Data;
 use ringrift_net::peers::Peers;
 use ringrift_node::cluster::identity::OwnIdentity;
 use ringrift_node::cluster::join::{Entered, Joiner, Rediscovery};
 use ringrift_node::cluster::leader;
 use ringrift_node::cluster::tenure::{RoleChange, TenureWatch, sign_off};
 use ringrift_node::local::capacity::Offer;
-use ringrift_node::local::data::Data;
 use ringrift_node::requests::Requests;
 use ringrift_node::settings::config::{Config, Entry};
 use tokio::net::TcpListener;

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_auth::Authenticator;
+use ringrift_blobs::data::Data;
 use ringrift_client::Client;
 use ringrift_core::id::NodeId;
 use ringrift_core::limits;
 use ringrift_node::cluster::ssh::SshMachines;
 use ringrift_node::local::capacity::Offer;
-use ringrift_node::local::data::Data;
 use ringrift_node::local::gpus::{self, GpuProbe};
 use ringrift_node::settings::config::{Config, own_address};
 use ringrift_system::clock::Clock;

@@ -1,6 +1,5 @@
 //! This agent's part in its cluster: joining it, following its log, and leading it.
 
-pub mod backup;
 pub mod clones;
 pub mod identity;
 pub mod join;
@@ -8,7 +7,6 @@ pub mod keys;
 pub mod leader;
 pub mod modes;
 pub mod notify;
-mod origin;
 pub mod restore;
 pub mod ssh;
 pub mod tenure;

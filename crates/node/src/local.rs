@@ -2,8 +2,6 @@
 
 pub mod capacity;
 pub mod checkout;
-pub mod data;
 pub mod doctor;
 pub mod facts;
-pub mod games;
 pub mod gpus;

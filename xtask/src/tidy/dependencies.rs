@@ -15,6 +15,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[
             "ringrift-api",
             "ringrift-auth",
+            "ringrift-blobs",
             "ringrift-client",
             "ringrift-cluster",
             "ringrift-consensus",
@@ -33,6 +34,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "ringrift-api",
         &[
             "ringrift-auth",
+            "ringrift-blobs",
             "ringrift-client",
             "ringrift-cluster",
             "ringrift-consensus",
@@ -97,6 +99,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "ringrift-node",
         &[
             "ringrift-auth",
+            "ringrift-blobs",
             "ringrift-client",
             "ringrift-cluster",
             "ringrift-consensus",
@@ -116,6 +119,21 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("ringrift-gpu-probe", &[]),
+    (
+        "ringrift-blobs",
+        &[
+            "ringrift-client",
+            "ringrift-cluster",
+            "ringrift-consensus",
+            "ringrift-core",
+            "ringrift-net",
+            "ringrift-snapshot",
+            "ringrift-store",
+            "ringrift-system",
+            "ringrift-wire",
+            "ringrift-worker",
+        ],
+    ),
     (
         "ringrift-net",
         &[

@@ -2,10 +2,10 @@
 
 use std::fs::File;
 
+use ringrift_blobs::data::{DataError, Source};
 use ringrift_core::data::BlobId;
 use ringrift_core::run::book::StoredBook;
 use ringrift_match::book::{self, BookSettings, IndexedBook};
-use ringrift_node::local::data::{DataError, Source};
 use ringrift_node::requests::failure::Failure;
 use ringrift_wire::run::{Play, RunSpec};
 use ringrift_wire::training::TrainingSpec;

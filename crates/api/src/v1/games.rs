@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use axum::extract::{Path, State};
+use ringrift_blobs::games;
 use ringrift_core::command::{Command, Refusal, Reply};
 use ringrift_core::id::RunId;
 use ringrift_core::limits::PAGED_RESULT_BYTES_MAX;
 use ringrift_core::run::Run;
 use ringrift_core::run::games::KeptReport;
-use ringrift_node::local::games;
 use ringrift_node::requests::convert;
 use ringrift_node::requests::failure::Failure;
 use ringrift_wire::any_game::REPORT_FIELD;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
+use ringrift_blobs::data::DataError;
 use ringrift_core::access::Role;
 use ringrift_core::command::Command;
 use ringrift_core::data::{BlobId, DataChange};
@@ -11,7 +12,6 @@ use ringrift_core::id::{QueueName, RunId};
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::pool;
-use ringrift_node::local::data::DataError;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, caller, convert};
 use ringrift_wire::data::Stored;

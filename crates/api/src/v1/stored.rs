@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::StreamExt as _;
+use ringrift_blobs::data::DataError;
 use ringrift_consensus::aside;
 use ringrift_core::data::BlobId;
 use ringrift_core::limits::PAGED_RESULT_BYTES_MAX;
 use ringrift_core::run::Parameters;
 use ringrift_core::run::stored::StoredResult;
-use ringrift_node::local::data::DataError;
 use ringrift_node::requests::failure::Failure;
 use ringrift_web::survey::TaskValues;
 use ringrift_wire::exact::ExactJson;

@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _};
+use ringrift_blobs::data::{DataError, Source};
 use ringrift_core::data::BlobId;
 use ringrift_core::id::RunId;
 use ringrift_core::limits::{
@@ -13,7 +14,6 @@ use ringrift_core::limits::{
 };
 use ringrift_core::run::stored::StoredRows;
 use ringrift_core::run::{Parameters, RunSpec, Task};
-use ringrift_node::local::data::{DataError, Source};
 use ringrift_node::requests::convert;
 use ringrift_node::requests::failure::Failure;
 use ringrift_wire::rows::{Row, RowFile, RowWriter, TableShape};

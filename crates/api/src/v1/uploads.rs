@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
+use ringrift_blobs::data::DataError;
+use ringrift_blobs::leader::lasting_nodes;
 use ringrift_core::command::Command;
 use ringrift_core::data::{BlobId, DataChange, UploadUsage};
 use ringrift_core::id::QueueName;
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
-use ringrift_node::cluster::leader::lasting_nodes;
-use ringrift_node::local::data::DataError;
 use ringrift_node::requests::convert::data::blob_status;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};

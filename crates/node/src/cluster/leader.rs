@@ -5,15 +5,11 @@
 //! twice without harm: a tick only lets time pass, and a planner's step is valid for one version of
 //! its run only.
 
-mod alarm;
-mod archiver;
 mod arrivals;
-mod blobs;
 mod format;
 mod health;
 mod loops;
 mod missing;
-mod packer;
 mod pairs;
 mod planner;
 mod reachable;
@@ -24,19 +20,14 @@ mod voters;
 
 use std::sync::Arc;
 
-pub use archiver::Archiver;
-pub use blobs::lasting_nodes;
 use futures::future::BoxFuture;
 pub use reachable::stay_reachable;
-use ringrift_consensus::{Consensus, ProposeError};
-use ringrift_core::command::Command;
-use ringrift_core::data::DataChange;
-use ringrift_core::machine::Machine;
+use ringrift_blobs::data::Data;
+use ringrift_blobs::leader::Archiver;
+use ringrift_consensus::Consensus;
 use ringrift_net::gossip::Gossip;
 use ringrift_net::relay::Relay;
 use tokio_util::sync::CancellationToken;
-
-use crate::local::data::Data;
 
 /// Does the leader's duties until `stop` is cancelled.
 pub fn run(
@@ -79,23 +70,9 @@ pub fn keep_data_and_loops<'a>(
     Box::pin(async move {
         if let Some(consensus) = consensus {
             tokio::join!(
-                archiver.run(consensus, data),
-                alarm::watch(consensus, data, archiver),
-                blobs::copy(consensus, data),
-                blobs::forget(consensus, data),
-                packer::run(consensus, data),
+                ringrift_blobs::leader::run(consensus, data, archiver),
                 loops::step(consensus, data)
             );
         }
     })
-}
-
-/// Commits changes of the catalog one by one. It leaves out those that the cluster's format does not have yet.
-async fn change_data(consensus: &Consensus, changes: Vec<DataChange>) -> Result<(), ProposeError> {
-    for command in changes.into_iter().map(Command::ChangeData) {
-        if command.format() <= consensus.read(Machine::format) {
-            consensus.propose(vec![command]).await?;
-        }
-    }
-    Ok(())
 }

@@ -9,6 +9,7 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use ringrift_auth::Authenticator;
+use ringrift_blobs::data::Data;
 use ringrift_client::{Client, ClientError};
 use ringrift_cluster::departure::{Departure, Lifetime, Ties};
 use ringrift_cluster::voters::Tenure;
@@ -20,7 +21,6 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::join::join_path;
-use crate::local::data::Data;
 use crate::requests::Requests;
 use crate::settings::config::Config;
 

@@ -5,12 +5,11 @@
 
 use std::io;
 
+use ringrift_blobs::data::DataError;
 use ringrift_consensus::{DiskFull, ProposeError, SnapshotError};
 use ringrift_core::check::SpecError;
 use ringrift_core::command::{Refusal, Reply};
 use ringrift_wire::problem::{Code, Problem};
-
-use crate::local::data::DataError;
 
 /// Seconds after which a full queue is worth another try.
 const FULL_RETRY_SECONDS: u64 = 5;

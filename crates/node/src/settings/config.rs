@@ -20,6 +20,8 @@ pub use legacy::LegacyPrograms;
 pub use resources::Given;
 use ring::digest::{SHA256, digest};
 use ringrift_auth::SecretSource;
+use ringrift_blobs::data::DataSettings;
+use ringrift_blobs::leader::StoreSettings;
 use ringrift_cluster::bully::BullyTimes;
 use ringrift_cluster::membership::Profile as MembershipProfile;
 use ringrift_cluster::voters::Rules;
@@ -33,10 +35,8 @@ use ringrift_trust::pin::Pin;
 use ringrift_trust::{Secrets, secret};
 use ringrift_worker::OtherUser;
 pub use ssh::{Ssh, SshHost};
-pub use store::StoreSettings;
 
 use super::args::Args;
-use crate::local::data::DataSettings;
 
 /// Addresses to join: any one is enough, a few are for safety.
 const JOIN_ADDRESSES_MAX: usize = 64;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ringrift_blobs::data::{Data, Source};
 use ringrift_consensus::duty::{DutyHealth, clipped, leads, record_incident};
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::command::{Command, Refusal};
@@ -11,8 +12,6 @@ use ringrift_core::event::{Duty, Incident};
 use ringrift_core::id::RunId;
 use ringrift_core::plan::optimization::OptimizationPlan;
 use ringrift_core::plan::training::Move;
-
-use crate::local::data::{Data, Source};
 
 /// The end of a run is an event, and wakes the planners at once. Their rules about time are looked at this often.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);

@@ -6,6 +6,8 @@ use std::io::{self, BufReader, Seek as _, Write as _};
 
 use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
+use ringrift_blobs::data::unpack_blobs;
+use ringrift_blobs::origin;
 use ringrift_consensus::restore;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
@@ -19,8 +21,6 @@ use ringrift_wire::backup::{BackupError, Reader};
 use super::search::finds_cluster;
 use super::{Begun, BlobCounts, Refused};
 use crate::cluster::join::drawn_cluster_id;
-use crate::cluster::origin;
-use crate::local::data::unpack_blobs;
 use crate::settings::config::Config;
 
 /// Carries out `--restore`, unless this agent or one that it joins is part of a cluster.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ringrift_blobs::leader::StoreSettings;
 use ringrift_store::Bucket;
 
 use super::{ConfigError, contradiction, setting};
@@ -9,20 +10,6 @@ use crate::settings::args::Args;
 
 /// Each backup writes a snapshot.
 const BACKUP_PERIOD_MIN: Duration = Duration::from_secs(1);
-
-/// The object store and its backups.
-#[derive(Debug, Clone)]
-pub struct StoreSettings {
-    pub bucket: Option<Bucket>,
-    /// The operator has given the store up with `--store none`.
-    pub is_disabled: bool,
-    pub backup_period: Duration,
-    pub backups_kept: usize,
-    /// Whether this agent restores a backup instead of founding an empty cluster.
-    pub restores: bool,
-    /// The backup or cluster to restore; `None` for the newest.
-    pub backup: Option<String>,
-}
 
 pub(super) fn settings(args: &Args) -> Result<StoreSettings, ConfigError> {
     let given = &args.store;

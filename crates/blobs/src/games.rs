@@ -10,7 +10,7 @@ use ringrift_consensus::aside;
 use ringrift_core::run::games::KeptReport;
 use ringrift_core::run::stored::StoredResult;
 
-use crate::local::data::{Data, DataError};
+use crate::data::{Data, DataError};
 
 /// The text of each report; `None` for one whose blob is lost.
 ///

@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use std::{fmt, io};
 
-pub(crate) use archive::unpack_blobs;
+pub use archive::unpack_blobs;
 use blocks::{BLOB_BYTES_MAX, BLOCK_BYTES, Blocks, NewBlocks};
 use futures::future::BoxFuture;
 use place::Placing;

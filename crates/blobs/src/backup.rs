@@ -16,7 +16,7 @@ use ringrift_store::Content;
 use ringrift_wire::backup::{self, BLOCK_BYTES_MAX, BlobChoice, Head, Omissions, Section};
 use tokio_util::io::ReaderStream;
 
-use crate::local::data::{Data, DataError};
+use crate::data::{Data, DataError};
 
 /// Takes a backup for a file.
 pub fn take<'a>(
@@ -54,7 +54,7 @@ fn chosen(facts: &Frozen, choice: BlobChoice) -> BTreeSet<BlobId> {
     }
 }
 
-pub(super) fn head(snapshot: &Backup, node: &NodeId, created: Moment) -> Head {
+pub(crate) fn head(snapshot: &Backup, node: &NodeId, created: Moment) -> Head {
     Head {
         cluster_id: snapshot.cluster_id.clone(),
         node_id: node.to_string(),
@@ -66,7 +66,7 @@ pub(super) fn head(snapshot: &Backup, node: &NodeId, created: Moment) -> Head {
 }
 
 /// The replicated state, after the beginning of a backup.
-pub(super) fn state(begin: Vec<u8>, snapshot: &Backup) -> io::Result<Content> {
+pub(crate) fn state(begin: Vec<u8>, snapshot: &Backup) -> io::Result<Content> {
     let file = tokio::fs::File::from_std(snapshot.file.try_clone()?);
     let content = ReaderStream::with_capacity(file, BLOCK_BYTES_MAX).boxed();
     Ok(framed(begin, content, Some(snapshot.bytes)))

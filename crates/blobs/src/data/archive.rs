@@ -196,7 +196,7 @@ fn checked(id: BlobId, content: Content) -> Content {
 }
 
 /// Writes the blobs of a backup into the data directory of an agent that is not running. It blocks.
-pub(crate) fn unpack_blobs(
+pub fn unpack_blobs(
     backup: &mut Reader<impl Read>,
     directory: PathBuf,
 ) -> Result<BTreeSet<BlobId>, BackupError> {

@@ -22,7 +22,7 @@ impl Data {
         self.0.is_leaving.load(Ordering::SeqCst) || self.connections().upstream.is_some()
     }
 
-    pub(crate) fn cancel_handover(&self) {
+    pub fn cancel_handover(&self) {
         self.0.is_leaving.store(false, Ordering::SeqCst);
     }
 
@@ -36,7 +36,7 @@ impl Data {
     }
 
     /// Hands over the blobs that are not in `done`, and adds them to it. One failure does not hold up the rest.
-    pub(crate) async fn hand_over(&self, done: &mut BTreeSet<BlobId>) -> Result<(), DataError> {
+    pub async fn hand_over(&self, done: &mut BTreeSet<BlobId>) -> Result<(), DataError> {
         let here = self.blobs_to_hand_over(done).await?;
         let mut results = futures::stream::iter(here)
             .map(|id| async move { self.hand_over_one(id).await.map(|()| id) })

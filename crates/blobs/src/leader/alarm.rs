@@ -7,9 +7,9 @@ use ringrift_core::data::{Alarm, DataChange};
 use ringrift_core::machine::Machine;
 
 use super::archiver::Archiver;
-use super::blobs::lasting_nodes;
-use crate::cluster::leader::change_data;
-use crate::local::data::Data;
+use super::copies::lasting_nodes;
+use crate::data::Data;
+use crate::leader::change_data;
 
 /// Returns when consensus has stopped.
 pub(super) async fn watch(consensus: &Consensus, data: &Data, archiver: &Archiver) {

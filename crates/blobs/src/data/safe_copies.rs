@@ -67,7 +67,7 @@ impl Data {
     }
 
     /// Takes the place of a handover when the cluster is gone.
-    pub(crate) async fn require_safe_copies(
+    pub async fn require_safe_copies(
         &self,
         handed_over: &BTreeSet<BlobId>,
     ) -> Result<(), DataError> {

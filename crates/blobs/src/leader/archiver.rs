@@ -18,15 +18,14 @@ use ringrift_core::data::{Catalog, DataChange};
 use ringrift_core::event::Duty;
 use ringrift_core::machine::Machine;
 use ringrift_core::time::Moment;
-use ringrift_store::BackupName;
+use ringrift_store::{BackupName, Bucket};
 use ringrift_system::clock::Clock;
 use ringrift_wire::store::{StoreStatus, StoredBackup};
 use tokio::sync::watch;
 
 use self::archive::Archive;
-use crate::cluster::origin;
-use crate::local::data::Data;
-use crate::settings::config::StoreSettings;
+use crate::data::Data;
+use crate::origin;
 
 /// Time between two searches for new blobs. It doubles after each failure, up to the maximum.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -37,6 +36,20 @@ const PROBE_PERIOD: Duration = Duration::from_secs(30);
 const LAST_BACKUP_TIMEOUT: Duration = Duration::from_secs(60);
 /// The search for live blobs reads all results, so it may take only a tenth of the time.
 const SEARCH_PAUSE_FACTOR: u32 = 9;
+
+/// The object store and its backups.
+#[derive(Debug, Clone)]
+pub struct StoreSettings {
+    pub bucket: Option<Bucket>,
+    /// The operator has given the store up with `--store none`.
+    pub is_disabled: bool,
+    pub backup_period: Duration,
+    pub backups_kept: usize,
+    /// Whether this agent restores a backup instead of founding an empty cluster.
+    pub restores: bool,
+    /// The backup or cluster to restore; `None` for the newest.
+    pub backup: Option<String>,
+}
 
 /// The leader's duty for the object store.
 #[derive(Debug)]

@@ -9,12 +9,12 @@ use ringrift_system::data_dir::write_durably;
 
 const FILE: &str = "origin";
 
-pub(super) fn write(data_dir: &Path, cluster_id: &str, forked: Moment) -> io::Result<()> {
+pub fn write(data_dir: &Path, cluster_id: &str, forked: Moment) -> io::Result<()> {
     write_durably(data_dir, FILE, format!("{cluster_id} {}\n", forked.0).as_bytes())
 }
 
 /// The restored cluster's id and the time; `None` if no backup was restored into this directory.
-pub(super) fn read(data_dir: &Path) -> Option<(String, Moment)> {
+pub(crate) fn read(data_dir: &Path) -> Option<(String, Moment)> {
     let text = fs::read_to_string(data_dir.join(FILE)).ok()?;
     let (cluster_id, millis) = text.trim().split_once(' ')?;
     Some((cluster_id.to_owned(), Moment(millis.parse().ok()?)))

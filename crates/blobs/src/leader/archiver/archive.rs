@@ -12,9 +12,9 @@ use ringrift_core::limits;
 use ringrift_core::time::Moment;
 use ringrift_store::{BackupName, Bucket, Manifest};
 
-use crate::cluster::backup;
-use crate::cluster::leader::change_data;
-use crate::local::data::{Data, DataError};
+use crate::backup;
+use crate::data::{Data, DataError};
+use crate::leader::change_data;
 
 /// Blobs in transit at once. A large one takes about 30 MiB of memory.
 const UPLOADS_MAX: usize = 8;

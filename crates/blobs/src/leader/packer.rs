@@ -16,8 +16,8 @@ use ringrift_core::run::games::KeptReport;
 use ringrift_core::run::stored::StoredResult;
 use ringrift_core::run::tasks::Tasks;
 
-use crate::local::data::{Data, DataError, Source};
-use crate::local::games;
+use crate::data::{Data, DataError, Source};
+use crate::games;
 
 /// Time between two looks. The log cannot fill the room for results that fast.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);

@@ -15,8 +15,8 @@ use ringrift_core::event::Duty;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::{Frozen, Machine};
 
-use crate::cluster::leader::change_data;
-use crate::local::data::Data;
+use crate::data::Data;
+use crate::leader::change_data;
 
 /// Time between two searches for blobs with too few copies.
 const COPY_PERIOD: Duration = Duration::from_secs(5);

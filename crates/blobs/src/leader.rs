@@ -1,0 +1,43 @@
+//! The leader's duties for blobs: copies, the object store, alarms, and moving results out of the replicated state.
+
+mod alarm;
+mod archiver;
+mod copies;
+mod packer;
+
+pub use archiver::{Archiver, StoreSettings};
+pub use copies::lasting_nodes;
+use futures::future::BoxFuture;
+use ringrift_consensus::{Consensus, ProposeError};
+use ringrift_core::command::Command;
+use ringrift_core::data::DataChange;
+use ringrift_core::machine::Machine;
+
+use crate::data::Data;
+
+/// Does these duties whenever this agent leads. Returns when consensus has stopped.
+pub fn run<'a>(
+    consensus: &'a Consensus,
+    data: &'a Data,
+    archiver: &'a Archiver,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        tokio::join!(
+            archiver.run(consensus, data),
+            alarm::watch(consensus, data, archiver),
+            copies::copy(consensus, data),
+            copies::forget(consensus, data),
+            packer::run(consensus, data),
+        );
+    })
+}
+
+/// Commits changes of the catalog one by one. It leaves out those that the cluster's format does not have yet.
+async fn change_data(consensus: &Consensus, changes: Vec<DataChange>) -> Result<(), ProposeError> {
+    for command in changes.into_iter().map(Command::ChangeData) {
+        if command.format() <= consensus.read(Machine::format) {
+            consensus.propose(vec![command]).await?;
+        }
+    }
+    Ok(())
+}
