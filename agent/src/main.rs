@@ -4,9 +4,9 @@ use std::io;
 use std::process::ExitCode;
 
 use ringrift_agent::startup::{self, Exit, RunError, system};
-use ringrift_agent::{check_config, pod_runner, task_command};
+use ringrift_agent::{check_config, doctor, pod_runner, task_command};
+use ringrift_hardware::gpus;
 use ringrift_node::cluster::restore;
-use ringrift_node::local::{doctor, gpus};
 use ringrift_node::settings::args::Args;
 use ringrift_node::settings::config::Config;
 use ringrift_node::settings::{cluster_file, hidden_token, tethered};

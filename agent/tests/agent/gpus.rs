@@ -10,7 +10,8 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use ringrift_client::Client;
-use ringrift_node::local::gpus::{Found, Gpu};
+use ringrift_core::queue::resources::Gpu;
+use ringrift_hardware::gpus::Found;
 use ringrift_wire::tenancy::{Capacity, Nodes};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Prints the GPUs that the library of NVIDIA's driver knows, as a line of JSON. Exits with 1 if it cannot load that library.
 //!
 //! A static agent can load no library, so each agent carries this program inside itself. It reads the output in
-//! `crates/node/src/local/gpus/nvidia.rs`.
+//! `crates/hardware/src/gpus/nvidia.rs`.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -24,7 +24,7 @@ const REMAP_FAILED: FieldId = FieldId(145);
 /// Errors of its memory that could not be corrected, since its last reset.
 const DOUBLE_BIT_ERRORS: FieldId = FieldId(4);
 
-/// `crates/node/src/local/gpus/inventory.rs` describes the fields.
+/// `crates/hardware/src/gpus/inventory.rs` describes the fields.
 #[derive(Default, Serialize)]
 struct Inventory {
     cards: Vec<Card>,

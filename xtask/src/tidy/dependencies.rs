@@ -20,6 +20,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "ringrift-cluster",
             "ringrift-consensus",
             "ringrift-core",
+            "ringrift-hardware",
             "ringrift-match",
             "ringrift-net",
             "ringrift-node",
@@ -104,7 +105,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "ringrift-cluster",
             "ringrift-consensus",
             "ringrift-core",
-            "ringrift-embedded",
+            "ringrift-hardware",
             "ringrift-match",
             "ringrift-net",
             "ringrift-snapshot",
@@ -119,6 +120,16 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("ringrift-gpu-probe", &[]),
+    (
+        "ringrift-hardware",
+        &[
+            "ringrift-core",
+            "ringrift-embedded",
+            "ringrift-system",
+            "ringrift-wire",
+            "ringrift-worker",
+        ],
+    ),
     (
         "ringrift-blobs",
         &[

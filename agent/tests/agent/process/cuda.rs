@@ -6,7 +6,7 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use ringrift_node::local::gpus::Found;
+use ringrift_hardware::gpus::Found;
 use ringrift_worker::process::{Attempt, Ending};
 use serde_json::json;
 

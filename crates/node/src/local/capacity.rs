@@ -5,8 +5,6 @@
 //! node at rest writes no log entries, and one whose word got lost says it again. It is told as a
 //! worker tells everything: over HTTP, to its own agent, which passes it on.
 
-mod measure;
-
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,6 +17,8 @@ use ringrift_core::limits;
 use ringrift_core::queue::drain::{Drain, DrainRequest, DrainStep, OwnState, own_step};
 use ringrift_core::queue::resources::{Capacity, CapacityChange, Gpu, ReportedCapacity};
 use ringrift_core::time::Span;
+use ringrift_hardware::gpus::Found;
+use ringrift_hardware::measure;
 use ringrift_system::backoff::Backoff;
 use ringrift_system::clock::Clock;
 use ringrift_system::disk;
@@ -26,7 +26,7 @@ use ringrift_wire::problem::Code;
 use ringrift_wire::tenancy::{self as wire, Nodes, Set};
 use tokio_util::sync::CancellationToken;
 
-use super::gpus::{self, Found};
+use super::gpus;
 use crate::requests::convert::{capacity as convert, seconds};
 use crate::settings::config::Given;
 

@@ -15,13 +15,14 @@ use std::time::Duration;
 
 use exchange::Exchange;
 use futures::future::BoxFuture;
+use ringrift_hardware::gpus::Found;
 use ringrift_net::gossip::{Link, State};
 use ringrift_net::peers::Peers;
 use ringrift_system::disk;
 use ringrift_wire::status::{NodeFacts, Role};
 use tokio::sync::{OnceCell, watch};
 
-use super::gpus::{Cards, Found};
+use super::gpus::Cards;
 use crate::requests::{Requests, convert};
 use crate::settings::config::Config;
 

@@ -1,24 +1,15 @@
-//! Finds the GPUs of this machine.
-//!
-//! A driver can hang for ever, and with it every process that asks it. So the agent starts a process that asks:
-//! `ringrift-agent probe`, which prints what it has found. People can call it too.
-
-mod amd;
-mod inventory;
-mod libraries;
-mod nvidia;
-mod probe;
+//! Watches the GPUs of this node: repeats the [probe](ringrift_hardware::gpus), and compares the tasks that ran on each.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub use probe::{Found, GpuProbe, main};
 use ringrift_client::Client;
 use ringrift_cluster::devices::{Devices, Outcomes};
 use ringrift_cluster::idle::IdleGpus;
 use ringrift_core::id::NodeId;
-pub use ringrift_core::queue::resources::Gpu;
+use ringrift_core::queue::resources::Gpu;
 use ringrift_core::time::Span;
+use ringrift_hardware::gpus::{Found, GpuProbe, amd_driver_version};
 use ringrift_net::incidents;
 use ringrift_system::clock::Clock;
 use ringrift_wire::admin::NodeIncident;
@@ -35,16 +26,10 @@ const BUSY_INTERVAL: Duration = Duration::from_secs(30);
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);
 /// A driver that takes longer than this counts as failed until it replies. The first call after a boot takes some seconds.
 const REPLY_USUAL: Duration = Duration::from_secs(15);
-const MIB: u64 = 1024 * 1024;
 
 /// The devices that tasks can have, and the others with the reason. `None` until the drivers have replied for the first
 /// time.
 pub type Cards = watch::Receiver<Option<Found>>;
-
-/// Whole mebibytes.
-pub(crate) fn mebibytes(bytes: u64) -> u32 {
-    u32::try_from(bytes / MIB).unwrap_or(u32::MAX)
-}
 
 /// Looks for GPUs as long as the result is wanted: now and then, and after each
 /// failure of a task that had one. Without a probe there are none. Idle GPUs are reported in the name of `agent`; a runner has
@@ -183,7 +168,7 @@ impl Watcher {
         }
         let models = found.gpus.iter().map(|gpu| gpu.model.clone()).collect();
         let driver =
-            if found.access.is_amd { amd::driver_version() } else { found.driver_version.clone() };
+            if found.access.is_amd { amd_driver_version() } else { found.driver_version.clone() };
         self.access.send_replace(Some(GpuAccess {
             count: found.gpus.len(),
             models,

@@ -6,7 +6,7 @@ use std::{fs, io};
 use ringrift_core::queue::resources::Gpu;
 
 use super::inventory::{Inventory, PhysicalGpu};
-use super::mebibytes;
+use crate::mebibytes;
 
 /// The heap types of video memory. The kernel gives them to integrated graphics too.
 const VIDEO_MEMORY: [u64; 2] = [1, 2];
@@ -96,7 +96,7 @@ fn property(text: &str, name: &str) -> Option<u64> {
 }
 
 /// The kernel's own driver has the kernel's version.
-pub(super) fn driver_version() -> Option<String> {
+pub fn driver_version() -> Option<String> {
     let files = ["/sys/module/amdgpu/version", "/proc/sys/kernel/osrelease"];
     files.iter().find_map(|path| Some(std::fs::read_to_string(path).ok()?.trim().to_owned()))
 }

@@ -6,14 +6,14 @@ use std::path::Path;
 use ringrift_core::queue::resources::Capacity;
 use ringrift_system::disk;
 
-use crate::local::gpus::mebibytes;
+use crate::mebibytes;
 
 /// Where control groups are mounted.
 const CGROUPS: &str = "/sys/fs/cgroup";
 
 /// Measures the current resources, without GPUs. Unknown values count as zero, so that no work goes to a node that may
 /// have no room for it.
-pub(super) fn now(data_dir: &Path) -> Capacity {
+pub fn now(data_dir: &Path) -> Capacity {
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let limit = memory_limit(&groups, Path::new(CGROUPS)).unwrap_or(u64::MAX);
     Capacity {

@@ -4,10 +4,9 @@ use std::fs;
 use std::net::{IpAddr, TcpListener};
 use std::path::Path;
 
+use ringrift_hardware::checks::machine::processes;
+use ringrift_node::settings::config::Config;
 use ringrift_wire::doctor::{Finding, Topic};
-
-use super::machine::processes;
-use crate::settings::config::Config;
 
 /// The states of a listening TCP socket and of an unconnected UDP socket.
 const WAITING: [&str; 2] = ["0A", "07"];

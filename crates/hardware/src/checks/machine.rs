@@ -16,14 +16,14 @@ const FREE_MIB_MIN: u64 = 300;
 const CGROUP_WAIT: Duration = Duration::from_millis(1_500);
 
 /// The directory in `/proc` and the name of each process.
-pub(super) fn processes() -> impl Iterator<Item = (PathBuf, String)> {
+pub fn processes() -> impl Iterator<Item = (PathBuf, String)> {
     fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(|process| {
         let name = fs::read_to_string(process.path().join("comm")).ok()?;
         Some((process.path(), name.trim().to_owned()))
     })
 }
 
-pub(super) fn clock() -> Finding {
+pub fn clock() -> Finding {
     match processes().find(|(_, name)| TIME_SERVICES.contains(&name.as_str())) {
         Some((_, name)) => Topic::Clock.ok(format!("a time service is running ({name})")),
         None => Topic::Clock.warning(
@@ -33,7 +33,7 @@ pub(super) fn clock() -> Finding {
     }
 }
 
-pub(super) fn disk(data_dir: &Path, limit: u8) -> Finding {
+pub fn disk(data_dir: &Path, limit: u8) -> Finding {
     let existing = data_dir.ancestors().find(|it| it.exists()).unwrap_or(Path::new("."));
     // The dot makes this fail for a file.
     if let Err(error) = access(existing.join("."), Access::WRITE_OK) {
@@ -55,7 +55,7 @@ pub(super) fn disk(data_dir: &Path, limit: u8) -> Finding {
 }
 
 /// Whether the kernel could limit tasks. Only a task shows whether its agent may ask for that.
-pub(super) fn cgroups() -> Finding {
+pub fn cgroups() -> Finding {
     let controllers = fs::read_to_string("/sys/fs/cgroup/cgroup.controllers").unwrap_or_default();
     if ["cpu", "memory", "pids"]
         .iter()
@@ -69,7 +69,7 @@ pub(super) fn cgroups() -> Finding {
     )
 }
 
-pub(super) async fn cgroup_of_task() -> Finding {
+pub async fn cgroup_of_task() -> Finding {
     tokio::time::sleep(CGROUP_WAIT).await;
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let own = groups.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();

@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(45);
 const NO_ROCM: i32 = 2;
 
 /// Tests the device that a program with this environment knows by `number`. It should be the device `id`.
-pub(super) async fn test(id: &str, number: usize, env: &BTreeMap<String, String>) -> Finding {
+pub async fn test(id: &str, number: usize, env: &BTreeMap<String, String>) -> Finding {
     let failed = |cause: &str| Finding::of_gpu_fault(Topic::Task, &format!("{id}: {cause}"));
     let Output { status, stdout, stderr } =
         match tokio::time::timeout(TIMEOUT, run(number, env)).await {

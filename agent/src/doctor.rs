@@ -1,7 +1,5 @@
 //! The checks of `ringrift doctor` that run on a node. Both commands print a [`MachineReport`] as one line.
 
-mod compute;
-mod machine;
 mod ports;
 
 use std::collections::BTreeMap;
@@ -11,16 +9,16 @@ use std::time::Duration;
 
 use clap::Parser;
 use futures::future::join_all;
+use ringrift_hardware::checks::{compute, machine};
+use ringrift_hardware::gpus::{Found, GpuProbe};
+use ringrift_node::requests::convert::unix_seconds;
+use ringrift_node::settings::cluster_file;
+use ringrift_node::settings::config::Config;
 use ringrift_system::clock::Clock;
 use ringrift_wire::doctor::{Finding, MachineReport, Topic};
 use ringrift_wire::work::Device;
 use ringrift_worker::gpus::{GpuAccess, IDS_VARIABLE};
 use ringrift_worker::process::inherited_environment;
-
-use super::gpus::{Found, GpuProbe};
-use crate::requests::convert::unix_seconds;
-use crate::settings::cluster_file;
-use crate::settings::config::Config;
 
 /// The first call of a driver after a boot takes some seconds for each card.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);

@@ -11,7 +11,8 @@ use ringrift_embedded::Embedded;
 use ringrift_system::exhaustion;
 
 use super::inventory::{Inventory, PhysicalGpu};
-use super::{libraries, mebibytes};
+use super::libraries;
+use crate::mebibytes;
 
 /// `nvidia-smi` prints a line such as `00000000:3B:00.0, GPU-8f6d1e2a-..., 143771, NVIDIA H200` for each card.
 const QUERY: [&str; 2] =
