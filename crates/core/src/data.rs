@@ -219,7 +219,9 @@ impl Catalog {
 
     /// Marks a blob as used. Returns false if it is not known.
     pub(crate) fn touch(&mut self, id: &BlobId, now: Moment) -> bool {
-        self.blobs.get_mut(id).map(|blob| blob.used = now).is_some()
+        let Some(blob) = self.blobs.get_mut(id) else { return false };
+        blob.used = now;
+        true
     }
 
     /// Carries a change out, or returns its problem and changes nothing.
@@ -258,7 +260,11 @@ impl Catalog {
             DataChange::Unpin => self.safety.pinned.clear(),
             DataChange::SetAlarm(alarm) => self.safety.alarm = *alarm,
             DataChange::Isolate(is_on) => {
-                self.grants = is_on.then(|| self.grants.take().unwrap_or_default())
+                if *is_on {
+                    self.grants.get_or_insert_default();
+                } else {
+                    self.grants = None;
+                }
             }
             DataChange::Grant { scope, blobs } => self.grant(scope, blobs.iter().copied()),
             DataChange::Name { blob, name } => self.rename(blob, None, name.as_ref())?,
@@ -282,8 +288,9 @@ impl Catalog {
 
     fn lose(&mut self, node: &NodeId, blobs: &[BlobId]) {
         for id in blobs {
-            let is_last = |blob: &mut Blob| blob.holders.remove(node) && blob.holders.is_empty();
-            if self.blobs.get_mut(id).is_some_and(is_last) && !self.store().blobs.contains(id) {
+            let Some(blob) = self.blobs.get_mut(id) else { continue };
+            let was_last_holder = blob.holders.remove(node) && blob.holders.is_empty();
+            if was_last_holder && !self.store().blobs.contains(id) {
                 self.lost.insert(*id);
             }
         }

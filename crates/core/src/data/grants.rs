@@ -27,8 +27,10 @@ impl Catalog {
     /// Whether isolation keeps the blob from the programs of this pool.
     #[must_use]
     pub fn withholds(&self, pool: Option<&str>, id: &BlobId) -> bool {
-        let scope =
-            pool.filter(|_| self.isolates()).and_then(ringrift_spec::resources::pool::scope);
+        if !self.isolates() {
+            return false;
+        }
+        let scope = pool.and_then(ringrift_spec::resources::pool::scope);
         scope.is_some_and(|scope| !self.belongs_to(&scope, id))
     }
 

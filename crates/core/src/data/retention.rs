@@ -88,7 +88,7 @@ impl Catalog {
 
     /// Whether a blob has no name or pin, and was last used before this time.
     pub(crate) fn is_spare(&self, id: &BlobId, unused_since: Moment) -> bool {
-        self.blobs.get(id).is_some_and(|it| it.used < unused_since)
+        self.blobs.get(id).is_some_and(|blob| blob.used < unused_since)
             && self.name(id, None).is_none()
             && !self.pinned().contains(id)
     }
@@ -150,10 +150,11 @@ impl Catalog {
         };
         *known.ok_or_else(|| format!("{id} is not known"))? = name.cloned();
         if queue.is_none() && name.is_none() {
-            uploads
-                .values_mut()
-                .filter_map(|blobs| blobs.get_mut(id))
-                .for_each(|name| *name = None);
+            for blobs in uploads.values_mut() {
+                if let Some(name_in_queue) = blobs.get_mut(id) {
+                    *name_in_queue = None;
+                }
+            }
         }
         Ok(())
     }
@@ -174,21 +175,30 @@ impl Catalog {
     pub(crate) fn forget(&mut self, blobs: &[BlobId], unused_since: Moment) {
         let spare: BTreeSet<BlobId> =
             blobs.iter().copied().filter(|id| self.is_spare(id, unused_since)).collect();
-        let kept =
-            self.with_parts(self.retention.parts.keys().copied().filter(|id| !spare.contains(id)));
-        for id in spare.difference(&kept) {
-            self.blobs.remove(id);
-            self.lost.remove(id);
-            self.safety.may_return.remove(id);
-            self.retention.store.blobs.remove(id);
-            if let Some(grants) = &mut self.grants {
-                grants.retain(|_, blobs| !blobs.remove(id) || !blobs.is_empty());
-            }
-            self.retention.parts.remove(id);
-            self.retention
-                .uploads
-                .retain(|_, blobs| blobs.remove(id).is_none() || !blobs.is_empty());
+        let staying_parents = self.retention.parts.keys().copied().filter(|id| !spare.contains(id));
+        let retained = self.with_parts(staying_parents);
+        for id in spare.difference(&retained) {
+            self.remove(id);
         }
+    }
+
+    /// Removes every record of a blob.
+    fn remove(&mut self, id: &BlobId) {
+        self.blobs.remove(id);
+        self.lost.remove(id);
+        self.safety.may_return.remove(id);
+        self.retention.store.blobs.remove(id);
+        self.retention.parts.remove(id);
+        if let Some(grants) = &mut self.grants {
+            grants.retain(|_scope, granted| {
+                let was_last = granted.remove(id) && granted.is_empty();
+                !was_last
+            });
+        }
+        self.retention.uploads.retain(|_queue, uploads| {
+            let was_last = uploads.remove(id).is_some() && uploads.is_empty();
+            !was_last
+        });
     }
 }
 

@@ -109,7 +109,7 @@ impl Catalog {
     /// The living holders of a blob, and one more if it is in the store.
     #[must_use]
     pub fn copies(&self, id: &BlobId, alive: &BTreeSet<NodeId>) -> usize {
-        let holders = self.blobs.get(id).map_or(0, |it| it.holders.intersection(alive).count());
+        let holders = self.blobs.get(id).map_or(0, |blob| blob.holders.intersection(alive).count());
         holders + usize::from(self.store().blobs.contains(id))
     }
 
@@ -117,7 +117,7 @@ impl Catalog {
     #[must_use]
     pub fn is_safe(&self, id: &BlobId, lasting: &BTreeSet<NodeId>) -> bool {
         self.store().blobs.contains(id)
-            || self.blobs.get(id).is_some_and(|it| !it.holders.is_disjoint(lasting))
+            || self.blobs.get(id).is_some_and(|blob| !blob.holders.is_disjoint(lasting))
     }
 
     /// The lost ones among a blob and its parts.
@@ -137,8 +137,11 @@ impl Catalog {
     }
 
     pub(super) fn give_up(&mut self, node: &NodeId, blobs: &[BlobId]) {
-        let is_held = |id: &&BlobId| self.blobs.get(id).is_some_and(|it| it.holders.contains(node));
-        self.safety.may_return.extend(blobs.iter().filter(is_held));
+        for id in blobs {
+            if self.blobs.get(id).is_some_and(|blob| blob.holders.contains(node)) {
+                self.safety.may_return.insert(*id);
+            }
+        }
         self.lose(node, blobs);
     }
 }

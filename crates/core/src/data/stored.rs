@@ -64,7 +64,10 @@ impl Catalog {
     ) {
         self.safety = Safety::default();
         for (id, blob) in &mut self.blobs {
-            blob.holders = BTreeSet::from_iter(on_disk.contains(id).then(|| node.clone()));
+            blob.holders.clear();
+            if on_disk.contains(id) {
+                blob.holders.insert(node.clone());
+            }
         }
         let (present, absent): (Vec<BlobId>, Vec<BlobId>) =
             self.blobs.keys().partition(|id| stored.contains(id));

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::artifact::Checkpoint;
 use crate::data::{BlobId, Catalog};
-use crate::id::{NodeId, Token, WorkId};
+use crate::id::{Token, WorkId};
 use crate::limits;
 use crate::time::Moment;
 
@@ -24,6 +24,12 @@ pub struct KeptCheckpoint {
     pub at: Moment,
     is_whole: bool,
     skip: Option<Skip>,
+}
+
+impl KeptCheckpoint {
+    fn is_rejected(&self) -> bool {
+        self.skip == Some(Skip::Rejected)
+    }
 }
 
 /// Why a task does not start from a checkpoint.
@@ -73,91 +79,129 @@ impl Checkpoints {
 
     /// The checkpoint of the present claim, or the one that the next claim would wait for.
     pub(crate) fn current(&self) -> Option<BlobId> {
-        self.kept.iter().find(|it| it.skip.is_none()).map(|it| it.tree)
+        let current = self.kept.iter().find(|checkpoint| checkpoint.skip.is_none())?;
+        Some(current.tree)
     }
 
+    /// The position of the newest checkpoint that an attempt could get now.
     fn newest_available(&self, catalog: &Catalog) -> Option<usize> {
-        self.kept
-            .iter()
-            .position(|it| it.skip != Some(Skip::Rejected) && catalog.is_available(it.tree))
+        self.kept.iter().position(|checkpoint| {
+            !checkpoint.is_rejected() && catalog.is_available(checkpoint.tree)
+        })
     }
 
     /// The checkpoints that the next attempt may get. The others are replaced.
     pub(crate) fn live(&self, catalog: &Catalog) -> impl Iterator<Item = BlobId> + use<> {
-        let available = self.newest_available(catalog).map(|at| self.kept[at].tree);
+        let available = self.newest_available(catalog).map(|position| self.kept[position].tree);
         self.current().into_iter().chain(available)
     }
 
     /// Whether absent nodes have a checkpoint that is newer than all available ones.
     pub(crate) fn has_absent_holders(&self, catalog: &Catalog) -> bool {
-        let mut newer = self.kept.iter().take(self.newest_available(catalog).unwrap_or(usize::MAX));
-        newer.any(|it| it.skip.is_none() && catalog.may_return(it.tree))
+        let newer = match self.newest_available(catalog) {
+            Some(position) => &self.kept[..position],
+            None => &self.kept[..],
+        };
+        newer
+            .iter()
+            .any(|checkpoint| checkpoint.skip.is_none() && catalog.may_return(checkpoint.tree))
     }
 
     pub(crate) fn add(&mut self, token: Token, new: Checkpoint, catalog: &Catalog, now: Moment) {
-        let is_late = self.last.0 == token && self.last.1 > new.sequence;
-        let has_whole = self.newest_available(catalog).is_some_and(|at| self.kept[at].is_whole);
-        if is_late || has_whole && !new.is_whole {
+        let (last_token, last_sequence) = self.last;
+        let is_late = last_token == token && last_sequence > new.sequence;
+        if is_late {
             return;
         }
-        let older = core::mem::replace(self, Self::new(token, new, now)).kept.into_iter();
-        self.kept.extend(older.filter(|it| it.tree != new.tree && it.skip != Some(Skip::Rejected)));
+        let has_whole =
+            self.newest_available(catalog).is_some_and(|position| self.kept[position].is_whole);
+        if has_whole && !new.is_whole {
+            return;
+        }
+        let previous = core::mem::replace(self, Self::new(token, new, now));
+        for checkpoint in previous.kept {
+            if checkpoint.tree != new.tree && !checkpoint.is_rejected() {
+                self.kept.push(checkpoint);
+            }
+        }
         self.trim(catalog);
     }
 
-    /// Beside the last few, the newest safe one and the newest in the store stay, since all later ones may vanish together.
+    /// Drops the checkpoints that the task will not have to fall back to.
     fn trim(&mut self, catalog: &Catalog) {
-        let trees = || self.kept.iter().map(|it| it.tree);
-        let newest_on = |lasting: &BTreeSet<NodeId>| {
-            trees().find(|tree| {
-                catalog.parts(tree).chain([*tree]).all(|id| catalog.is_safe(&id, lasting))
-            })
-        };
-        let uploading = trees().find(|tree| catalog.pinned().contains(tree));
-        let extra = [newest_on(catalog.lasting()), newest_on(&BTreeSet::new()), uploading];
-        let mut wanted = Vec::from_iter(extra.into_iter().flatten());
+        let newest_first: Vec<BlobId> =
+            self.kept.iter().map(|checkpoint| checkpoint.tree).collect();
+
+        let mut wanted = BTreeSet::<BlobId>::new();
+        wanted.extend(newest_first.iter().take(limits::CHECKPOINTS_KEPT));
         // Lost ones may return, but must not take the places of the others.
-        wanted.extend(trees().take(limits::CHECKPOINTS_KEPT));
-        wanted
-            .extend(trees().filter(|it| catalog.is_available(*it)).take(limits::CHECKPOINTS_KEPT));
-        self.kept.retain(|it| wanted.contains(&it.tree));
+        let available = newest_first.iter().filter(|tree| catalog.is_available(**tree));
+        wanted.extend(available.take(limits::CHECKPOINTS_KEPT));
+
+        // All of those may vanish together with their machines.
+        let newest_safe = newest_first.iter().find(|tree| is_tree_safe(catalog, **tree));
+        let newest_stored = newest_first.iter().find(|tree| is_tree_stored(catalog, **tree));
+        let newest_uploading = newest_first.iter().find(|tree| catalog.pinned().contains(*tree));
+        wanted.extend(newest_safe);
+        wanted.extend(newest_stored);
+        wanted.extend(newest_uploading);
+
+        self.kept.retain(|checkpoint| wanted.contains(&checkpoint.tree));
     }
 
     /// The wait begins at the first claim rather than at the loss: that claim may come from a holder which has just returned.
     pub(crate) fn resume(&mut self, item: WorkId, catalog: &Catalog, now: Moment) -> Resumption {
-        let begun = self.wait.take().filter(|(waiting, _)| *waiting == item);
-        let until = begun.map_or_else(|| now.after(limits::CHECKPOINT_WAIT), |(_, until)| until);
+        let until = match self.wait.take() {
+            Some((waiting, until)) if waiting == item => until,
+            Some(_) | None => now.after(limits::CHECKPOINT_WAIT),
+        };
         if now < until && self.has_absent_holders(catalog) {
             self.wait = Some((item, until));
             return Resumption::WaitUntil(until);
         }
         let chosen = self.newest_available(catalog);
-        let mut lost = None;
-        for (at, checkpoint) in self.kept.iter_mut().enumerate() {
-            if Some(at) == chosen {
+        let mut newest_lost = None;
+        for (position, checkpoint) in self.kept.iter_mut().enumerate() {
+            if Some(position) == chosen {
                 checkpoint.skip = None;
                 break;
             }
             if checkpoint.skip.is_none() {
                 checkpoint.skip = Some(Skip::PassedOver);
-                lost = lost.or(Some(checkpoint.tree));
+                newest_lost.get_or_insert(checkpoint.tree);
             }
         }
-        Resumption::Start(lost.map(|lost| Fallback { lost, to: self.current() }))
+        Resumption::Start(newest_lost.map(|lost| Fallback { lost, to: self.current() }))
     }
 
     /// Rejects all checkpoints that are newer than this one. They can be chosen until the task stores another.
     pub(crate) fn choose(&mut self, tree: Option<BlobId>) {
         let mut is_newer = true;
         for checkpoint in &mut self.kept {
-            is_newer &= Some(checkpoint.tree) != tree;
-            checkpoint.skip = is_newer.then_some(Skip::Rejected);
+            if Some(checkpoint.tree) == tree {
+                is_newer = false;
+            }
+            checkpoint.skip = if is_newer { Some(Skip::Rejected) } else { None };
         }
     }
 
     /// Drops the replaced checkpoints that a restored backup lacks.
     pub(crate) fn drop_unavailable(&mut self, catalog: &Catalog) {
         let current = self.current();
-        self.kept.retain(|it| Some(it.tree) == current || catalog.is_available(it.tree));
+        self.kept.retain(|checkpoint| {
+            Some(checkpoint.tree) == current || catalog.is_available(checkpoint.tree)
+        });
     }
+}
+
+/// Whether each blob of a checkpoint is on a lasting node or in the object store.
+fn is_tree_safe(catalog: &Catalog, tree: BlobId) -> bool {
+    let mut blobs = catalog.parts(&tree).chain([tree]);
+    blobs.all(|id| catalog.is_safe(&id, catalog.lasting()))
+}
+
+/// Whether each blob of a checkpoint is in the object store.
+fn is_tree_stored(catalog: &Catalog, tree: BlobId) -> bool {
+    let mut blobs = catalog.parts(&tree).chain([tree]);
+    blobs.all(|id| catalog.store().blobs.contains(&id))
 }
