@@ -38,7 +38,10 @@ impl SafeCopies {
 
     /// Follows a listing of the disk. Blobs without a reply stay, since they may be newer than the listing.
     pub fn set_blobs(&mut self, on_disk: &BTreeSet<BlobId>) {
-        self.blobs.retain(|id, it| on_disk.contains(id) || it.pause.is_zero());
+        self.blobs.retain(|id, copies| {
+            let has_reply = !copies.pause.is_zero();
+            on_disk.contains(id) || !has_reply
+        });
         for id in on_disk {
             self.blobs.entry(*id).or_default();
         }
@@ -46,8 +49,10 @@ impl SafeCopies {
 
     /// The blobs to ask the leader about.
     pub fn due(&self, now: Duration) -> impl Iterator<Item = BlobId> {
-        let due =
-            self.blobs.iter().filter(move |(_, it)| it.ask_at <= now && !self.outlive_node(it));
+        let due = self
+            .blobs
+            .iter()
+            .filter(move |(_, copies)| copies.ask_at <= now && !self.outlive_node(copies));
         due.map(|(id, _)| *id)
     }
 
@@ -61,7 +66,7 @@ impl SafeCopies {
     /// Whether the blob is known to outlive this node.
     #[must_use]
     pub fn is_safe(&self, id: &BlobId) -> bool {
-        self.blobs.get(id).is_some_and(|it| self.outlive_node(it))
+        self.blobs.get(id).is_some_and(|copies| self.outlive_node(copies))
     }
 
     fn outlive_node(&self, copies: &Copies) -> bool {

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringrift_core::command::FORMAT_11;
-use ringrift_core::data::{Catalog, DataChange};
+use ringrift_core::data::{BlobId, Catalog, DataChange};
 use ringrift_core::id::NodeId;
 
 /// Time between two looks. A holder is given up if it is away at two in a row.
@@ -14,16 +14,22 @@ pub const LOOK_PERIOD: Duration = Duration::from_secs(60);
 /// The changes for all holders that were `seen` at neither look.
 #[must_use]
 pub fn give_up(catalog: &Catalog, seen: &BTreeSet<NodeId>, format: u16) -> Vec<DataChange> {
-    let mut absent = BTreeMap::<_, Vec<_>>::new();
+    let mut absent = BTreeMap::<&NodeId, Vec<BlobId>>::new();
     for (id, blob) in catalog.blobs() {
-        blob.holders.difference(seen).for_each(|node| absent.entry(node).or_default().push(*id));
+        for node in blob.holders.difference(seen) {
+            absent.entry(node).or_default().push(*id);
+        }
     }
-    let change = |node: &NodeId, blobs| match format >= FORMAT_11 {
-        true => DataChange::GiveUp { node: node.clone(), blobs },
-        false => DataChange::Lose { node: node.clone(), blobs },
-    };
-    absent
-        .iter()
-        .flat_map(|(node, all)| super::batches(all).map(|blobs| change(node, blobs)))
-        .collect()
+    let mut changes = Vec::new();
+    for (node, held) in absent {
+        for blobs in super::batches(&held) {
+            let node = node.clone();
+            if format >= FORMAT_11 {
+                changes.push(DataChange::GiveUp { node, blobs });
+            } else {
+                changes.push(DataChange::Lose { node, blobs });
+            }
+        }
+    }
+    changes
 }

@@ -38,11 +38,14 @@ impl Round {
         let checkpoints =
             facts.live_checkpoints().flat_map(|tree| catalog.parts(&tree).chain([tree]));
         let ordered = checkpoints.chain(facts.essential_blobs()).chain(open.clone());
-        let with_length = |id| Some((id, catalog.blobs().get(&id)?.bytes));
-        Self {
-            needed,
-            uploads: ordered.filter(|id| open.remove(id)).filter_map(with_length).collect(),
+        let mut uploads = Vec::new();
+        for id in ordered {
+            let is_first_mention = open.remove(&id);
+            if is_first_mention && let Some(blob) = catalog.blobs().get(&id) {
+                uploads.push((id, blob.bytes));
+            }
         }
+        Self { needed, uploads }
     }
 
     /// The changes that keep its uploads from being collected, and release those of the last round.
@@ -83,15 +86,21 @@ impl Round {
 /// Corrects the record of stored blobs. `catalog` must be from before the listing, since nodes upload meanwhile.
 #[must_use]
 pub fn corrections(catalog: &Catalog, listing: &Listing) -> Vec<DataChange> {
-    let mut changes = Vec::new();
-    for is_stored in [true, false] {
-        let wrong = catalog.blobs().iter().filter(|(id, blob)| {
-            catalog.store().blobs.contains(id) != is_stored
-                && (listing.get(id) == Some(&blob.bytes)) == is_stored
-        });
-        let wrong = Vec::from_iter(wrong.map(|(id, _)| *id));
-        changes.extend(batches(&wrong).map(|blobs| DataChange::SetStored { blobs, is_stored }));
+    let mut found = Vec::new();
+    let mut vanished = Vec::new();
+    for (id, blob) in catalog.blobs() {
+        let is_recorded = catalog.store().blobs.contains(id);
+        let is_listed = listing.get(id) == Some(&blob.bytes);
+        if is_listed && !is_recorded {
+            found.push(*id);
+        } else if is_recorded && !is_listed {
+            vanished.push(*id);
+        }
     }
+    let mut changes = Vec::new();
+    changes.extend(batches(&found).map(|blobs| DataChange::SetStored { blobs, is_stored: true }));
+    changes
+        .extend(batches(&vanished).map(|blobs| DataChange::SetStored { blobs, is_stored: false }));
     changes
 }
 

@@ -71,26 +71,38 @@ pub struct Placer {
 impl Placer {
     /// Plans the copies of one blob.
     #[must_use]
-    pub fn new(Shortfall { id, holders, must_last }: &Shortfall, sites: &Sites) -> Self {
+    pub fn new(blob: &Shortfall, sites: &Sites) -> Self {
+        let Shortfall { id, holders, must_last } = blob;
         let is_safe = !must_last || !holders.is_disjoint(&sites.lasting);
-        let mut nodes =
-            Vec::from_iter(sites.nodes.iter().filter(|it| !holders.contains(it)).cloned());
-        let mut lasting =
-            Vec::from_iter(sites.lasting.iter().filter(|it| nodes.contains(it)).cloned());
+        let mut nodes = sites.nodes.clone();
+        nodes.retain(|node| !holders.contains(node));
+
+        let mut lasting = Vec::from_iter(sites.lasting.iter().cloned());
+        lasting.retain(|node| nodes.contains(node));
         // The holder decides rather than the digest, so that all parts of a directory meet on one lasting node.
-        let turn: usize =
-            holders.first().map_or(0, |it| it.as_str().bytes().map(usize::from).sum());
-        let turn = turn % lasting.len().max(1);
-        lasting.rotate_left(turn);
+        if let Some(holder) = holders.first()
+            && !lasting.is_empty()
+        {
+            let name_sum: usize = holder.as_str().bytes().map(usize::from).sum();
+            let first = name_sum % lasting.len();
+            lasting.rotate_left(first);
+        }
+
         id.rank(&mut nodes);
-        // By then the lasting ones have refused, or the store has spared them the copy.
-        nodes.sort_by_key(|it| !is_safe && lasting.contains(it));
+        if !is_safe {
+            // Lasting nodes come last: by then they have refused, or the store has spared them the copy.
+            nodes.sort_by_key(|node| lasting.contains(node));
+        }
         nodes.truncate(CANDIDATES_MAX);
-        let store = |when| (sites.store == when).then_some(Target::Store);
-        let mut targets = VecDeque::from_iter(store(StoreUse::First));
+
+        let mut targets = VecDeque::new();
         targets.extend(lasting.into_iter().map(Target::Lasting));
         targets.extend(nodes.into_iter().map(Target::Node));
-        targets.extend(store(StoreUse::Last));
+        match sites.store {
+            StoreUse::Never => {}
+            StoreUse::First => targets.push_front(Target::Store),
+            StoreUse::Last => targets.push_back(Target::Store),
+        }
         Self { targets, holders: holders.len(), is_safe }
     }
 
@@ -110,8 +122,14 @@ impl Placer {
 
     /// A target has taken its copy.
     pub fn succeed(&mut self, target: &Target) {
-        self.holders += usize::from(*target != Target::Store);
-        self.is_safe |= !matches!(target, Target::Node(_));
+        match target {
+            Target::Lasting(_) => {
+                self.holders += 1;
+                self.is_safe = true;
+            }
+            Target::Node(_) => self.holders += 1,
+            Target::Store => self.is_safe = true,
+        }
     }
 
     /// Whether two nodes have the blob.
@@ -131,16 +149,19 @@ pub fn shortfalls(
     let catalog = facts.catalog();
     let lasting = lasting & alive;
     let live = LazyCell::new(|| facts.live_blobs());
-    let short = catalog.blobs().iter().filter_map(|(id, blob)| {
-        let count = Some(blob.holders.intersection(alive).count()).filter(|count| *count > 0)?;
+    let copies_wanted = COPIES_MIN.min(alive.len());
+    let mut shortfalls = Vec::new();
+    for (id, blob) in catalog.blobs() {
+        let copies = blob.holders.intersection(alive).count();
+        if copies == 0 {
+            continue;
+        }
         let must_last = !lasting.is_empty() && !catalog.is_safe(id, &lasting) && live.contains(id);
-        (must_last || count < COPIES_MIN.min(alive.len())).then(|| Shortfall {
-            id: *id,
-            holders: &blob.holders & alive,
-            must_last,
-        })
-    });
-    short.collect()
+        if must_last || copies < copies_wanted {
+            shortfalls.push(Shortfall { id: *id, holders: &blob.holders & alive, must_last });
+        }
+    }
+    shortfalls
 }
 
 #[cfg(test)]
@@ -148,7 +169,7 @@ mod tests {
     use super::*;
 
     /// Each letter is a node, and capitals are lasting ones. `$` is the store.
-    fn tries(byte: u8, [holder, nodes, failing]: [&str; 3], store: StoreUse) -> String {
+    fn tries(byte: u8, holder: &str, nodes: &str, failing: &str, store: StoreUse) -> String {
         let named = |letters: &str| {
             Vec::from_iter(letters.chars().map(|it| it.to_string().parse().unwrap()))
         };
@@ -181,7 +202,8 @@ mod tests {
             (["x", "Axy", "$"], StoreUse::First, "$A"),
             (["A", "Ax", ""], StoreUse::First, "x"),
         ] {
-            assert_eq!(tries(1, world, store), expected, "{world:?}");
+            let [holder, nodes, failing] = world;
+            assert_eq!(tries(1, holder, nodes, failing, store), expected, "{world:?}");
         }
     }
 
@@ -189,7 +211,7 @@ mod tests {
     fn the_blobs_of_a_node_meet_on_one_lasting_node() {
         let chosen = |holder| {
             BTreeSet::from_iter(
-                (0..99).map(|it| tries(it, [holder, "ABCxyz", ""], StoreUse::Never)),
+                (0..99).map(|byte| tries(byte, holder, "ABCxyz", "", StoreUse::Never)),
             )
         };
         assert_eq!(["x", "y", "z"].map(|it| String::from_iter(chosen(it))), ["A", "B", "C"]);

@@ -23,13 +23,22 @@ pub fn survey(
     let catalog = facts.catalog();
     let lasting = lasting & alive;
     let valuable = LazyCell::new(|| facts.valuable_blobs());
-    let unstored = catalog.blobs().keys().filter(|id| !catalog.store().blobs.contains(id));
-    let risks = unstored.filter_map(|id| match catalog.copies(id, alive) {
-        0 => Some((*id, Risk::Lost)),
-        1 => Some((*id, Risk::OneCopy)),
-        _ => (!catalog.is_safe(id, &lasting)).then_some((*id, Risk::Exposed)),
-    });
-    risks.filter(|(id, _)| valuable.contains(id)).collect()
+    let mut risks = BTreeMap::new();
+    for id in catalog.blobs().keys() {
+        if catalog.store().blobs.contains(id) {
+            continue;
+        }
+        let risk = match catalog.copies(id, alive) {
+            0 => Risk::Lost,
+            1 => Risk::OneCopy,
+            _ if !catalog.is_safe(id, &lasting) => Risk::Exposed,
+            _ => continue,
+        };
+        if valuable.contains(id) {
+            risks.insert(*id, risk);
+        }
+    }
+    risks
 }
 
 /// Whether a whole backup was missed.
@@ -46,15 +55,15 @@ impl RiskWatch {
     /// Counts the blobs that were at risk at the last look too, or whose kind of risk was there: checkpoints replace each other.
     /// `None` at the first look. A node that is alone has one copy of everything, which is no news.
     pub fn look(&mut self, mut risks: BTreeMap<BlobId, Risk>, is_alone: bool) -> Option<Alarm> {
-        risks.retain(|_, risk| !is_alone || *risk == Risk::Lost);
-        let last = self.0.replace(risks)?;
-        let now = self.0.iter().flatten();
-        let kinds = BTreeSet::from_iter(last.values());
-        Some(
-            now.filter(|(id, risk)| last.contains_key(id) || kinds.contains(risk))
-                .map(|(_, risk)| *risk)
-                .collect(),
-        )
+        if is_alone {
+            risks.retain(|_, risk| *risk == Risk::Lost);
+        }
+        let earlier = self.0.replace(risks)?;
+        let earlier_kinds = BTreeSet::from_iter(earlier.values());
+        let current = self.0.iter().flatten();
+        let persistent =
+            current.filter(|(id, risk)| earlier.contains_key(id) || earlier_kinds.contains(risk));
+        Some(persistent.map(|(_, risk)| *risk).collect())
     }
 }
 
