@@ -222,7 +222,7 @@ impl Data {
             sync_turns: BlobLocks::default(),
             locks: BlobLocks::default(),
             is_leaving: AtomicBool::new(false),
-            safe_copies: settings.is_temporary.then(Mutex::default),
+            safe_copies: if settings.is_temporary { Some(Mutex::default()) } else { None },
             placing: Placing::new(settings),
             uploads: StoreUploads::new(),
             downloads: transfer::Downloads::default(),
@@ -331,10 +331,9 @@ impl Data {
             }
             Source::Task | Source::Eviction | Source::Manifest => (None, 100),
         };
-        let mut hashes = (
-            NewBlocks::default(),
-            expected.filter(|it| it.starts_with("sha256:")).map(|_| Context::new(&SHA256)),
-        );
+        let mut hashes = NewBlocks::default();
+        let expects_sha256 = expected.is_some_and(|digest| digest.starts_with("sha256:"));
+        let mut sha256 = if expects_sha256 { Some(Context::new(&SHA256)) } else { None };
         // A buffer that grows would read a file in many small parts, each on another thread.
         let mut block = Vec::with_capacity(blocks::BLOCK_LENGTH);
         for number in 0..=BLOB_BYTES_MAX / BLOCK_BYTES {
@@ -346,30 +345,33 @@ impl Data {
             )
             .await
             .map_err(io::Error::other)??;
-            source.check_quota(hashes.0.bytes() + block.len() as u64)?;
+            source.check_quota(hashes.bytes() + block.len() as u64)?;
             let is_last = (block.len() as u64) < BLOCK_BYTES;
-            (hashes, block) = self
+            (hashes, sha256, block) = self
                 .on_disk(move |store| {
                     store.check_room(block.len() as u64, percent)?;
-                    hashes.0.add(&block);
-                    hashes.1.iter_mut().for_each(|sha256| sha256.update(&block));
-                    partial.write(number, &block).map(|()| (hashes, block))
+                    hashes.add(&block);
+                    if let Some(sha256) = &mut sha256 {
+                        sha256.update(&block);
+                    }
+                    partial.write(number, &block)?;
+                    Ok((hashes, sha256, block))
                 })
                 .await?;
             if is_last {
                 break;
             }
         }
-        if hashes.0.bytes() > BLOB_BYTES_MAX {
+        if hashes.bytes() > BLOB_BYTES_MAX {
             return Err(DataError::Refused(format!(
                 "a blob may have {BLOB_BYTES_MAX} bytes; nothing was stored"
             )));
         }
-        let blocks = hashes.0.finish();
-        let found = hashes.1.map_or_else(
-            || blocks.id().to_string(),
-            |sha256| format!("sha256:{}", hex::encode(sha256.finish())),
-        );
+        let blocks = hashes.finish();
+        let found = match sha256 {
+            Some(sha256) => format!("sha256:{}", hex::encode(sha256.finish())),
+            None => blocks.id().to_string(),
+        };
         if let Some(expected) = expected.filter(|expected| !expected.eq_ignore_ascii_case(&found)) {
             return Err(DataError::Refused(format!(
                 "the upload has the digest {found}, not {expected}; nothing was stored"
@@ -428,7 +430,10 @@ impl Data {
     pub async fn block(&self, id: BlobId, number: u64) -> Result<Option<Vec<u8>>, DataError> {
         self.read(id, move |store| {
             let blocks = store.blocks(id)?;
-            (number < blocks.count()).then(|| store.block(&blocks, number)).transpose()
+            if number >= blocks.count() {
+                return Ok(None);
+            }
+            store.block(&blocks, number).map(Some)
         })
         .await
     }
@@ -469,17 +474,26 @@ impl Data {
             .own_client
             .post(&format!("/nodes/{}/data/compare", connections.node_id), &on_disk)
             .await?;
-        let [unknown, to_report] = [unknown, to_report]
-            .map(|ids| ids.iter().filter_map(|id| id.parse().ok()).collect::<Vec<BlobId>>());
-        for id in unknown {
+        for id in parse_ids(&unknown) {
             let _alone = self.0.locks.take(id).await;
-            self.on_disk(move |store| Ok(store.is_old(id, now).then(|| store.remove(id)))).await?;
+            self.on_disk(move |store| {
+                // The report of a new blob may still be on its way to the catalog.
+                if store.is_old(id, now) {
+                    store.remove(id);
+                }
+                Ok(())
+            })
+            .await?;
         }
-        for blobs in to_report.chunks(limits::BATCH_ITEMS_MAX) {
+        for blobs in parse_ids(&to_report).chunks(limits::BATCH_ITEMS_MAX) {
             self.report(blobs.to_vec()).await?;
         }
         Ok(here.len())
     }
+}
+
+fn parse_ids(digests: &[String]) -> Vec<BlobId> {
+    digests.iter().filter_map(|digest| digest.parse().ok()).collect()
 }
 
 fn patience_for(bytes: u64) -> Duration {

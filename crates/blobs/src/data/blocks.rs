@@ -33,7 +33,8 @@ impl Blocks {
     /// Reads what [`Self::to_bytes`] wrote; `None` if it does not belong to this digest.
     pub(super) fn read(id: BlobId, written: &[u8]) -> Option<Self> {
         let (bytes, hashes) = written.split_first_chunk()?;
-        let (bytes, (hashes, [])) = (u64::from_le_bytes(*bytes), hashes.as_chunks()) else {
+        let bytes = u64::from_le_bytes(*bytes);
+        let (hashes, []) = hashes.as_chunks() else {
             return None;
         };
         let is_right = match hashes.len() as u64 {

@@ -50,8 +50,10 @@ impl Data {
 
     /// A node with a limited rate would hold others up. Holders of earlier releases refuse the question.
     pub(super) async fn find_feeder(&self, blocks: &Blocks, holders: &[Member]) -> Option<Member> {
-        let holder =
-            holders.first().filter(|_| blocks.count() >= BLOCKS_MIN && self.0.pace.is_none())?;
+        if blocks.count() < BLOCKS_MIN || self.0.pace.is_some() {
+            return None;
+        }
+        let holder = holders.first()?;
         let path = format!("/data/{}/fetchers/{}", blocks.id(), self.node_id());
         let reply = tokio::time::timeout(ASK_TIMEOUT, self.ask(holder, Method::POST, &path));
         let Feeder { node_id } = serde_json::from_slice(&reply.await.ok()?.ok()?).ok()?;

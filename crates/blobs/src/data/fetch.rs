@@ -351,7 +351,9 @@ impl TaskData for Data {
         Box::pin(async move {
             trees::store_directory(
                 &self.connections().own_client,
-                (directory, selection, owner),
+                directory,
+                selection,
+                owner,
                 store,
             )
             .await

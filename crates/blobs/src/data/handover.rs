@@ -32,7 +32,8 @@ impl Data {
     ) -> Result<BTreeSet<BlobId>, DataError> {
         self.0.is_leaving.store(true, Ordering::SeqCst);
         let now = self.connections().clock.wall();
-        Ok(&self.on_disk(move |store| Ok(store.sweep(now))).await? - done)
+        let here = self.on_disk(move |store| Ok(store.sweep(now))).await?;
+        Ok(&here - done)
     }
 
     /// Hands over the blobs that are not in `done`, and adds them to it. One failure does not hold up the rest.
@@ -59,15 +60,19 @@ impl Data {
             Ok((holders, _has_room)) => holders,
             Err(DataError::Unknown(_)) => return Ok(()),
             // Others find the only copy through the catalog.
-            Err(DataError::Lost(_)) => self.report(vec![id]).await.map(|()| Vec::new())?,
+            Err(DataError::Lost(_)) => {
+                self.report(vec![id]).await?;
+                Vec::new()
+            }
             Err(error) => return Err(error),
         };
         let mut others = self.connections().gossip.members();
-        others.retain(|it| it.state == State::Alive && it.node_id != *self.node_id());
+        others.retain(|member| member.state == State::Alive && member.node_id != *self.node_id());
         // Holders need no transfer, and replicas tend to stay longest.
-        others.sort_by_cached_key(|it| {
-            let lacks_it = holders.iter().all(|holder| holder.node_id != it.node_id);
-            (lacks_it, it.raft_address.is_none(), getrandom::u32().ok())
+        others.sort_by_cached_key(|member| {
+            let lacks_blob = holders.iter().all(|holder| holder.node_id != member.node_id);
+            let is_client = member.raft_address.is_none();
+            (lacks_blob, is_client, getrandom::u32().ok())
         });
         others.extend(self.upstream());
         let mut problem = "no other node stays".to_owned();
@@ -79,9 +84,12 @@ impl Data {
             }
         }
         let patience = patience_for(self.0.store.bytes(id).unwrap_or(0));
-        let stored =
-            tokio::time::timeout(patience, self.bring_to_store(id)).await.ok().and_then(Result::ok);
-        stored.ok_or_else(|| DataError::Unavailable(format!("cannot hand over {id}: {problem}")))
+        match tokio::time::timeout(patience, self.bring_to_store(id)).await {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(_)) | Err(_) => {
+                Err(DataError::Unavailable(format!("cannot hand over {id}: {problem}")))
+            }
+        }
     }
 
     async fn is_kept_by(&self, id: BlobId, other: &Member) -> Result<bool, DataError> {

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use super::{Data, DataError, DataSettings, SYNC_ROUNDS_MAX, Source, patience_for};
 
-/// The leader's word about lasting nodes and the store is used for this time.
+/// The leader's reply about lasting nodes and the store is cached for this time.
 const STATUS_TTL: Duration = Duration::from_secs(5);
 /// An evicted task waits this long for the safe copy of a part. A neighbour may be much faster.
 const URGENT_PATIENCE: Duration = Duration::from_secs(3);
@@ -51,7 +51,7 @@ impl Data {
         }
         let status = match self.connections().own_client.get("/cluster/store?brief=true").await {
             Ok(status) => Arc::new(status),
-            // During an election, the last word is better than none.
+            // No leader replies during an election, so the expired reply is used again.
             Err(error) => Arc::clone(&known.as_ref().ok_or(error)?.1),
         };
         *known = Some((self.now() + STATUS_TTL, Arc::clone(&status)));
@@ -150,7 +150,11 @@ impl Data {
             }
             problem = Some(error);
         }
-        problem.filter(|_| !has_copied && !placer.has_second_copy()).map_or(Ok(has_copied), Err)
+        let is_only_copy = !has_copied && !placer.has_second_copy();
+        if is_only_copy && let Some(error) = problem {
+            return Err(error);
+        }
+        Ok(has_copied)
     }
 
     async fn copy_to(

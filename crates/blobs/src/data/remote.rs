@@ -144,7 +144,7 @@ impl TaskData for RemoteData {
             let stored: Stored = self.client.upload_from(&route, || Ok(part.reader())).await?;
             stored.digest.parse::<BlobId>().map_err(DataError::Refused)
         };
-        Box::pin(trees::store_directory(&self.client, (directory, selection, owner), store))
+        Box::pin(trees::store_directory(&self.client, directory, selection, owner, store))
     }
 
     fn status(&self, blob: BlobId) -> BoxFuture<'_, Option<BlobStatus>> {

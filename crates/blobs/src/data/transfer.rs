@@ -73,7 +73,9 @@ impl Data {
         let one = |(turn, number): (usize, u64)| async move {
             self.pace(download.blocks.length(number)).await;
             let _place = self.0.fetching.acquire().await;
-            if let Some(feeder) = feeder.as_ref().filter(|_| is_fed.load(Ordering::Relaxed)) {
+            if let Some(feeder) = feeder
+                && is_fed.load(Ordering::Relaxed)
+            {
                 let deadline = self.now() + FEEDER_PATIENCE;
                 let copied = self.copy_block(download, number, feeder, FEEDER_PATIENCE).await?;
                 is_fed.fetch_and(copied.is_ok() && self.now() < deadline, Ordering::Relaxed);

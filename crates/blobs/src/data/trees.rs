@@ -63,10 +63,14 @@ impl Cache {
 
     /// Takes out the least recently used of the idle directories, if these have more than `bytes_max` together.
     fn evict(&mut self, bytes_max: u64) -> Option<BlobId> {
-        let idle = || self.trees.iter().filter(|(_, it)| Arc::strong_count(&it.pin) == 1);
-        let is_full = idle().map(|(_, it)| it.bytes).sum::<u64>() > bytes_max;
-        let oldest = *idle().min_by_key(|(_, it)| it.last_use).filter(|_| is_full)?.0;
-        self.trees.remove(&oldest).map(|_| oldest)
+        let idle = || self.trees.iter().filter(|(_, cached)| Arc::strong_count(&cached.pin) == 1);
+        let idle_bytes: u64 = idle().map(|(_, cached)| cached.bytes).sum();
+        if idle_bytes <= bytes_max {
+            return None;
+        }
+        let (&oldest, _) = idle().min_by_key(|(_, cached)| cached.last_use)?;
+        self.trees.remove(&oldest);
+        Some(oldest)
     }
 }
 
@@ -210,7 +214,9 @@ async fn listed(id: BlobId, path: PathBuf) -> Result<Vec<BlobId>, DataError> {
 /// See [`TaskData::store_directory`]. `store` stores one blob.
 pub(super) async fn store_directory<F: Future<Output = Result<BlobId, DataError>>>(
     client: &Client,
-    (directory, selection, owner): (PathBuf, Selection, Option<u32>),
+    directory: PathBuf,
+    selection: Selection,
+    owner: Option<u32>,
     store: impl Fn(Part) -> F + Copy,
 ) -> Result<Summary, String> {
     let taken = spawn_blocking(move || Snapshot::take(&directory, &selection, owner)).await;

@@ -31,8 +31,12 @@ pub(super) struct StoreUploads {
 
 impl StoreUploads {
     pub(super) fn new() -> Self {
-        let (turns, paused_until, deletion) = Default::default();
-        Self { turns, places: Arc::new(Semaphore::new(UPLOADS_MAX.into())), paused_until, deletion }
+        Self {
+            turns: BlobLocks::default(),
+            places: Arc::new(Semaphore::new(UPLOADS_MAX.into())),
+            paused_until: watch::Sender::default(),
+            deletion: Mutex::default(),
+        }
     }
 }
 
@@ -75,17 +79,17 @@ impl Data {
             let _held = held;
             match leader {
                 Some(consensus) => {
-                    data.put_and_record(&consensus, (&bucket, &status.cluster_id), id).await
+                    data.put_and_record(&consensus, &bucket, &status.cluster_id, id).await
                 }
-                None => data.put_own((&bucket, &status.cluster_id), id).await,
+                None => data.put_own(&bucket, &status.cluster_id, id).await,
             }
         });
         upload.await.map_err(io::Error::other)?
     }
 
-    async fn put_own(&self, store: (&Bucket, &str), id: BlobId) -> Result<(), DataError> {
+    async fn put_own(&self, bucket: &Bucket, cluster: &str, id: BlobId) -> Result<(), DataError> {
         let bytes = self.0.store.bytes(id).ok_or(DataError::Unknown(id))?;
-        self.put_if_absent(store, (id, bytes)).await.inspect_err(|error| {
+        self.put_if_absent(bucket, cluster, id, bytes).await.inspect_err(|error| {
             tracing::warn!(%id, %error, "cannot upload to the store; leaving that to the leader");
             self.0.uploads.paused_until.send_replace(self.now() + FAILURE_PAUSE);
         })
@@ -94,7 +98,8 @@ impl Data {
     async fn put_and_record(
         &self,
         consensus: &Consensus,
-        store: (&Bucket, &str),
+        bucket: &Bucket,
+        cluster: &str,
         id: BlobId,
     ) -> Result<(), DataError> {
         let bytes = consensus.read(|machine| {
@@ -107,7 +112,7 @@ impl Data {
         })?;
         // The same content may have been forgotten a moment ago. Any later deletion finds it in the catalog.
         drop(self.lock_deletion().await);
-        self.put_if_absent(store, (id, bytes)).await?;
+        self.put_if_absent(bucket, cluster, id, bytes).await?;
         let change = DataChange::SetStored { blobs: vec![id], is_stored: true };
         let recorded = consensus.propose(vec![Command::ChangeData(change)]).await;
         recorded.map(drop).map_err(|error| DataError::Unavailable(error.to_string()))
@@ -115,16 +120,17 @@ impl Data {
 
     async fn put_if_absent(
         &self,
-        (bucket, cluster): (&Bucket, &str),
-        blob: (BlobId, u64),
+        bucket: &Bucket,
+        cluster: &str,
+        id: BlobId,
+        bytes: u64,
     ) -> Result<(), DataError> {
-        if bucket.has_blob(cluster, blob).await {
+        if bucket.has_blob(cluster, (id, bytes)).await {
             return Ok(());
         }
-        tracing::debug!(id = %blob.0, "uploading to the store");
-        let written = bucket.put_blob(cluster, blob, self.pass_through(blob.0).await?).await;
-        written
-            .map_err(|error| DataError::Unavailable(format!("cannot upload {}: {error}", blob.0)))
+        tracing::debug!(%id, "uploading to the store");
+        let written = bucket.put_blob(cluster, (id, bytes), self.pass_through(id).await?).await;
+        written.map_err(|error| DataError::Unavailable(format!("cannot upload {id}: {error}")))
     }
 
     /// Gets a blob of this node into the store and its record: by an upload from here if possible, or else through the leader.
@@ -141,7 +147,8 @@ impl Data {
     /// Lets another holder upload a blob, which spares the leader's link. Returns whether one says that it has.
     pub(crate) async fn delegate_upload(
         &self,
-        (id, bytes): (BlobId, u64),
+        id: BlobId,
+        bytes: u64,
         consensus: &Consensus,
     ) -> bool {
         let is_here = self.0.store.bytes(id).is_some();

@@ -23,12 +23,16 @@ pub(super) async fn watch(consensus: &Consensus, data: &Data, archiver: &Archive
             let is_alone = alive.len() <= 1;
             let is_backup_overdue = archiver.is_overdue(facts.catalog());
             let risks = aside(move || risk::survey(&facts, &alive, &lasting)).await.ok();
-            let found = risks
-                .and_then(|it| watch.look(it, is_alone))
-                .map(|it| Alarm { is_backup_overdue, ..it });
-            let change = found.filter(|it| *it != recorded).map(DataChange::SetAlarm);
-            if let Err(error) = change_data(consensus, Vec::from_iter(change)).await {
-                tracing::debug!(%error, "cannot record the data at risk");
+            if let Some(risks) = risks
+                && let Some(of_blobs) = watch.look(risks, is_alone)
+            {
+                let alarm = Alarm { is_backup_overdue, ..of_blobs };
+                if alarm != recorded
+                    && let Err(error) =
+                        change_data(consensus, vec![DataChange::SetAlarm(alarm)]).await
+                {
+                    tracing::debug!(%error, "cannot record the data at risk");
+                }
             }
             tokio::time::sleep(risk::LOOK_PERIOD).await;
         }

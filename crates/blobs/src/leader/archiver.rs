@@ -73,15 +73,14 @@ struct Schedule {
 
 impl Archiver {
     pub fn new(settings: StoreSettings, data_dir: &Path, clock: Clock) -> Self {
-        let (requested_ms, last_backup, problem, leading_since) = Default::default();
         Self {
             settings,
             clock,
             origin: origin::read(data_dir),
-            requested_ms,
-            last_backup,
-            problem,
-            leading_since,
+            requested_ms: AtomicU64::default(),
+            last_backup: watch::Sender::default(),
+            problem: watch::Sender::default(),
+            leading_since: watch::Sender::default(),
         }
     }
 
@@ -109,7 +108,10 @@ impl Archiver {
     /// The age of the newest backup, or the time for which this leader has seen none; `None` unless it leads and has a store.
     pub fn backup_age(&self, catalog: &Catalog) -> Option<Duration> {
         let has_store = self.settings.bucket.is_some() || catalog.store().location.is_some();
-        let since = self.leading_since.borrow().filter(|_| has_store)?;
+        if !has_store {
+            return None;
+        }
+        let since = (*self.leading_since.borrow())?;
         let created = self.last_backup.borrow().as_ref().map_or(since, |it| it.created);
         Some(Duration::from_millis(self.clock.wall().since(created).0))
     }
@@ -135,9 +137,10 @@ impl Archiver {
         consensus: Option<&'a Consensus>,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let Some(consensus) = consensus.filter(|_| self.settings.bucket.is_some()) else {
+            let Some(consensus) = consensus else { return };
+            if self.settings.bucket.is_none() {
                 return;
-            };
+            }
             let is_leader = consensus.leadership().borrow().is_leader;
             if !is_leader || consensus.status().voters.len() > 1 {
                 return;
@@ -204,7 +207,9 @@ impl Archiver {
         if schedule.as_ref().is_none_or(|due| now >= due.probe) {
             archive.open().await?;
             self.last_backup.send_replace(archive.bucket.backups(&archive.cluster).await?.pop());
-            schedule.iter_mut().for_each(|due| due.probe = now + PROBE_PERIOD);
+            if let Some(due) = schedule {
+                due.probe = now + PROBE_PERIOD;
+            }
         }
         let last = self.last_backup.borrow().as_ref().map(|it| it.created);
         if schedule.is_none() {

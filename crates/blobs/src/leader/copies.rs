@@ -34,7 +34,10 @@ pub fn lasting_nodes(consensus: &Consensus) -> BTreeSet<NodeId> {
 
 /// `None` in a cluster without blobs.
 fn facts_with_blobs(machine: &Machine) -> Option<Frozen> {
-    (!machine.catalog().blobs().is_empty()).then(|| machine.freeze())
+    if machine.catalog().blobs().is_empty() {
+        return None;
+    }
+    Some(machine.freeze())
 }
 
 /// Has blobs copied that lack a second or a safe copy. Returns when consensus has stopped.
@@ -68,8 +71,8 @@ async fn copy_once(consensus: &Consensus, data: &Data, copying: &mut Copying) ->
         short.sort_by_cached_key(|it| (it.holders.len(), getrandom::u32().ok()));
         (short, moved.note(facts.catalog(), &alive, now), moved)
     });
-    let (short, incident);
-    (short, incident, *copying) = look.await.ok()?;
+    let (short, incident, updated) = look.await.ok()?;
+    *copying = updated;
     if let Some(incident) = incident {
         record_incident(consensus, data.node_id(), incident).await;
     }
@@ -100,8 +103,10 @@ pub(super) async fn forget(consensus: &Consensus, data: &Data) {
         tokio::time::sleep(absence::LOOK_PERIOD).await;
         let seen = &was_alive | &data.alive();
         // Another agent may lead by now, and it has its own view of the nodes.
-        let is_leader = consensus.leadership().borrow().is_leader;
-        let Some(facts) = consensus.read(facts_with_blobs).filter(|_| is_leader) else { continue };
+        if !consensus.leadership().borrow().is_leader {
+            continue;
+        }
+        let Some(facts) = consensus.read(facts_with_blobs) else { continue };
         let format = consensus.read(Machine::format);
         let now = consensus.next_moment();
         let changes = aside(move || {

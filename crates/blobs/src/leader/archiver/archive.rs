@@ -52,8 +52,10 @@ impl Archive<'_> {
     }
 
     async fn record(&self, blobs: Vec<BlobId>, is_stored: bool) -> Result<()> {
-        let change = (!blobs.is_empty()).then_some(DataChange::SetStored { blobs, is_stored });
-        Ok(change_data(self.consensus, Vec::from_iter(change)).await?)
+        if blobs.is_empty() {
+            return Ok(());
+        }
+        Ok(change_data(self.consensus, vec![DataChange::SetStored { blobs, is_stored }]).await?)
     }
 
     /// Copies the blobs that only ancestors have, and corrects the catalog by a listing.
@@ -93,12 +95,16 @@ impl Archive<'_> {
     pub(super) async fn upload(&self, round: &Round) -> Result<()> {
         let pins = round.pins(&self.catalog());
         change_data(self.consensus, pins).await?;
-        let one = |blob @ (id, _): (BlobId, u64)| async move {
+        let one = |(id, bytes): (BlobId, u64)| async move {
+            let blob = (id, bytes);
             let is_stored = || self.consensus.read(|it| it.catalog().store().blobs.contains(&id));
             let is_delegated =
-                !is_stored() && self.data.delegate_upload(blob, self.consensus).await;
+                !is_stored() && self.data.delegate_upload(id, bytes, self.consensus).await;
             let _alone = self.data.lock_upload(id).await;
-            if !(is_stored() || is_delegated && self.bucket.has_blob(&self.cluster, blob).await) {
+            // The other holder may have another store, so its upload is checked.
+            let is_there =
+                is_stored() || (is_delegated && self.bucket.has_blob(&self.cluster, blob).await);
+            if !is_there {
                 self.bucket
                     .put_blob(&self.cluster, blob, self.data.pass_through(id).await?)
                     .await?;
@@ -132,7 +138,8 @@ impl Archive<'_> {
         let mut tries = 1;
         while let Err(error) = self.upload(&round).await {
             // A transfer that breaks off looks like a fault of the store, so any error gets a second try.
-            if tries >= if error.is::<DataError>() { TRIES_MAX } else { 2 } {
+            let tries_max = if error.is::<DataError>() { TRIES_MAX } else { 2 };
+            if tries >= tries_max {
                 return Err(error);
             }
             tries += 1;
