@@ -29,6 +29,21 @@ const ALIASES: &[(&str, &[&str])] = &[
     ("ringrift_guard", &["auth"]),
 ];
 
+/// Released filters name these modules by another path. Both paths begin with `ringrift_`.
+const MOVED: &[(&str, &str)] = &[
+    ("node::cluster::backup", "blobs::backup"),
+    ("node::cluster::leader", "consensus::duty"),
+    ("node::cluster::leader::alarm", "blobs::leader::alarm"),
+    ("node::cluster::leader::archiver", "blobs::leader::archiver"),
+    ("node::cluster::leader::blobs", "blobs::leader::copies"),
+    ("node::cluster::leader::missing", "node::cluster::leader::lost_nodes"),
+    ("node::cluster::leader::packer", "blobs::leader::packer"),
+    ("node::local::data", "blobs::data"),
+    ("node::local::gpus", "hardware::gpus"),
+    ("node::net", "net"),
+    ("node::requests::relay", "net::relay"),
+];
+
 /// Why logging could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum LoggingError {
@@ -114,7 +129,10 @@ fn directives(filter: &str) -> String {
         // An empty part would count as the level `error`.
         Ok(_) | Err(_) => {
             let parts = filter.split(',').map(str::trim).filter(|part| !part.is_empty());
-            parts.flat_map(with_aliases).collect::<Vec<_>>().join(",")
+            let given: Vec<String> = parts.flat_map(with_aliases).collect();
+            let mut all = for_moved_modules(&given);
+            all.extend(given);
+            all.join(",")
         }
     }
 }
@@ -124,6 +142,37 @@ fn with_aliases(directive: &str) -> Vec<String> {
         Some((rest, to)) => to.iter().map(|module| format!("ringrift_{module}{rest}")).collect(),
         None => vec![directive.to_owned()],
     }
+}
+
+/// The level keeps its `=`, and may be empty.
+fn target_and_level(directive: &str) -> (&str, &str) {
+    directive.split_at(directive.find('=').unwrap_or(directive.len()))
+}
+
+/// Repeats the directives for the current paths of the [`MOVED`] modules that they select.
+fn for_moved_modules(directives: &[String]) -> Vec<String> {
+    let mut directives =
+        Vec::from_iter(directives.iter().map(|directive| target_and_level(directive)));
+    // Of two directives for one target, the later one counts, which must be the more specific.
+    directives.sort_by_key(|(target, _)| target.len());
+    let mut moved = Vec::new();
+    for (released, current) in MOVED {
+        let released = format!("ringrift_{released}");
+        let current = format!("ringrift_{current}");
+        let names_current_path =
+            |target: &str| current.starts_with(target) && !released.starts_with(target);
+        if directives.iter().any(|(target, _)| names_current_path(target)) {
+            continue;
+        }
+        for (target, level) in &directives {
+            if let Some(submodule) = target.strip_prefix(&released) {
+                moved.push(format!("{current}{submodule}{level}"));
+            } else if released.starts_with(target) {
+                moved.push(format!("{current}{level}"));
+            }
+        }
+    }
+    moved
 }
 
 #[cfg(test)]
@@ -150,7 +199,7 @@ mod tests {
 
     #[test]
     fn a_filter_for_the_agent_selects_its_modules_in_all_of_its_crates() {
-        let modules = ["ringrift_node::net::gossip", "ringrift_api::middleware::auth"];
+        let modules = ["ringrift_net::gossip", "ringrift_api::middleware::auth"];
         for (target, wanted) in [
             ("", [true, true]),
             ("::gossip", [true, false]),
@@ -168,6 +217,32 @@ mod tests {
     #[test]
     fn a_released_name_of_a_crate_selects_it() {
         assert_eq!(directives("ringrift_guard::source=debug"), "ringrift_auth::source=debug");
+    }
+
+    #[test]
+    fn a_released_path_of_a_module_selects_it() {
+        let debug = LevelFilter::DEBUG.into_level().unwrap();
+        for (filter, is_selected) in [
+            ("ringrift_blobs=debug", true),
+            ("ringrift_agent=debug", true),
+            ("ringrift_agent::data=debug", true),
+            ("ringrift_node", true),
+            ("ringrift=warn,ringrift_node=debug", true),
+            ("ringrift_node::local::data::fetch=debug", true),
+            ("ringrift_node::local::data::place=debug", false),
+            ("ringrift_node::cluster=debug", false),
+            ("ringrift_node::local::data=warn,ringrift_node=debug", false),
+            ("ringrift_agent::data=debug,ringrift_agent=warn", true),
+            ("ringrift_blobs::data=debug,ringrift_agent=warn", true),
+            ("ringrift_blobs=debug,ringrift_agent=warn", true),
+        ] {
+            let targets: Targets = directives(filter).parse().unwrap();
+            assert_eq!(
+                targets.would_enable("ringrift_blobs::data::fetch", &debug),
+                is_selected,
+                "{filter}"
+            );
+        }
     }
 
     #[test]
