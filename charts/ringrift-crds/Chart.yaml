@@ -2,8 +2,8 @@ apiVersion: v2
 name: ringrift-crds
 description: The custom resource definitions of RingRift.
 type: application
-version: 0.1.0
-appVersion: "0.1.0"
+version: 0.2.0
+appVersion: "0.2.0"
 kubeVersion: ">=1.33.0-0"
 home: https://github.com/ringrift/ringrift
 sources:
