@@ -20,6 +20,7 @@ use ringrift_telemetry::logging;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
+    ringrift_wire::version::set_commit(option_env!("RINGRIFT_COMMIT"));
     if task_command::is_meant() {
         return task_command::main();
     }

@@ -46,7 +46,7 @@ const ADMISSION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A worker in a pod. The controller writes these commands into the pods of a pool.
 #[derive(Debug, Parser)]
-#[command(name = "ringrift-agent runner", version)]
+#[command(name = "ringrift-agent runner", version = ringrift_wire::version::text())]
 enum RunnerCommand {
     /// Copy the programs of a runner into a directory
     Install { folder: PathBuf },

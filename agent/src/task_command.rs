@@ -9,7 +9,7 @@ use ringrift_wire::artifact::CheckpointOutcome;
 
 /// The commands that tasks have on a node with only the agent. Install the CLI there for the others.
 #[derive(Debug, Parser)]
-#[command(name = "ringrift", version)]
+#[command(name = "ringrift", version = ringrift_wire::version::text())]
 struct TaskArgs {
     /// Print JSON instead of text
     #[arg(long, global = true)]

@@ -61,7 +61,7 @@ const EXIT_STATUSES: &str = "Exit status: 0 success; 1 refused or failed; 2 inva
 
 /// Submit, watch and cancel work on a RingRift cluster.
 #[derive(Debug, Parser)]
-#[command(name = "ringrift", version, max_term_width = 100, after_help = EXIT_STATUSES)]
+#[command(name = "ringrift", version = ringrift_wire::version::text(), max_term_width = 100, after_help = EXIT_STATUSES)]
 pub(crate) struct Args {
     /// Print JSON instead of text.
     #[arg(long, global = true)]

@@ -18,6 +18,7 @@ use std::process::ExitCode;
 use clap::FromArgMatches as _;
 
 fn main() -> ExitCode {
+    ringrift_wire::version::set_commit(option_env!("RINGRIFT_COMMIT"));
     let words: Vec<_> = std::env::args_os().collect();
     let parsed = if kubectl::is_plugin(&words) {
         kubectl::connect(words)

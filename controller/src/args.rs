@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 ///
 /// It finds the API server through KUBECONFIG, ~/.kube/config, or its pod's service account.
 #[derive(Debug, Parser)]
-#[command(name = "ringrift-controller", version, args_conflicts_with_subcommands = true)]
+#[command(name = "ringrift-controller", version = ringrift_wire::version::text(), args_conflicts_with_subcommands = true)]
 pub struct Arguments {
     /// The command; if absent, the controller runs.
     #[command(subcommand)]

@@ -13,6 +13,7 @@ use ringrift_controller::run;
     reason = "what ends the program is told to the person who started it"
 )]
 async fn main() -> ExitCode {
+    ringrift_wire::version::set_commit(option_env!("RINGRIFT_COMMIT"));
     match run::execute(Arguments::parse()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

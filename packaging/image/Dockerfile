@@ -1,8 +1,9 @@
 # The same image as `make image`, for machines with a container engine. From the repository's root:
-#   docker build -f packaging/image/Dockerfile -t ringrift:dev .
+#   docker build -f packaging/image/Dockerfile --build-arg RINGRIFT_COMMIT=$(git rev-parse --short=8 HEAD) -t ringrift:dev .
 FROM rust:1.95-slim-bookworm AS build
 WORKDIR /src
 COPY . .
+ARG RINGRIFT_COMMIT
 # Runner pods copy these programs into the images of users, so they must be static.
 RUN machine=$(uname -m)-unknown-linux-gnu \
  && packaging/build-static $machine --locked --bins -p ringrift-agent -p ringrift-cli -p ringrift-match \

@@ -25,7 +25,7 @@ const WARM_IDLE_MAX: Duration = Duration::from_secs(2);
 
 /// Plays one pair of games between two engines.
 #[derive(Debug, Parser)]
-#[command(name = "ringrift-match", version, about)]
+#[command(name = "ringrift-match", version = ringrift_wire::version::text(), about)]
 pub struct Args {
     #[command(subcommand)]
     command: Command,

@@ -6,5 +6,6 @@ use clap::Parser;
 use ringrift_match::args::Args;
 
 fn main() -> ExitCode {
+    ringrift_wire::version::set_commit(option_env!("RINGRIFT_COMMIT"));
     Args::parse().run()
 }

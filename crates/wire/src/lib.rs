@@ -40,6 +40,7 @@ pub mod tenure;
 #[cfg(test)]
 mod tests;
 pub mod training;
+pub mod version;
 pub mod warm;
 pub mod work;
 

@@ -15,7 +15,7 @@ use ringrift_wire::{HTTP_PORT, RAFT_PORT, SWIM_PORT};
 /// `ringrift-agent restore` starts a new cluster from a backup, or from the copy of the only agent that is left.
 /// `ringrift-agent probe` shows the GPUs of this machine. `ringrift-agent runner` serves a pool in a pod.
 #[derive(Debug, Clone, Parser)]
-#[command(name = "ringrift-agent", version)]
+#[command(name = "ringrift-agent", version = ringrift_wire::version::text())]
 pub struct Args {
     /// Name of this agent in the cluster [default: host name and four random digits, chosen once]
     #[arg(long, env = "RINGRIFT_NODE_ID", value_name = "NAME")]
