@@ -16,6 +16,7 @@ use ringrift_node::settings::cluster_file;
 use ringrift_node::settings::config::Config;
 use ringrift_system::clock::Clock;
 use ringrift_wire::doctor::{Finding, MachineReport, Topic};
+use ringrift_wire::version::ProgramBuild;
 use ringrift_wire::work::Device;
 use ringrift_worker::gpus::{GpuAccess, IDS_VARIABLE};
 use ringrift_worker::process::inherited_environment;
@@ -48,9 +49,11 @@ pub fn main() -> io::Result<()> {
         DoctorCommand::Doctor { no_tasks, flags } => runtime.block_on(of_machine(flags, !no_tasks)),
         DoctorCommand::DoctorTask { others } => runtime.block_on(of_task(others)),
     };
-    let version = env!("CARGO_PKG_VERSION").into();
+    let build = ProgramBuild::current();
     let now = unix_seconds(Clock::start().wall());
-    writeln!(io::stdout(), "{}", serde_json::to_string(&MachineReport { version, now, findings })?)
+    let report =
+        MachineReport { version: build.version.clone(), build: Some(build), now, findings };
+    writeln!(io::stdout(), "{}", serde_json::to_string(&report)?)
 }
 
 fn config(flags: Vec<OsString>) -> anyhow::Result<Config> {

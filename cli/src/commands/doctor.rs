@@ -121,7 +121,10 @@ async fn of_cluster(
 
 async fn of_machine(flags: &Doctor) -> Vec<Finding> {
     let findings = match ask_program(flags).await {
-        Ok(report) => [vec![cluster::version(&report.version)], report.findings].concat(),
+        Ok(report) => {
+            let version = cluster::version(report.build.as_ref(), &report.version);
+            [vec![version], report.findings].concat()
+        }
         Err(error) => vec![Topic::Versions.failed(
             format!("cannot run `ringrift-agent doctor`: {error}"),
             "install ringrift-agent of the same version beside ringrift",

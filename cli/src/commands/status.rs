@@ -1,5 +1,7 @@
 //! `ringrift status`.
 
+mod versions;
+
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -107,6 +109,7 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
         status.node_id,
         output::age(status.uptime_seconds),
     ));
+    versions::lines(&status).iter().for_each(|line| output::line(line));
     let voters = status.voter_node_ids.len();
     if status.joining.is_none()
         && usize::try_from(status.voters_alive).is_ok_and(|alive| alive * 2 <= voters)

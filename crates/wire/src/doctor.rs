@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::version::ProgramBuild;
+
 /// Each worker has this label, with the name of its node.
 pub const NODE_LABEL: &str = "ringrift.dev/node";
 
@@ -67,6 +69,9 @@ pub struct Finding {
 pub struct MachineReport {
     /// The version of the agent's program.
     pub version: String,
+    /// Its version, format and commit; absent on agents of version 0.1.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<ProgramBuild>,
     /// Unix time by the machine's clock.
     pub now: f64,
     /// The results of its checks.

@@ -14,6 +14,7 @@ pub use self::members::{
 };
 use crate::mode::ModeWish;
 pub use crate::mode::{ConsensusMode, MembershipMode};
+use crate::version::ProgramBuild;
 
 /// Reply of `GET /status`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -48,6 +49,12 @@ pub struct Status {
     pub local_jobs: u32,
     /// Version of the agent.
     pub version: String,
+    /// Version, format and commit of the agent; absent on agents of version 0.1.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<ProgramBuild>,
+    /// The storage format that the cluster uses, which is older than the agent's during an upgrade; absent on clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub format: Option<u16>,
     /// Seconds since the agent started.
     pub uptime_seconds: f64,
     /// Why the agent has not joined a cluster yet; absent once it has.
@@ -548,6 +555,9 @@ pub struct NodeFacts {
     pub age_seconds: f64,
     /// The version of its agent.
     pub version: String,
+    /// Version, format and commit of its agent; absent on agents of version 0.1.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<ProgramBuild>,
     /// A hash of the settings that should be the same on all agents.
     pub settings_hash: String,
     /// The modes that its settings ask for.

@@ -4,6 +4,7 @@ use ringrift_wire::doctor::{Finding, Topic};
 use ringrift_wire::status::{ClusterMembers, Peer, PeerLink, PeerState, Status};
 use ringrift_wire::store::{BlobsAtRisk, StoreStatus};
 use ringrift_wire::tenancy::{DrainedNode, NodeCapacity, Nodes, ReportedBy};
+use ringrift_wire::version::ProgramBuild;
 
 use crate::commands::status::store_in_words;
 
@@ -14,13 +15,15 @@ const DISK_PERCENT_HIGH: u8 = 90;
 pub(super) const SET_CLOCK: &str = "run `timedatectl set-ntp true` there";
 const FREE_SPACE: &str = "free some space on the disk of its data directory";
 
-pub(super) fn version(of_agent: &str) -> Finding {
-    let own = env!("CARGO_PKG_VERSION");
-    if of_agent == own {
-        return Topic::Versions.ok(format!("agent {of_agent}"));
+/// Compares the build and version that an agent has reported with those of this command.
+pub(super) fn version(build: Option<&ProgramBuild>, version: &str) -> Finding {
+    let of_agent = ProgramBuild::reported(build, version);
+    let own = ProgramBuild::current();
+    if of_agent.differs_from(&own) {
+        let message = format!("the agent has version {of_agent}, and this command {own}");
+        return Topic::Versions.warning(message, "install the same build everywhere");
     }
-    let message = format!("the agent has version {of_agent}, and this command {own}");
-    Topic::Versions.warning(message, "install the same version everywhere")
+    Topic::Versions.ok(format!("agent {of_agent}"))
 }
 
 pub(super) fn of_store(store: &StoreStatus) -> Finding {
@@ -92,7 +95,7 @@ fn of_peer(peer: &Peer, status: &Status) -> Vec<Finding> {
         findings.push(Topic::Agents.warning("its version, clock and disk are not known", remedy));
         return findings;
     };
-    findings.push(version(&facts.version));
+    findings.push(version(facts.build.as_ref(), &facts.version));
     findings.extend(facts.clock_skew_seconds.map(|skew| match skew {
         0 => Topic::Clock.ok("agrees with the voters"),
         _ => Topic::Clock.warning(format!("differs by {skew:+} s from the voters"), SET_CLOCK),

@@ -95,12 +95,14 @@ async fn run(client: &Client, task: &Add, is_runner: bool) -> Result<Vec<Finding
         }
     };
     let report = item.result.as_ref().and_then(|result| serde_json::from_str(result.json()).ok());
-    let Some(MachineReport { version: of_agent, now, mut findings }) = report else {
+    let Some(MachineReport { version: of_agent, build, now, mut findings }) = report else {
         return Ok(vec![without_report(item)]);
     };
     findings.insert(0, Topic::Task.ok(format!("the test task {work_id} ran")));
     // Runners share no facts, and only voters measure their clocks.
-    findings.extend(is_runner.then(|| version(&of_agent)));
+    if is_runner {
+        findings.push(version(build.as_ref(), &of_agent));
+    }
     let after = client.get::<Health>("/health").await?.now;
     let skew = before.zip(after).map_or(0.0, |(before, after)| now - now.max(before).min(after));
     if skew.abs() > SKEW_SECONDS_MAX {

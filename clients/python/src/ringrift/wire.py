@@ -341,6 +341,15 @@ class Session(TypedDict):
     status: SessionStatus
 
 
+class _ProgramBuild(TypedDict):
+    version: str
+
+
+class ProgramBuild(_ProgramBuild, total=False):
+    commit: Optional[str]
+    format: Optional[int]
+
+
 class Circuit(TypedDict):
     failures: int
     open: bool
@@ -384,6 +393,7 @@ class _NodeFacts(TypedDict):
 
 
 class NodeFacts(_NodeFacts, total=False):
+    build: Optional[ProgramBuild]
     clock_skew_seconds: Optional[int]
     disk_percent: Optional[int]
     gpus: Optional[Dict[str, int]]
@@ -466,7 +476,9 @@ class _Status(TypedDict):
 
 
 class Status(_Status, total=False):
+    build: Optional[ProgramBuild]
     data_at_risk: Optional[str]
+    format: Optional[int]
     http: HttpSection
     joining: Optional[str]
     leader_id: Optional[str]

@@ -12,6 +12,7 @@ use ringrift_wire::status::{
     HybridStatus, JobStats, LowDisk, RaftSection, RaftStats, RaftStatus, Role, Status, SwimRaft,
     SwimSection, SwimSummary, WorkStats,
 };
+use ringrift_wire::version::ProgramBuild;
 
 use super::{modes, swim};
 use crate::middleware::forward;
@@ -91,6 +92,8 @@ pub(crate) async fn status(State(app): State<AppState>) -> Json<Status> {
         },
         local_jobs: u32::try_from(picture.local_jobs).unwrap_or(u32::MAX),
         version: VERSION.to_owned(),
+        build: Some(ProgramBuild::current()),
+        format: app.requests.consensus.as_ref().map(|replica| replica.read(Machine::format)),
         uptime_seconds: app.requests.clock.monotonic().as_secs_f64(),
         joining: app.requests.joining.borrow().clone(),
         problem: app.requests.problem(),
