@@ -30,8 +30,8 @@ impl Model {
         }
         let full = added.iter().any(|(queue, more)| {
             let limit = self.lanes.get(*queue).and_then(|lane| lane.settings.max_queued);
-            let limit = limit.filter(|_| *more > 0 && by != By::Worker);
-            limit.is_some_and(|limit| self.queued(queue) > u64::from(limit))
+            let is_limited = *more > 0 && by != By::Worker;
+            is_limited && limit.is_some_and(|limit| self.queued(queue) > u64::from(limit))
         });
         if full {
             self.rows = before;

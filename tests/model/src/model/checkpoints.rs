@@ -68,7 +68,7 @@ impl History {
 
     /// Keeps three, three available ones, and the newest of each merit. Returns the merits that have saved one.
     fn trim(&mut self, data: &Data) -> Vec<&'static str> {
-        let is_safe = |it: &BlobRow| it.stored || !it.record.holders.is_disjoint(&data.lasting);
+        let is_safe = |row: &BlobRow| row.stored || !row.record.holders.is_disjoint(&data.lasting);
         let mut seen = vec![];
         let mut saving = vec![];
         for (at, saved) in std::mem::take(&mut self.kept).into_iter().enumerate() {
@@ -76,15 +76,19 @@ impl History {
                 [
                     blob.pinned.then_some("an old pinned checkpoint"),
                     data.all_of(blob.id, is_safe).then_some("an old safe checkpoint"),
-                    data.all_of(blob.id, |it| it.stored).then_some("an old stored checkpoint"),
+                    data.all_of(blob.id, |row| row.stored).then_some("an old stored checkpoint"),
                 ]
             });
             let mut merits = Vec::from_iter(merits.into_iter().flatten().flatten());
-            merits.retain(|it| !seen.contains(it));
-            let available = self.kept.iter().filter(|it| data.is_available(it.tree)).count();
+            merits.retain(|merit| !seen.contains(merit));
+            let available = self.kept.iter().filter(|kept| data.is_available(kept.tree)).count();
             let is_recent = at < 3 || available < 3 && data.is_available(saved.tree);
-            self.kept.extend((is_recent || !merits.is_empty()).then_some(saved));
-            saving.extend(merits.iter().copied().filter(|_| !is_recent));
+            if is_recent || !merits.is_empty() {
+                self.kept.push(saved);
+            }
+            if !is_recent {
+                saving.extend(merits.iter().copied());
+            }
             seen.extend(merits);
         }
         saving
@@ -93,8 +97,13 @@ impl History {
 
 impl Row {
     pub(crate) fn key(&self) -> Key {
-        let task = self.origin().filter(|_| self.request.work_type != "pair");
-        task.map_or((None, self.id), |it| (Some(it.run), it.index.into()))
+        if self.request.work_type != "pair"
+            && let Some(task) = self.origin()
+        {
+            (Some(task.run), task.index.into())
+        } else {
+            (None, self.id)
+        }
     }
 }
 

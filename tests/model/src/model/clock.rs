@@ -39,7 +39,7 @@ impl Model {
             self.lapse(at);
             return true;
         }
-        let pending = row.request.pending_timeout.filter(|_| row.deliveries == 0);
+        let pending = if row.deliveries == 0 { row.request.pending_timeout } else { None };
         if pending.is_some_and(|span| row.created + span.0 <= now) {
             self.die(at, Cause::PendingTimeout);
         } else if let Standing::Waiting { until } = row.standing {
@@ -156,7 +156,7 @@ fn due(row: &Row) -> Option<u64> {
         }
         _ => None,
     };
-    let pending = row.request.pending_timeout.filter(|_| row.deliveries == 0);
+    let pending = if row.deliveries == 0 { row.request.pending_timeout } else { None };
     let deadlines = [pending, row.request.total_timeout];
     own.into_iter().chain(deadlines.into_iter().flatten().map(|span| row.created + span.0)).min()
 }

@@ -34,7 +34,9 @@ impl Model {
     }
 
     pub(super) fn change_members(&mut self, retired: Option<u64>, automatic: bool) -> Answer {
-        self.cluster.retired.extend(retired.filter(|_| !automatic || self.format < 10));
+        if !automatic || self.format < 10 {
+            self.cluster.retired.extend(retired);
+        }
         self.tell(Event::MembersChanged { retired, automatic });
         Answer::Done
     }
@@ -44,16 +46,19 @@ impl Model {
         let mut wish = ModeWish::default();
         let new = &mut self.cluster.mode;
         match change {
-            ModeChange::Set(it) => wish = it,
-            ModeChange::Wish(it) if it == old.wished => {}
-            ModeChange::Wish(it) => (wish, new.wished) = (it, it),
-            ModeChange::Fallback(it) => new.is_fallback = it,
+            ModeChange::Set(modes) => wish = modes,
+            ModeChange::Wish(wished) if wished == old.wished => {}
+            ModeChange::Wish(wished) => {
+                wish = wished;
+                new.wished = wished;
+            }
+            ModeChange::Fallback(is_fallback) => new.is_fallback = is_fallback,
         }
         new.modes.membership = wish.membership.unwrap_or(old.modes.membership);
         new.modes.consensus = wish.consensus.unwrap_or(old.modes.consensus);
         new.names_membership |= wish.membership.is_some();
         new.is_fallback &= new.modes.consensus == ConsensusMode::Hybrid;
-        new.previous = (new.modes != old.modes).then_some(old.modes).or(old.previous);
+        new.previous = if new.modes == old.modes { old.previous } else { Some(old.modes) };
         if (ModeState { wished: old.wished, ..*new }) != old {
             new.epoch += 1;
             self.tell(Event::ModeChanged { state: self.cluster.mode, change });

@@ -92,54 +92,63 @@ impl Data {
         self.get_mut(id).map(|it| it.record.used = Moment(now)).is_some()
     }
 
-    fn hold(&mut self, node: &NodeId, (id, bytes): (BlobId, u64), now: u64) {
+    fn hold(&mut self, node: &NodeId, id: BlobId, bytes: u64, now: u64) {
         if !self.touch(id, now) {
             let record = Blob { bytes, holders: [].into(), name: None, used: Moment(now) };
-            let (parts, uploads, stored, pinned, holder_given_up) = Default::default();
             self.blobs.push(BlobRow {
                 id,
                 record,
-                parts,
-                uploads,
-                stored,
-                pinned,
-                holder_given_up,
+                parts: BTreeSet::new(),
+                uploads: BTreeMap::new(),
+                stored: false,
+                pinned: false,
+                holder_given_up: false,
             });
         }
-        self.each(&[id], |it| it.record.holders.extend([node.clone()]));
+        self.each(&[id], |row| row.record.holders.extend([node.clone()]));
     }
 
     /// `None` if it is refused.
     fn change(&mut self, change: &DataChange, now: u64) -> Option<()> {
         use DataChange as D;
         match change {
-            D::Hold { node, blobs } => blobs.iter().for_each(|blob| self.hold(node, *blob, now)),
+            D::Hold { node, blobs } => {
+                for (id, bytes) in blobs {
+                    self.hold(node, *id, *bytes, now);
+                }
+            }
             D::Lose { node, blobs } => {
-                self.each(blobs, |it| it.record.holders.retain(|by| by != node))
+                self.each(blobs, |row| row.record.holders.retain(|by| by != node))
             }
             D::GiveUp { node, blobs } => {
-                self.each(blobs, |it| it.holder_given_up |= it.record.holders.remove(node))
+                self.each(blobs, |row| row.holder_given_up |= row.record.holders.remove(node))
             }
             D::Name { blob, name } => {
                 let row = self.get_mut(*blob)?;
                 row.record.name.clone_from(name);
-                row.uploads.values_mut().filter(|_| name.is_none()).for_each(|it| *it = None);
+                if name.is_none() {
+                    row.uploads.values_mut().for_each(|name_in_queue| *name_in_queue = None);
+                }
             }
             D::NameInQueue { queue, blob, name } => {
                 self.get_mut(*blob)?.uploads.get_mut(queue)?.clone_from(name)
             }
             D::Forget { blobs, unused_since } => {
-                let wanted = self.ids(|it| !blobs.contains(&it.id) || it.is_in_use(unused_since.0));
+                let wanted =
+                    self.ids(|row| !blobs.contains(&row.id) || row.is_in_use(unused_since.0));
                 let wanted = self.with_parts(wanted);
-                self.blobs.retain(|it| wanted.contains(&it.id));
+                self.blobs.retain(|row| wanted.contains(&row.id));
                 self.grants.iter_mut().for_each(|all| all.retain(|(_, id)| wanted.contains(id)));
             }
             D::Retain { blob, parts } => {
                 let below = self.with_parts(parts.clone());
                 let is_sound = parts.iter().all(|id| below.contains(id)) && !below.contains(blob);
-                self.get_mut(*blob).filter(|_| is_sound)?.parts.extend(parts);
+                if !is_sound {
+                    return None;
+                }
+                self.get_mut(*blob)?.parts.extend(parts);
             }
-            D::Renew { blobs } => self.each(blobs, |it| it.record.used = Moment(now)),
+            D::Renew { blobs } => self.each(blobs, |row| row.record.used = Moment(now)),
             D::Charge { queue, blob } => {
                 let (used, quota) = self.usage(queue);
                 let row = self.get_mut(*blob)?;
@@ -151,20 +160,22 @@ impl Data {
             D::SetQuota { queue, bytes } => self.quotas.extend([(queue.clone(), *bytes)]),
             D::SetStore { location } => {
                 self.store.clone_from(location);
-                for row in self.blobs.iter_mut().filter(|_| location.is_none()) {
-                    row.stored = false;
-                    row.pinned = false;
+                if location.is_none() {
+                    for row in &mut self.blobs {
+                        row.stored = false;
+                        row.pinned = false;
+                    }
                 }
             }
-            D::SetStored { blobs, is_stored } => self.each(blobs, |it| it.stored = *is_stored),
+            D::SetStored { blobs, is_stored } => self.each(blobs, |row| row.stored = *is_stored),
             D::SetLasting { nodes } => self.lasting.clone_from(nodes),
-            D::Pin { blobs } => self.each(blobs, |it| it.pinned = true),
-            D::Unpin => self.blobs.iter_mut().for_each(|it| it.pinned = false),
+            D::Pin { blobs } => self.each(blobs, |row| row.pinned = true),
+            D::Unpin => self.blobs.iter_mut().for_each(|row| row.pinned = false),
             D::SetAlarm(alarm) => self.alarm = *alarm,
             D::Isolate(false) => self.grants = None,
             D::Isolate(true) => self.grants = self.grants.take().or(Some(Vec::new())),
             D::Grant { scope, blobs } => {
-                let known = self.ids(|it| blobs.contains(&it.id));
+                let known = self.ids(|row| blobs.contains(&row.id));
                 self.grants
                     .iter_mut()
                     .for_each(|all| all.extend(known.iter().map(|id| (scope.clone(), *id))));
@@ -198,16 +209,22 @@ impl Model {
     /// The live blobs. A backup leaves out logs, and all of an ended run but its games.
     pub(crate) fn needed_blobs(&self, for_backup: bool) -> BTreeSet<BlobId> {
         let mut all = self.data.ids(BlobRow::is_named);
-        all.extend(self.histories.iter().flat_map(|it| it.live(&self.data)));
+        all.extend(self.histories.iter().flat_map(|history| history.live(&self.data)));
         for run in &self.runs {
-            all.extend(run.games.reports.iter().filter_map(|it| Some(it.packed?.blob)));
-            all.extend(run.record.blobs().filter(|_| !for_backup));
+            all.extend(run.games.reports.iter().filter_map(|report| Some(report.packed?.blob)));
+            if !for_backup {
+                all.extend(run.record.blobs());
+            }
             if !for_backup || run.outcome.is_none() {
-                all.extend(run.job.tasks.iter().filter_map(|it| it.output).chain(run.job.input));
+                all.extend(
+                    run.job.tasks.iter().filter_map(|task| task.output).chain(run.job.input),
+                );
             }
         }
-        for copy in self.rows.iter().flat_map(|row| &row.past.logs).filter(|_| !for_backup) {
-            all.extend(copy.switches.into_iter().chain([copy.log]));
+        if !for_backup {
+            for copy in self.rows.iter().flat_map(|row| &row.past.logs) {
+                all.extend(copy.switches.into_iter().chain([copy.log]));
+            }
         }
         self.with_times(&self.data.with_parts(all))
     }

@@ -49,10 +49,12 @@ impl Model {
         }
         let run = &mut self.runs[at];
         run.fallen.splice(..0, run.stopped.take().expect("stopped"));
-        (run.outcome, run.version) = (None, run.version + 1);
-        let (run, tasks) = (run.id.clone(), u32::try_from(run.fallen.len().max(1)).expect("few"));
+        run.outcome = None;
+        run.version += 1;
+        let id = run.id.clone();
+        let tasks = u32::try_from(run.fallen.len().max(1)).expect("few");
         self.reached.push("a resumed test");
-        self.tell(Event::RunRetried { run, tasks });
+        self.tell(Event::RunRetried { run: id, tasks });
         Answer::Retried(tasks)
     }
 

@@ -50,7 +50,8 @@ impl Job {
         let task = &mut self.tasks[index as usize];
         task.end = Some((TaskState::Done, Some(item)));
         task.result = Some(text.into());
-        task.output = text.split('"').find_map(|it| it.parse().ok()).filter(|_| self.writes);
+        task.output =
+            if self.writes { text.split('"').find_map(|word| word.parse().ok()) } else { None };
     }
 }
 

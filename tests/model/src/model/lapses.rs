@@ -37,12 +37,15 @@ impl Model {
             return;
         }
         let has_time =
-            started.is_none_or(|it| it + self.rows[at].request.attempt_timeout.0 > self.now);
+            started.is_none_or(|start| start + self.rows[at].request.attempt_timeout.0 > self.now);
         let reserves = room != Room::default();
-        let is_here = |it: &Standing| matches!(it, Standing::Held { node: on, .. } if *on == node);
-        for row in self.rows.iter_mut().filter(|_| has_time && reserves) {
-            if is_here(&row.standing) && self.lapsed.get(&row.id).is_some_and(is_here) {
-                row.standing = Standing::Open { since: row.created };
+        let is_here =
+            |state: &Standing| matches!(state, Standing::Held { node: on, .. } if *on == node);
+        if has_time && reserves {
+            for row in &mut self.rows {
+                if is_here(&row.standing) && self.lapsed.get(&row.id).is_some_and(is_here) {
+                    row.standing = Standing::Open { since: row.created };
+                }
             }
         }
         self.lapsed.remove(&id);

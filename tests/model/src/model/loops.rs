@@ -85,13 +85,13 @@ impl Model {
         use TrainingChange as T;
         let row = match (
             change.clone(),
-            self.loops.iter_mut().find(|it| it.is(id) && it.is_training()),
+            self.loops.iter_mut().find(|row| row.is(id) && row.is_training()),
         ) {
             (T::Start { queue, spec, owner }, _) => {
                 return self.start_loop(id, queue, Spec::Training(spec), owner.is_some());
             }
             (T::Discard, _) => {
-                self.loops.retain(|it| !(it.is(id) && it.is_training() && it.owned));
+                self.loops.retain(|row| !(row.is(id) && row.is_training() && row.owned));
                 return Answer::Done;
             }
             (_, None) => return Answer::Refused("UnknownRun"),
@@ -105,7 +105,8 @@ impl Model {
                 return INVALID;
             }
             T::Resume { generations } => {
-                (row.resumed, row.last) = (self.now, generations.or(row.last));
+                row.resumed = self.now;
+                row.last = generations.or(row.last);
                 row.enter(TrainingState::Running)
             }
             T::Step { version, .. } if version != row.version => {
@@ -147,14 +148,17 @@ impl Model {
         if let O::Start { queue, spec, owner } = change.clone() {
             return self.start_loop(id, queue, Spec::Optimization(spec), owner.is_some());
         }
-        let Some(at) = self.loops.iter().position(|it| it.is(id) && !it.is_training()) else {
+        let Some(at) = self.loops.iter().position(|row| row.is(id) && !row.is_training()) else {
             return Answer::Refused("UnknownRun");
         };
         let row = &mut self.loops[at];
         match change {
             O::Forget => return self.forget_loop(id),
             O::Pause => row.is_paused = true,
-            O::Resume => (row.is_paused, row.resumed) = (false, self.now),
+            O::Resume => {
+                row.is_paused = false;
+                row.resumed = self.now;
+            }
             O::Step { started, version, .. }
                 if (started.0, *version) != (row.started, row.version) =>
             {

@@ -18,8 +18,10 @@ impl Model {
                 let new = Delivery { done: self.events.len() as u64, ..Delivery::default() };
                 self.deliveries.receivers.entry(receiver).or_insert(new);
             }
-            NotifyChange::Step { receiver, seen, step } => {
-                return self.deliver(receiver, seen, step).map_or(INVALID, |()| Answer::Done);
+            NotifyChange::Step { receiver, seen: (done, tries), step } => {
+                return self
+                    .deliver(receiver, done, tries, step)
+                    .map_or(INVALID, |()| Answer::Done);
             }
         }
         Answer::Done
@@ -29,15 +31,19 @@ impl Model {
     fn deliver(
         &mut self,
         receiver: ReceiverName,
-        seen: (u64, u32),
+        seen_done: u64,
+        seen_tries: u32,
         step: DeliveryStep,
     ) -> Option<()> {
         let now = Moment(self.now);
         let last = self.events.len() as u64;
         let Delivery { done, delivered_at, outgoing } =
             self.deliveries.receivers.get_mut(&receiver)?;
+        let tries = outgoing.as_ref().map_or(0, |message| message.tries);
+        if seen_done != *done || seen_tries != tries {
+            return None;
+        }
         match step {
-            _ if seen != (*done, outgoing.as_ref().map_or(0, |it| it.tries)) => return None,
             DeliveryStep::Skip(_) if outgoing.is_some() => return None,
             DeliveryStep::Skip(to) => *done = to.clamp(*done, last),
             DeliveryStep::Begin(to) => {
@@ -45,7 +51,10 @@ impl Model {
                     Outgoing { up_to: to.clamp(*done, last), since: now, ..Outgoing::default() };
                 outgoing.get_or_insert(new).tries += 1;
             }
-            DeliveryStep::Delivered => (*done, *delivered_at) = (outgoing.take()?.up_to, Some(now)),
+            DeliveryStep::Delivered => {
+                *done = outgoing.take()?.up_to;
+                *delivered_at = Some(now);
+            }
             DeliveryStep::Failed { error, is_refused, pause } => {
                 let message = outgoing.as_mut()?;
                 message.refused += u32::from(is_refused);
@@ -56,7 +65,11 @@ impl Model {
                 let Outgoing { up_to, error, .. } = outgoing.take()?;
                 *done = up_to;
                 let error = error.unwrap_or("no reply came".into());
-                self.tell(Event::ReceiverFailed { receiver, events: [seen.0 + 1, up_to], error });
+                self.tell(Event::ReceiverFailed {
+                    receiver,
+                    events: [seen_done + 1, up_to],
+                    error,
+                });
             }
         }
         Some(())

@@ -72,16 +72,19 @@ impl Model {
     }
 
     fn report(&mut self, id: u64, node: String, report: &AttemptReport) -> Answer {
-        let Some(row) = self.rows.iter().find(|it| it.id == id).cloned() else {
+        let Some(row) = self.rows.iter().find(|row| row.id == id).cloned() else {
             return Answer::Refused("UnknownWork");
         };
-        let Some(origin) = row.origin().filter(|_| row.past.node.as_ref() == Some(&node)) else {
+        if row.past.node.as_ref() != Some(&node) {
+            return INVALID;
+        }
+        let Some(origin) = row.origin() else {
             return INVALID;
         };
         let Some(at) = self
             .runs
             .iter()
-            .position(|it| it.id == origin.run && it.record.submitted <= row.created)
+            .position(|run| run.id == origin.run && run.record.submitted <= row.created)
         else {
             return INVALID;
         };
@@ -95,7 +98,8 @@ impl Model {
             | (AttemptReport::FailedOutputs(_), Standing::Done { .. }) => {}
             (AttemptReport::Environment(environment, _), _) => {
                 record.setups.remove(&node);
-                let snapshot = record.code.iter().rfind(|it| it.2 < id).map(|it| it.0);
+                let code = record.code.iter().rfind(|(_, _, items_before)| *items_before < id);
+                let snapshot = code.map(|(snapshot, _, _)| *snapshot);
                 record.nodes.insert((node, environment.python.clone(), snapshot));
             }
             (AttemptReport::FailedOutputs(files), _) => {
@@ -116,16 +120,19 @@ impl Model {
     }
 
     pub(super) fn note_code(&mut self, at: usize) {
+        if self.format < 11 {
+            return;
+        }
         let run = &self.runs[at];
-        let Some(snapshot) = run.spec.program().workspace.upload.filter(|_| self.format >= 11)
-        else {
+        let Some(snapshot) = run.spec.program().workspace.upload else {
             return;
         };
-        let is_it =
-            |it: &&Upload| it.0 == snapshot && it.1.iter().all(|own| own.as_str() == run.queue);
-        let mut source = self.uploads.iter().rfind(is_it).map(|it| it.2.clone());
+        let is_of_run = |(blob, queue, _): &&Upload| {
+            *blob == snapshot && queue.iter().all(|own| own.as_str() == run.queue)
+        };
+        let mut source = self.uploads.iter().rfind(is_of_run).map(|(_, _, source)| source.clone());
         if let Some(source) = &mut source {
-            source.times = source.times.filter(|it| self.data.touch(*it, self.now));
+            source.times = source.times.filter(|times| self.data.touch(*times, self.now));
         }
         self.runs[at].record.code.push((snapshot, source, self.rows.len() as u64));
     }

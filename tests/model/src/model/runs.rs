@@ -59,10 +59,11 @@ impl Model {
 
     fn reduce_cpus(&mut self, at: usize, cpu_milli: u32) -> Answer {
         let run = &mut self.runs[at];
-        if run.cpu_milli.or(run.spec.play().map(|it| it.demand.cpu_milli)) > Some(cpu_milli) {
-            (run.cpu_milli, run.version) = (Some(cpu_milli), run.version + 1);
+        if run.cpu_milli.or(run.spec.play().map(|play| play.demand.cpu_milli)) > Some(cpu_milli) {
+            run.cpu_milli = Some(cpu_milli);
+            run.version += 1;
             for row in self.rows.iter_mut().filter(|row| row.unfinished()) {
-                if row.origin().is_some_and(|it| it.run == run.id) {
+                if row.origin().is_some_and(|origin| origin.run == run.id) {
                     row.request.needs.demand.cpu_milli = cpu_milli;
                 }
             }
@@ -289,15 +290,20 @@ impl Model {
         let id = self.runs[at].id.clone();
         self.runs[at].declines.clear();
         // A cancelled run waits again if it is retried.
-        self.runs[at].after.retain(|_| outcome == RunOutcome::Cancelled);
+        if outcome != RunOutcome::Cancelled {
+            self.runs[at].after.clear();
+        }
         for part in self.rows.iter().filter(|row| row.unfinished()).filter_map(Row::origin) {
-            let task = self.runs[at].job.tasks.get_mut(part.index as usize);
-            task.into_iter().filter(|_| part.run == id).for_each(|it| it.replay += 1);
+            if part.run == id
+                && let Some(task) = self.runs[at].job.tasks.get_mut(part.index as usize)
+            {
+                task.replay += 1;
+            }
         }
         self.end_parts(|part| part.run == id);
         self.tell(Event::RunEnded { run: id.clone(), outcome });
         if !self.runs[at].ended_badly() {
-            return self.runs.iter_mut().for_each(|run| run.after.retain(|it| *it != id));
+            return self.runs.iter_mut().for_each(|run| run.after.retain(|awaited| *awaited != id));
         }
         let mut followers = Vec::from_iter(0..self.runs.len());
         followers.retain(|at| self.runs[*at].after.contains(&id));
@@ -348,8 +354,13 @@ impl Model {
     pub(super) fn lose(&mut self, at: usize) {
         let item = self.rows[at].id;
         let format = self.format;
-        let Some((origin, run)) = self.run_of(at).filter(|it| it.0.replay != COPY) else { return };
-        if let Some(task) = run.job.tasks.get_mut(origin.index as usize).filter(|_| format >= 2) {
+        let Some((origin, run)) = self.run_of(at).filter(|(origin, _)| origin.replay != COPY)
+        else {
+            return;
+        };
+        if format >= 2
+            && let Some(task) = run.job.tasks.get_mut(origin.index as usize)
+        {
             task.end = Some((TaskState::Failed, Some(item)));
         }
         run.count_failure(origin);

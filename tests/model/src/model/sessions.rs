@@ -68,7 +68,7 @@ impl Model {
             None if full && !goes_on(command) => Answer::Refused("SessionFull"),
             None => {
                 let answer = self.carry_out(command, expired);
-                if let Some(session) = self.sessions.open.get_mut(&id.0).filter(|_| !full) {
+                if !full && let Some(session) = self.sessions.open.get_mut(&id.0) {
                     session.answers.insert(seq, answer.clone());
                 }
                 answer

@@ -2,7 +2,7 @@
 
 use ringrift_core::command::{Command, FORMAT, WorkResult};
 use ringrift_core::fixtures::{gauntlet, job, pair_result, task};
-use ringrift_core::id::{RunId, SessionId, Token, WorkId};
+use ringrift_core::id::{QueueName, RunId, SessionId, Token, WorkId};
 use ringrift_core::queue::drain::DrainRequest;
 use ringrift_core::queue::item::{Needs, NewItem, Origin, Payload};
 use ringrift_core::queue::lock::RequestId;
@@ -11,7 +11,7 @@ use ringrift_core::run::{Advance, PlanState, RunOutcome, RunSpec};
 use ringrift_core::time::Span;
 
 use super::Pairing;
-use super::history::{Brings, OWNERS, Op, lock_name, node_id, queue_name, run_id};
+use super::history::{Brings, OWNERS, Op, PlannedPart, lock_name, node_id, queue_name, run_id};
 
 /// Only a Job can ask for more than room.
 fn needing(spec: RunSpec, needs: Needs) -> RunSpec {
@@ -198,13 +198,13 @@ impl Pairing {
         };
         let seen = self.machine.run(&run);
         // A planner adds nothing to a suspended run: `room_for_step` is 0.
-        let parts = parts.iter().filter(|_| !self.machine.is_suspended(&run));
-        let fallen = seen.filter(|_| *handle).map_or(0, |run| run.fallen.len());
+        let parts: &[PlannedPart] = if self.machine.is_suspended(&run) { &[] } else { parts };
+        let fallen = if *handle { seen.map_or(0, |run| run.fallen.len()) } else { 0 };
         Command::AdvanceRun {
             version: seen.map_or(0, |run| run.version) + u64::from(*stale),
             advance: Advance {
                 plan: PlanState::default(),
-                enqueue: parts.map(|part| self.part(&run, *part)).collect(),
+                enqueue: parts.iter().map(|part| self.part(&run, *part)).collect(),
                 fallen_handled: u32::try_from(fallen).expect("few"),
                 close: close.iter().copied().collect(),
                 outcome: end.then_some(RunOutcome::Standings),
@@ -213,12 +213,18 @@ impl Pairing {
         }
     }
 
-    fn part(&self, run: &RunId, part: (u16, u32, u16, bool, bool)) -> NewItem {
-        let (matchup, index, replay, own_queue, own_needs) = part;
+    fn part(&self, run: &RunId, part: PlannedPart) -> NewItem {
+        let PlannedPart { matchup, index, replay, own_queue, own_needs } = part;
         let known = self.machine.run(run);
         let is_job = known.is_some_and(|run| run.spec.matchups() == 0);
-        let queue = known.filter(|_| own_queue).map(|run| run.queue.clone()).unwrap_or_default();
-        let needs = known.filter(|_| own_needs).map(|run| run.spec.needs()).unwrap_or_default();
+        let queue = match known {
+            Some(run) if own_queue => run.queue.clone(),
+            _ => QueueName::default(),
+        };
+        let needs = match known {
+            Some(run) if own_needs => run.spec.needs(),
+            _ => Needs::default(),
+        };
         let matchup = if is_job { 0 } else { matchup };
         let origin = Origin { run: run.clone(), matchup, index, replay };
         NewItem {

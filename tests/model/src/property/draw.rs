@@ -5,6 +5,7 @@
 mod cluster;
 
 use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::str::FromStr;
 
@@ -24,7 +25,7 @@ use ringrift_core::run::{Ending, RunOutcome, RunSpec, Verdict};
 use ringrift_core::time::{Moment, Span};
 
 use super::Pairing;
-use super::history::{Op, Topic, node_id, run_id};
+use super::history::{Op, PlannedPart, Topic, node_id, run_id};
 use crate::model::{Standing, split_mix};
 
 pub(super) const BLOBS: u8 = 8;
@@ -134,18 +135,25 @@ impl Dice<'_> {
     }
 
     fn claim(&self) -> Command {
-        let (capabilities, labels, work_types) = Default::default();
         let limit = self.of(&[1, 2, 4]);
         let lease = Span(self.of(&[3_000, 90_000, 90_000]));
-        let claim = Claim { node: self.node(), capabilities, labels, work_types, limit, lease };
+        let claim = Claim {
+            node: self.node(),
+            capabilities: BTreeSet::new(),
+            labels: BTreeMap::new(),
+            work_types: BTreeSet::new(),
+            limit,
+            lease,
+        };
         match self.below(30) {
             0..2 => Command::ClaimItem { work_id: WorkId(self.below(9)), claim },
             2 => {
                 Command::Enqueue(vec![NewItem { priority: self.of(&[49, 50]), ..task("training") }])
             }
             3 => {
-                let dead = self.state.model.rows.iter().filter(|it| it.standing == Standing::Dead);
-                Command::Redrive { work_id: WorkId(self.mostly(dead.map(|it| it.id), 1)) }
+                let dead =
+                    self.state.model.rows.iter().filter(|row| row.standing == Standing::Dead);
+                Command::Redrive { work_id: WorkId(self.mostly(dead.map(|row| row.id), 1)) }
             }
             4 => Command::Cancel { work_id: WorkId(self.below(9)) },
             _ => Command::Claim(claim),
@@ -213,14 +221,14 @@ impl Dice<'_> {
         match self.below(21) {
             0 => DataChange::Name { blob, name },
             1 => {
-                let used = data.blobs.iter().map(|it| it.record.used);
+                let used = data.blobs.iter().map(|row| row.record.used);
                 DataChange::Forget { blobs, unused_since: self.mostly(used, Moment::NEVER) }
             }
             2..4 => DataChange::Retain { blob, parts: self.blobs(2) },
             4 => DataChange::Renew { blobs },
             5..7 => DataChange::Charge { queue, blob },
             7 => {
-                let own = data.ids(|it| it.uploads.contains_key(&queue)).into_iter();
+                let own = data.ids(|row| row.uploads.contains_key(&queue)).into_iter();
                 DataChange::NameInQueue { queue, blob: self.mostly(own, blob), name }
             }
             8 => DataChange::SetQuota { queue, bytes: self.of(&[0, 5, 10, 10 << 30]) },
@@ -232,7 +240,10 @@ impl Dice<'_> {
             16 => DataChange::Isolate(!self.one_in(4)),
             17..19 => DataChange::Grant { scope: queue, blobs },
             _ => {
-                let [lost, one_copy, exposed] = [(); 3].map(|()| self.of(&[0, 0, 0, 1, 2]));
+                let count = || self.of(&[0, 0, 0, 1, 2]);
+                let lost = count();
+                let one_copy = count();
+                let exposed = count();
                 let is_backup_overdue = self.one_in(4);
                 DataChange::SetAlarm(Alarm { lost, one_copy, exposed, is_backup_overdue })
             }
@@ -371,13 +382,16 @@ impl Dice<'_> {
                 owner: self.owner(),
             },
             5 => {
-                let first = WorkId(self.mostly(row.games.reports.iter().map(|it| it.item), 1));
+                let first =
+                    WorkId(self.mostly(row.games.reports.iter().map(|report| report.item), 1));
                 let games = PackedGames { first, count: self.of(&[1, 2, 5]) };
                 Command::PackGames { run, blob: self.blob(), games }
             }
             _ => {
                 let run = GAUNTLET;
-                let parts = vec![(matchup, index, self.below(2), true, true)];
+                let replay = self.below(2);
+                let parts =
+                    vec![PlannedPart { matchup, index, replay, own_queue: true, own_needs: true }];
                 let op =
                     Op::Advance { run, stale: false, parts, handle: true, close: None, end: false };
                 let mut command = self.state.concrete(&op);

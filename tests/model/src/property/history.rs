@@ -12,6 +12,18 @@ use ringrift_core::queue::resources::{Capacity, Demand, Gpu, ReportedBy};
 use ringrift_core::queue::tenant::QueueSettings;
 use ringrift_core::time::Span;
 
+/// A part of a run that a planner's step adds.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct PlannedPart {
+    pub(super) matchup: u16,
+    pub(super) index: u32,
+    pub(super) replay: u16,
+    /// Whether it goes to the run's own queue.
+    pub(super) own_queue: bool,
+    /// Whether it needs what the run says.
+    pub(super) own_needs: bool,
+}
+
 /// A step of a history, before it is known what the steps before it granted.
 #[derive(Debug, Clone)]
 pub(super) enum Op {
@@ -102,9 +114,7 @@ pub(super) enum Op {
     Advance {
         run: usize,
         stale: bool,
-        /// Match-up, index, replay, whether it goes to the run's own queue, and whether it needs what
-        /// the run says.
-        parts: Vec<(u16, u32, u16, bool, bool)>,
+        parts: Vec<PlannedPart>,
         handle: bool,
         close: Option<u16>,
         end: bool,
@@ -355,7 +365,16 @@ fn old_op() -> impl Strategy<Value = Op> {
     let brings =
         prop_oneof![1 => Just(Brings::Text), 3 => Just(Brings::Pair), 1 => Just(Brings::Unscored)];
     let own = || prop::bool::weighted(0.98);
-    let parts = vec((0..2_u16, 0..4_u32, 0..2_u16, own(), own()), 0..4);
+    let part = (0..2_u16, 0..4_u32, 0..2_u16, own(), own()).prop_map(
+        |(matchup, index, replay, own_queue, own_needs)| PlannedPart {
+            matchup,
+            index,
+            replay,
+            own_queue,
+            own_needs,
+        },
+    );
+    let parts = vec(part, 0..4);
     // Most runs need nothing, so that they get on.
     let run_needs = prop_oneof![2 => Just(Needs::default()), 1 => needs()];
     let close = prop_oneof![4 => Just(None), 1 => (0..3_u16).prop_map(Some)];

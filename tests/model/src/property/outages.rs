@@ -13,7 +13,7 @@ use ringrift_core::run::RunSpec;
 use ringrift_core::time::Span;
 
 use super::crowded::node;
-use super::history::{Brings, Op, claim, node_id, run_id};
+use super::history::{Brings, Op, PlannedPart, claim, node_id, run_id};
 use super::{play_within, runner};
 
 const NODES: usize = 2;
@@ -28,7 +28,9 @@ fn submit(run: usize, on_disconnect: OnDisconnect, gpu_milli: u32) -> [Op; 2] {
         queue: QueueName::default(),
         spec: RunSpec::Job(spec),
     };
-    let parts = (0..4).map(|index| (0, index, 0, true, true)).collect();
+    let part =
+        |index| PlannedPart { matchup: 0, index, replay: 0, own_queue: true, own_needs: true };
+    let parts = (0..4).map(part).collect();
     [
         Op::Exactly(submit.into()),
         Op::Advance { run, stale: false, parts, handle: false, close: None, end: false },

@@ -67,16 +67,18 @@ fn items(machine: &Machine, model: &Model) {
         assert_eq!(item.origin(), row.origin().as_ref());
         assert_eq!(machine.starts(item.id).unwrap_or(item.attempts.into()), row.past.starts);
         for attempt in 0..3 {
-            let log = row.past.logs.iter().find(|it| it.attempt == attempt);
+            let log = row.past.logs.iter().find(|log| log.attempt == attempt);
             assert_eq!(machine.log_copy(item.id, attempt).as_ref(), log);
         }
-        let history = model.histories.iter().find(|it| it.key == key).cloned().unwrap_or_default();
+        let history =
+            model.histories.iter().find(|history| history.key == key).cloned().unwrap_or_default();
         let current =
-            history.current().filter(|it| model.format >= 11 || model.data.is_available(*it));
+            history.current().filter(|tree| model.format >= 11 || model.data.is_available(*tree));
         assert_eq!(machine.checkpoint_of(item), current);
         assert_eq!(machine.fallback_of(item), history.fallback);
-        let kept = history.kept.iter().filter(|_| model.format >= 11).map(|it| (it.tree, it.at));
-        let listed = machine.checkpoints_of(item).iter().map(|it| (it.tree, it.at.0));
+        let kept = if model.format >= 11 { history.kept.as_slice() } else { &[] };
+        let kept = kept.iter().map(|saved| (saved.tree, saved.at));
+        let listed = machine.checkpoints_of(item).iter().map(|saved| (saved.tree, saved.at.0));
         assert_eq!(Vec::from_iter(listed), Vec::from_iter(kept));
     }
 }
@@ -103,18 +105,20 @@ fn runs(machine: &Machine, model: &Model) {
         let run = machine.run(&row.id).expect("compared before");
         for (index, expected) in (0..).zip(&row.job.tasks) {
             let task = machine.task(&row.id, index).expect("a task");
-            let item = task.work_id.filter(|_| task.state != TaskState::Cancelled);
+            let item = if task.state == TaskState::Cancelled { None } else { task.work_id };
             assert_eq!(Some((task.state, item.map(|id| id.0))), model.task(row, index));
-            assert_eq!(
-                task.text.filter(|_| task.state == TaskState::Done),
-                expected.result.as_deref()
-            );
+            let result = if task.state == TaskState::Done { task.text } else { None };
+            assert_eq!(result, expected.result.as_deref());
         }
-        for it in &row.games.reports {
-            let report = it.packed.map_or(KeptReport::Text(it.text.clone()), KeptReport::Stored);
-            assert_eq!(run.ledger.games.report(it.pair.0, it.pair.1), Some(report));
+        for expected in &row.games.reports {
+            let report =
+                expected.packed.map_or(KeptReport::Text(expected.text.clone()), KeptReport::Stored);
+            assert_eq!(run.ledger.games.report(expected.pair.0, expected.pair.1), Some(report));
         }
-        assert_eq!(machine.copies_of(&row.id).map(|it| (it.same, it.other)), row.games.compared);
+        assert_eq!(
+            machine.copies_of(&row.id).map(|copies| (copies.same, copies.other)),
+            row.games.compared
+        );
         assert!(row.games.extended_to.is_none_or(|pairs| pairs == run.spec.pairs_max()));
         assert_eq!(machine.author_of_run(&row.id), row.author.as_ref());
     }

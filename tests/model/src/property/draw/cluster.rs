@@ -1,5 +1,7 @@
 //! Draws the commands that move no items.
 
+use std::collections::BTreeMap;
+
 use ringrift_core::access::{AccessChange, Principal, Role};
 use ringrift_core::command::Command;
 use ringrift_core::event::{Incident, Note, Severity};
@@ -62,14 +64,19 @@ impl Dice<'_> {
     pub(super) fn notify(&self) -> NotifyChange {
         let receiver = self.name(&["chat", "chat", "mail"]);
         let model = &self.state.model;
-        let known = model.deliveries.receivers.get(&receiver).map(|it| (it.done, it.tries()));
+        let known = model
+            .deliveries
+            .receivers
+            .get(&receiver)
+            .map(|delivery| (delivery.done, delivery.tries()));
         let to = self.below(model.events.len() + 4);
         let is_refused = self.one_in(2);
         let step = match self.below(11) {
             0 => {
                 let event_type = "test".into();
                 let title = self.name(&[" ", "title"]);
-                let (message, details) = Default::default();
+                let message = String::new();
+                let details = BTreeMap::new();
                 let severity = Severity::Error;
                 return NotifyChange::Send(Note { event_type, title, message, severity, details });
             }
