@@ -223,15 +223,20 @@ impl Client {
             return Ok(self.caller.insist(now));
         }
         let command = match &mut self.part {
-            Part::Submitter { steps, next, session } => {
-                steps.get(*next).and_then(|step| step.command(*session)).map(|it| vec![it])
-            }
+            Part::Submitter { steps, next, session } => steps
+                .get(*next)
+                .and_then(|step| step.command(*session))
+                .map(|command| vec![command]),
             Part::Worker { node, gpu, held, beat_at, asleep_until: _ } => {
                 work(now, node, *gpu, held, beat_at, chance, scenario)?
             }
-            Part::Owner { name, owner, token, rest_until } => (now >= *rest_until)
-                .then(|| if chance.per_mille(30) { rumour(chance) } else { None })
-                .map(|rumour| rumour.unwrap_or_else(|| lock(name, owner, *token, chance))),
+            Part::Owner { name, owner, token, rest_until } => {
+                if now < *rest_until {
+                    return Ok(None);
+                }
+                let rumour = if chance.per_mille(30) { rumour(chance) } else { None };
+                Some(rumour.unwrap_or_else(|| lock(name, owner, *token, chance)))
+            }
         };
         Ok(command.map(|commands| self.caller.ask(now, commands)))
     }

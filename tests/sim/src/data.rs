@@ -171,7 +171,10 @@ impl Fleet {
     fn heal(&mut self) {
         self.troubled_at = self.now;
         for host in self.hosts.values_mut() {
-            (host.is_full, host.absent_until) = (false, host.absent_until.and(Some(self.now)));
+            host.is_full = false;
+            if host.absent_until.is_some() {
+                host.absent_until = Some(self.now);
+            }
         }
         if self.store.link == Link::Absent {
             self.store.link = Link::Slow;

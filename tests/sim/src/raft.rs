@@ -373,8 +373,7 @@ impl World {
                 continue;
             };
             let ends = host.leaving || host.disk.is_broken();
-            let (host, life, disk) = (host.id, host.life, &host.disk);
-            let seen = Seen { host, life, ends, consensus, disk };
+            let seen = Seen { host: host.id, life: host.life, ends, consensus, disk: &host.disk };
             oracle.look(*now, &seen, &keeps)?;
         }
         Ok(())

@@ -45,8 +45,6 @@ impl Scenario {
         let mut unkeyed: Vec<_> = (0..chance.between(2, 6)).map(|_| batch(chance)).collect();
         unkeyed.iter_mut().flatten().for_each(|item| item.key = None);
         let name = |text: &str| text.parse::<RunId>().map_err(|error| error.to_string());
-        let queue =
-            |chance: &mut Chance| team().ok().filter(|_| chance.per_mille(300)).unwrap_or_default();
         let runs = vec![
             (name("gauntlet")?, queue(chance), gauntlet(chance)),
             (name("job")?, queue(chance), job(seed, chance)),
@@ -157,6 +155,14 @@ fn demand(number: u64) -> Demand {
     Demand { cpu_milli, memory_mib, gpu_milli, ..Demand::default() }
 }
 
+/// Some of the work goes to the team's queue.
+fn queue(chance: &mut Chance) -> QueueName {
+    match team() {
+        Ok(team) if chance.per_mille(300) => team,
+        _ => QueueName::default(),
+    }
+}
+
 /// An item at a place of its batch.
 fn item(number: &mut u64, place: u64, chance: &mut Chance) -> NewItem {
     *number += 1;
@@ -166,7 +172,7 @@ fn item(number: &mut u64, place: u64, chance: &mut Chance) -> NewItem {
     }
     NewItem {
         key: Some(format!("item-{number}")),
-        queue: team().ok().filter(|_| chance.per_mille(300)).unwrap_or_default(),
+        queue: queue(chance),
         work_type: if chance.per_mille(500) { "selfplay" } else { "training" }.to_owned(),
         priority: [10, 50, 90][chance.below(3)],
         payload: Payload::Opaque(format!("{{\"n\":{number}}}")),
@@ -176,7 +182,7 @@ fn item(number: &mut u64, place: u64, chance: &mut Chance) -> NewItem {
         pending_timeout: chance.per_mille(50).then_some(Span(4_000)),
         total_timeout: chance.per_mille(50).then_some(Span(9_000)),
         delay: Span([0, 0, 2_000][chance.below(3)]),
-        group: chance.per_mille(150).then(|| "board".parse().ok()).flatten(),
+        group: if chance.per_mille(150) { "board".parse().ok() } else { None },
         after: after(place, chance),
         notify: chance.per_mille(200),
     }
@@ -184,8 +190,8 @@ fn item(number: &mut u64, place: u64, chance: &mut Chance) -> NewItem {
 
 /// Some items wait for the one before them in their batch.
 fn after(place: u64, chance: &mut Chance) -> Box<[Dependency]> {
-    let before = place.checked_sub(1).filter(|_| chance.per_mille(250));
-    let before = before.and_then(|before| u32::try_from(before).ok());
+    let waits = place > 0 && chance.per_mille(250);
+    let before = if waits { u32::try_from(place - 1).ok() } else { None };
     let ok = chance.per_mille(500);
     before.map(|before| Dependency { on: Predecessor::Earlier(before), ok }).into_iter().collect()
 }

@@ -220,7 +220,10 @@ impl World {
         let id = chance.below(REPLICAS);
         let leader = self.replicas.iter().position(Replica::is_leader);
         // Leaders are the interesting ones.
-        let victim = leader.filter(|_| chance.per_mille(500)).unwrap_or(id);
+        let victim = match leader {
+            Some(leader) if chance.per_mille(500) => leader,
+            _ => id,
+        };
         match chance.between(0, 99) {
             0..=3 if self.replicas[victim].up => {
                 self.replicas[victim].crash();

@@ -1,6 +1,6 @@
 //! The nodes: they run tasks, and store and fetch blobs as agents do.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ringrift_cluster::blobs::placement::{Placer, Shortfall, Sites, StoreUse, Target};
 use ringrift_core::command::{Claim, Command, Reply, WorkResult};
@@ -74,7 +74,7 @@ impl Fleet {
         }
         // A node that returns may claim before it has reported its blobs.
         match attempt {
-            Some(attempt) => self.work(name, attempt)?,
+            Some((work_id, token, index)) => self.work(name, work_id, token, index)?,
             None if is_lasting || is_full => {}
             None => self.claim(name)?,
         }
@@ -91,9 +91,14 @@ impl Fleet {
     }
 
     fn claim(&mut self, name: &NodeId) -> Checked {
-        let (capabilities, labels, work_types) = Default::default();
-        let claim =
-            Claim { node: name.clone(), capabilities, labels, work_types, limit: 1, lease: LEASE };
+        let claim = Claim {
+            node: name.clone(),
+            capabilities: BTreeSet::new(),
+            labels: BTreeMap::new(),
+            work_types: BTreeSet::new(),
+            limit: 1,
+            lease: LEASE,
+        };
         let Reply::Claimed(items) = self.apply(Command::Claim(claim))? else { return Ok(()) };
         let Some(item) = items.first() else { return Ok(()) };
         let (lease, origin) =
@@ -113,7 +118,7 @@ impl Fleet {
         self.apply(Command::Start { work_id, token }).map(drop)
     }
 
-    fn work(&mut self, name: &NodeId, (work_id, token, index): (WorkId, Token, u32)) -> Checked {
+    fn work(&mut self, name: &NodeId, work_id: WorkId, token: Token, index: u32) -> Checked {
         self.apply(Command::Heartbeat {
             node: name.clone(),
             claims: vec![(work_id, token)],
@@ -123,7 +128,8 @@ impl Fleet {
         if self.now >= WORK_END {
             return Ok(());
         }
-        let [tree, part] = [(); 2].map(|()| digest(self.chance.next()));
+        let tree = digest(self.chance.next());
+        let part = digest(self.chance.next());
         if self.chance.per_mille(END_PER_MILLE) {
             self.store_new(name, tree)?;
             let result = WorkResult { text: format!(r#"{{"model":"{tree}"}}"#), pair: None };
@@ -173,11 +179,13 @@ impl Fleet {
 
     pub(super) fn place(&mut self, blob: &Shortfall, store: StoreUse) -> Checked {
         let lasting =
-            self.hosts_where(|it| it.is_lasting && self.flaw != Some(Flaw::NoLastingCopy));
+            self.hosts_where(|host| host.is_lasting && self.flaw != Some(Flaw::NoLastingCopy));
         let sites =
             Sites { nodes: Vec::from_iter(self.hosts_where(Host::is_present)), lasting, store };
         let mut placer = Placer::new(blob, &sites);
-        while let Some(target) = placer.next_target().filter(|_| self.has_holder(blob.id)) {
+        while let Some(target) = placer.next_target()
+            && self.has_holder(blob.id)
+        {
             match &target {
                 Target::Node(node) | Target::Lasting(node) if !self.hosts[node].is_full => {
                     self.hold(node, blob.id)?

@@ -35,9 +35,16 @@ pub(super) struct Store {
     backups: VecDeque<Backup>,
     /// The newest backups of ancestors and rehearsals.
     others: Vec<History>,
-    /// The ancestors of the living cluster, and the time of its fork.
-    origin: (Vec<String>, Moment),
+    /// The origin of the living cluster.
+    origin: Lineage,
     underway: Option<(Round, Option<Backup>)>,
+}
+
+/// The ancestors of a cluster, and the time of its fork.
+#[derive(Clone, Default)]
+struct Lineage {
+    ancestors: Vec<String>,
+    forked: Moment,
 }
 
 struct Backup {
@@ -53,11 +60,8 @@ impl Store {
     }
 }
 
-fn history(
-    cluster: String,
-    (ancestors, forked): (Vec<String>, Moment),
-    created: Moment,
-) -> History {
+fn history(cluster: String, origin: Lineage, created: Moment) -> History {
+    let Lineage { ancestors, forked } = origin;
     History {
         name: BackupName { cluster, created },
         manifest: Manifest { ancestors, ..Manifest::default() },
@@ -66,8 +70,9 @@ fn history(
 }
 
 /// The origin of a cluster that is restored from this backup.
-fn origin(History { name, manifest, .. }: &History) -> (Vec<String>, Moment) {
-    ([std::slice::from_ref(&name.cluster), &manifest.ancestors].concat(), name.created)
+fn origin(History { name, manifest, .. }: &History) -> Lineage {
+    let ancestors = [std::slice::from_ref(&name.cluster), &manifest.ancestors].concat();
+    Lineage { ancestors, forked: name.created }
 }
 
 impl Fleet {
@@ -103,7 +108,7 @@ impl Fleet {
             self.troubled_at = self.now;
             return Ok(());
         }
-        let last = self.store.backups.back().map(|it| it.history.name.created);
+        let last = self.store.backups.back().map(|backup| backup.history.name.created);
         if self.now.since(last.unwrap_or_default().max(self.troubled_at)) > BACKUP_AGE_MAX {
             return Err(format!("at {:?}, the last backup is of {last:?}", self.now));
         }
@@ -118,7 +123,9 @@ impl Fleet {
         round.uploads.retain(|(id, _)| {
             !batch.contains(id) && self.machine.catalog().blobs().contains_key(id)
         });
-        if let Some(backup) = backup.as_mut().filter(|_| batch.is_empty()) {
+        if batch.is_empty()
+            && let Some(backup) = &mut backup
+        {
             backup.needed.retain(|id| {
                 self.is_in_reach(&[*id]) || !self.machine.catalog().lost().contains(id)
             });
@@ -126,7 +133,9 @@ impl Fleet {
         }
         if !round.uploads.is_empty() && (backup.is_some() || !batch.is_empty()) {
             self.store.underway = Some((round, backup));
-        } else if let Some(mut backup) = backup.filter(|_| round.is_complete(&self.store.blobs)) {
+        } else if let Some(mut backup) = backup
+            && round.is_complete(&self.store.blobs)
+        {
             backup.history.manifest.blobs = round.needed;
             self.store.backups.push_back(backup);
             self.expire();
@@ -152,7 +161,7 @@ impl Fleet {
             is_backup && round.is_in_reach(catalog, &self.hosts_where(Host::is_present));
         let backup = is_backup.then(|| Backup {
             history: history(
-                format!("cluster-{}", self.store.origin.0.len()),
+                format!("cluster-{}", self.store.origin.ancestors.len()),
                 self.store.origin.clone(),
                 self.now,
             ),

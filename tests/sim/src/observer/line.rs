@@ -69,7 +69,7 @@ impl Line {
                 }
                 Ok(Reply::LockQueued { position, until }) => {
                     let ends = wait.map(|wait| now.after(wait));
-                    self.queued(owner, (*position, *until), *ttl, ends).map(|()| None)
+                    self.queued(owner, *position, *until, *ttl, ends).map(|()| None)
                 }
                 Err(Refusal::LockHeld { owner: holder, .. }) if wait.is_none() => {
                     match &self.held {
@@ -132,7 +132,8 @@ impl Line {
     fn queued(
         &mut self,
         owner: &str,
-        told: (u32, Moment),
+        told_place: u32,
+        told_until: Moment,
         ttl: Span,
         ends: Option<Moment>,
     ) -> Result<(), String> {
@@ -155,6 +156,7 @@ impl Line {
                 (self.waiting.len() - 1, until)
             }
         };
+        let told = (told_place, told_until);
         let expected = (u32::try_from(place).unwrap_or(u32::MAX), until);
         if told == expected {
             return Ok(());

@@ -36,20 +36,21 @@ async fn finish_changes(consensus: &Consensus) {
 /// Carries out the leader's decision about a member that wants to leave, or else seems dead. It may well be
 /// alive: safety must not depend on the failure detector.
 pub(crate) async fn take_vote(consensus: &Consensus, name: &NodeId, is_leaving: bool) {
-    let (Some(seen), long) = (consensus.electorate(), Rules::SILENCE_DEFAULT) else { return };
-    let members = seen.members.iter().map(|it| {
-        let is_meant = it.member.node_id == *name;
+    let Some(seen) = consensus.electorate() else { return };
+    let long = Rules::SILENCE_DEFAULT;
+    let members = seen.members.iter().map(|peer| {
+        let is_meant = peer.member.node_id == *name;
         let failed_for = (is_meant && !is_leaving).then_some(long);
-        let silent_for = it.silent_for.and_then(|time| u64::try_from(time.as_millis()).ok());
+        let silent_for = peer.silent_for.and_then(|time| u64::try_from(time.as_millis()).ok());
         MemberHealth {
-            raft_id: it.raft_id,
-            node_id: it.member.node_id.clone(),
+            raft_id: peer.raft_id,
+            node_id: peer.member.node_id.clone(),
             zone: None,
-            votes: it.votes,
+            votes: peer.votes,
             tenure: if is_meant && is_leaving { Tenure::Leaving } else { Tenure::Lasting },
             failed_for,
             silent_for: failed_for.or(silent_for.map(Span)).unwrap_or(long),
-            behind: it.behind,
+            behind: peer.behind,
             warm_for: long,
         }
     });

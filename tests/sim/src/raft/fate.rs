@@ -83,7 +83,12 @@ pub(crate) struct Fate {
 
 impl Fate {
     pub(crate) fn new(chance: &mut Chance) -> Self {
-        let troubles = Trouble::ALL.into_iter().filter(|_| chance.per_mille(550)).collect();
+        let mut troubles = Vec::new();
+        for trouble in Trouble::ALL {
+            if chance.per_mille(550) {
+                troubles.push(trouble);
+            }
+        }
         Self { troubles, joining: [40, 100, 200][chance.below(3)] }
     }
 

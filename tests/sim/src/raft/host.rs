@@ -130,8 +130,10 @@ impl Host {
 
     /// Its consensus, when it is up, awake and open.
     pub(crate) fn consensus(&self) -> Option<&Consensus> {
-        let running = self.running.as_ref().filter(|_| self.paused.is_none())?;
-        running.consensus.as_ref()
+        if self.paused.is_some() {
+            return None;
+        }
+        self.running.as_ref()?.consensus.as_ref()
     }
 
     /// The agent as others see it.

@@ -169,11 +169,12 @@ impl World {
         let state = simulation::look(&consensus);
         let voters = state.voters.first().map_or(0, |voters| voters.len());
         let out = |id: &usize| {
-            let Some(raft_id) =
-                self.raft_ids[*id].filter(|_| self.hosts[*id].consensus().is_some())
-            else {
+            let Some(raft_id) = self.raft_ids[*id] else {
                 return false;
             };
+            if self.hosts[*id].consensus().is_none() {
+                return false;
+            }
             let member = state.members.iter().any(|(id, _)| *id == raft_id);
             let votes = state.voters.iter().any(|voters| voters.contains(&raft_id));
             !member || (voters < 3 && !votes)
@@ -270,7 +271,10 @@ impl World {
         let id = self.chance.below(self.hosts.len());
         let leader = self.leader();
         // Leaders are the interesting ones.
-        let victim = leader.filter(|_| self.chance.per_mille(500)).unwrap_or(id);
+        let victim = match leader {
+            Some(leader) if self.chance.per_mille(500) => leader,
+            _ => id,
+        };
         let may_lose_disk = self.is_settled() && self.operator.changing.is_none();
         let chance = &mut self.chance;
         match trouble {

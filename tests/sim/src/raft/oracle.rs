@@ -384,9 +384,9 @@ impl Oracle {
         let Some(settled) = self.settled.get_mut(at) else {
             return Err(format!("{index} was answered before anybody applied it"));
         };
-        let Some((batch, known)) =
-            settled.batch.as_ref().filter(|_| settled.name.term == position.term)
-        else {
+        let is_same_term = settled.name.term == position.term;
+        let applied = if is_same_term { settled.batch.as_ref() } else { None };
+        let Some((batch, known)) = applied else {
             return Err(format!("{position:?} was answered, but {:?} is there", settled.name));
         };
         let count = commands.len();

@@ -95,7 +95,8 @@ const HUNDRED: SwimArgs =
 
 #[test]
 fn failures_are_known_within_five_seconds_at_the_same_cost_in_a_larger_cluster() {
-    let [small, large] = [100, 500].map(|nodes| simulate(SwimArgs { nodes, ..HUNDRED }).unwrap());
+    let small = simulate(SwimArgs { nodes: 100, ..HUNDRED }).unwrap();
+    let large = simulate(SwimArgs { nodes: 500, ..HUNDRED }).unwrap();
     for figures in [&small, &large] {
         assert!(figures.detection_s.as_ref().unwrap().p99 <= 5.0, "{figures:?}");
         assert_eq!((figures.undetected, figures.false_down_healthy), (0, 0), "{figures:?}");
@@ -456,14 +457,15 @@ fn members_whose_lists_were_filled_without_a_search_do_the_same() {
         searched.start(number, own.clone(), profile, &all);
         searched.run(profile.probe_period / u32::from(nodes));
     }
-    let [searched, skipped] =
-        [searched, cluster(Network::new(7, 0.05), nodes)].map(|mut network| {
-            network.nodes.remove(&3);
-            network.run(Duration::from_secs(10));
-            (
-                network.bytes,
-                Vec::from_iter(network.verdicts.iter().map(|it| (it.at, it.observer, it.failed))),
-            )
-        });
+    let skipped = cluster(Network::new(7, 0.05), nodes);
+    let after_a_failure = |mut network: Network| {
+        network.nodes.remove(&3);
+        network.run(Duration::from_secs(10));
+        let verdicts =
+            network.verdicts.iter().map(|verdict| (verdict.at, verdict.observer, verdict.failed));
+        (network.bytes, Vec::from_iter(verdicts))
+    };
+    let searched = after_a_failure(searched);
+    let skipped = after_a_failure(skipped);
     assert_eq!((searched.1.len(), &searched), (39, &skipped));
 }
