@@ -236,8 +236,9 @@ fn promtool(arguments: &[&str], file: &Path) -> Checked<()> {
 #[test]
 fn each_alert_fires_for_its_trouble_and_has_a_runbook() {
     promtool(&["test", "rules"], &root().join("tests/scripts/cluster/alerts.yaml")).unwrap();
-    let [alerts, page] = ["charts/ringrift/files/alerts.yaml", "docs/operations/monitoring.md"]
-        .map(|file| std::fs::read_to_string(root().join(file)).unwrap());
+    let read = |file: &str| std::fs::read_to_string(root().join(file)).unwrap();
+    let alerts = read("charts/ringrift/files/alerts.yaml");
+    let page = read("docs/operations/monitoring.md");
     for alert in alerts.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
         assert!(page.contains(&format!("\n### {alert}\n")), "{alert} has no runbook");
     }

@@ -34,7 +34,8 @@ async fn logged(dir: &Path, part: &str, times: usize) -> String {
 #[tokio::test]
 async fn machines_follow_the_work_across_a_restart_of_the_autoscaler() {
     let dir = tempfile::tempdir().unwrap();
-    let (dir, (cluster, agent)) = (dir.path(), one_agent_with(dir.path(), 0, &[]).await);
+    let dir = dir.path();
+    let (cluster, agent) = one_agent_with(dir, 0, &[]).await;
     let token = text(&ringrift(&agent, &["ca", "invite", "--reusable"]).await);
     let start = format!(
         "timeout 240 \"$AGENT\" --data-dir $RINGRIFT_NODE_ID --listen 127.0.0.1:0 --swim-port 0 --raft-port 0 \
@@ -60,7 +61,7 @@ async fn machines_follow_the_work_across_a_restart_of_the_autoscaler() {
 
     let mut first = autoscale(dir, &agent, &start, "--max 2");
     let waited = tokio::time::timeout(LIMIT, ringrift(&agent, &["wait", "job"])).await;
-    assert!(waited.is_ok_and(|it| it.status.success()), "{}", logged(dir, "", 0).await);
+    assert!(waited.is_ok_and(|output| output.status.success()), "{}", logged(dir, "", 0).await);
     assert_eq!(autoscale(dir, &agent, &start, "--max 2").wait().await.unwrap().code(), Some(1));
     logged(dir, "another autoscaler", 1).await;
     first.kill().await.unwrap();
@@ -86,7 +87,8 @@ async fn machines_follow_the_work_across_a_restart_of_the_autoscaler() {
 #[tokio::test]
 async fn a_failed_start_is_shown_and_cleaned_up() {
     let dir = tempfile::tempdir().unwrap();
-    let (dir, (_cluster, agent)) = (dir.path(), one_agent_with(dir.path(), 0, &[]).await);
+    let dir = dir.path();
+    let (_cluster, agent) = one_agent_with(dir, 0, &[]).await;
     let mut wrong = autoscale(dir, &agent, "true", "--min 2 --max 1");
     assert_eq!(wrong.wait().await.unwrap().code(), Some(2));
     assert_eq!(autoscale(dir, &agent, "", "--max 1").wait().await.unwrap().code(), Some(2));
@@ -98,7 +100,8 @@ async fn a_failed_start_is_shown_and_cleaned_up() {
 #[tokio::test]
 async fn the_start_command_of_an_earlier_autoscaler_ends_with_its_machine() {
     let dir = tempfile::tempdir().unwrap();
-    let (dir, (_cluster, agent)) = (dir.path(), one_agent_with(dir.path(), 0, &[]).await);
+    let dir = dir.path();
+    let (_cluster, agent) = one_agent_with(dir, 0, &[]).await;
     let start = "until [ -s state/running/.$RINGRIFT_NODE_ID ]; do sleep 0.1; done
         flock renting sh -c 'echo renting >>log; sleep 240'";
     let mut first = autoscale(dir, &agent, start, "--min 1 --max 1");

@@ -139,7 +139,8 @@ fn said(output: &Output) -> String {
 
 #[tokio::test]
 async fn the_bench_of_a_revision_must_match_its_commit() {
-    let [dir, project] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let project = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = one_agent_with(dir.path(), 1, &[]).await;
     let runs = dir.path().join("runs");
     let engine = format!(
@@ -168,7 +169,8 @@ async fn the_bench_of_a_revision_must_match_its_commit() {
 
 #[tokio::test]
 async fn a_node_with_another_bench_plays_no_pair() {
-    let [dir, project] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let project = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = agents(dir.path(), 2, 1, &[]).await;
     // Each node builds another count. The games wait until both have run theirs.
     let marks = dir.path().join("marks").display().to_string();

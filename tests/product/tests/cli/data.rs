@@ -110,8 +110,8 @@ async fn a_node_passes_on_the_blocks_of_a_blob_that_it_is_still_fetching() {
     let (file, bytes) = large_file(dir.path());
     let (digest, [_, _, third]) = put(&cluster, &file).await;
     let client = client(std::slice::from_ref(&cluster.agents[third].http)).unwrap();
-    let [sync, first] =
-        ["sync", "blocks/0?unchecked=true"].map(|it| format!("/data/{digest}/{it}"));
+    let sync = format!("/data/{digest}/sync");
+    let first = format!("/data/{digest}/blocks/0?unchecked=true");
     let passed_on = wait_for("the first block", AGREE_LIMIT, || async {
         let mut block = Vec::new();
         let sent =
@@ -242,7 +242,9 @@ async fn a_directory_reaches_other_nodes_and_comes_back_as_an_output() {
         assert!(output.status.success(), "{line}: {output:?}");
         output
     };
-    let [project, script, copy] = ["project", "script", "copy"].map(|name| dir.path().join(name));
+    let project = dir.path().join("project");
+    let script = dir.path().join("script");
+    let copy = dir.path().join("copy");
     std::fs::create_dir_all(project.join("empty")).unwrap();
     let (_, bytes) = large_file(&project);
     std::fs::write(&script, "#!/bin/sh\ncp -R \"${1#*=}\" \"${2#*=}\"\n").unwrap();

@@ -22,7 +22,8 @@ esac
 #[tokio::test]
 async fn ui_forwards_its_port_again_until_it_is_stopped() {
     let dir = tempfile::tempdir().unwrap();
-    let [kubectl, plugin] = ["kubectl", "kubectl-ringrift"].map(|name| dir.path().join(name));
+    let kubectl = dir.path().join("kubectl");
+    let plugin = dir.path().join("kubectl-ringrift");
     fs::write(&kubectl, KUBECTL).unwrap();
     fs::set_permissions(&kubectl, fs::Permissions::from_mode(0o755)).unwrap();
     symlink(Binaries::locate(None).unwrap().cli(), &plugin).unwrap();
@@ -41,7 +42,8 @@ async fn ui_forwards_its_port_again_until_it_is_stopped() {
     assert!(note.contains("Ctrl-C"), "{note}");
     let start = async |number| loop {
         let starts = fs::read_to_string(kubectl.with_extension("pid")).unwrap();
-        if let Some((pid, ports)) = starts.lines().nth(number).and_then(|it| it.split_once(' ')) {
+        if let Some((pid, ports)) = starts.lines().nth(number).and_then(|line| line.split_once(' '))
+        {
             break (Pid::from_raw(pid.parse().unwrap()).unwrap(), ports.to_owned());
         }
         tokio::time::sleep(std::time::Duration::from_millis(20)).await;

@@ -24,8 +24,9 @@ async fn lines(agent: &str, command: &str, run: &str) -> Vec<Value> {
 async fn rows_in_several_blobs_reach_their_tasks_also_in_a_retry() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = agents(dir.path(), 3, 1, &[]).await;
-    let [table, model, flag] =
-        ["rows.csv", "model", "flag"].map(|name| dir.path().join(name).display().to_string());
+    let table = dir.path().join("rows.csv").display().to_string();
+    let model = dir.path().join("model").display().to_string();
+    let flag = dir.path().join("flag").display().to_string();
     std::fs::write(&model, "weights").unwrap();
     let digest = text(&ringrift(&agent, &["data", "put", &model]).await);
     let reference = format!("ringrift-data:{}", digest.trim());

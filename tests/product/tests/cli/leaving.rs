@@ -18,7 +18,8 @@ async fn agents_leave_one_after_another_and_the_last_disk_has_the_blobs() {
         Ok(set.status.success().then_some(()))
     };
     wait_for("the format is raised", LIMIT, has_format).await.unwrap();
-    let [model, copy] = ["model", "copy"].map(|name| dir.path().join(name).display().to_string());
+    let model = dir.path().join("model").display().to_string();
+    let copy = dir.path().join("copy").display().to_string();
     std::fs::write(&model, "weights").unwrap();
     let digest = text(&ringrift(&first, &["data", "put", &model]).await);
 

@@ -37,7 +37,8 @@ async fn all_games_survive_a_killed_node(pairs: u32, patience: Duration) {
     let file = dir.path().join("games.pgn");
     write_book(&book, pairs);
     let leader = cluster.leader().await.unwrap().unwrap();
-    let [doomed, other] = [leader, (leader + 1) % 3].map(|at| cluster.agents[at].http.clone());
+    let doomed = cluster.agents[leader].http.clone();
+    let other = cluster.agents[(leader + 1) % 3].http.clone();
     let command = format!(
         "gauntlet run --json --run-id long --candidate a=own@nodes=2 --baseline b=own@nodes=1 --plies-max 20 \
          --elo0 0.5 --elo1 2.5 --pairs-min {pairs} --pairs-max {pairs} --openings {} --pgn {}",
@@ -48,7 +49,7 @@ async fn all_games_survive_a_killed_node(pairs: u32, patience: Duration) {
     let killing = async {
         let is_due = || async {
             let done = client.run("long").await.map_err(|error| error.to_string())?.done;
-            let is_written = std::fs::metadata(&file).is_ok_and(|it| it.len() > 0);
+            let is_written = std::fs::metadata(&file).is_ok_and(|metadata| metadata.len() > 0);
             Ok((is_written && done >= u64::from(pairs / 3)).then_some(()))
         };
         wait_for("a third is played, and games are written", patience, is_due).await.unwrap();

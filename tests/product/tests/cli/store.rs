@@ -21,12 +21,18 @@ const TUTORIAL: &str = include_str!("../../../../docs/tutorials/training-any-lan
 const CREDENTIALS: &str = "AWS_ACCESS_KEY_ID=tester AWS_SECRET_ACCESS_KEY=sesame";
 
 /// Runs a command without this machine's environment, which may have real credentials or a proxy.
-fn isolated(dir: &Path, name: &str, (variables, program, flags): (&str, &Path, &str)) -> Program {
+fn isolated(dir: &Path, name: &str, variables: &str, program: &Path, flags: &str) -> Program {
     let mut words = vec!["-i", "-C", dir.to_str().unwrap(), "PATH=/usr/local/bin:/usr/bin:/bin"];
     words.extend(
         variables.split_whitespace().chain(program.to_str()).chain(flags.split_whitespace()),
     );
     Program::start(name, "env".as_ref(), &words, &[], dir).unwrap()
+}
+
+/// The digests of a stored directory and a stored file.
+struct Samples {
+    directory: String,
+    file: String,
 }
 
 struct StoreNode {
@@ -59,7 +65,7 @@ impl StoreNode {
              --token {SECRET} {defaults} {flags}"
         );
         let program =
-            isolated(dir, name, (variables, &Binaries::locate(None).unwrap().agent(), &flags));
+            isolated(dir, name, variables, &Binaries::locate(None).unwrap().agent(), &flags);
         Self { program, http, disk: dir.join(name) }
     }
 
@@ -87,15 +93,18 @@ impl StoreNode {
     }
 
     /// Stores a directory with parts, and a file that needs a multipart upload.
-    async fn put_samples(&self) -> [String; 2] {
+    async fn put_samples(&self) -> Samples {
         let book = self.disk.with_file_name("book");
         fs::create_dir(&book).unwrap();
         fs::write(book.join("large"), large()).unwrap();
         let put = format!("data put {}", book.display());
-        [self.run(&put).await, self.run(&format!("{put}/large")).await]
+        let directory = self.run(&put).await;
+        let file = self.run(&format!("{put}/large")).await;
+        Samples { directory, file }
     }
 
-    async fn has_samples(&self, [directory, file]: &[String; 2]) {
+    async fn has_samples(&self, samples: &Samples) {
+        let Samples { directory, file } = samples;
         let copy = self.disk.with_extension("copy");
         self.run(&format!("data get {directory} {}", copy.display())).await;
         self.run(&format!("data get {file} {}/alone", copy.display())).await;
@@ -159,7 +168,7 @@ async fn s3_server(dir: &Path, port: u16) -> (Program, Vec<TempPath>) {
         sockets.extend(TempPath::try_from_path(format!("/tmp/seaweedfs-{part}-grpc-{grpc}.sock")));
         flags += &format!(" -{part}.port={http} -{part}.port.grpc={grpc}");
     }
-    let server = isolated(dir, "weed", (CREDENTIALS, text(&installed).trim().as_ref(), &flags));
+    let server = isolated(dir, "weed", CREDENTIALS, text(&installed).trim().as_ref(), &flags);
     let create = format!(
         "-fsS --noproxy * --aws-sigv4 aws:amz:us-east-1:s3 -u tester:sesame -X PUT http://127.0.0.1:{port}/fleet"
     );
@@ -287,7 +296,8 @@ async fn a_backup_file_has_named_blobs_and_models_and_counts_the_rest() {
 #[tokio::test]
 async fn a_rehearsed_restore_does_not_hide_later_backups() {
     let dir = tempfile::tempdir().unwrap();
-    let (dir, store) = (dir.path(), format!("--store={}/bucket", dir.path().display()));
+    let dir = dir.path();
+    let store = format!("--store={}/bucket", dir.display());
     let original = StoreNode::start(dir, "original", "", &store).await;
     original.run("cluster backup --store").await;
     assert!(restore(&["--node-id", "drill", &store], &dir.join("drill")).await.status.success());
@@ -349,7 +359,8 @@ async fn empty_voters_that_ask_each_other_restore_unattended() {
 #[tokio::test]
 async fn a_directory_that_has_vanished_is_a_fault_until_it_returns() {
     let dir = tempfile::tempdir().unwrap();
-    let [bucket, away] = ["bucket", "away"].map(|name| dir.path().join(name));
+    let bucket = dir.path().join("bucket");
+    let away = dir.path().join("away");
     let node = StoreNode::start(dir.path(), "a", "RINGRIFT_STORE=bucket", "").await;
     node.run("cluster backup --store").await;
     fs::rename(&bucket, &away).unwrap();

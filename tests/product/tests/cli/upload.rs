@@ -48,7 +48,7 @@ async fn succeed(agent: &str, words: &str) -> String {
 }
 
 /// Submits a shell script in an uploaded directory.
-async fn submit(agent: &str, project: &TempDir, flags: &str, [setup, script]: [&str; 2]) -> Output {
+async fn submit(agent: &str, project: &TempDir, flags: &str, setup: &str, script: &str) -> Output {
     let mut args = vec!["submit", "--upload", project.path().to_str().unwrap(), "--setup", setup];
     args.extend(flags.split(' ').chain(["--", "sh", "-c", script]));
     ringrift(agent, &args).await
@@ -118,7 +118,7 @@ async fn a_setup_runs_once_and_only_the_tasks_of_one_run_share_their_files() {
     let script =
         format!("./tool; printf $? >>codes; [ $RINGRIFT_INDEX != 0 ] || printf %s $PWD >{at}/cwd");
     for _run in 0..2 {
-        json(&submit(&agent, &project, "--wait --json --count 100", [&setup, &script]).await);
+        json(&submit(&agent, &project, "--wait --json --count 100", &setup, &script).await);
         assert_eq!(read(read(&state, "cwd"), "codes"), "7".repeat(100));
     }
     let worker = r#"while read -r task; do ./tool; printf $? >>'[a]'; touch b; echo "${task%%,*},\"result\":1}"; done"#;
@@ -127,7 +127,8 @@ async fn a_setup_runs_once_and_only_the_tasks_of_one_run_share_their_files() {
             &agent,
             &project,
             "--wait --json --persistent --grid n=[a],b,c,[a] --output {n}",
-            [&setup, worker],
+            &setup,
+            worker,
         )
         .await,
     );
@@ -153,10 +154,10 @@ async fn a_run_fails_once_and_only_if_no_node_can_set_up_or_has_the_program() {
     // Both nodes must have offered their slots.
     let meet =
         format!("touch {at}/met.$$; until [ $(ls {at}/met.* | wc -l) = 2 ]; do sleep 0.1; done");
-    json(&submit(&agent, &project, "--wait --json --count 9", [&meet, "true"]).await);
+    json(&submit(&agent, &project, "--wait --json --count 9", &meet, "true").await);
 
     let setup = format!("echo compiling; rm {at}/fixed");
-    let failed = submit(&agent, &project, "--wait --run-id r --count 50", [&setup, "true"]).await;
+    let failed = submit(&agent, &project, "--wait --run-id r --count 50", &setup, "true").await;
     assert_eq!(
         (failed.status.code(), text(&failed).matches("compiling").count()),
         (Some(4), 1),
@@ -217,7 +218,7 @@ async fn a_task_user_keeps_its_setup_and_its_outputs_across_a_restart_of_the_age
     let script =
         format!("touch {at}/started; until [ -e {at}/go ]; do sleep 0.1; done; id -un >>who");
     json(
-        &submit(&agent, &project, "--json --run-id r --count 2 --output who", [&setup, &script])
+        &submit(&agent, &project, "--json --run-id r --count 2 --output who", &setup, &script)
             .await,
     );
     let started = || async { Ok(state.path().join("started").exists().then_some(())) };

@@ -16,7 +16,9 @@ async fn starts(names: [&str; 3], gpus: u32) -> [usize; 3] {
     let dir = tempfile::tempdir().unwrap();
     let flags = ["--gpus".to_owned(), "1".to_owned()];
     let (mut cluster, agent) = one_agent_with(dir.path(), 1, &flags).await;
-    let [project, file, log] = ["project", "spec.json", "starts"].map(|name| dir.path().join(name));
+    let project = dir.path().join("project");
+    let file = dir.path().join("spec.json");
+    let log = dir.path().join("starts");
     std::fs::create_dir(&project).unwrap();
     std::fs::write(project.join("roles.py"), include_str!("warm/roles.py")).unwrap();
     let argv = |name: &str| json!(["python3", "roles.py", name, log]);

@@ -60,10 +60,12 @@ async fn programs_that_run_wild_are_contained_and_their_causes_told() {
         accepted.await.unwrap();
         let task = ringrift(format!("get {run}/0"), &[]).await;
         assert!(task.contains(expected), "{task}");
-        for command in ["why", "logs --tail 1"].iter().filter(|_| task.contains("failed")) {
-            let said = ringrift(format!("{command} {run}/0"), &[]).await;
-            println!("{command}: {said}");
-            assert!(said.contains(expected), "{command} {run}/0: {said}");
+        if task.contains("failed") {
+            for command in ["why", "logs --tail 1"] {
+                let said = ringrift(format!("{command} {run}/0"), &[]).await;
+                println!("{command}: {said}");
+                assert!(said.contains(expected), "{command} {run}/0: {said}");
+            }
         }
         assert_eq!(marked(&mark), 0, "{run} has left processes");
     }

@@ -39,7 +39,7 @@ fn values() -> Value {
 }
 
 /// `spec` is JSON or YAML.
-fn apply(lab: &Lab, (version, kind): (&str, &str), name: &str, spec: impl Display) -> Checked<()> {
+fn apply(lab: &Lab, version: &str, kind: &str, name: &str, spec: impl Display) -> Checked<()> {
     let namespace = if version.starts_with("argoproj") { "argocd" } else { "flux-system" };
     let spec = spec.to_string().replace('\n', "\n  ");
     let object =
@@ -65,14 +65,14 @@ pub(crate) fn argo_cd_installs_once_and_shows_the_health_of_objects(lab: &Lab) -
     begin(lab, "argocd")?;
     let all = json!([{ "group": "*", "kind": "*" }]);
     let project = json!({ "sourceRepos": ["*"], "destinations": [{ "server": "*", "namespace": "*" }], "clusterResourceWhitelist": all });
-    apply(lab, ("argoproj.io/v1alpha1", "AppProject"), "default", &project)?;
+    apply(lab, "argoproj.io/v1alpha1", "AppProject", "default", &project)?;
     let install = |name: &str, namespace: &str, mut source: Value| {
         source["repoURL"] = json!(REPOSITORY);
         let spec = json!({
             "project": "default", "source": source, "syncPolicy": { "automated": { "prune": true, "selfHeal": true } },
             "destination": { "server": "https://kubernetes.default.svc", "namespace": namespace },
         });
-        apply(lab, ("argoproj.io/v1alpha1", "Application"), name, &spec)?;
+        apply(lab, "argoproj.io/v1alpha1", "Application", name, &spec)?;
         application(lab, name, "Healthy")
     };
     let chart = json!({ "path": "charts/ringrift", "helm": { "valueFiles": ["/values.yaml"], "valuesObject": { "auth": { "token": "" } } } });
@@ -116,7 +116,7 @@ pub(crate) fn flux_installs_upgrades_and_waits_for_a_verdict(lab: &Lab) -> Check
     begin(lab, "flux")?;
     commit_job(lab, "sound", IMAGE, false)?;
     let git = json!({ "url": REPOSITORY, "ref": { "branch": "main" }, "interval": "2s" });
-    apply(lab, ("source.toolkit.fluxcd.io/v1", "GitRepository"), "git", &git)?;
+    apply(lab, "source.toolkit.fluxcd.io/v1", "GitRepository", "git", &git)?;
     let source = json!({ "kind": "GitRepository", "name": "git" });
     let release = |name: &str, files: &[&str], values: &Value| {
         let spec = json!({
@@ -124,7 +124,7 @@ pub(crate) fn flux_installs_upgrades_and_waits_for_a_verdict(lab: &Lab) -> Check
             "releaseName": name, "targetNamespace": "ringrift", "interval": "10s",
             "test": { "enable": true }, "driftDetection": { "mode": "enabled" },
         });
-        apply(lab, ("helm.toolkit.fluxcd.io/v2", "HelmRelease"), name, &spec)
+        apply(lab, "helm.toolkit.fluxcd.io/v2", "HelmRelease", name, &spec)
     };
     release("ringrift-crds", &[], &json!({}))?;
     ready(lab, "helmrelease/ringrift-crds", 1)?;
@@ -137,7 +137,7 @@ pub(crate) fn flux_installs_upgrades_and_waits_for_a_verdict(lab: &Lab) -> Check
     let work = format!(
         "sourceRef: {source}\npath: work\ntargetNamespace: lab\ninterval: 10s\ntimeout: 10m\nprune: true\nwait: true\n{checks}"
     );
-    apply(lab, ("kustomize.toolkit.fluxcd.io/v1", "Kustomization"), "work", &work)?;
+    apply(lab, "kustomize.toolkit.fluxcd.io/v1", "Kustomization", "work", &work)?;
     ready(lab, "kustomization/work", 1)?;
     assert_eq!(lab.shell(VERDICT)?, "Promote", "the Kustomization must wait for the end");
 

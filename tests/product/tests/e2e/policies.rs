@@ -29,7 +29,8 @@ fn knock(lab: &Lab, job: &str, pool: &str) -> Checked<()> {
     let voter = lab.shell(
         "kubectl get pod --namespace ringrift ringrift-voter-0 --output jsonpath={.status.podIP}",
     )?;
-    let [api, raft] = [8770, 4321].map(|port| format!("{voter}:{port}"));
+    let api = format!("{voter}:8770");
+    let raft = format!("{voter}:4321");
     lab.job(job, pool, &["/usr/bin/python3", "-c", KNOCK, &api, &raft, "10.250.0.1:6443"], 1)
 }
 

@@ -81,10 +81,10 @@ pub(crate) fn each_role_has_its_own_namespace(lab: &Lab) -> Checked<()> {
             );
         }
     }
-    let [id, code] = ["status.runId", "spec.template.upload"]
-        .map(|field| lab.shell(&format!("anna get rrj/sweep --output jsonpath={{.{field}}}")));
-    let id = id?;
-    let code = code?;
+    let read =
+        |field: &str| lab.shell(&format!("anna get rrj/sweep --output jsonpath={{.{field}}}"));
+    let id = read("status.runId")?;
+    let code = read("spec.template.upload")?;
     is_refused(lab, "viewer", "data put task.sh", "role read")?;
     is_refused(lab, "viewer", "forget job/sweep", "role read")?;
     is_refused(lab, "editor", "submit -- true", "submit --image")?;

@@ -171,8 +171,7 @@ async fn nodes_that_differ_in_their_packages_are_named() {
     let meet =
         format!("touch {at}/met.$$; until [ $(ls {at}/met.* | wc -l) -ge 2 ]; do sleep 0.1; done");
     let flags = "--wait --json --count 9 --env PYTHONPATH=site";
-    let run =
-        json(&submit(&agent, &project, flags, ["mkdir -p site/net-$$.dist-info", &meet]).await);
+    let run = json(&submit(&agent, &project, flags, "mkdir -p site/net-$$.dist-info", &meet).await);
     assert!(
         run["warnings"][0]
             .as_str()
