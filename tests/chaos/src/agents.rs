@@ -346,7 +346,7 @@ impl Agents {
 fn agreed(statuses: &[Option<RaftStatus>], voters: usize) -> bool {
     let mut leaders = statuses.iter().map(|status| {
         let status = status.as_ref()?;
-        (status.voters.len() == voters).then(|| status.leader_id.clone()).flatten()
+        if status.voters.len() == voters { status.leader_id.clone() } else { None }
     });
     let Some(Some(first)) = leaders.next() else { return false };
     leaders.all(|leader| leader.as_ref() == Some(&first))

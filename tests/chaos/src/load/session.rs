@@ -92,12 +92,10 @@ impl Caller {
             self.session = self.door.session().await.map(|id| Session { id, next: 1 });
         }
         let Some(session) = &mut self.session else { return self.send(&ask, None).await };
-        let (session, seq) = (session.id, session.next);
+        let seq = session.next;
         // Everything before was answered or given up.
-        let place = Place { session, seq, acknowledged: seq };
-        if let Some(session) = &mut self.session {
-            session.next += 1;
-        }
+        let place = Place { session: session.id, seq, acknowledged: seq };
+        session.next += 1;
         let outcome = self.again_and_again(&ask, Some(place)).await;
         let gone = outcome.open().is_some_and(|text| text.contains(SESSION_GONE));
         if gone {
