@@ -15,7 +15,8 @@ pub enum Json {
 impl Json {
     /// Reads a whole line; `None` if it is no JSON.
     pub fn parse(mut line: &str) -> Option<Self> {
-        value(&mut line, DEPTH_MAX).filter(|_| line.trim().is_empty())
+        let json = value(&mut line, DEPTH_MAX)?;
+        if line.trim().is_empty() { Some(json) } else { None }
     }
 
     /// The text at a path, such as `contestants.0.name`.
@@ -65,11 +66,20 @@ fn value(rest: &mut &str, depth: usize) -> Option<Json> {
     let mut fields = Vec::new();
     // Each turn takes at least one letter, or returns.
     while !take(rest, end) {
-        (fields.is_empty() || take(rest, ',')).then_some(())?;
+        if !fields.is_empty() && !take(rest, ',') {
+            return None;
+        }
         let name = if end == ']' {
             fields.len().to_string()
         } else {
-            take(rest, '"').then(|| string(rest))?.filter(|_| take(rest, ':'))?
+            if !take(rest, '"') {
+                return None;
+            }
+            let name = string(rest)?;
+            if !take(rest, ':') {
+                return None;
+            }
+            name
         };
         fields.push((name, value(rest, depth.checked_sub(1)?)?));
     }

@@ -95,8 +95,9 @@ fn train(flags: &Flags) -> Outcome<String> {
     }
     let (holdout, _) =
         examine(&state.weights, &samples[samples.len().saturating_sub(HOLDOUT_POSITIONS)..]);
-    let [loss, holdout] = [state.train(&samples, flags.number("--samples")?), holdout]
-        .map(|[moves, value]| moves + value);
+    let total = |[moves, value]: [f32; 2]| moves + value;
+    let loss = total(state.train(&samples, flags.number("--samples")?));
+    let holdout = total(holdout);
     flags.write(&state.to_bytes())?;
     Ok(format!(r#"{{"steps":{},"loss":{loss:.6},"holdout_loss":{holdout:.6}}}"#, state.steps))
 }
