@@ -76,7 +76,8 @@ async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()
             ),
             None => since_boot(),
         };
-        until.checked_sub(begun).filter(|_| finished.ending == Ending::Exited { code: 0 })
+        let succeeded = finished.ending == Ending::Exited { code: 0 };
+        if succeeded { until.checked_sub(begun) } else { None }
     });
     let at_once = usize::try_from(at_once).unwrap_or(1).max(1);
     let times: Vec<Option<Duration>> = times.buffer_unordered(at_once).collect().await;

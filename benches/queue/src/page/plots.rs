@@ -208,9 +208,10 @@ struct Place {
 }
 
 impl Place {
+    #[expect(clippy::cast_precision_loss, reason = "four systems at most")]
     fn of(at: usize, count: usize) -> Self {
-        #[expect(clippy::cast_precision_loss, reason = "four systems at most")]
-        let (at, width) = (at as f64, 0.8 / count.max(1) as f64);
+        let at = at as f64;
+        let width = 0.8 / count.max(1) as f64;
         Self { left: -0.4 + at * width, right: -0.4 + (at + 0.94) * width }
     }
 

@@ -209,7 +209,7 @@ async fn read(
         if *revision == 0 {
             *revision = page.header.map_or(0, |header| header.revision);
         }
-        let last = page.kvs.last().filter(|_| page.more).map(|kv| kv.key.clone());
+        let last = if page.more { page.kvs.last().map(|kv| kv.key.clone()) } else { None };
         for kv in page.kvs {
             pool.send(kv.into()).await.map_err(closed)?;
         }
