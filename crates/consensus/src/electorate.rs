@@ -159,7 +159,8 @@ impl Consensus {
     #[must_use]
     pub fn outlook(&self) -> Option<Outlook> {
         let outlook = self.inner.outlook.lock().unwrap_or_else(PoisonError::into_inner);
-        outlook.clone().filter(|_| self.inner.leadership.borrow().is_leader)
+        let is_leader = self.inner.leadership.borrow().is_leader;
+        if is_leader { outlook.clone() } else { None }
     }
 
     /// Carries out a decision that was made from `seen`; only on the leader.

@@ -145,8 +145,8 @@ impl Proposer {
             Arc::new(Stamps { raft: raft.clone(), shared, clock, stamper, jumps, skew_seconds });
         let backlog = Arc::new(Backlog::default());
         let ending = Ending::default();
-        let known = (Arc::clone(&backlog), Arc::clone(&stamps));
-        let task = write_merged(raft, waiting, known, ending.clone());
+        let task =
+            write_merged(raft, waiting, Arc::clone(&backlog), Arc::clone(&stamps), ending.clone());
         (Self { gate: Arc::new(gate), backlog, stamps, ending }, task)
     }
 
@@ -301,7 +301,8 @@ type Write = (Vec<Waiting>, Result<(Position, Replies), ProposeError>);
 async fn write_merged(
     raft: Raft,
     mut waiting: mpsc::Receiver<Waiting>,
-    (backlog, stamps): (Arc<Backlog>, Arc<Stamps>),
+    backlog: Arc<Backlog>,
+    stamps: Arc<Stamps>,
     ending: Ending,
 ) {
     let Ending { wanted, reached } = ending;
@@ -325,10 +326,10 @@ async fn write_merged(
             }
             let merged = merge(first, &mut waiting, &mut held_back, &backlog);
             load.add(items_in(&merged));
-            let nodes = || stamps.shared.read(|it| it.machine.node_count());
+            let nodes = || stamps.shared.read(|replica| replica.machine.node_count());
             pause.set(
                 spacing(merged.len(), nodes)
-                    .map_or_else(Fuse::terminated, |it| tokio::time::sleep(it).fuse()),
+                    .map_or_else(Fuse::terminated, |length| tokio::time::sleep(length).fuse()),
             );
             in_flight.push(write(&raft, merged, stamps.next()).await);
             continue;

@@ -154,8 +154,7 @@ async fn open_once(
         source,
     })?;
     let raft_id = identity::load_or_create(&directory, || Ok(*raft_id))?;
-    let mut disk =
-        start::Storage::open(&directory, clock, (raft_id, FORMAT), Box::new(log.clone()))?;
+    let mut disk = start::Storage::open(&directory, clock, raft_id, FORMAT, Box::new(log.clone()))?;
     if log.planted() == Some(Planted::FurtherSnapshot) {
         let replica = disk.shared.read(|held| further(held, log));
         disk.shared = Arc::new(Shared::new(replica, clock));

@@ -76,7 +76,7 @@ impl Consensus {
         // The log locks its directory, so it is opened before anything else is touched.
         let mut log = files::open(&directory).map_err(failed("open the log in"))?;
         let raft_id = identity::of_log(&directory, &mut *log)?;
-        let disk = Storage::open(&directory, clock, (raft_id, config.format), wrap(log))?;
+        let disk = Storage::open(&directory, clock, raft_id, config.format, wrap(log))?;
         let tls = Tls::new(authenticator);
         let tls = tls.map_err(|error| ConsensusError::Start { cause: error.to_string() })?;
         let transport = Arc::new(tls);
@@ -256,7 +256,8 @@ impl Storage {
     pub(super) fn open(
         directory: &Path,
         clock: Clock,
-        (raft_id, format): (u64, u16),
+        raft_id: u64,
+        format: u16,
         log: Box<dyn Log>,
     ) -> Result<Self, ConsensusError> {
         let failed = |what| {

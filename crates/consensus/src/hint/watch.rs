@@ -54,9 +54,10 @@ pub(crate) fn hints(
             let (now, _, member) = look(&raft, peer);
             // Bully elects by priority, and its leader need not reply on the Raft port.
             let is_raft = caller.protocol() == Protocol::Raft;
-            let Some(member) = member.filter(|_| is_raft && hints.suspects(peer, &now)) else {
+            let Some(member) = member else { continue };
+            if !is_raft || !hints.suspects(peer, &now) {
                 continue;
-            };
+            }
             // The former address of a leader that has moved refuses connections too.
             let address = caller.sightings.of(&member.node_id).unwrap_or(member).raft_address;
             if probe_repeatedly(&caller, &address).await != Verdict::Gone {

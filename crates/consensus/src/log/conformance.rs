@@ -49,7 +49,7 @@ impl Expected {
             (0, Some(keep)) => {
                 self.entries.retain(|index, _| *index <= keep.index);
                 self.ends.last = Some(keep);
-                self.term = self.term + 1;
+                self.term += 1;
                 Done::wait_for(|done| log.truncate_after(Some(keep), done)).unwrap();
             }
             (1, Some(upto)) => self.purge(log, upto),

@@ -130,9 +130,11 @@ impl Index {
         let ends = self.summary.ends;
         // A snapshot can be committed beyond the end of the log until the purge that follows it, and
         // a log that was cut back must not claim more than it holds.
-        committed
-            .filter(|_| committed > ends.committed && committed <= ends.last)
-            .map(Record::Committed)
+        if committed > ends.committed && committed <= ends.last {
+            committed.map(Record::Committed)
+        } else {
+            None
+        }
     }
 
     /// Bytes of the entries with an index of `from` or above.

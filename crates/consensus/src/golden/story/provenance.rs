@@ -12,7 +12,8 @@ use super::{Story, claimer, job};
 
 impl Story {
     pub(super) fn provenance(&mut self) {
-        let [old, new] = [0xd1, 0xd2].map(|it| BlobId([it; 32]));
+        let old = BlobId([0xd1; 32]);
+        let new = BlobId([0xd2; 32]);
         let node = claimer("process").node;
         self.act(Command::ChangeData(DataChange::Hold {
             node: node.clone(),
@@ -31,9 +32,8 @@ impl Story {
             queue: Some("tenant".parse().unwrap()),
             source: source.into(),
         }));
-        let (run, RunSpec::Job(mut spec)): (RunId, _) = ("proven".parse().unwrap(), job()) else {
-            panic!("a Job")
-        };
+        let run: RunId = "proven".parse().unwrap();
+        let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
         spec.task.workspace.cwd = None;
         spec.task.workspace.upload = Some(old);
         spec.priority = 100;
