@@ -302,8 +302,11 @@ pub fn is_dead(board: &Board) -> bool {
 /// Whether a side lacks the material to mate, even with its opponent's help. It cannot win on time then (FIDE 6.9).
 #[must_use]
 pub fn cannot_mate(board: &Board, side: Color) -> bool {
-    let [own, other] = [side, !side].map(|it| board.colors(it) - board.pieces(Piece::King));
-    let [knights, bishops] = [Piece::Knight, Piece::Bishop].map(|it| board.pieces(it));
+    let kings = board.pieces(Piece::King);
+    let own = board.colors(side) - kings;
+    let other = board.colors(!side) - kings;
+    let knights = board.pieces(Piece::Knight);
+    let bishops = board.pieces(Piece::Bishop);
     // A minor piece mates only a king that is blocked by a piece which cannot answer the check.
     let is_lone_knight =
         own.len() == 1 && own.is_subset(knights) && other.is_subset(board.pieces(Piece::Queen));
@@ -318,8 +321,8 @@ pub fn cannot_mate(board: &Board, side: Color) -> bool {
 #[must_use]
 pub fn cannot_force_mate(board: &Board) -> bool {
     Color::ALL.into_iter().all(|side| {
-        let [knights, bishops] =
-            [Piece::Knight, Piece::Bishop].map(|piece| board.colored_pieces(side, piece).len());
+        let knights = board.colored_pieces(side, Piece::Knight).len();
+        let bishops = board.colored_pieces(side, Piece::Bishop).len();
         board.colors(side).len() == 1 + knights + bishops && knights + 2 * bishops <= 2
     })
 }

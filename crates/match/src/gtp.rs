@@ -325,14 +325,18 @@ impl Board<'_> {
     /// Names the players that find another winner than the referee.
     fn dispute(&mut self, count: &str) -> Option<String> {
         let mut others = Vec::new();
-        for seat in self.seats.iter_mut().filter(|it| !it.cannot_score) {
-            match seat.player.as_mut().map(|it| it.ask("final_score")) {
+        for seat in self.seats.iter_mut().filter(|seat| !seat.cannot_score) {
+            match seat.player.as_mut().map(|player| player.ask("final_score")) {
                 Some(Ok(Ok(own)))
-                    if score_of_black(&own).is_some_and(|it| Some(it) != score_of_black(count)) =>
+                    if score_of_black(&own)
+                        .is_some_and(|score| Some(score) != score_of_black(count)) =>
                 {
                     others.push(format!("{} scores {own:.20}", seat.contestant.name));
                 }
-                Some(Err(_)) => (seat.player, seat.cannot_score) = (None, true),
+                Some(Err(_)) => {
+                    seat.player = None;
+                    seat.cannot_score = true;
+                }
                 Some(Ok(_)) | None => {}
             }
         }

@@ -119,7 +119,8 @@ fn play_games(
                 let end = if had_all_moved { end } else { unless_it_never_plays(end, spec) };
                 let outcome = winner(end.score(to_move(number, &game)), number);
                 let result = pgn::result(outcome, end.ending, end.adjudication.is_some());
-                for warning in ready.engines.iter_mut().flat_map(|it| it.end_game(&result)) {
+                for warning in ready.engines.iter_mut().flat_map(|engine| engine.end_game(&result))
+                {
                     if warnings.len() < WARNINGS_MAX && !warnings.contains(&warning) {
                         warnings.push(warning);
                     }
@@ -141,8 +142,11 @@ fn play_games(
     if let Some(Players { spec: _, engines, revivals_left, clocks: _, group }) = players {
         let is_sound = revivals_left == [REVIVALS_MAX; 2]
             && games.iter().all(|game| game.score.is_some() && game.at_fault.is_none());
+        let engines = WarmEngines::new(spec, engines, group);
         // Otherwise they are dropped here, and so they quit.
-        *warm = Some(WarmEngines::new(spec, engines, group)).filter(|_| is_sound);
+        if is_sound {
+            *warm = Some(engines);
+        }
     }
     games
 }
@@ -297,11 +301,11 @@ impl<'a> Players<'a> {
             Limit::Nodes(_) | Limit::Depth(_) => {}
             Limit::MovetimeMs(allowed) => {
                 let allowed = Duration::from_millis(allowed);
-                judge_time(player, &contestant.name, [allowed, margin], &reply)?;
+                judge_time(player, &contestant.name, allowed, margin, &reply)?;
             }
             Limit::Clock { .. } => {
                 let clock = &mut self.clocks[usize::from(player)];
-                judge_time(player, &contestant.name, [clock.left, margin], &reply)?;
+                judge_time(player, &contestant.name, clock.left, margin, &reply)?;
                 clock.press(used);
             }
         }
@@ -334,7 +338,8 @@ fn is_timed(contestant: &Contestant) -> bool {
 fn judge_time(
     player: u8,
     name: &str,
-    [allowed, margin]: [Duration; 2],
+    allowed: Duration,
+    margin: Duration,
     reply: &Reply,
 ) -> Result<(), End> {
     let latest = allowed + margin;
@@ -358,10 +363,12 @@ fn judge_time(
 
 /// The players' clocks after the opening. One without a clock gets a copy of its opponent's.
 fn first_clocks(spec: &PairSpec, number: u8, opening: &Game) -> [Clock; 2] {
-    let [first, second] = [0, 1].map(|player: u8| {
+    let clock_of = |player: u8| {
         let moves = (opening.plies() + usize::from(player != to_move(number, opening))) / 2;
         Clock::new(spec.contestants[usize::from(player)].limit, moves)
-    });
+    };
+    let first = clock_of(0);
+    let second = clock_of(1);
     [first.or(second), second.or(first)].map(Option::unwrap_or_default)
 }
 

@@ -145,7 +145,8 @@ fn write_moves(text: &mut String, width: &mut usize, game: &Game, opening_plies:
 /// The comment on an engine's move: `+0.31/12 0.104s`, or as fastchess writes nodes, `+0.31/12 0.104s, n=81920`.
 pub(crate) fn move_comment(info: &SearchInfo, time: Duration, has_nodes: bool) -> String {
     let score = info.score.map(|score| format!("{score}/{} ", info.depth.unwrap_or(0)));
-    let nodes = info.nodes.filter(|_| has_nodes).map(|nodes| format!(", n={nodes}"));
+    let nodes = if has_nodes { info.nodes } else { None };
+    let nodes = nodes.map(|nodes| format!(", n={nodes}"));
     format!("{}{:.3}s{}", score.unwrap_or_default(), time.as_secs_f64(), nodes.unwrap_or_default())
 }
 

@@ -110,7 +110,10 @@ mod tests {
             ("contestants[0].limit", |v| v["contestants"][0]["limit"] = json!({"minutes": 1})),
             ("reply_timeout_ms", |v| v["reply_timeout_ms"] = json!(1)),
             ("replies", |v| v["replies"] = json!(1)),
-            ("index", |v| (v["opening_plies"], v["index"]) = (json!(0), json!(1))),
+            ("index", |v| {
+                v["opening_plies"] = json!(0);
+                v["index"] = json!(1);
+            }),
             ("index", |v| v["index"] = json!(-1)),
         ];
         for (field, change) in cases {

@@ -50,8 +50,12 @@ impl BookWriter {
 }
 
 fn bounded(number: usize) -> Result<u32, String> {
-    let fitting = u32::try_from(number).ok().filter(|_| number <= BOOK_BYTES_MAX);
-    fitting.ok_or_else(|| format!("a book has at most {BOOK_BYTES_MAX} bytes of openings"))
+    if number <= BOOK_BYTES_MAX
+        && let Ok(fitting) = u32::try_from(number)
+    {
+        return Ok(fitting);
+    }
+    Err(format!("a book has at most {BOOK_BYTES_MAX} bytes of openings"))
 }
 
 /// A stored book on this machine.
@@ -71,8 +75,10 @@ impl IndexedBook {
         file.read_exact_at(&mut magic, 0)?;
         let count_at = file.metadata()?.len().saturating_sub(NUMBER_BYTES);
         let count = number_at(&file, count_at)?;
-        let offsets_at =
-            count_at.checked_sub((u64::from(count) + 1) * NUMBER_BYTES).filter(|_| magic == *MAGIC);
+        if magic != *MAGIC {
+            return Err(damaged());
+        }
+        let offsets_at = count_at.checked_sub((u64::from(count) + 1) * NUMBER_BYTES);
         Ok(Self { file, offsets_at: offsets_at.ok_or_else(damaged)?, count })
     }
 

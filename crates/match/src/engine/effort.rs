@@ -32,7 +32,9 @@ impl Effort {
         };
         let is_solved =
             matches!(info.score, Some(Evaluation::Mate(_))) || info.depth >= Some(SOLVED_DEPTH);
-        self.figures.extend(figure.filter(|_| !is_solved));
+        if !is_solved {
+            self.figures.extend(figure);
+        }
     }
 
     /// How three quarters of the searches have missed the limit. The text has no figures, so that repeats can be recognized.

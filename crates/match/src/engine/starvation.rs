@@ -106,13 +106,14 @@ mod tests {
 
     /// Threads as milliseconds of running and waiting. The runner's first one is its main thread.
     fn excused_of_100(engine: &[[u64; 2]], runner: &[[u64; 2]]) -> u128 {
-        let [engine, runner] = [engine, runner].map(|all| {
-            let times = all.iter().map(|it| it.map(Duration::from_millis));
+        let threads = |all: &[[u64; 2]]| -> Threads {
+            let times = all.iter().map(|thread| thread.map(Duration::from_millis));
             (process::id()..)
                 .zip(times.map(|[running, waiting]| Times { running, waiting }))
                 .collect()
-        });
-        Waits { engine, runner }.since(&Waits::default(), Duration::from_millis(100)).as_millis()
+        };
+        let waits = Waits { engine: threads(engine), runner: threads(runner) };
+        waits.since(&Waits::default(), Duration::from_millis(100)).as_millis()
     }
 
     #[test]

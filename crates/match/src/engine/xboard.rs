@@ -186,10 +186,9 @@ impl XBoard {
         }
         // The engine makes its own move on its board.
         let is_first = self.plies.replace(game.plies() + 1).is_none();
+        let refusal = self.synchronise(pipes, pipes.patience)?.or(refusal);
         // Later an engine could escape a loss by refusing a move.
-        if let Some(refusal) =
-            self.synchronise(pipes, pipes.patience)?.or(refusal).filter(|_| is_first)
-        {
+        if is_first && let Some(refusal) = refusal {
             return Err(pipes.unfit(format!("it refuses the limit or the opening: {refusal:.200}")));
         }
         let [white, black] = clocks.map(|clock| (clock.left.as_millis() / 10).max(1));

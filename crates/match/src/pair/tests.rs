@@ -139,7 +139,7 @@ fn a_late_reply_loses_only_when_the_engine_was_late() {
             starved: ms(starved),
             info: Default::default(),
         };
-        judge_time(1, "late", [ms(20), ms(10)], &reply).map_err(|end| (end.ending, end.at_fault))
+        judge_time(1, "late", ms(20), ms(10), &reply).map_err(|end| (end.ending, end.at_fault))
     };
     assert_eq!(judged(30, 0), Ok(()));
     assert_eq!(judged(31, 0), Err((Ending::TimeLoss, Some(1))));

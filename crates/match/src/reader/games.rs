@@ -199,9 +199,12 @@ impl GameSplitter<'_> {
 /// so a value ends only before a bracket.
 pub(super) fn tag(text: &str) -> Option<(&str, &str, &str)> {
     let text = text.strip_prefix('[')?.trim_start();
-    let (name, rest) =
-        text.split_at(text.find(|it: char| !it.is_alphanumeric() && !"_-.".contains(it))?);
-    let rest = rest.trim_start().strip_prefix('"').filter(|_| !name.is_empty())?;
+    let is_of_name = |character: char| character.is_alphanumeric() || "_-.".contains(character);
+    let (name, rest) = text.split_at(text.find(|character: char| !is_of_name(character))?);
+    if name.is_empty() {
+        return None;
+    }
+    let rest = rest.trim_start().strip_prefix('"')?;
     let (end, after) = rest
         .match_indices('"')
         .find_map(|(at, _)| Some((at, rest[at + 1..].trim_start().strip_prefix(']')?)))?;

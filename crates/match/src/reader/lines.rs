@@ -76,7 +76,9 @@ impl<R: BufRead> TextLines<R> {
                 let mut unit = [0; 2];
                 self.source.read_exact(&mut unit)?;
                 let end = u8::try_from(order(unit)).ok().filter(is_end);
-                self.bytes.extend(unit.iter().filter(|_| end.is_none()));
+                if end.is_none() {
+                    self.bytes.extend_from_slice(&unit);
+                }
                 end
             } else {
                 let length = buffer.iter().position(is_end).unwrap_or(buffer.len());

@@ -165,9 +165,11 @@ fn an_illegal_move_loses_although_the_referee_accepts_it() {
 
 #[test]
 fn cut_games_and_disputed_scores_are_marked() {
-    let marks = |game: &Value| ["cut_at_plies_max", "score_disputed"].map(|it| game[it] == true);
-    let [cut, disputed, agreed] = [(&[][..], 3), (&[], 4), (&["--rules", "aga"], 4)]
-        .map(|(flags, plies)| scripted(flags, plies, "C3 D4"));
+    let marks =
+        |game: &Value| ["cut_at_plies_max", "score_disputed"].map(|mark| game[mark] == true);
+    let cut = scripted(&[], 3, "C3 D4");
+    let disputed = scripted(&[], 4, "C3 D4");
+    let agreed = scripted(&["--rules", "aga"], 4, "C3 D4");
     assert_eq!(
         [&cut, &disputed, &agreed].map(marks),
         [[true, false], [false, true], [false, false]]

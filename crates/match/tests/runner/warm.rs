@@ -138,7 +138,8 @@ fn a_bad_pair_is_refused_for_good() {
 
 #[test]
 fn timed_engines_stay_for_the_given_pairs() {
-    let [mut new, old] = ["new", "old"].map(|name| Counted::new(name, &slow("go", 0)));
+    let mut new = Counted::new("new", &slow("go", 0));
+    let old = Counted::new("old", &slow("go", 0));
     // As with `scale_nps`.
     let pairs = [1_000, 1_100, 1_200, 1_300].map(|ms| {
         new.contestant["limit"] = json!({"movetime_ms": ms});
