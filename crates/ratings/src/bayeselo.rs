@@ -40,7 +40,8 @@ impl BayesElo {
     /// The chances of a loss, a draw and a win.
     #[must_use]
     pub fn chances(self) -> [f64; 3] {
-        let [loss, win] = [-self.elo, self.elo].map(|elo| score_of_elo(elo - self.draw_elo));
+        let loss = score_of_elo(-self.elo - self.draw_elo);
+        let win = score_of_elo(self.elo - self.draw_elo);
         [loss, 1.0 - loss - win, win]
     }
 

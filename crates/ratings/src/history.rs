@@ -81,10 +81,11 @@ pub fn fit(games: &[DatedGame], variance_per_day: f64) -> Result<Vec<DatedRating
     };
     let is_free: Vec<bool> = (0..=days.len()).map(|at| at < days.len()).collect();
     let mut strengths = vec![0.0; is_free.len()];
-    (variance_per_day > 0.0)
-        .then(|| maximize(&links, &mut strengths, &is_free, slope))
-        .flatten()
-        .ok_or(PoolError::Diverges)?;
+    let has_drift = variance_per_day > 0.0;
+    if !has_drift {
+        return Err(PoolError::Diverges);
+    }
+    maximize(&links, &mut strengths, &is_free, slope).ok_or(PoolError::Diverges)?;
 
     let mut own = vec![0.0; strengths.len()];
     let fitted = Strengths::new(&strengths);

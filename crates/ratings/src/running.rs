@@ -244,9 +244,9 @@ fn truncated(mean: f64, margin: f64, is_draw: bool) -> (f64, f64) {
     let mut second = upper * density(upper);
     if is_draw {
         let lower = upper - 2.0 * margin;
-        chance = chance - below(lower);
-        first = first - density(lower);
-        second = second - lower * density(lower);
+        chance -= below(lower);
+        first -= density(lower);
+        second -= lower * density(lower);
     }
     if chance < f64::MIN_POSITIVE {
         return (-sign * upper, 1.0);

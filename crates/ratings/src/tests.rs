@@ -55,7 +55,8 @@ fn an_upset_of_any_size_leaves_finite_skills() {
 fn each_day_is_a_period_of_glicko_also_without_games() {
     let game = |players, day| history::DatedGame { players, score: 1.0, day };
     let new = Glicko::default();
-    let [winner, loser] = [1.0, 0.0].map(|score| new.after(&[(new, score)], 0.5));
+    let winner = new.after(&[(new, 1.0)], 0.5);
+    let loser = new.after(&[(new, 0.0)], 0.5);
     let rested = |rating: Glicko, days| (0..days).fold(rating, |rating, _| rating.after(&[], 0.5));
     let wanted = [rested(winner, 2).after(&[(new, 1.0)], 0.5), rested(loser, 3)];
     let got = Glicko::of_history(&[game([0, 1], 7), game([0, 2], 10)], 0.5);

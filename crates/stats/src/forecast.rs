@@ -37,28 +37,32 @@ impl Test {
     /// Before any pair, the true difference is taken to lie around the middle of the hypotheses. Its standard deviation is their
     /// distance, or for one candidate in ten 200 nElo. So a broken candidate is foreseen too.
     #[must_use]
-    pub fn forecast(&self, counts: &Pentanomial, [least, left]: [u32; 2]) -> Option<Forecast> {
-        let llr = self.llr(counts).filter(|_| self.model == SprtModel::Normalized)?;
+    pub fn forecast(&self, counts: &Pentanomial, least: u32, left: u32) -> Option<Forecast> {
+        if self.model != SprtModel::Normalized {
+            return None;
+        }
+        let llr = self.llr(counts)?;
         let scale = core::f64::consts::SQRT_2 / NELO_SCALE;
         let width = self.elo[1] - self.elo[0];
         let variance = scale * width * scale * width;
         let played = counts.total() as f64;
         // An assumption counts as much as some pairs without a drift. Each gets the pairs that are then known, and its weight.
-        let [near, far] =
-            [(width, 1.0 - FAR_SHARE), (FAR_NELO.max(width), FAR_SHARE)].map(|(nelo, share)| {
-                let assumed = 1.0 / (scale * nelo * scale * nelo);
-                let spread = played * variance * (1.0 + played / assumed);
-                (played + assumed, log(share) - (log(spread) + llr * llr / spread) / 2.0)
-            });
+        let assume = |nelo: f64, share: f64| {
+            let assumed = 1.0 / (scale * nelo * scale * nelo);
+            let spread = played * variance * (1.0 + played / assumed);
+            (played + assumed, log(share) - (log(spread) + llr * llr / spread) / 2.0)
+        };
+        let (near_known, near_weight) = assume(width, 1.0 - FAR_SHARE);
+        let (far_known, far_weight) = assume(FAR_NELO.max(width), FAR_SHARE);
         let mut chance = Chance::new(0);
-        let mut passed = 0;
-        let far_share = 1.0 / (1.0 + exp(near.1 - far.1));
-        let mut undecided = 0;
+        let mut passed = 0_u32;
+        let far_share = 1.0 / (1.0 + exp(near_weight - far_weight));
+        let mut undecided = 0_u32;
         let mut ends: [f64; ENDS as usize] = core::array::from_fn(|_| {
-            let known = if chance.unit() < far_share { far.0 } else { near.0 };
+            let known = if chance.unit() < far_share { far_known } else { near_known };
             let drift = llr / known + chance.normal() * sqrt(variance / known);
             let (llr, pairs) =
-                self.walk(llr, [drift, variance], [least, left].map(f64::from), &mut chance);
+                self.walk(llr, drift, variance, f64::from(least), f64::from(left), &mut chance);
             passed += u32::from(llr > self.bounds.upper);
             undecided += u32::from((self.bounds.lower..=self.bounds.upper).contains(&llr));
             pairs
@@ -66,8 +70,8 @@ impl Test {
         ends.sort_by(f64::total_cmp);
         #[expect(clippy::cast_possible_truncation, reason = "they are whole, and at most `left`")]
         let pairs = [1, 2, 3].map(|quarter| ends[quarter * ends.len() / 4] as u32);
-        let [pass, inconclusive] =
-            [passed, undecided].map(|ends: u32| f64::from(ends) / f64::from(ENDS));
+        let pass = f64::from(passed) / f64::from(ENDS);
+        let inconclusive = f64::from(undecided) / f64::from(ENDS);
         Some(Forecast { pass, inconclusive, pairs })
     }
 
@@ -75,8 +79,10 @@ impl Test {
     fn walk(
         &self,
         mut llr: f64,
-        [drift, variance]: [f64; 2],
-        [least, left]: [f64; 2],
+        drift: f64,
+        variance: f64,
+        least: f64,
+        left: f64,
         chance: &mut Chance,
     ) -> (f64, f64) {
         let mut pairs = 0.0;
@@ -117,7 +123,7 @@ mod tests {
                     [(); 2].map(|()| if chance.unit() < share { Score::Win } else { Score::Loss }),
                 );
                 if counts.total() == 30 && test.status(&counts) == Status::Continue {
-                    forecast = test.forecast(&counts, [0, 100_000]);
+                    forecast = test.forecast(&counts, 0, 100_000);
                 }
             }
             let Some(Forecast { pass, pairs: [early, _, late], .. }) = forecast else { continue };
@@ -144,15 +150,15 @@ mod tests {
         let strong: Pentanomial = [0, 4, 14, 24, 8].into();
         let usual = test(5.0).pairs_to_go(&strong).unwrap();
         let Forecast { pass, inconclusive, pairs } =
-            test(5.0).forecast(&strong, [0, 100_000]).unwrap();
+            test(5.0).forecast(&strong, 0, 100_000).unwrap();
         assert!(pass > 0.95 && pairs[1] < 2 * usual, "{pass} {pairs:?} {usual}");
         assert!(inconclusive < 0.01, "{inconclusive}");
         assert_eq!(
-            test(5.0).forecast(&strong, [0, 10]),
+            test(5.0).forecast(&strong, 0, 10),
             Some(Forecast { pass: 0.0, inconclusive: 1.0, pairs: [10; 3] })
         );
         assert_eq!(
-            test(60.0).forecast(&strong, [17, 1_000]).unwrap().pairs,
+            test(60.0).forecast(&strong, 17, 1_000).unwrap().pairs,
             [17; 3],
             "it has crossed the bound too early"
         );

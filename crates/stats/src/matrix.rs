@@ -245,7 +245,8 @@ impl Matrix {
                     turn(&mut self, (one, at), (other, at));
                     turn(&mut vectors, (one, at), (other, at));
                 }
-                (self[(one, other)], self[(other, one)]) = (0.0, 0.0);
+                self[(one, other)] = 0.0;
+                self[(other, one)] = 0.0;
             }
             if is_diagonal {
                 break;
@@ -304,11 +305,13 @@ mod tests {
         let cells = random().cells;
         let factors = cells[..BLOCK * TILE].as_chunks().0;
         let strips = cells[..BLOCK * LANES].as_chunks().0;
-        let [narrow, wide] = [Level::baseline(), Level::new()].map(|level| {
+        let bits_at = |level: Level| {
             let mut tile = [0.0; TILE * LANES];
             dispatch!(level, simd => add_tiles(simd, &mut tile, factors, strips));
             tile.map(f64::to_bits)
-        });
+        };
+        let narrow = bits_at(Level::baseline());
+        let wide = bits_at(Level::new());
         assert!(narrow == wide && !wide.contains(&0));
     }
 

@@ -102,10 +102,13 @@ impl Test {
         elo: [f64; 2],
         bounds: Option<Bounds>,
     ) -> Result<Self, InvalidTest> {
-        bounds
-            .filter(|_| elo[0] < elo[1])
-            .map(|bounds| Self { model, elo, bounds })
-            .ok_or(InvalidTest)
+        if elo[0] < elo[1]
+            && let Some(bounds) = bounds
+        {
+            Ok(Self { model, elo, bounds })
+        } else {
+            Err(InvalidTest)
+        }
     }
 
     /// Its bounds.

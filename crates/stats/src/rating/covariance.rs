@@ -111,7 +111,10 @@ fn lower_sum<'a>(weights: impl Iterator<Item = (&'a Link, f64)>, is_free: &[bool
     sum.change_mirrored(|lower, upper| [lower + upper, 0.0]);
     diagonal.into_iter().enumerate().for_each(|(at, value)| sum[(at, at)] = value);
     for fixed in (0..is_free.len()).filter(|at| !is_free[*at]) {
-        (0..is_free.len()).for_each(|at| (sum[(fixed, at)], sum[(at, fixed)]) = (0.0, 0.0));
+        for at in 0..is_free.len() {
+            sum[(fixed, at)] = 0.0;
+            sum[(at, fixed)] = 0.0;
+        }
     }
     sum
 }

@@ -142,28 +142,36 @@ impl Pool {
         let odds =
             |(games, points): &(u64, f64)| log((points + 0.5) / (*games as f64 - points + 0.5));
         let shift = anchors[0].1 - odds(&records[anchors[0].0]);
-        let mut unknowns: Vec<f64> = records.iter().map(|it| odds(it) + shift).collect();
+        let mut unknowns: Vec<f64> = records.iter().map(|record| odds(record) + shift).collect();
         let mut is_free = vec![true; players];
-        anchors
-            .into_iter()
-            .for_each(|(at, strength)| (unknowns[at], is_free[at]) = (strength, false));
+        for (at, strength) in anchors {
+            unknowns[at] = strength;
+            is_free[at] = false;
+        }
         unknowns.push(0.0);
         is_free.push(fits_advantage);
 
         maximize(&links, &mut unknowns, &is_free, move |at, link, strengths| {
             logistic(totals[at][0], totals[at][1], strengths.odds(link))
         })
-        .filter(|()| fabs(unknowns[players]) * ELO_SCALE < ADVANTAGE_MAX)
         .ok_or(PoolError::Diverges)?;
+        let is_advantage_bounded = fabs(unknowns[players]) * ELO_SCALE < ADVANTAGE_MAX;
+        if !is_advantage_bounded {
+            return Err(PoolError::Diverges);
+        }
         if is_centred {
             centre(&mut unknowns[..players]);
         }
         let strengths = Strengths::new(&unknowns);
         let scores: Vec<f64> = links.iter().map(|link| strengths.expected(link)).collect();
-        let scatters =
-            self.meetings.iter().zip(&scores).map(|(it, score)| scatter(&it.results, *score));
-        let swept = self.meetings.iter().filter(|it| is_open(&tiers, it.players));
-        let swept = swept.map(|it| self.better_first(it, it.results.games_and_points().1));
+        let scatters = self
+            .meetings
+            .iter()
+            .zip(&scores)
+            .map(|(meeting, score)| scatter(&meeting.results, *score));
+        let swept = self.meetings.iter().filter(|meeting| is_open(&tiers, meeting.players));
+        let swept =
+            swept.map(|meeting| self.better_first(meeting, meeting.results.games_and_points().1));
         let free = is_free.iter().filter(|is_free| **is_free).count();
         let draw_rate = self.draw_rate(&scores);
         let sweeps = swept.collect();

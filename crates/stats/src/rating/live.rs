@@ -111,10 +111,11 @@ impl LiveFit {
         self.knowledge += knowledge;
         let length = slope.gradient / (1.0 + slope.curvature * link.difference(&moves));
         add(unknowns, length, &moves);
-        fit.advantage = fit.advantage.and(unknowns.last()).map(|it| it * ELO_SCALE);
+        fit.advantage = fit.advantage.and(unknowns.last()).map(|advantage| advantage * ELO_SCALE);
         for (player, points) in players.into_iter().zip([points, games as f64 - points]) {
             if let Some(line) = fit.ratings.iter_mut().find(|line| line.player == player) {
-                (line.games, line.points) = (line.games + games, line.points + points);
+                line.games += games;
+                line.points += points;
             }
         }
         self.sort();
@@ -197,7 +198,8 @@ mod tests {
         assert_eq!(moved.ratings.len(), 4);
         for (moved, whole) in moved.ratings.iter().zip(&whole.ratings) {
             assert_eq!(moved.player, whole.player);
-            let [moved, whole] = [moved, whole].map(|it| [it.elo, it.error, it.coin_error]);
+            let moved = [moved.elo, moved.error, moved.coin_error];
+            let whole = [whole.elo, whole.error, whole.coin_error];
             assert!((0..3).all(|at| (moved[at] - whole[at]).abs() < 1e-3), "{moved:?} {whole:?}");
         }
         assert_eq!(live.anchored(3, 0.0), None);

@@ -48,7 +48,7 @@ impl Link {
     /// The strength of the first player less that of the second, with the advantage.
     pub fn difference(&self, unknowns: &[f64]) -> f64 {
         let [one, other] = self.ends();
-        let advantage = unknowns.last().filter(|_| self.has_advantage);
+        let advantage = if self.has_advantage { unknowns.last() } else { None };
         unknowns[one] - unknowns[other] + advantage.unwrap_or(&0.0)
     }
 
@@ -87,7 +87,7 @@ impl<'a> Strengths<'a> {
     pub fn odds(&self, link: &Link) -> f64 {
         let Some(powers) = &self.powers else { return exp(self.difference(link)) };
         let [one, other] = link.ends();
-        let advantage = powers.last().filter(|_| link.has_advantage);
+        let advantage = if link.has_advantage { powers.last() } else { None };
         powers[one] / powers[other] * advantage.unwrap_or(&1.0)
     }
 

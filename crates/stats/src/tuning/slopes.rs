@@ -78,16 +78,20 @@ impl Slopes {
             });
             return fits.collect();
         }
-        let [squares, noise] = [squares, noise].map(|triangle| {
+        let is_enough = *duels >= DUELS_MIN.max(DUELS_OF_PARAMETER_MIN * size) as f64;
+        if !is_enough {
+            return None;
+        }
+        let symmetric = |triangle: &[f64]| {
             let mut matrix = Matrix::zero(size);
             for ((row, column), sum) in cells(size).zip(triangle) {
                 matrix[(row, column)] = *sum;
                 matrix[(column, row)] = *sum;
             }
             matrix
-        });
-        let is_enough = *duels >= DUELS_MIN.max(DUELS_OF_PARAMETER_MIN * size) as f64;
-        let inverse = squares.inverse().filter(|_| is_enough)?;
+        };
+        let inverse = symmetric(squares).inverse()?;
+        let noise = symmetric(noise);
         let one = |weights: &[f64]| {
             let variance: f64 =
                 (0..size).map(|row| weights[row] * dot(noise.row(row), weights)).sum();

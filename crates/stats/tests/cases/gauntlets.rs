@@ -90,7 +90,7 @@ fn races(input: &Value) -> Value {
     let slots = field(input, "slots");
     let mut passed = [0; 2];
     for seed in 0..u64::from(RUNS) {
-        let mut run = gauntlet(sprt(input), [1, PAIRS_MAX], vec![Pairs::default()]);
+        let mut run = gauntlet(sprt(input), 1, PAIRS_MAX, vec![Pairs::default()]);
         for index in arrivals(seed, slots) {
             run.ledger.pairs[0].insert(index, pair(drawn(seed, index).0));
             if index % 16 == 0 && advance(&mut run) {
@@ -131,7 +131,7 @@ fn extending_a_test_keeps_its_error_rates() {
         let mut extended = 0;
         for seed in 0..u64::from(RUNS) {
             let draw = |index: u32| Chance::of_part(seed, index.into()).among(&law);
-            let mut run = gauntlet(sprt, [1, 40], vec![Pairs::default()]);
+            let mut run = gauntlet(sprt, 1, 40, vec![Pairs::default()]);
             for end in (40..PAIRS_MAX).step_by(40) {
                 run.ledger.pairs[0].extend((end - 40..end).map(|it| (it, pair(draw(it)))));
                 assert!(advance(&mut run));
@@ -162,7 +162,7 @@ fn a_million_pairs_are_planned_and_reported_as_they_arrive() {
     const PAIRS: u32 = 1_000_000;
     let model = ringrift_stats::SprtModel::Normalized;
     let sprt = Sprt { model, elo0_milli: -250, elo1_milli: 250, alpha_ppm: 1, beta_ppm: 1 };
-    let mut run = gauntlet(sprt, [PAIRS - 1_000, PAIRS], vec![Pairs::default()]);
+    let mut run = gauntlet(sprt, PAIRS - 1_000, PAIRS, vec![Pairs::default()]);
     for end in (100..=PAIRS).step_by(100) {
         let snapshot = run.clone();
         run.ledger.pairs[0].extend((end - 100..end).map(|it| (it, pair(it as usize % 5))));
@@ -198,7 +198,7 @@ fn first_rejection(input: &Value) -> Value {
         };
         let length = u32::try_from(rows.iter().map(String::len).max().unwrap()).unwrap();
         let mut run =
-            gauntlet(sprt, [field(input, "pairs_min"), length], rows.iter().map(played).collect());
+            gauntlet(sprt, field(input, "pairs_min"), length, rows.iter().map(played).collect());
         advance(&mut run);
         report(&run, RunItems::default())
     };
@@ -212,7 +212,7 @@ fn first_rejection(input: &Value) -> Value {
     })
 }
 
-fn gauntlet(sprt: Sprt, [pairs_min, pairs_max]: [u32; 2], pairs: Vec<Pairs>) -> Run {
+fn gauntlet(sprt: Sprt, pairs_min: u32, pairs_max: u32, pairs: Vec<Pairs>) -> Run {
     let contestant = |name: String| Contestant {
         name,
         argv: vec!["own".to_owned()],

@@ -44,8 +44,9 @@ pub(crate) fn model(input: &Value) -> SprtModel {
 #[expect(clippy::cast_possible_truncation, reason = "the cases have bounds of a few Elo")]
 pub(crate) fn sprt(input: &Value) -> Sprt {
     let [elo0_milli, elo1_milli] = hypotheses(input).map(|elo| (elo * 1e3).round() as i32);
-    let [alpha_ppm, beta_ppm] =
-        ["alpha", "beta"].map(|name| (number(input, name) * 1e6).round() as u32);
+    let ppm = |name: &str| (number(input, name) * 1e6).round() as u32;
+    let alpha_ppm = ppm("alpha");
+    let beta_ppm = ppm("beta");
     Sprt { model: model(input), elo0_milli, elo1_milli, alpha_ppm, beta_ppm }
 }
 

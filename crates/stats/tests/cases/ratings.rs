@@ -15,8 +15,9 @@ pub(crate) fn of(kind: &str, input: &Value) -> Option<Value> {
         "rating_fit_logistic" | "rating_error_by_simulation" | "rating_fit_pairs" => fit(input),
         "rating_fit_bayeselo" => {
             let (names, pool) = pool(input);
-            let [advantage, draw_elo, prior] =
-                ["advantage", "draw_elo", "prior_virtual_draws"].map(|name| number(input, name));
+            let advantage = number(input, "advantage");
+            let draw_elo = number(input, "draw_elo");
+            let prior = number(input, "prior_virtual_draws");
             let ratings = bayeselo(&pool, BayesEloSettings { advantage, draw_elo, prior }).unwrap();
             let scale = BayesElo { elo: 0.0, draw_elo }.scale();
             json!({ "displayed": named(&names, &ratings, scale), "scale": scale, "unscaled": named(&names, &ratings, 1.0) })
@@ -61,7 +62,7 @@ pub(crate) fn of(kind: &str, input: &Value) -> Option<Value> {
             } else {
                 settings.openskill(&game)
             };
-            json!({ "ratings": after.iter().map(|it| [it.mu, it.sigma]).collect::<Vec<_>>() })
+            json!({ "ratings": after.iter().map(|skill| [skill.mu, skill.sigma]).collect::<Vec<_>>() })
         }
         "elo_update" => {
             let score = number(input, "score_a");

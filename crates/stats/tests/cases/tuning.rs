@@ -26,8 +26,8 @@ pub(crate) fn of(kind: &str, input: &Value) -> Option<Value> {
         }
         "cma_update" => updates(input),
         "cma_boundary_lin_quad" => {
-            let [lower, upper]: [Vec<Option<f64>>; 2] =
-                ["lower", "upper"].map(|end| field(input, end));
+            let lower: Vec<Option<f64>> = field(input, "lower");
+            let upper: Vec<Option<f64>> = field(input, "upper");
             let range = |at: usize| {
                 Range::new(
                     lower[at].unwrap_or(f64::NEG_INFINITY),
@@ -156,8 +156,11 @@ fn median(sorted: &[u32]) -> Option<&u32> {
 }
 
 fn spsa(input: &Value) -> Value {
-    let [delay, alpha, gamma, last_change, last_rate] =
-        ["A_ratio", "alpha", "gamma", "c_end", "r_end"].map(|name| number(input, name));
+    let delay = number(input, "A_ratio");
+    let alpha = number(input, "alpha");
+    let gamma = number(input, "gamma");
+    let last_change = number(input, "c_end");
+    let last_rate = number(input, "r_end");
     let schedule = Schedule { pairs: field::<u32>(input, "num_games") / 2, delay, alpha, gamma };
     let parameter = Parameter { value: 0.0, range: Range::ALL, last_change, last_rate };
     let each = |of: &dyn Fn(u32) -> f64| {

@@ -58,7 +58,8 @@ impl Course {
             elo: Estimate::live(&tally.pairs).map_or([None; 3], |it| [it.elo, it.lower, it.upper]),
         });
         let open = test.filter(|_| report.decision.is_none() && run.ended.is_none());
-        let more = [pairs_min, report.pairs_max].map(|pairs| pairs.saturating_sub(used));
+        let least = pairs_min.saturating_sub(used);
+        let left = report.pairs_max.saturating_sub(used);
         let time = |index| Some(accepted.get(&index)?.at);
         let times: Vec<_> = (used.saturating_sub(PACE_PAIRS)..used).filter_map(time).collect();
         let span = times.iter().max().zip(times.iter().min()).filter(|_| times.len() > 1);
@@ -67,7 +68,7 @@ impl Course {
         Some(Self {
             points: points.collect(),
             nodes: nodes::figures(accepted),
-            forecast: open.and_then(|test| test.forecast(&counts, more)),
+            forecast: open.and_then(|test| test.forecast(&counts, least, left)),
             pair_seconds,
         })
     }
