@@ -88,7 +88,7 @@ impl Listing {
         let mut walker =
             Walker { root, follows_git, tracked: BTreeSet::new(), listing: Self::default() };
         let mut rules = Rules::default();
-        if let Some(top) = git::top_of(root).filter(|_| follows_git) {
+        if follows_git && let Some(top) = git::top_of(root) {
             walker.enter_repository(top, root, &mut rules)?;
             for above in Vec::from_iter(root.ancestors().skip(1)).into_iter().rev() {
                 rules.read_in(above, above.starts_with(top))?;

@@ -30,12 +30,8 @@ pub fn unfollowed(project: &Path, is_sent: impl Fn(&str) -> bool) -> Vec<&'stati
 /// The files of other tools, and those that `uv.lock` replaces.
 pub fn unsupported(is_sent: impl Fn(&str) -> bool) -> Vec<&'static str> {
     let [first, others @ ..] = FOLLOWED;
-    others
-        .into_iter()
-        .filter(|_| is_sent(first))
-        .chain(FOREIGN)
-        .filter(|name| is_sent(name))
-        .collect()
+    let replaced: &[&str] = if is_sent(first) { &others } else { &[] };
+    replaced.iter().copied().chain(FOREIGN).filter(|name| is_sent(name)).collect()
 }
 
 /// The files that would shape the environment, but are ignored.

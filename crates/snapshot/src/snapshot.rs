@@ -139,16 +139,17 @@ fn check_size(entries: &[Entry], selection: &Selection) -> io::Result<()> {
             (TREE_BYTES_MAX, "Split it")
         }
     };
-    let (bytes, mib) = (total_bytes(entries), |bytes: u64| bytes.div_ceil(1 << 20));
+    let bytes = total_bytes(entries);
+    let mib = |bytes: u64| bytes.div_ceil(1 << 20);
     if bytes <= most {
         return Ok(());
     }
-    let mut files = Vec::from_iter(entries.iter().filter(|it| it.bytes() > 0));
-    files.sort_by_key(|it| Reverse(it.bytes()));
+    let mut files = Vec::from_iter(entries.iter().filter(|entry| entry.bytes() > 0));
+    files.sort_by_key(|file| Reverse(file.bytes()));
     let largest = files
         .iter()
         .take(LARGEST_NAMED)
-        .map(|it| format!("{} ({} MiB)", it.path().display(), mib(it.bytes())));
+        .map(|file| format!("{} ({} MiB)", file.path().display(), mib(file.bytes())));
     Err(io::Error::other(format!(
         "it has {} MiB, and the limit is {} MiB. The largest files are {}. {advice}",
         mib(bytes),

@@ -221,20 +221,25 @@ fn a_project_holds_what_git_would_unless_its_own_rules_differ() {
 fn the_order_of_times_travels_beside_the_content_and_ends_in_the_past() {
     let root = directory(&[("a", ""), ("b", ""), ("c", "")]);
     let names = ["a", "b", "c"];
-    let [one, other] = [[1, 2, 3], [9_000_000_000, 5, 5]].map(|seconds| {
+    let take_with_times = |seconds: [u64; 3]| {
         for (name, seconds) in names.iter().zip(seconds) {
             let time = std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
             File::open(root.path().join(name)).unwrap().set_modified(time).unwrap();
         }
         Snapshot::take(root.path(), &Selection::project(root.path()).unwrap(), None).unwrap()
-    });
+    };
+    let one = take_with_times([1, 2, 3]);
+    let other = take_with_times([9_000_000_000, 5, 5]);
     assert_eq!([one.id(), other.id()], [take(&root).id(); 2]);
     let copy = unpacked(&other);
     let mut order = tempfile::tempfile().unwrap();
     io::copy(&mut other.times().unwrap().reader(), &mut order).unwrap();
     order.rewind().unwrap();
     open(other.root.reader()).unwrap().unwrap().restore_times(copy.path(), order).unwrap();
-    let [a, b, c, now] =
-        ["a", "b", "c", ""].map(|it| copy.path().join(it).metadata().unwrap().mtime());
+    let modified = |name: &str| copy.path().join(name).metadata().unwrap().mtime();
+    let a = modified("a");
+    let b = modified("b");
+    let c = modified("c");
+    let now = modified("");
     assert!(b == c && c < a && a <= now, "{a} {b} {c} {now}");
 }

@@ -112,7 +112,8 @@ impl PodToken {
         if now.as_secs() >= exp {
             return Err(PodTokenError::Expired);
         }
-        let [pod, account] = [place.pod, place.serviceaccount].map(|it| Some(it?.name));
+        let pod = place.pod.map(|pod| pod.name);
+        let account = place.serviceaccount.map(|account| account.name);
         let life = Duration::from_secs(exp.saturating_sub(iat));
         Ok(Self { namespace: place.namespace, pod, account, life, audience })
     }
@@ -172,9 +173,10 @@ mod tests {
         let issuer = Issuer::generate();
         let check =
             |token: &str| PodToken::check(token, &issuer.keys().to_string(), NOW).unwrap_err();
-        let [ours, theirs] = ["lab", "other"].map(|namespace| issuer.token(namespace, "p", "pool"));
-        let [(_, signature), (content, _)] =
-            [&ours, &theirs].map(|token| token.rsplit_once('.').unwrap());
+        let ours = issuer.token("lab", "p", "pool");
+        let theirs = issuer.token("other", "p", "pool");
+        let (_, signature) = ours.rsplit_once('.').unwrap();
+        let (content, _) = theirs.rsplit_once('.').unwrap();
         for forged in [
             format!("{content}.{signature}"),
             format!("{content}."),
