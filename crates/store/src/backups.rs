@@ -224,7 +224,7 @@ mod tests {
         let name = BackupName { cluster: line[0].to_owned(), created: Moment(at) };
         let ancestors = line[1..].iter().map(ToString::to_string).collect();
         bucket.create(line[0]).await.unwrap();
-        bucket.put_blob(line[0], (blob, 1), content()).await.unwrap();
+        bucket.put_blob(line[0], blob, 1, content()).await.unwrap();
         bucket
             .put_backup(
                 &name,

@@ -81,8 +81,10 @@ impl Bucket {
     }
 
     /// Whether a cluster has a blob of this length; false also if the store does not reply.
-    pub async fn has_blob(&self, cluster: &str, (id, bytes): (BlobId, u64)) -> bool {
-        page(self.objects.head(&self.blob_path(cluster, id))).await.is_ok_and(|it| it.size == bytes)
+    pub async fn has_blob(&self, cluster: &str, id: BlobId, bytes: u64) -> bool {
+        page(self.objects.head(&self.blob_path(cluster, id)))
+            .await
+            .is_ok_and(|object| object.size == bytes)
     }
 
     /// Reads a blob from the first of these clusters that has it. The caller checks its digest.
@@ -100,26 +102,22 @@ impl Bucket {
     pub async fn put_blob(
         &self,
         cluster: &str,
-        (id, bytes): (BlobId, u64),
+        id: BlobId,
+        bytes: u64,
         content: Content,
     ) -> io::Result<()> {
         self.put(cluster, self.blob_path(cluster, id), bytes, content).await
     }
 
     /// Copies a blob from one cluster to another, inside the store if possible.
-    pub async fn copy_blob(
-        &self,
-        from: &str,
-        to: &str,
-        (id, bytes): (BlobId, u64),
-    ) -> io::Result<()> {
+    pub async fn copy_blob(&self, from: &str, to: &str, id: BlobId, bytes: u64) -> io::Result<()> {
         let source = self.blob_path(from, id);
         self.require(to).await?;
         if self.objects.copy(&source, &self.blob_path(to, id)).await.is_ok() {
             return Ok(());
         }
         // S3 copies at most 5 GiB, and some file systems have no hard links.
-        self.put_blob(to, (id, bytes), self.get(&source).await?).await
+        self.put_blob(to, id, bytes, self.get(&source).await?).await
     }
 
     /// Deletes blobs of a cluster.

@@ -125,11 +125,11 @@ impl Data {
         id: BlobId,
         bytes: u64,
     ) -> Result<(), DataError> {
-        if bucket.has_blob(cluster, (id, bytes)).await {
+        if bucket.has_blob(cluster, id, bytes).await {
             return Ok(());
         }
         tracing::debug!(%id, "uploading to the store");
-        let written = bucket.put_blob(cluster, (id, bytes), self.pass_through(id).await?).await;
+        let written = bucket.put_blob(cluster, id, bytes, self.pass_through(id).await?).await;
         written.map_err(|error| DataError::Unavailable(format!("cannot upload {id}: {error}")))
     }
 

@@ -72,7 +72,7 @@ impl Archive<'_> {
             }
             let theirs = self.bucket.blobs(&ancestor).await?;
             wanted.retain(|id, bytes| theirs.get(id) == Some(&*bytes));
-            let copy = |blob| self.bucket.copy_blob(&ancestor, &self.cluster, blob);
+            let copy = |(id, bytes)| self.bucket.copy_blob(&ancestor, &self.cluster, id, bytes);
             futures::stream::iter(wanted.clone())
                 .map(Ok)
                 .try_for_each_concurrent(UPLOADS_MAX, copy)
@@ -96,17 +96,16 @@ impl Archive<'_> {
         let pins = round.pins(&self.catalog());
         change_data(self.consensus, pins).await?;
         let one = |(id, bytes): (BlobId, u64)| async move {
-            let blob = (id, bytes);
             let is_stored = || self.consensus.read(|it| it.catalog().store().blobs.contains(&id));
             let is_delegated =
                 !is_stored() && self.data.delegate_upload(id, bytes, self.consensus).await;
             let _alone = self.data.lock_upload(id).await;
             // The other holder may have another store, so its upload is checked.
-            let is_there =
-                is_stored() || (is_delegated && self.bucket.has_blob(&self.cluster, blob).await);
+            let is_there = is_stored()
+                || (is_delegated && self.bucket.has_blob(&self.cluster, id, bytes).await);
             if !is_there {
                 self.bucket
-                    .put_blob(&self.cluster, blob, self.data.pass_through(id).await?)
+                    .put_blob(&self.cluster, id, bytes, self.data.pass_through(id).await?)
                     .await?;
             }
             anyhow::Ok(id)
