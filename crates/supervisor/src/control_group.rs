@@ -143,7 +143,7 @@ pub(crate) fn own_group() -> Option<PathBuf> {
 
 /// The group of the service, if `own` is the one that a service manager made for the agent.
 fn service_of(own: &Path) -> Option<&Path> {
-    own.parent().filter(|_| own.ends_with(OF_AGENT))
+    if own.ends_with(OF_AGENT) { own.parent() } else { None }
 }
 
 /// Disables the controllers of the service, which removes all limits below it. systemd 258 and later start the next agent

@@ -344,10 +344,13 @@ impl Supervisor {
     /// Begins the next task of the batch, or ends the batch. Returns whether a task has begun.
     fn go_on_with_batch(&mut self, agent: &mut Agent) -> io::Result<bool> {
         let next = self.batch.as_mut().and_then(|batch| batch.next(agent));
-        // The agent must clear a used checkpoint directory before the next task sees it.
-        let has_begun = match next
-            .filter(|_| self.checkpoint.as_deref().is_none_or(checkpoint::is_unused))
-        {
+        let has_begun = match next {
+            // The agent must clear a used checkpoint directory before the next task sees it.
+            Some(_)
+                if self.checkpoint.as_deref().is_some_and(|path| !checkpoint::is_unused(path)) =>
+            {
+                false
+            }
             Some(Order::Give(task)) if self.running.as_ref().is_some_and(Running::takes_tasks) => {
                 self.give(*task, agent)?;
                 true
@@ -358,7 +361,7 @@ impl Supervisor {
             }
             Some(_) | None => false,
         };
-        if let Some(batch) = self.batch.take_if(|_| !has_begun) {
+        if !has_begun && let Some(batch) = self.batch.take() {
             batch.end(false, agent);
         }
         Ok(has_begun)
@@ -367,7 +370,9 @@ impl Supervisor {
     /// Does what the running program needs, and reports its end.
     fn look_after(&mut self, agent: &mut Agent, news: News) -> io::Result<()> {
         let mut has_died = news.of_death && self.deaths.read(&mut [0; 64]).is_ok();
-        if let Some(running) = self.running.as_mut().filter(|_| news.of_streams || has_died) {
+        if (news.of_streams || has_died)
+            && let Some(running) = &mut self.running
+        {
             running.streams.pass(&mut self.output);
             // The end of the output usually comes with the death, so this saves another wait.
             if !has_died && running.streams.have_ended() {
@@ -401,7 +406,9 @@ impl Supervisor {
         }
         let Some(running) = &mut self.running else { return Ok(()) };
         let has_lost_program = running.end.is_some() && running.streams.is_persistent();
-        if let Some(batch) = self.batch.take_if(|it| has_lost_program || it.time_left().is_zero()) {
+        if let Some(batch) =
+            self.batch.take_if(|batch| has_lost_program || batch.time_left().is_zero())
+        {
             batch.end(running.has_task, agent);
         }
         self.report_end(agent, is_late)
@@ -416,8 +423,9 @@ impl Supervisor {
     fn holds_outcome(&mut self, agent: &Agent) -> bool {
         self.observe(agent);
         self.eviction.held_until = None;
-        let has_outcome =
-            |it: &&mut Running| it.end.is_some() || it.reply.is_some() || it.tree.is_lingering();
+        let has_outcome = |running: &&mut Running| {
+            running.end.is_some() || running.reply.is_some() || running.tree.is_lingering()
+        };
         let Some(running) = self.running.as_mut().filter(has_outcome) else { return false };
         self.eviction.is_ordered |= self.alarm.has_rung();
         let verdict = match running.has_task {
@@ -426,7 +434,10 @@ impl Supervisor {
         };
         match verdict {
             Verdict::Discard => {
-                (running.reply, running.end) = (None, running.end.and(Some(End::Late)));
+                running.reply = None;
+                if running.end.is_some() {
+                    running.end = Some(End::Late);
+                }
                 running.tree.kill();
             }
             Verdict::Report if running.tree.is_lingering() => running.tree.kill(),
@@ -438,9 +449,10 @@ impl Supervisor {
     /// Reports the end of the program unless it is held, and goes on with the batch.
     fn report_end(&mut self, agent: &mut Agent, is_late: bool) -> io::Result<()> {
         let Some(running) = &mut self.running else { return Ok(()) };
-        let Some(end) = running.end.filter(|_| self.eviction.held_until.is_none()) else {
+        let Some(end) = running.end else { return Ok(()) };
+        if self.eviction.held_until.is_some() {
             return Ok(());
-        };
+        }
         let is_written = self.output.is_written();
         if is_written || is_late {
             let (stdout, stderr) = self.output.take_tails();

@@ -24,9 +24,13 @@ impl Priority {
         let nice = rustix::process::nice(NICENESS).ok();
         let usual = ThreadSchedulePolicy::Normal(Policy::Other);
         let mut levels = (0..=u8::MAX).filter_map(|level| ThreadPriority::try_from(level).ok());
-        let level = nice
-            .filter(|_| thread_schedule_policy() == Ok(usual))
-            .and_then(|nice| levels.find(|level| level.to_posix(usual) == Ok(nice)));
+        let level = if let Some(nice) = nice
+            && thread_schedule_policy() == Ok(usual)
+        {
+            levels.find(|level| level.to_posix(usual) == Ok(nice))
+        } else {
+            None
+        };
         Self { is_pending: true, level, is_patient: false }
     }
 

@@ -97,8 +97,9 @@ impl Streams {
     }
 
     pub(crate) fn add_sources<'a>(&'a self, sources: &mut Vec<PollFd<'a>>, has_room: bool) {
-        let stdin = self.stdin.as_ref().filter(|_| !self.input.is_empty());
-        sources.extend(stdin.map(|pipe| PollFd::new(pipe, PollFlags::OUT)));
+        if !self.input.is_empty() {
+            sources.extend(self.stdin.as_ref().map(|pipe| PollFd::new(pipe, PollFlags::OUT)));
+        }
         if has_room {
             sources.extend(self.stdout.as_ref().map(|pipe| PollFd::new(pipe, PollFlags::IN)));
             sources.extend(self.stderr.as_ref().map(|pipe| PollFd::new(pipe, PollFlags::IN)));
