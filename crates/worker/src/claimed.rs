@@ -23,13 +23,17 @@ impl ClaimedItem {
     pub(super) fn all(items: Vec<WorkItem>) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::with_capacity(items.len());
         for mut item in items {
-            let program = all.last_mut().filter(|_| lacks_program(&item)).map(|before| {
+            let program = if let Some(before) = all.last_mut()
+                && lacks_program(&item)
+            {
                 item.source.clone_from(&before.item.source);
                 item.reuse_key.clone_from(&before.item.reuse_key);
-                Arc::clone(
-                    before.program.0.get_or_insert_with(|| Arc::new(before.item.config.clone())),
-                )
-            });
+                let shared =
+                    before.program.0.get_or_insert_with(|| Arc::new(before.item.config.clone()));
+                Some(Arc::clone(shared))
+            } else {
+                None
+            };
             all.push(Self { item, program: SharedProgram(program) });
         }
         all

@@ -161,7 +161,8 @@ fn placement(item: &WorkItem, field: &str) -> Placement {
 pub(super) async fn fill(
     item: &mut WorkItem,
     data: Option<&dyn TaskData>,
-    (folder, user): (PathBuf, Option<&TaskUser>),
+    folder: PathBuf,
+    user: Option<&TaskUser>,
 ) -> Result<(Option<Outputs>, Vec<Arc<()>>), InputError> {
     let data = data.ok_or_else(|| InputError::Wrong("this worker keeps no data".to_owned()))?;
     let mut fields = item.config.fields();
@@ -206,11 +207,11 @@ pub(super) async fn fill(
     if names.is_empty() {
         return Ok((None, pins));
     }
-    let uid = user.map(|it| it.uid);
-    let gid = user.map(|it| it.gid);
+    let uid = user.map(|user| user.uid);
+    let gid = user.map(|user| user.gid);
     // The user gets the outer directory last, and so cannot put links into it before.
     let made = directories.iter().try_for_each(std::fs::create_dir).and_then(|()| {
-        directories.iter().rev().try_for_each(|it| std::os::unix::fs::chown(it, uid, gid))
+        directories.iter().rev().try_for_each(|path| std::os::unix::fs::chown(path, uid, gid))
     });
     made.map_err(|error| {
         InputError::NoRoom(format!("cannot create {}: {error}", folder.display()))
@@ -300,10 +301,11 @@ impl Outputs {
         &self,
         data: &dyn TaskData,
     ) -> Result<Option<AttemptNews>, String> {
+        let (wants_matches, wants_named) = self.after_failure;
         let mut matching = None;
         let mut named = None;
-        if let Some(Matching { directory, patterns, owner, .. }) =
-            self.matching.clone().filter(|_| self.after_failure.0)
+        if wants_matches
+            && let Some(Matching { directory, patterns, owner, .. }) = self.matching.clone()
         {
             let patterns = Patterns::new(&patterns)?;
             let root = directory.clone();
@@ -314,7 +316,7 @@ impl Outputs {
                 matching = Some(data.store_directory(directory, selection, owner, false).await?.id);
             }
         }
-        if self.after_failure.1 && self.folder.read_dir().is_ok_and(|mut it| it.next().is_some()) {
+        if wants_named && self.folder.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
             let owner = self.folder.metadata().map_err(|error| error.to_string())?.uid();
             let storing =
                 data.store_directory(self.folder.clone(), Selection::All, Some(owner), false);

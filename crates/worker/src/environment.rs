@@ -162,26 +162,32 @@ fn python_of(Attempt { argv, env, cwd, .. }: &Attempt) -> PathBuf {
     let cwd = Path::new(cwd.as_deref().unwrap_or("/"));
     let program = argv.first().map_or("", String::as_str);
     // The client's launchers change to the submitter's interpreter, unless the run has its own environment.
-    let settings =
-        env.get("SETTINGS_OF_RINGRIFT").and_then(|it| it.parse::<Value>().ok()).unwrap_or_default();
+    let settings = env
+        .get("SETTINGS_OF_RINGRIFT")
+        .and_then(|json| json.parse::<Value>().ok())
+        .unwrap_or_default();
     let of_training =
-        argv.last_chunk().filter(|[flag, _]| flag == "--python").map(|[_, it]| it.as_str());
+        argv.last_chunk().filter(|[flag, _]| flag == "--python").map(|[_, path]| path.as_str());
     let of_submitter = settings["executable"]
         .as_str()
         .or(of_training)
         .or((program == "uv").then_some(".venv/bin/python"));
+    let has_own_environment = env.contains_key("UV_PROJECT_ENVIRONMENT");
     let of_submitter =
-        of_submitter.filter(|_| !env.contains_key("UV_PROJECT_ENVIRONMENT")).map(|it| cwd.join(it));
+        if has_own_environment { None } else { of_submitter.map(|path| cwd.join(path)) };
     let name = program.rsplit('/').next().unwrap_or(program);
     let is_python = matches!(
-        name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.'),
+        name.trim_end_matches(|last: char| last.is_ascii_digit() || last == '.'),
         "python" | "pypy"
     );
     let beside = cwd.join(program).with_file_name(if is_python { name } else { "python3" });
-    let is_in_environment =
-        || ["../pyvenv.cfg", "../conda-meta"].iter().any(|it| beside.with_file_name(it).exists());
+    let is_in_environment = || {
+        ["../pyvenv.cfg", "../conda-meta"]
+            .iter()
+            .any(|marker| beside.with_file_name(marker).exists())
+    };
     let beside = (name != program && (is_python || is_in_environment())).then_some(beside);
-    let found = of_submitter.into_iter().chain(beside).find(|it| it.is_file());
+    let found = of_submitter.into_iter().chain(beside).find(|path| path.is_file());
     found.unwrap_or_else(|| if is_python { program } else { "python3" }.into())
 }
 

@@ -64,7 +64,10 @@ pub(super) fn summary(result: &ExactJson) -> Result<Fields, String> {
     let mut fields = result.fields();
     if let Some(whole) = fields.get_mut(REPORT_FIELD) {
         let mut report = RunnerReport::read(&whole.rounded())?;
-        report.games.iter_mut().for_each(|game| (game.sgf, game.detail) = (None, None));
+        for game in &mut report.games {
+            game.sgf = None;
+            game.detail = None;
+        }
         *whole = ExactJson::of(&report);
     } else {
         let mut report: PairReport =

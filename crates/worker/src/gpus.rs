@@ -55,7 +55,7 @@ impl GpuTasks {
         // It only helps to find broken devices, so a full channel does no harm.
         let _left_out = self.ended.try_send(GpuTask {
             gpus: item.devices.iter().filter_map(|device| device.id.clone()).collect(),
-            run_id: item.run_id.clone().filter(|_| item.attempts == 0),
+            run_id: if item.attempts == 0 { item.run_id.clone() } else { None },
             may_retry: item.max_attempts > 1,
             running_here: of_run.count().saturating_sub(1) as u64,
             has_failed,

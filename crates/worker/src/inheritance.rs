@@ -27,7 +27,8 @@ pub(super) struct Inheritance {
 impl Inheritance {
     /// Returns also when the first claim may be sent.
     pub(super) fn new(
-        (successor, had_another): (Successor, bool),
+        successor: Successor,
+        had_another: bool,
         leftover: Leftover,
         now: Duration,
         lease: Duration,

@@ -117,7 +117,8 @@ impl Lease {
     /// A claim that was asked for at `sent`, and learnt of at `since`.
     pub(super) fn new(
         token: String,
-        (sent, since): (Duration, Duration),
+        sent: Duration,
+        since: Duration,
         timing: Timing,
         interruption: Interruption,
     ) -> (Self, Holding) {
@@ -248,7 +249,8 @@ mod tests {
     #[test]
     fn a_task_survives_twenty_seconds_without_contact_or_an_hour_if_it_continues() {
         let timing = Timing::of(limits::LEASE_DEFAULT);
-        let lease = |it| Lease::new("t".to_owned(), (Duration::ZERO, SECOND), timing, it);
+        let lease =
+            |interruption| Lease::new("t".to_owned(), Duration::ZERO, SECOND, timing, interruption);
         assert!(lease(PLAIN).0.stop_at() > Some(timing.renew_period() + 20 * SECOND));
         let (mut lease, holding) =
             lease(Interruption { on_disconnect: OnDisconnect::Continue, ..PLAIN });
@@ -287,7 +289,7 @@ mod tests {
     #[test]
     fn a_lease_moves_only_forward_and_stops_once() {
         let timing = Timing::of(Span::seconds(6));
-        let (mut lease, holding) = Lease::new("t".to_owned(), (SECOND, SECOND), timing, PLAIN);
+        let (mut lease, holding) = Lease::new("t".to_owned(), SECOND, SECOND, timing, PLAIN);
         assert_eq!(lease.stop_at(), Some(7 * SECOND - timing.margin(PLAIN)));
         lease.renew(3 * SECOND, timing.lease());
         lease.renew(2 * SECOND, timing.lease());

@@ -120,7 +120,7 @@ pub fn run(
         if config.task_user.is_some() {
             opened.let_users_through().map_err(spool)?;
         }
-        let successor = Successor::open(opened.root()).map_err(spool)?;
+        let (successor, had_another) = Successor::open(opened.root()).map_err(spool)?;
         let outlives = !config.restarts_within.is_zero();
         let next = outlives.then(|| (opened.root().to_owned(), config.restarts_within));
         let mut supervisors =
@@ -139,8 +139,10 @@ pub fn run(
             supervisors.watch_pod_memory(limit_mib, opened.suspect_path());
         }
         let lease = Timing::of(config.lease).lease();
-        let inherited = Inheritance::new(successor, leftover, clock.since_boot(), lease);
-        let worker = Worker::new(config, client, clock, (opened, supervisors), inherited);
+        let (inheritance, rests_until) =
+            Inheritance::new(successor, had_another, leftover, clock.since_boot(), lease);
+        let worker =
+            Worker::new(config, client, clock, opened, supervisors, inheritance, rests_until);
         worker.work(cancel).await;
         Ok(())
     })
@@ -213,8 +215,10 @@ impl Worker {
         mut config: WorkerConfig,
         client: Client,
         clock: Clock,
-        (spool, supervisors): (Spool, Supervisors),
-        (inheritance, rests_until): (Inheritance, Duration),
+        spool: Spool,
+        supervisors: Supervisors,
+        inheritance: Inheritance,
+        rests_until: Duration,
     ) -> Self {
         // One heartbeat must be able to name all held items.
         let most = u32::try_from(limits::HEARTBEAT_CLAIMS_MAX).unwrap_or(u32::MAX);
@@ -228,7 +232,7 @@ impl Worker {
         let runners = Runners::new(&config, environment, &spool, folders.clone(), supervisors);
         let (starts, sender) = PendingStarts::new();
         let reporter =
-            Reporter::new(client.clone(), &config.node_id, (clock, timing), spool.clone(), sender);
+            Reporter::new(client.clone(), &config.node_id, clock, timing, spool.clone(), sender);
         Self {
             timing,
             runners: Arc::new(runners),
@@ -536,7 +540,7 @@ impl Worker {
         interruption: Interruption,
     ) -> Holding {
         let (mut lease, holding) =
-            Lease::new(token, (sent, self.clock.since_boot()), self.timing, interruption);
+            Lease::new(token, sent, self.clock.since_boot(), self.timing, interruption);
         lease.evict_at = self.eviction_time(interruption).unwrap_or(Duration::MAX);
         self.expires_at =
             lease.stop_at().unwrap_or_default().min(lease.evict_at).min(self.expires_at);

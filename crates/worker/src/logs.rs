@@ -134,7 +134,7 @@ pub fn read_stream(spool: &Path, work_id: WorkId, query: LogsQuery) -> io::Resul
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         read => read?,
     };
-    read_part((&log, length), &switches, query)
+    read_part(&log, length, &switches, query)
 }
 
 /// Reads the part that a query selects from a log of this length. Without `switches`, all counts as standard output.
@@ -142,18 +142,21 @@ pub fn read_stream(spool: &Path, work_id: WorkId, query: LogsQuery) -> io::Resul
 /// # Errors
 /// Those of the disk.
 pub fn read_part(
-    (log, length): (&File, u64),
+    log: &File,
+    length: u64,
     switches: &[u8],
     query: LogsQuery,
 ) -> io::Result<Vec<u8>> {
-    let offsets =
-        switches.as_chunks::<4>().0.iter().map(|it| length.min(u32::from_le_bytes(*it).into()));
+    let (switches, _) = switches.as_chunks::<4>();
+    let offsets = switches.iter().map(|offset| length.min(u32::from_le_bytes(*offset).into()));
     // A stored copy may come from a tenant's runner. Overlapping parts would multiply its length.
     if !offsets.clone().is_sorted() {
         return Err(io::ErrorKind::InvalidData.into());
     }
     let parts = std::iter::once(0).chain(offsets.clone()).zip(offsets.chain([length]));
-    let parts = parts.skip(usize::from(query.stream == Some(OutputStream::Stderr))).step_by(2);
+    // The streams alternate, and standard output is first.
+    let first = if query.stream == Some(OutputStream::Stderr) { 1 } else { 0 };
+    let parts = parts.skip(first).step_by(2);
     let parts = parts.map(|(start, end)| (start, end.saturating_sub(start)));
     let total: u64 = parts.clone().map(|(_, size)| size).sum();
     let mut to_skip = query.from.max(total.saturating_sub(query.tail.unwrap_or(total)));

@@ -23,7 +23,7 @@ impl Worker {
             self.spool.mark_failed(&self.spool.log_path(note.work_id, note.attempt)).await;
             let now = self.clock.since_boot();
             let (_lease, holding) =
-                Lease::new(note.token.clone(), (now, now), self.timing, note.interruption);
+                Lease::new(note.token.clone(), now, now, self.timing, note.interruption);
             if self.reporter.start(note.work_id, &holding).await {
                 fail(&note, &holding, &self.reporter).await;
             } else {

@@ -40,14 +40,16 @@ impl WatchedFiles {
             let mut files = Self::default();
             for check in checks {
                 let path = locate(&check, &cwd, &search);
-                let content = (!path.starts_with(&spool))
-                    .then(|| cache.content(&path, user.as_ref()))
-                    .flatten();
+                let content = if path.starts_with(&spool) {
+                    None
+                } else {
+                    cache.content(&path, user.as_ref())
+                };
                 let found = PinnedFile {
                     name: check.name,
-                    digest: content.map(|it| it.digest),
+                    digest: content.map(|content| content.digest),
                     architecture: content
-                        .filter(|it| it.is_machine_code)
+                        .filter(|content| content.is_machine_code)
                         .map(|_| std::env::consts::ARCH.to_owned()),
                 };
                 match check.pins.iter().find(|pin| pin.covers(&found)) {
@@ -91,17 +93,24 @@ impl WatchedFiles {
 
 /// For a user's game runner, the first word may also be a model in the working directory.
 fn locate(check: &FileCheck, cwd: &Path, search: &str) -> PathBuf {
-    let directories = search.split(':').filter(|_| check.is_program && !check.name.contains('/'));
-    directories
-        .map(|directory| cwd.join(directory).join(&check.name))
-        .find(|path| path.metadata().is_ok_and(|it| it.is_file() && it.mode() & 0o111 != 0))
-        .unwrap_or_else(|| cwd.join(&check.name))
+    let is_searched = check.is_program && !check.name.contains('/');
+    let is_executable = |path: &PathBuf| {
+        path.metadata().is_ok_and(|file| file.is_file() && file.mode() & 0o111 != 0)
+    };
+    let mut candidates = search.split(':').map(|directory| cwd.join(directory).join(&check.name));
+    if is_searched && let Some(program) = candidates.find(is_executable) {
+        return program;
+    }
+    cwd.join(&check.name)
 }
 
 fn difference(pin: &PinnedFile, found: Option<BlobId>) -> String {
-    let [pinned, found] = [pin.digest, found].map(|digest| {
-        digest.map_or_else(|| "no readable file".to_owned(), |it| format!("{:.19}", it.to_string()))
-    });
+    let describe = |digest: Option<BlobId>| match digest {
+        Some(digest) => format!("{:.19}", digest.to_string()),
+        None => "no readable file".to_owned(),
+    };
+    let pinned = describe(pin.digest);
+    let found = describe(found);
     format!(
         "{} has changed or differs between nodes: the run began with {pinned}, and this node has {found}. \
          Use --upload to test a snapshot, or --unpinned for a file that may differ",

@@ -492,7 +492,10 @@ impl Finished {
 
     /// Reads a printed result with `NaN` and infinities as strings instead of null.
     pub(crate) fn keep_non_finite(&mut self) {
-        let line = self.captured.last_line().filter(|_| self.ending == Ending::Exited { code: 0 });
+        if self.ending != (Ending::Exited { code: 0 }) {
+            return;
+        }
+        let line = self.captured.last_line();
         if let Some(result) = line.and_then(|line| object::read(&object::quote_non_finite(line))) {
             self.ending = Ending::Done { result };
         }

@@ -114,8 +114,11 @@ impl Worker {
                 if is_complete { self.timing.renew_period() } else { self.timing.renew_retry() };
             self.renew_at = sent.saturating_add(pause);
         }
-        let [lost, in_grace]: [BTreeSet<WorkId>; 2] = [&renewed.lost, &renewed.in_grace]
-            .map(|ids| ids.iter().filter_map(|id| id.parse().ok()).collect());
+        let parse = |ids: &[String]| -> BTreeSet<WorkId> {
+            ids.iter().filter_map(|id| id.parse().ok()).collect()
+        };
+        let lost = parse(&renewed.lost);
+        let in_grace = parse(&renewed.in_grace);
         for (work_id, lease) in self.held.iter_mut().filter(|(_, lease)| lease.was_held_at(sent)) {
             if in_grace.contains(work_id) {
                 lease.renew(sent, length);
@@ -140,7 +143,9 @@ impl Worker {
         let pause = now.saturating_sub(std::mem::replace(&mut self.contact.awake_at, now));
         if pause > 3 * SLEEP_MAX {
             // An overloaded agent pauses all the time, and its heartbeats would never be given the time to return.
-            if let Some(stale) = self.renewing.take_if(|_| pause > self.timing.request_wait()) {
+            if pause > self.timing.request_wait()
+                && let Some(stale) = self.renewing.take()
+            {
                 stale.abort();
             }
             self.renew_at = now;
@@ -194,7 +199,7 @@ impl Worker {
     /// the same one, and is about to take its claim up again.
     pub(super) fn deferral(&self, item: &work::WorkItem) -> Option<Duration> {
         item.error.as_ref()?;
-        let left = self.contact.recovering_until.checked_sub(self.clock.since_boot());
-        left.filter(|_| Interruption::of(&item.config).continues())
+        let left = self.contact.recovering_until.checked_sub(self.clock.since_boot())?;
+        if Interruption::of(&item.config).continues() { Some(left) } else { None }
     }
 }

@@ -67,7 +67,8 @@ impl Reporter {
     pub(super) fn new(
         client: Client,
         node: &NodeId,
-        (clock, timing): (Clock, Timing),
+        clock: Clock,
+        timing: Timing,
         spool: Spool,
         starts: StartSender,
     ) -> Self {

@@ -56,8 +56,11 @@ impl PendingStarts {
 
     /// A heartbeat has its reply. After a failed one, the starts stay for the next.
     pub(super) fn settle(&mut self, are_accepted: bool) {
-        for accept in std::mem::take(&mut self.gathered).into_values().filter(|_| are_accepted) {
-            let _attempt_ended = accept.send(());
+        let gathered = std::mem::take(&mut self.gathered);
+        if are_accepted {
+            for accept in gathered.into_values() {
+                let _attempt_ended = accept.send(());
+            }
         }
     }
 }

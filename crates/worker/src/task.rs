@@ -31,7 +31,7 @@ use ringrift_wire::work;
 use tokio::sync::watch;
 
 use self::checkpoints::Uploads;
-use self::conclude::conclude;
+use self::conclude::{AttemptFiles, conclude};
 use self::log_copies::CopyBudget;
 use self::provenance::EnvironmentReports;
 use self::stopping::stop;
@@ -405,15 +405,9 @@ pub(super) async fn report(
         context.runners.clear(outputs).await;
         return ItemEnd::Settled;
     }
-    let end = conclude(
-        work_id,
-        item.work_type == PAIR,
-        &holding,
-        (&attempt, outputs, files),
-        finished,
-        context,
-    )
-    .await;
+    let is_pair = item.work_type == PAIR;
+    let files = AttemptFiles { outputs, watched: files };
+    let end = conclude(work_id, is_pair, &holding, &attempt, files, finished, context).await;
     result::remove(result_file).await;
     end
 }
@@ -468,11 +462,13 @@ pub(super) async fn go_on(
         }
     }
     let is_pair = note.work_type == PAIR;
+    let files = AttemptFiles { outputs: note.outputs, watched: note.files };
     let end = conclude(
         work_id,
         is_pair,
         &holding,
-        (&attempt, note.outputs, note.files),
+        &attempt,
+        files,
         finished,
         TaskContext { runners, reporter },
     )

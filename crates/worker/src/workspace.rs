@@ -76,11 +76,10 @@ pub(crate) struct Workspaces {
 impl Workspaces {
     pub(crate) fn new(spool: &Spool) -> Self {
         let cache = WorkspaceCache::new(spool.root().join("workspaces"), spool.trash());
-        let (spool, python_files) = (spool.root().to_owned(), spool.root().join("python"));
         Self {
             cache: Arc::new(cache),
-            spool,
-            python_files,
+            spool: spool.root().to_owned(),
+            python_files: spool.root().join("python"),
             has_python_files: OnceCell::new(),
             recent: Mutex::default(),
         }
@@ -117,7 +116,8 @@ impl Workspaces {
     /// Unpacks a snapshot and sets it up, unless that was done before.
     pub(crate) async fn set_up(
         &self,
-        (upload, setup): (BlobId, Option<&str>),
+        upload: BlobId,
+        setup: Option<&str>,
         data: &dyn TaskData,
         task: &Requester<'_>,
     ) -> Result<Checkout, Unready> {
@@ -129,18 +129,18 @@ impl Workspaces {
         let times = source.times.map(String::from).unwrap_or_default();
         let build = |more: &[&str]| {
             let inputs = [&[&digest, setup.unwrap_or_default()], more].concat();
-            self.build_visibly(self.entry("snapshot", &inputs, task), (upload, setup), data, task)
+            self.build_visibly(self.entry("snapshot", &inputs, task), upload, setup, data, task)
         };
-        let is_command = setup.is_some_and(|it| it != SETUP_FROM_FILES);
+        let is_command = setup.is_some_and(|setup| setup != SETUP_FROM_FILES);
         let settings = format!("{times} {} {:?}", python::settings(task), source.describe);
-        let settings = Vec::from_iter((!is_command).then_some(settings.as_str()));
+        let settings = if is_command { Vec::new() } else { vec![settings.as_str()] };
         // Only a first build shows what else the directory depends on.
         let first = build(&settings).await?;
         let further = match is_command {
             true => {
                 (!times.is_empty() && needs_other_times(&first.directory, &times)).then_some(times)
             }
-            false => first.python.as_ref().and_then(|it| it.variables(task)),
+            false => first.python.as_ref().and_then(|python| python.variables(task)),
         };
         let Some(further) = further else { return Ok(first) };
         let second = build(&[&settings[..], &[&further]].concat()).await?;
@@ -150,7 +150,8 @@ impl Workspaces {
     async fn build_visibly(
         &self,
         snapshot: Pinned,
-        (upload, setup): (BlobId, Option<&str>),
+        upload: BlobId,
+        setup: Option<&str>,
         data: &dyn TaskData,
         task: &Requester<'_>,
     ) -> Result<Checkout, Unready> {
@@ -175,8 +176,8 @@ impl Workspaces {
         let installer = Installer { files: &self.python_files, snapshot, follows_all, task };
         let steps = async {
             unpack.await?;
-            if let Some(command) = setup.filter(|_| !follows_all) {
-                task.run_shell("the setup", (&["-c", command], &[]), &directory, snapshot.log())
+            if !follows_all && let Some(command) = setup {
+                task.run_shell("the setup", &["-c", command], &[], &directory, snapshot.log())
                     .await?;
             } else if follows_all || requirements::are_followed(&directory, |_| true) {
                 create_directory(&installer.local_packages(), task.owner())?;
@@ -189,7 +190,7 @@ impl Workspaces {
         };
         let requirements = self.build_once(snapshot, task, Box::pin(steps)).await?;
         if requirements.is_empty() {
-            let root = Some(directory.join(".venv")).filter(|it| copy::is_virtual_env(it));
+            let root = Some(directory.join(".venv")).filter(|root| copy::is_virtual_env(root));
             let python = root.map(|root| PythonEnvironment::new(root, None));
             return Ok(Checkout { directory, python, pins: vec![Arc::clone(snapshot)] });
         }

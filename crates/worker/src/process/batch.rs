@@ -65,7 +65,7 @@ async fn of_persistent_program(
     let tasks: Vec<Task> = alike.map(|(it, mut deadline)| it.task(deadline.at())).collect();
     let until = tasks.iter().map(|task| task.until).min();
     let keep = |supervisor| first.supervisors.keep_idle(first, supervisor);
-    carry_out(supervisor, (Order::GiveBatch(tasks), until), stop, keep).await
+    carry_out(supervisor, Order::GiveBatch(tasks), until, stop, keep).await
 }
 
 /// If a supervisor or a folder cannot be made, the remaining attempts run singly and report the error.
@@ -90,7 +90,7 @@ async fn of_programs(
     }
     let until = programs.iter().map(|program| program.task.until).min();
     let keep = |supervisor| first.supervisors.put_back(supervisor);
-    let result = carry_out(supervisor, (Order::StartBatch(programs), until), stop, keep).await;
+    let result = carry_out(supervisor, Order::StartBatch(programs), until, stop, keep).await;
     let is_underway = result.underway.is_some();
     if is_underway && result.finished.len() < prepared.len() {
         prepared.remove(result.finished.len());
@@ -109,12 +109,13 @@ async fn of_programs(
 /// Gives the order of a batch, whose first deadline is `until`. `keep` gets the supervisor if it is free afterwards.
 async fn carry_out(
     mut supervisor: Supervisor,
-    (order, until): (Order, Option<Duration>),
+    order: Order,
+    until: Option<Duration>,
     stop: impl Future<Output = ()> + Send,
     keep: impl FnOnce(Supervisor) + Send,
 ) -> BatchResult {
     let patience =
-        until.map_or(GIVE_WAIT_MAX, |it| it.saturating_sub(since_boot()).min(GIVE_WAIT_MAX));
+        until.map_or(GIVE_WAIT_MAX, |until| until.saturating_sub(since_boot()).min(GIVE_WAIT_MAX));
     let must_end = async {
         tokio::time::sleep(HANGS_AFTER).await;
         stop.await;
@@ -130,7 +131,7 @@ async fn carry_out(
             return BatchResult { finished, underway: Some(Underway(supervisor)) };
         }
         SupervisorState::Free => {
-            drop(supervisor.checkpoint.as_ref().and_then(|it| it.take_files()));
+            drop(supervisor.checkpoint.as_ref().and_then(|directory| directory.take_files()));
             keep(supervisor);
         }
         SupervisorState::Lost => {
@@ -194,7 +195,7 @@ impl Underway {
         // The program may have ended before it read the task.
         if matches!(finished.ending, Ending::NotStarted { .. }) {
             // Its line may lack the variables that a program of another Job would need.
-            let residency = attempt.residency.clone().filter(|_| !attempt.is_reusing());
+            let residency = if attempt.is_reusing() { None } else { attempt.residency.clone() };
             return Box::pin(run(&Attempt { residency, ..attempt.clone() }, deadline, stop)).await;
         }
         finished

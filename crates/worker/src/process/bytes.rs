@@ -33,9 +33,9 @@ pub(crate) fn decode(mut line: impl BufRead, into: &mut impl Write) -> io::Resul
         while !rest.is_empty() {
             let start = plain.len();
             rest.read_until(ESCAPE, &mut plain)?;
-            let was_escaped =
-                std::mem::replace(&mut is_escaped, plain.pop_if(|it| *it == ESCAPE).is_some());
-            if let Some(first) = plain.get_mut(start).filter(|_| was_escaped) {
+            let was_escaped = is_escaped;
+            is_escaped = plain.pop_if(|last| *last == ESCAPE).is_some();
+            if was_escaped && let Some(first) = plain.get_mut(start) {
                 *first ^= FLIPPED_BIT;
             }
         }

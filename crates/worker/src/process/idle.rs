@@ -84,7 +84,8 @@ impl<L> IdleProgram<L> {
 
     /// Whether a slot needs only one of the two. A player with new code thus replaces the old one.
     fn competes_with(&self, other: &Self) -> bool {
-        let [own, others] = [self, other].map(|it| it.resident.as_ref().map(|it| &it.part));
+        let own = self.resident.as_ref().map(|resident| &resident.part);
+        let others = other.resident.as_ref().map(|resident| &resident.part);
         own == others || self.command == other.command
     }
 }
@@ -103,13 +104,13 @@ impl<L> IdlePrograms<L> {
 
     /// Adds the program of an attempt. Returns the one that it displaces.
     pub(super) fn keep(&mut self, attempt: &Attempt, supervisor: L) -> Option<L> {
-        let resident = attempt.residency.clone().filter(|_| attempt.keeps_programs());
+        let resident = if attempt.keeps_programs() { attempt.residency.clone() } else { None };
         self.programs.push(IdleProgram { supervisor, command: ProgramKey::of(attempt), resident });
         let new = self.programs.last()?;
         let residents_max = self.slots.saturating_mul(RESIDENTS_OF_SLOT_MAX);
         let at = self
-            .oldest_beyond(self.slots, |it| it.competes_with(new))
-            .or_else(|| self.oldest_beyond(residents_max, |it| it.resident.is_some()))?;
+            .oldest_beyond(self.slots, |program| program.competes_with(new))
+            .or_else(|| self.oldest_beyond(residents_max, |program| program.resident.is_some()))?;
         Some(self.programs.remove(at).supervisor)
     }
 

@@ -146,7 +146,9 @@ fn keep_watching(state: &Weak<PodState>, file: &Path) {
         // The task that filled the pod may have ended since the first reading, and left another one as the largest.
         let used = if recorded.is_some() { used.min(state.gauge.level().used) } else { used };
         let spare = limit.saturating_sub(used).saturating_sub(MARGIN_MAX.min(limit / 16));
-        if let Some(task) = recorded.as_ref().filter(|_| spare == 0) {
+        if spare == 0
+            && let Some(task) = &recorded
+        {
             task.must_end.cancel();
         }
         thread::sleep(

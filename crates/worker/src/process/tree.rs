@@ -12,7 +12,9 @@ const PROCESSES_MAX: usize = 4_096;
 pub(super) fn family(top: u32) -> Vec<PathBuf> {
     let mut waiting = vec![top.to_string()];
     let mut found = Vec::new();
-    while let Some(pid) = waiting.pop().filter(|_| found.len() < PROCESSES_MAX) {
+    while found.len() < PROCESSES_MAX
+        && let Some(pid) = waiting.pop()
+    {
         let process = Path::new("/proc").join(pid);
         for thread in fs::read_dir(process.join("task")).into_iter().flatten().flatten() {
             let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();

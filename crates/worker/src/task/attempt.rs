@@ -55,7 +55,8 @@ impl Runners {
         &self,
         work_id: WorkId,
         token: &str,
-        (item, outputs): (&work::WorkItem, Option<Outputs>),
+        item: &work::WorkItem,
+        outputs: Option<Outputs>,
         now: Duration,
     ) -> Result<(Attempt, Note), String> {
         let timeout = Duration::try_from_secs_f64(item.timeout_seconds)
@@ -175,8 +176,10 @@ impl Runners {
         env: &mut BTreeMap<String, String>,
     ) -> Option<String> {
         // A cluster that sends no `source` would not retain their blobs.
-        let is_possible = item.source.is_some() && self.data.is_some();
-        "accepted".clone_into(env.get_mut(BYTES_VARIABLE).filter(|_| is_possible)?);
+        if item.source.is_none() || self.data.is_none() {
+            return None;
+        }
+        "accepted".clone_into(env.get_mut(BYTES_VARIABLE)?);
         item.run_id.clone()
     }
 

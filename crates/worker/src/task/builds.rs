@@ -38,7 +38,8 @@ pub(super) async fn watch(
 /// Discards a finished pair if one of its files has changed meanwhile.
 pub(super) async fn discard_if_changed(
     work_id: WorkId,
-    (attempt, files): (&Attempt, &WatchedFiles),
+    attempt: &Attempt,
+    files: &WatchedFiles,
     holding: &Holding,
     context: TaskContext<'_>,
 ) -> Option<ItemEnd> {

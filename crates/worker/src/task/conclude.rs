@@ -23,20 +23,29 @@ const PAIR_SPEC_REFUSED: i32 = 2;
 /// The result of a trainer waits no longer for its curves.
 const CURVES_WAIT_MAX: Duration = Duration::from_secs(3);
 
+/// The files that an ended attempt has written, and those that it depended on.
+#[derive(Debug)]
+pub(super) struct AttemptFiles {
+    pub(super) outputs: Option<Outputs>,
+    pub(super) watched: Option<WatchedFiles>,
+}
+
 /// Marks the output, and reports how the attempt ended.
 pub(super) async fn conclude(
     work_id: WorkId,
     is_pair: bool,
     holding: &Holding,
-    (attempt, outputs, files): (&Attempt, Option<Outputs>, Option<WatchedFiles>),
+    attempt: &Attempt,
+    files: AttemptFiles,
     finished: Finished,
     context: TaskContext<'_>,
 ) -> ItemEnd {
+    let AttemptFiles { outputs, watched } = files;
     tracing::debug!(%work_id, ending = ?finished.ending, "attempt ended");
-    if let Some(files) = &files
+    if let Some(watched) = &watched
         && finished.ending.has_failed().is_some()
         && let Some(end) =
-            Box::pin(builds::discard_if_changed(work_id, (attempt, files), holding, context)).await
+            Box::pin(builds::discard_if_changed(work_id, attempt, watched, holding, context)).await
     {
         context.runners.clear(outputs).await;
         return end;
@@ -48,7 +57,6 @@ pub(super) async fn conclude(
         Ending::Exited { code: 0 } | Ending::Done { .. } => {}
         _ => Box::pin(log_copies::keep(work_id, attempt, holding, context)).await,
     }
-    let of_task = (work_id, attempt, holding);
     let result = match finished.ending {
         Ending::Exited { code: 0 } | Ending::Done { .. } if is_pair => {
             games::report(&finished, &attempt.log).await
@@ -57,8 +65,11 @@ pub(super) async fn conclude(
         _ => {
             let has_failed = finished.ending.has_failed().is_some();
             let report =
-                settle_failure(work_id, is_pair, holding, finished, (attempt, context.reporter));
-            return Box::pin(with_remains(of_task, outputs, has_failed, report, context)).await;
+                settle_failure(work_id, is_pair, holding, finished, attempt, context.reporter);
+            return Box::pin(with_remains(
+                work_id, attempt, holding, outputs, has_failed, report, context,
+            ))
+            .await;
         }
     };
     let result = match (result, &outputs) {
@@ -73,14 +84,16 @@ pub(super) async fn conclude(
     };
     let result = match result {
         Ok(mut result) if is_pair => {
-            files.iter().for_each(|files| files.put_into(&mut result));
+            if let Some(watched) = &watched {
+                watched.put_into(&mut result);
+            }
             large::fit_pair(result, &attempt.log, context).await
         }
         other => other,
     };
     match result {
         Ok(result) => {
-            if let Some(outputs) = outputs.as_ref().filter(|_| !is_pair) {
+            if !is_pair && let Some(outputs) = &outputs {
                 warn_of_unmatched(outputs, attempt).await;
             }
             let haste = if attempt.is_awaited { Haste::Awaited } else { Haste::OfSingleTask };
@@ -89,7 +102,7 @@ pub(super) async fn conclude(
         }
         Err(fault) => {
             let report = context.reporter.fail(work_id, holding, &fault, true);
-            Box::pin(with_remains(of_task, outputs, true, report, context)).await;
+            Box::pin(with_remains(work_id, attempt, holding, outputs, true, report, context)).await;
             return ItemEnd::Settled;
         }
     }
@@ -121,7 +134,9 @@ async fn with_curves(
 
 /// Stores the files of a failed attempt, and clears its directories. `report` waits for the files while the attempt has time.
 async fn with_remains<T>(
-    (work_id, attempt, holding): (WorkId, &Attempt, &Holding),
+    work_id: WorkId,
+    attempt: &Attempt,
+    holding: &Holding,
     outputs: Option<Outputs>,
     has_failed: bool,
     report: impl Future<Output = T>,
@@ -130,7 +145,10 @@ async fn with_remains<T>(
     let (stored, has_stored) = tokio::sync::oneshot::channel::<()>();
     let store = async {
         let _until_dropped = stored;
-        if let (Some(outputs), Some(data), true) = (&outputs, &context.runners.data, has_failed) {
+        if has_failed
+            && let Some(outputs) = &outputs
+            && let Some(data) = &context.runners.data
+        {
             let remains = tokio::select! {
                 remains = outputs.store_remains(&**data) => remains,
                 Cause::Cancelled | Cause::GivenBack | Cause::Succession = holding.stopped() => Ok(None),
@@ -165,7 +183,8 @@ async fn settle_failure(
     is_pair: bool,
     holding: &Holding,
     finished: Finished,
-    (attempt, reporter): (&Attempt, &Reporter),
+    attempt: &Attempt,
+    reporter: &Reporter,
 ) -> ItemEnd {
     let retry = match &finished.ending {
         Ending::Stopped => {

@@ -66,7 +66,7 @@ async fn provide(
     let own = context.runners.spool.attempt_directory(note.work_id, &note.token);
     let is_shared = output.is_empty();
     if !is_shared {
-        let existing = attempt.cwd.as_ref().filter(|_| upload.is_none());
+        let existing = if upload.is_none() { attempt.cwd.as_ref() } else { None };
         let folder = context.runners.spool.output_directory(note.work_id, &note.token);
         note.outputs.get_or_insert_with(|| Outputs::unnamed(folder, item)).matching =
             Some(Matching {
@@ -83,8 +83,7 @@ async fn provide(
         }
         return Ok(None);
     };
-    let snapshot =
-        context.runners.workspaces.set_up((upload, setup.as_deref()), data, &task).await?;
+    let snapshot = context.runners.workspaces.set_up(upload, setup.as_deref(), data, &task).await?;
     let checkout = match is_shared {
         true => context.runners.workspaces.share(snapshot, key, &task).await?,
         false => snapshot.copy_to(own, &task).await?,

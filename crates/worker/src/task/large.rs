@@ -96,7 +96,7 @@ async fn record(
         let reading = tokio::task::spawn_blocking(move || read_report(file, is_reply));
         return reading.await.map_err(io::Error::from)?;
     }
-    upload((file, bytes), fields, context).await
+    upload(file, bytes, fields, context).await
 }
 
 /// The report on a pair, as if a persistent runner had replied with it. It is checked before [`fit_pair`] stores it.
@@ -123,7 +123,7 @@ pub(super) async fn fit_pair(
     }
     let fields = games::summary(&result)?;
     let stored =
-        async { upload((file_with(result.to_string(), log).await?, bytes), fields, context).await };
+        async { upload(file_with(result.to_string(), log).await?, bytes, fields, context).await };
     match Box::pin(stored).await.map_err(|error| error.to_string())? {
         short if short.json().len() <= RESULT_BYTES_MAX => Ok(short),
         _ => Err(format!("the moves of the pair are longer than {RESULT_BYTES_MAX} bytes")),
@@ -142,7 +142,8 @@ pub(super) async fn file_with(text: String, log: &Path) -> io::Result<File> {
 
 /// Stores a file as a blob, and returns the fields with its address.
 async fn upload(
-    (file, bytes): (File, u64),
+    file: File,
+    bytes: u64,
     mut fields: Fields,
     context: TaskContext<'_>,
 ) -> Result<ExactJson, CopyError> {

@@ -68,7 +68,7 @@ pub(super) async fn keep(
     let copying = tokio::spawn(async move {
         // A short attempt has not told the cluster of its start yet.
         reporter.start(work_id, &holding).await;
-        if let Err(cause) = copy((work_id, number), files, data, &reporter).await {
+        if let Err(cause) = copy(work_id, number, files, data, &reporter).await {
             tracing::info!(%work_id, cause, "the log of an attempt stays on this node only");
         }
     });
@@ -79,7 +79,8 @@ pub(super) async fn keep(
 }
 
 async fn copy(
-    (work_id, attempt): (WorkId, u32),
+    work_id: WorkId,
+    attempt: u32,
     files: Vec<File>,
     data: Arc<dyn TaskData>,
     reporter: &Reporter,

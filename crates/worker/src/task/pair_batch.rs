@@ -16,10 +16,12 @@ use crate::secrets::TaskSecrets;
 
 /// The seats of each pair; empty for any other item.
 pub(super) fn seats(item: &WorkItem) -> Vec<Option<[Vec<u8>; 2]>> {
-    let batch =
-        (item.work_type == PAIR).then(|| item.config.get("payload")?.get("batch")).flatten();
-    let pairs = batch.and_then(|it| serde_json::from_str::<Vec<BatchPair>>(it.json()).ok());
-    pairs.into_iter().flatten().map(|it| it.seats).collect()
+    if item.work_type != PAIR {
+        return Vec::new();
+    }
+    let batch = item.config.get("payload").and_then(|payload| payload.get("batch"));
+    let pairs = batch.and_then(|batch| serde_json::from_str::<Vec<BatchPair>>(batch.json()).ok());
+    pairs.into_iter().flatten().map(|pair| pair.seats).collect()
 }
 
 /// Replaces the runner's result with the scores of the first pair, and the summary of all.

@@ -27,15 +27,13 @@ pub(crate) async fn prepare(
     context: TaskContext<'_>,
 ) -> Result<Prepared, ItemEnd> {
     if !data::is_used(&item) {
-        return with_secrets(work_id, (item, None), now, holding, context).await;
+        return with_secrets(work_id, item, None, now, holding, context).await;
     }
-    let folder = (
-        context.runners.spool.output_directory(work_id, holding.token()),
-        context.runners.user.as_ref().map(|user| &user.numbers),
-    );
+    let folder = context.runners.spool.output_directory(work_id, holding.token());
+    let user = context.runners.user.as_ref().map(|user| &user.numbers);
     let filling = async {
         context.runners.fill_rows(vec![&mut item]).await?;
-        data::fill(&mut item, context.runners.data.as_deref(), folder).await
+        data::fill(&mut item, context.runners.data.as_deref(), folder, user).await
     };
     let filled = tokio::select! {
         filled = Box::pin(filling) => filled,
@@ -47,16 +45,21 @@ pub(crate) async fn prepare(
     let (fault, retry) = match filled {
         // The time of the attempt begins when its inputs are there.
         Ok((outputs, pins)) => {
-            outputs.iter().for_each(|it| crate::curves::offer(&mut item, &it.folder));
+            if let Some(outputs) = &outputs {
+                crate::curves::offer(&mut item, &outputs.folder);
+            }
             let prepared = with_secrets(
                 work_id,
-                (item, outputs.clone()),
+                item,
+                outputs.clone(),
                 context.reporter.now(),
                 holding,
                 context,
             )
             .await;
-            context.runners.clear(outputs.filter(|_| prepared.is_err())).await;
+            if prepared.is_err() {
+                context.runners.clear(outputs).await;
+            }
             return prepared.map(|prepared| Prepared { pins, ..prepared });
         }
         Err(InputError::NoRoom(cause)) => {
@@ -113,13 +116,14 @@ impl Prepared {
 
 async fn with_secrets(
     work_id: WorkId,
-    (item, outputs): (work::WorkItem, Option<Outputs>),
+    item: work::WorkItem,
+    outputs: Option<Outputs>,
     now: Duration,
     holding: &Holding,
     context: TaskContext<'_>,
 ) -> Result<Prepared, ItemEnd> {
     let (mut attempt, note) =
-        match context.runners.attempt(work_id, holding.token(), (&item, outputs), now) {
+        match context.runners.attempt(work_id, holding.token(), &item, outputs, now) {
             Ok(both) => both,
             Err(fault) => {
                 context.reporter.fail(work_id, holding, &fault, false).await;

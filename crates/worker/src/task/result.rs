@@ -43,7 +43,7 @@ pub(super) async fn read(
         Ending::Exited { code: 0 } | Ending::Failed { .. } | Ending::Oversized { .. }
     );
     let mut long = None;
-    if let Some(path) = path.as_ref().filter(|_| is_success) {
+    if is_success && let Some(path) = &path {
         finished.ending = match Box::pin(read_file(path)).await {
             Ok(FileResult::Short(result)) => Ending::Done { result },
             Ok(FileResult::Long(file)) => {

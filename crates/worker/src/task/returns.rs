@@ -7,7 +7,10 @@ use ringrift_wire::work::WorkItem;
 
 /// The seats in the request of a pair.
 pub(super) fn seats(item: &WorkItem) -> Option<[Vec<u8>; 2]> {
-    let payload = (item.work_type == PAIR).then(|| item.config.get("payload"))??;
+    if item.work_type != PAIR {
+        return None;
+    }
+    let payload = item.config.get("payload")?;
     serde_json::from_str(payload.get("seats")?.json()).ok()
 }
 

@@ -102,7 +102,7 @@ impl Installer<'_> {
         let variables =
             Vec::from_iter(variables.into_iter().filter_map(|(name, it)| Some((name, it?))));
         let title = "the setup of the Python environment";
-        self.task.run_shell(title, (&arguments, &variables), &self.snapshot.files(), log).await
+        self.task.run_shell(title, &arguments, &variables, &self.snapshot.files(), log).await
     }
 }
 

@@ -88,7 +88,8 @@ impl Requester<'_> {
     pub(super) async fn run_shell(
         &self,
         title: &str,
-        (arguments, variables): (&[&str], &[(&str, String)]),
+        arguments: &[&str],
+        variables: &[(&str, String)],
         cwd: &Path,
         log: PathBuf,
     ) -> Result<(), Unready> {
@@ -106,7 +107,7 @@ impl Requester<'_> {
             begun: self.reporter.now(),
             ..self.attempt.clone()
         };
-        attempt.echo.iter_mut().for_each(|it| it.has_stdout = true);
+        attempt.echo.iter_mut().for_each(|echo| echo.has_stdout = true);
         let env = Arc::make_mut(&mut attempt.env);
         env.retain(|name, _| !name.starts_with("RINGRIFT_"));
         env.extend(variables.iter().map(|(name, value)| ((*name).to_owned(), value.clone())));

@@ -21,7 +21,7 @@ pub(super) async fn copy(app: &AppState, id: WorkId, query: LogsQuery) -> Option
     };
     let read = move || {
         let log = File::open(log)?;
-        logs::read_part((&log, log.metadata()?.len()), &switches, query)
+        logs::read_part(&log, log.metadata()?.len(), &switches, query)
     };
     tokio::task::spawn_blocking(read).await.ok()?.ok()
 }

@@ -31,8 +31,9 @@ pub(crate) struct MemoryLevel {
 
 impl MemoryLevel {
     pub(crate) fn of_machine() -> Self {
-        let [limit, free] = ["MemTotal:", "MemAvailable:"]
-            .map(|name| sum(Path::new("/proc/meminfo"), &[name]) << 10);
+        let meminfo = Path::new("/proc/meminfo");
+        let limit = sum(meminfo, &["MemTotal:"]) << 10;
+        let free = sum(meminfo, &["MemAvailable:"]) << 10;
         Self { used: limit.saturating_sub(free), limit }
     }
 }
@@ -42,8 +43,10 @@ impl MemoryGauge {
     pub(super) fn find(mounted: &Path, limit_mib: u32) -> Self {
         let expected = u64::from(limit_mib) << 20;
         let own = LAYOUTS.into_iter().find_map(|[directory, limit, kills]| {
-            let [stat, limit, kills] =
-                ["memory.stat", limit, kills].map(|file| mounted.join(directory).join(file));
+            let directory = mounted.join(directory);
+            let stat = directory.join("memory.stat");
+            let limit = directory.join(limit);
+            let kills = directory.join(kills);
             let is_own = number(&limit)?.abs_diff(expected) <= 1 << 20 && stat.exists();
             is_own.then_some(Self::Cgroup { stat, limit, kills })
         });

@@ -88,7 +88,7 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
         let mut retry = true;
         let mut has_result = false;
         self.is_muted = true;
-        self.sequence(*b"{}", |this| {
+        self.sequence(b'{', b'}', |this| {
             match (this.name()?.as_str(), this.peek()?) {
                 ("result", _) if !has_result => {
                     this.is_muted = false;
@@ -115,10 +115,10 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
     fn value(&mut self, depth: usize) -> Copied {
         match self.peek()? {
             Some(b'[' | b'{') if depth >= JSON_DEPTH_MAX => Err(CopyError::TooDeep),
-            Some(b'[') => self.sequence(*b"[]", |this| this.value(depth + 1)),
-            Some(b'{') if depth == 0 => self.sequence(*b"{}", Self::outer_field),
+            Some(b'[') => self.sequence(b'[', b']', |this| this.value(depth + 1)),
+            Some(b'{') if depth == 0 => self.sequence(b'{', b'}', Self::outer_field),
             Some(b'{') => {
-                self.sequence(*b"{}", |this| this.name().and_then(|_| this.value(depth + 1)))
+                self.sequence(b'{', b'}', |this| this.name().and_then(|_| this.value(depth + 1)))
             }
             Some(b'"') => self.string(true).map(drop),
             Some(_) | None => self.scalar(),
@@ -142,7 +142,8 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
 
     fn sequence(
         &mut self,
-        [open, close]: [u8; 2],
+        open: u8,
+        close: u8,
         mut element: impl FnMut(&mut Self) -> Copied,
     ) -> Copied {
         self.punctuation(open)?;
@@ -179,9 +180,11 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
             text.push_str(&decoded);
             // So may a secret.
             let mut held = 0;
-            for secret in self.hidden.iter().filter(|_| hides) {
-                text = text.replace(secret, HIDDEN);
-                held = if is_last { 0 } else { secret.len().max(held) };
+            if hides {
+                for secret in &self.hidden {
+                    text = text.replace(secret, HIDDEN);
+                    held = if is_last { 0 } else { secret.len().max(held) };
+                }
             }
             let rest = text.split_off(text.floor_char_boundary(text.len().saturating_sub(held)));
             if beginning.is_empty() {
