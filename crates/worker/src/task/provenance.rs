@@ -12,7 +12,7 @@ use ringrift_wire::provenance::{AttemptNews, Environment};
 use super::{Prepared, TaskContext};
 use crate::environment::{Interpreters, RecentGit};
 
-/// A task that starts this long after the last look at the environment causes another one.
+/// A task that starts this long after the last check of the environment causes another one.
 const RECHECK_AFTER: Duration = Duration::from_secs(60);
 /// Tasks wait this long for the first report, which then goes on by itself.
 const START_DELAY_MAX: Duration = Duration::from_secs(2);
@@ -29,26 +29,29 @@ struct AcceptedReport {
     has_git: bool,
 }
 
+/// The latest check of a run's environment, with the times of the first and the last one.
 #[derive(Debug, Clone)]
-struct Look {
+struct EnvironmentCheck {
     first: Duration,
     last: Duration,
     report: Report,
 }
 
 /// Round, run and interpreter, since a sweep may compare several.
-type LookKey = (u64, String, Option<String>);
+type CheckKey = (u64, String, Option<String>);
 
 #[derive(Debug, Default)]
 pub(super) struct EnvironmentReports {
-    looks: Mutex<BTreeMap<LookKey, Look>>,
+    checks: Mutex<BTreeMap<CheckKey, EnvironmentCheck>>,
     interpreters: Interpreters,
     git: Arc<tokio::sync::Mutex<RecentGit>>,
 }
 
 pub(super) async fn record(prepared: &mut Prepared, context: TaskContext<'_>) {
     let now = context.reporter.now();
-    let Some(Look { first, report, .. }) = look(prepared, now, context) else { return };
+    let Some(EnvironmentCheck { first, report, .. }) = check_if_due(prepared, now, context) else {
+        return;
+    };
     let patience = (first + START_DELAY_MAX).saturating_sub(now);
     if report.peek().is_none() && !patience.is_zero() {
         let _goes_on = Box::pin(tokio::time::timeout(patience, report)).await;
@@ -60,23 +63,30 @@ pub(super) async fn record(prepared: &mut Prepared, context: TaskContext<'_>) {
     }
 }
 
-fn look(prepared: &Prepared, now: Duration, context: TaskContext<'_>) -> Option<Look> {
-    let python = prepared.attempt.argv.first().filter(|it| it.contains("python")).cloned();
+/// Starts a check unless the run has a recent or an unfinished one. Returns the latest; `None` for an item without a run.
+fn check_if_due(
+    prepared: &Prepared,
+    now: Duration,
+    context: TaskContext<'_>,
+) -> Option<EnvironmentCheck> {
+    let python =
+        prepared.attempt.argv.first().filter(|program| program.contains("python")).cloned();
     let key = (prepared.item.source.as_ref()?.round, prepared.item.run_id.clone()?, python);
-    let mut looks =
-        context.runners.environments.looks.lock().unwrap_or_else(PoisonError::into_inner);
-    let (first, accepted) = match looks.get(&key).map(|it| (it, it.report.peek())) {
+    let mut checks =
+        context.runners.environments.checks.lock().unwrap_or_else(PoisonError::into_inner);
+    let (first, accepted) = match checks.get(&key).map(|known| (known, known.report.peek())) {
         Some((known, Some(accepted))) if now >= known.last + RECHECK_AFTER => {
             (known.first, *accepted)
         }
         Some((known, _)) => return Some(known.clone()),
         None => (now, None),
     };
-    let look = Look { first, last: now, report: report(prepared, accepted, first < now, context) };
-    tokio::spawn(look.report.clone());
-    looks.retain(|_, it| now < it.last + RECHECK_AFTER * PERIODS_KEPT);
-    looks.insert(key, look.clone());
-    Some(look)
+    let report = report(prepared, accepted, first < now, context);
+    let check = EnvironmentCheck { first, last: now, report };
+    tokio::spawn(check.report.clone());
+    checks.retain(|_, known| now < known.last + RECHECK_AFTER * PERIODS_KEPT);
+    checks.insert(key, check.clone());
+    Some(check)
 }
 
 fn report(
