@@ -143,13 +143,22 @@ impl Bucket {
 
     /// Deletes all but the newest backups of a cluster, and the remains of interrupted ones.
     pub async fn expire(&self, cluster: &str, count: usize) -> io::Result<()> {
-        let all = self.backups(cluster).await?;
-        let (expired, kept) = all.split_at(all.len().saturating_sub(count));
-        self.delete(expired.iter().map(|name| self.backup_path(name, MANIFEST)).collect()).await?;
-        let mut states = self.names(cluster, STATE).await?;
-        // Another leader may be completing a later one.
-        states.retain(|name| kept.first().is_some_and(|oldest| name.created < oldest.created));
-        self.delete(states.iter().map(|name| self.backup_path(name, STATE)).collect()).await
+        let complete = self.backups(cluster).await?;
+        let (expired, kept) = complete.split_at(complete.len().saturating_sub(count));
+        // Without its manifest a backup no longer counts, so none is ever listed without its state.
+        let old_manifests = expired.iter().map(|name| self.backup_path(name, MANIFEST)).collect();
+        self.delete(old_manifests).await?;
+
+        let mut old_states = Vec::new();
+        for name in self.names(cluster, STATE).await? {
+            // A later state stays even without a manifest: another leader may be completing its backup.
+            if let Some(oldest_kept) = kept.first()
+                && name.created < oldest_kept.created
+            {
+                old_states.push(self.backup_path(&name, STATE));
+            }
+        }
+        self.delete(old_states).await
     }
 
     /// Those of the blobs that no backup of the cluster needs.

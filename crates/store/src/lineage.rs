@@ -18,15 +18,23 @@ pub struct History {
 /// Removes the clusters that another one continues. One that has a backup from after the fork stays.
 #[must_use]
 pub fn tips(mut histories: Vec<History>) -> Vec<History> {
-    let continued = |child: &History| {
-        // Operators may delete the directory of any ancestor.
-        let mut ancestors = child.manifest.ancestors.iter();
-        let parent = ancestors.find_map(|id| histories.iter().find(|it| it.name.cluster == *id))?;
-        (parent.name.created <= child.forked).then(|| parent.name.clone())
-    };
-    let continued = Vec::from_iter(histories.iter().filter_map(continued));
-    histories.retain(|it| !continued.contains(&it.name));
+    let mut continued = Vec::new();
+    for child in &histories {
+        let Some(ancestor) = nearest_ancestor(child, &histories) else { continue };
+        let has_backup_after_fork = ancestor.name.created > child.forked;
+        if !has_backup_after_fork {
+            continued.push(ancestor.name.clone());
+        }
+    }
+    histories.retain(|history| !continued.contains(&history.name));
     histories
+}
+
+/// The latest ancestor that is still in the store. Operators may delete the directory of any of them.
+fn nearest_ancestor<'a>(child: &History, histories: &'a [History]) -> Option<&'a History> {
+    let history_of =
+        |cluster: &String| histories.iter().find(|history| history.name.cluster == *cluster);
+    child.manifest.ancestors.iter().find_map(history_of)
 }
 
 #[cfg(test)]
