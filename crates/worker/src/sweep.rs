@@ -85,6 +85,24 @@ struct Found {
     bytes: u64,
 }
 
+/// The total of the files that stay.
+#[derive(Default)]
+struct KeptTotal {
+    count: usize,
+    bytes: u64,
+}
+
+impl KeptTotal {
+    fn has_room_for(&self, file: &Found, count_max: usize, bytes_max: u64) -> bool {
+        self.count < count_max && self.bytes.saturating_add(file.bytes) <= bytes_max
+    }
+
+    fn add(&mut self, file: &Found) {
+        self.count += 1;
+        self.bytes += file.bytes;
+    }
+}
+
 /// Returns the number of files that were removed.
 fn sweep(
     root: &Path,
@@ -105,7 +123,7 @@ fn sweep(
             Some(_) | None => continue,
         };
         // An attempt that fails gives its log another name, so the file may be gone.
-        if logs::item_of(&path).is_none_or(|item| !held.contains(&item))
+        if !is_of_held_item(&path, held)
             && let Ok(facts) = entry.metadata()
         {
             let switches = switches_of(&path).and_then(|path| path.metadata().ok());
@@ -115,10 +133,11 @@ fn sweep(
     }
     // The line of an attempt that has failed. A newer one may belong to an item that `held` lacks.
     lines.retain(|file| now.duration_since(file.modified).is_ok_and(|age| age > PAUSE_BUSY));
+    let mut unwanted = surplus(outputs, now, bytes_max);
+    unwanted.extend(surplus(usages, now, bytes_max));
+    unwanted.extend(lines);
     let mut removed = 0;
-    for file in
-        [outputs, usages].into_iter().flat_map(|files| surplus(files, now, bytes_max)).chain(lines)
-    {
+    for file in unwanted {
         let _often_missing = switches_of(&file.path).map(std::fs::remove_file);
         match std::fs::remove_file(file.path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -133,14 +152,18 @@ fn sweep_result_files(root: &Path, now: SystemTime, held: &BTreeSet<WorkId>) {
     let entries = std::fs::read_dir(root.join(crate::spool::RESULT_FILES)).into_iter().flatten();
     for entry in entries.flatten().take(ENTRIES_MAX) {
         let path = entry.path();
-        let modified = entry.metadata().and_then(|it| it.modified());
+        let modified = entry.metadata().and_then(|facts| facts.modified());
         let is_old = modified
             .is_ok_and(|at| now.duration_since(at).is_ok_and(|age| age > RESULT_FILE_AGE_MAX));
-        if is_old && logs::item_of(&path).is_none_or(|item| !held.contains(&item)) {
+        if is_old && !is_of_held_item(&path, held) {
             let _next_time =
                 std::fs::remove_file(&path).or_else(|_| std::fs::remove_dir_all(&path));
         }
     }
+}
+
+fn is_of_held_item(path: &Path, held: &BTreeSet<WorkId>) -> bool {
+    logs::item_of(path).is_some_and(|item| held.contains(&item))
 }
 
 /// The switches of a log count and go with it.
@@ -151,22 +174,31 @@ fn switches_of(path: &Path) -> Option<PathBuf> {
 /// The files that must go.
 fn surplus(mut files: Vec<Found>, now: SystemTime, bytes_max: u64) -> Vec<Found> {
     files.sort_unstable_by_key(|file| Reverse(file.modified));
-    let mut count = 0;
-    let mut bytes = 0_u64;
-    let mut stays = |file: &Found, count_max: usize, bytes_max: u64| {
-        let is_young = now.duration_since(file.modified).unwrap_or_default() <= LOG_AGE_MAX;
-        let stays = is_young && count < count_max && bytes.saturating_add(file.bytes) <= bytes_max;
-        if stays {
-            count = count + 1;
-            bytes = bytes + file.bytes;
+    let is_young =
+        |file: &Found| now.duration_since(file.modified).unwrap_or_default() <= LOG_AGE_MAX;
+    let mut kept = KeptTotal::default();
+
+    // The newest failures come first, within their share of the bounds.
+    let mut remaining = Vec::new();
+    for file in files {
+        let has_room = kept.has_room_for(&file, LOGS_MAX / 4 * 3, bytes_max / 4 * 3);
+        if logs::is_of_failure(&file.path) && is_young(&file) && has_room {
+            kept.add(&file);
+        } else {
+            remaining.push(file);
         }
-        stays
-    };
-    files.retain(|it| {
-        !(logs::is_of_failure(&it.path) && stays(it, LOGS_MAX / 4 * 3, bytes_max / 4 * 3))
-    });
-    files.retain(|it| !stays(it, LOGS_MAX, bytes_max));
-    files
+    }
+
+    // The rest goes to the newest remaining files, which may be further failures.
+    let mut surplus = Vec::new();
+    for file in remaining {
+        if is_young(&file) && kept.has_room_for(&file, LOGS_MAX, bytes_max) {
+            kept.add(&file);
+        } else {
+            surplus.push(file);
+        }
+    }
+    surplus
 }
 
 #[cfg(test)]

@@ -146,23 +146,29 @@ impl CheckpointDir {
 
     /// Takes the files of an ended task out, and has them stored if it `is_evicted`.
     pub(super) fn end(&self, link: &CheckpointLink, ending: Option<&Ending>, is_evicted: bool) {
+        // Dropping `files` removes them, so each return discards what it has not passed on.
         let Some(files) = self.take_files() else { return };
-        if let (Some(Ending::NotStarted { .. }), Some(restored)) = (ending, &link.restored) {
+        let Some(ending) = ending else { return };
+        if matches!(ending, Ending::NotStarted { .. })
+            && let Some(restored) = &link.restored
+        {
             // Another supervisor may get the task.
             let _reported_there = fs::rename(&files.path, &restored.path);
-        } else if let Some(uploads) = link.uploads.as_ref().filter(|_| is_evicted)
-            && let Some(is_whole) = ending.and_then(is_whole_after)
-            && fs::read_dir(&files.path).is_ok_and(|mut entries| entries.next().is_some())
-        {
-            let owner = self.root.owner.map(|(uid, _gid)| uid);
-            let _closed = uploads.try_send(NewCheckpoint {
-                files,
-                selection: self.selection(),
-                owner,
-                is_whole,
-                caller: None,
-            });
+            return;
         }
+        if !is_evicted {
+            return;
+        }
+        let Some(uploads) = &link.uploads else { return };
+        let Some(is_whole) = is_whole_after(ending) else { return };
+        let has_files = fs::read_dir(&files.path).is_ok_and(|mut entries| entries.next().is_some());
+        if !has_files {
+            return;
+        }
+        let owner = self.root.owner.map(|(uid, _gid)| uid);
+        let selection = self.selection();
+        let checkpoint = NewCheckpoint { files, selection, owner, is_whole, caller: None };
+        let _closed = uploads.try_send(checkpoint);
     }
 
     /// A link of the task may name the directory by its given or its real path.
@@ -174,28 +180,34 @@ impl CheckpointDir {
     /// Moves the directory away, unless the task has left it unused.
     pub(super) fn take_files(&self) -> Option<Staged> {
         self.has_task.store(false, Ordering::Relaxed);
-        let files = (!is_unused(&self.path)).then(|| self.root.stage())?;
-        fs::rename(&self.path, &files.path).ok().map(|()| files)
+        if is_unused(&self.path) {
+            return None;
+        }
+        let files = self.root.stage();
+        fs::rename(&self.path, &files.path).ok()?;
+        Some(files)
     }
 }
 
 /// Whether an evicted task that ended so has finished writing; `None` if its files must not be stored at all.
 fn is_whole_after(ending: &Ending) -> Option<bool> {
-    let signal = match ending {
+    let sigterm = Signal::TERM.as_raw();
+    match ending {
+        // It ended by itself.
         Ending::Done { .. }
         | Ending::Failed { .. }
-        | Ending::Exited { code: ..=SIGNAL_EXIT_BASE } => return Some(true),
-        Ending::Exited { code } => code - SIGNAL_EXIT_BASE,
-        Ending::Signalled { signal } => *signal,
-        _ => return None,
-    };
-    (signal == Signal::TERM.as_raw()).then_some(false)
+        | Ending::Exited { code: ..=SIGNAL_EXIT_BASE } => Some(true),
+        // SIGTERM ended it, perhaps in the middle of a write.
+        Ending::Exited { code } if *code == SIGNAL_EXIT_BASE + sigterm => Some(false),
+        Ending::Signalled { signal } if *signal == sigterm => Some(false),
+        _ => None,
+    }
 }
 
 impl Drop for CheckpointDir {
     fn drop(&mut self) {
         let is_inherited = self.root.tasks_outlive_agent && *self.has_task.get_mut();
-        if let Some(parent) = self.path.parent().filter(|_| !is_inherited) {
+        if !is_inherited && let Some(parent) = self.path.parent() {
             let _cleared_at_next_start = self.root.trash.take_now(parent);
         }
     }

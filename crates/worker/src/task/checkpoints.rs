@@ -127,8 +127,10 @@ impl Uploads {
 
     /// Waits for the checkpoints that the next attempt needs. It must come before the report, which ends the claim.
     pub(super) async fn finish(mut self, attempt: &mut Attempt, finished: &Finished) {
+        // This drops the sender, so the uploader ends once its queue is empty.
         attempt.checkpoint = CheckpointLink::default();
-        if finished.ending.has_failed() != Some(false) {
+        let has_succeeded = finished.ending.has_failed() == Some(false);
+        if !has_succeeded {
             let _abandoned = timeout(attempt.time_to_spare(), self.0.join_next()).await;
         }
     }
@@ -195,7 +197,7 @@ impl Uploader {
         &self,
         checkpoint: &NewCheckpoint,
     ) -> Result<CheckpointOutcome, CheckpointOutcome> {
-        self.commit(None, true).await?;
+        self.check_claim().await?;
         let NewCheckpoint { files, selection, owner, is_whole, caller } = checkpoint;
         // The machine of an evicted task may have only seconds left.
         let is_urgent = caller.is_none();
@@ -211,11 +213,17 @@ impl Uploader {
             stored = self.data.store_directory(files.path.clone(), selection.clone(), *owner, is_urgent) => stored,
             outcome = interrupted => return Err(outcome),
         };
-        // After an error this tells whether an outage was the cause.
-        self.commit(stored.as_ref().ok().map(|it| it.id), *is_whole).await?;
-        let tree = stored.map_err(|error| CheckpointOutcome::Failed { error })?.id;
+        let tree = match stored {
+            Ok(summary) => summary.id,
+            Err(error) => {
+                // This tells whether an outage was the cause.
+                self.commit(None, *is_whole).await?;
+                return Err(CheckpointOutcome::Failed { error });
+            }
+        };
+        self.commit(Some(tree), *is_whole).await?;
         let status = timeout(LEADER_WAIT_MAX, self.data.status(tree)).await.ok().flatten();
-        let (copies, safe) = status.map(|it| (it.copies, it.safe)).unwrap_or_default();
+        let (copies, safe) = status.map(|status| (status.copies, status.safe)).unwrap_or_default();
         let warning = match (copies, safe) {
             (Some(..=1), _) => Some("the checkpoint has only one copy"),
             (_, Some(false)) => Some("the checkpoint is neither on a lasting node nor in a store"),
@@ -226,6 +234,11 @@ impl Uploader {
 
     async fn check_after_pause(&self) -> Result<(), CheckpointOutcome> {
         sleep(CHECK_PERIOD).await;
+        self.check_claim().await
+    }
+
+    /// Fails if the attempt has lost its task, or if no leader replies.
+    async fn check_claim(&self) -> Result<(), CheckpointOutcome> {
         self.commit(None, true).await
     }
 

@@ -137,20 +137,28 @@ impl WorkspaceCache {
             }
             let entry = self.pin(&name);
             // A task that pins it from here on waits for the lock, and builds it again.
-            if let Ok(_alone) = entry.lock.try_lock()
-                && Arc::strong_count(&entry) == 2
-            {
+            let Ok(_alone) = entry.lock.try_lock() else { continue };
+            // One reference is `entry`, and one is in `self.used`.
+            let is_pinned_by_task = Arc::strong_count(&entry) > 2;
+            if !is_pinned_by_task {
                 self.trash.take(&entry.path).await?;
             }
         }
         Ok(())
     }
 
+    /// The names of the entries that were used since the last call. Those that are still pinned count as used next time too.
+    fn take_used(&self) -> BTreeSet<String> {
+        let mut used = self.used();
+        let names = used.keys().cloned().collect();
+        used.retain(|_, entry| Arc::strong_count(entry) > 1);
+        names
+    }
+
     /// Records the use of entries, and returns those that must go.
     fn surplus(&self, now: SystemTime, bytes_max: u64) -> io::Result<Vec<String>> {
-        let mut used = BTreeSet::new();
+        let used = self.take_used();
         let mut idle = Vec::new();
-        self.used().retain(|name, entry| used.insert(name.clone()) && Arc::strong_count(entry) > 1);
         let mut sizes = self.sizes.lock().unwrap_or_else(PoisonError::into_inner);
         sizes.retain(|name, _| !used.contains(name));
         for found in fs::read_dir(&self.root).into_iter().flatten().flatten() {
@@ -162,20 +170,22 @@ impl WorkspaceCache {
                 idle.push((Reverse(last_use), name));
             }
         }
+        // The most recently used entries come first, and each one stays if it still fits.
         idle.sort();
-        let mut count = 0;
-        let mut total = 0;
-        idle.retain(|(_, name)| {
+        let mut kept_count = 0;
+        let mut kept_bytes = 0;
+        let mut surplus = Vec::new();
+        for (_, name) in idle {
             let bytes =
-                *sizes.entry(name.clone()).or_insert_with(|| disk_usage(&self.root.join(name)));
-            let stays = count < IDLE_WORKSPACES_MAX && total + bytes < bytes_max;
-            if stays {
-                count = count + 1;
-                total = total + bytes;
+                *sizes.entry(name.clone()).or_insert_with(|| disk_usage(&self.root.join(&name)));
+            if kept_count < IDLE_WORKSPACES_MAX && kept_bytes + bytes < bytes_max {
+                kept_count += 1;
+                kept_bytes += bytes;
+            } else {
+                surplus.push(name);
             }
-            !stays
-        });
-        Ok(idle.into_iter().map(|(_, name)| name).collect())
+        }
+        Ok(surplus)
     }
 }
 
