@@ -48,7 +48,10 @@ pub(crate) fn reachable(tree: &Tree) -> Vec<Violation> {
             next.extend(pages.map(|(page, _)| page.to_owned()));
             continue;
         }
-        let Some(text) = tree.text(&path).filter(|_| path.ends_with(".md")) else {
+        if !path.ends_with(".md") {
+            continue;
+        }
+        let Some(text) = tree.text(&path) else {
             continue;
         };
         if seen.insert(path.clone()) {
