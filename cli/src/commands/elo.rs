@@ -106,7 +106,7 @@ pub(crate) async fn run(client: &Client, args: Elo, json: bool) -> Result<ExitCo
     }
     if json {
         let fits =
-            fits.iter().map(|fit| EloFit::new(fit, (0, usize::MAX), |at| names.all[at].clone()));
+            fits.iter().map(|fit| EloFit::new(fit, 0, usize::MAX, |at| names.all[at].clone()));
         output::json(&json!({ "pools": Vec::from_iter(fits) }))?;
         return Ok(ExitCode::SUCCESS);
     }

@@ -158,7 +158,7 @@ pub struct EloCheck {
 
 impl EloFit {
     /// Some lines of a fit, with the name of each player.
-    pub fn new(fit: &Fit, (offset, limit): (usize, usize), name: impl Fn(usize) -> String) -> Self {
+    pub fn new(fit: &Fit, offset: usize, limit: usize, name: impl Fn(usize) -> String) -> Self {
         let Fit { ratings, advantage, draw_rate, sweeps, transitivity } = fit;
         let line = |&Rating { player, elo, error, coin_error, games, points, above_next }| {
             EloLine { name: name(player), elo, error, coin_error, games, points, above_next }

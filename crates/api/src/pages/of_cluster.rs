@@ -163,10 +163,10 @@ pub(crate) async fn ratings(
         return shown(ratings::empty());
     }
     let page = elo::read_fit(&requests, pool.as_deref(), move |name, pool, fit| {
-        let table = elo::table_of(name, pool, fit, (offset, ratings::PLAYERS_SHOWN), None);
+        let table = elo::table_of(name, pool, fit, offset, ratings::PLAYERS_SHOWN, None);
         let players = player.zip(over).map_or_else(|| ratings::first_two(&table), Into::into);
-        let lead =
-            elo::lead_in(pool, fit, [&players[0], &players[1]]).map_err(|it| super::reason(it).1);
+        let lead = elo::lead_in(pool, fit, &players[0], &players[1])
+            .map_err(|failure| super::reason(failure).1);
         ratings::page(&table, &pools, offset, ratings::Comparison { players, lead })
     });
     shown(page.await?)

@@ -118,10 +118,10 @@ pub(crate) async fn table(
         ));
     }
     let _may_be_older = requests.replica()?.barrier().await;
-    let lines = (offset, lines(limit)?);
+    let limit = lines(limit)?;
     let read = move |name: &_, pool: &_, fit: &_| {
-        let anchor = anchor.map(|it| rated_player(pool, fit, "anchor", &it)).transpose()?;
-        Ok(table_of(name, pool, fit, lines, anchor.map(|player| (player, elo))))
+        let anchor = anchor.map(|player| rated_player(pool, fit, "anchor", &player)).transpose()?;
+        Ok(table_of(name, pool, fit, offset, limit, anchor.map(|player| (player, elo))))
     };
     read_fit(&requests, pool.as_deref(), read).await?.map(Json)
 }
@@ -150,10 +150,12 @@ pub(crate) fn table_of(
     name: &RunId,
     pool: &RatingPool,
     fit: &PoolFit,
-    lines: (usize, usize),
+    offset: usize,
+    limit: usize,
     anchor: Option<(usize, f64)>,
 ) -> EloTable {
-    let groups = fit.groups(anchor).map(|it| EloFit::new(&it, lines, |at| name_of(pool, at)));
+    let groups =
+        fit.groups(anchor).map(|group| EloFit::new(&group, offset, limit, |at| name_of(pool, at)));
     EloTable { pool: summary(name, pool), groups: groups.collect() }
 }
 
@@ -168,17 +170,19 @@ pub(crate) async fn lead(
     UrlQuery(EloLeadQuery { pool, player, over }): UrlQuery<EloLeadQuery>,
 ) -> Answer<EloLead> {
     let _may_be_older = requests.replica()?.barrier().await;
-    let read = move |_: &_, pool: &_, fit: &_| lead_in(pool, fit, [&player, &over]);
+    let read = move |_: &_, pool: &_, fit: &_| lead_in(pool, fit, &player, &over);
     read_fit(&requests, pool.as_deref(), read).await?.map(Json)
 }
 
 pub(crate) fn lead_in(
     pool: &RatingPool,
     fit: &PoolFit,
-    [player, over]: [&str; 2],
+    player: &str,
+    over: &str,
 ) -> Result<EloLead, Failure> {
-    let found = fit
-        .lead([rated_player(pool, fit, "player", player)?, rated_player(pool, fit, "over", over)?]);
+    let player_index = rated_player(pool, fit, "player", player)?;
+    let over_index = rated_player(pool, fit, "over", over)?;
+    let found = fit.lead([player_index, over_index]);
     let unlinked = || {
         let text =
             format!("no games lead from {player:?} to {over:?}; name two players of one table");
