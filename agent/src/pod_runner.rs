@@ -157,7 +157,7 @@ async fn run_items(
     let clock = Clock::start();
     let (gpu_tasks, ended) = mpsc::channel(GPU_TASKS_MAX);
     let (access, gpu_access) = watch::channel(None);
-    let expected = args.gpus.filter(|_| !args.assume_gpus).unwrap_or(0);
+    let expected = if args.assume_gpus { 0 } else { args.gpus.unwrap_or(0) };
     let gpu_probe = gpu_probe.map(|program| GpuProbe { program, devices: Vec::new(), expected });
     let data = RemoteData::new(client.clone(), node_id.clone(), args.data_dir.join("data"));
     let worker = WorkerConfig {

@@ -253,12 +253,13 @@ impl Agent {
         let (listener, http_listen) = port.listen()?;
         let base = Base { node_id, data_dir, authenticator, http_listen, listener };
         let shells = base.open_shells(&config).await?;
-        let addresses = (http_listen, shells.requests.gossip.advertised_address());
+        let swim_address = shells.requests.gossip.advertised_address();
         let work = Work::new(
             &config,
             &base.data_dir,
             &base.node_id,
-            addresses,
+            http_listen,
+            swim_address,
             &base.authenticator,
             chance,
         )?;

@@ -25,7 +25,9 @@ pub(super) fn complete(
 fn name_in(passwd: &str, uid: u32) -> Option<&str> {
     passwd.lines().find_map(|line| {
         let mut fields = line.split(':');
-        fields.next().filter(|_| fields.nth(1).is_some_and(|it| it.parse() == Ok(uid)))
+        let name = fields.next()?;
+        let uid_field = fields.nth(1)?;
+        if uid_field.parse() == Ok(uid) { Some(name) } else { None }
     })
 }
 
@@ -75,8 +77,9 @@ mod tests {
     #[test]
     fn only_an_unusable_home_is_replaced() {
         let directory = tempfile::tempdir().unwrap();
-        let [own, fallback] = ["own", "home"].map(|name| directory.path().join(name));
-        let unusable = ["/", "", "relative", "/dev/null/home"].map(|it| (it, &fallback));
+        let own = directory.path().join("own");
+        let fallback = directory.path().join("home");
+        let unusable = ["/", "", "relative", "/dev/null/home"].map(|home| (home, &fallback));
         for (given, expected) in unusable.into_iter().chain([(own.to_str().unwrap(), &own)]) {
             let mut environment = BTreeMap::from([("HOME".to_owned(), given.to_owned())]);
             set_home(&mut environment, &fallback).unwrap();

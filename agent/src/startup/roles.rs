@@ -225,7 +225,7 @@ impl Service {
         let data_dir = Arc::clone(&base.data_dir);
         tasks.spawn(
             Part::Keeping,
-            tasks::keep(app.clone(), data_dir, (known, identity), stops.duties.clone()),
+            tasks::keep(app.clone(), data_dir, known, identity, stops.duties.clone()),
         );
         if let Some(consensus) = app.requests.consensus.clone() {
             let duties = consensus.clone();

@@ -184,7 +184,8 @@ impl Tasks {
 pub(super) async fn keep(
     app: AppState,
     data_dir: Arc<DataDir>,
-    (known, identity): (Vec<String>, Option<OwnIdentity>),
+    known: Vec<String>,
+    identity: Option<OwnIdentity>,
     stop: CancellationToken,
 ) -> Result<(), RunError> {
     let name_cluster = async {

@@ -42,7 +42,8 @@ impl Work {
         config: &Config,
         data_dir: &DataDir,
         node_id: &NodeId,
-        (http, swim): (SocketAddr, SocketAddr),
+        http: SocketAddr,
+        swim: SocketAddr,
         authenticator: &Authenticator,
         chance: u64,
     ) -> Result<Self, RunError> {
@@ -50,7 +51,7 @@ impl Work {
         let client = own_client(authenticator, http)?;
         let (gpu_tasks, ended) = mpsc::channel(GPU_TASKS_MAX);
         let works = config.slots > 0;
-        let probe = config.gpu_probe.clone().filter(|_| works);
+        let probe = if works { config.gpu_probe.clone() } else { None };
         let devices = config.gpu_devices.clone();
         let probe = probe.map(|program| GpuProbe { program, devices, expected: 0 });
         let (access, gpu_access) = watch::channel(None);

@@ -8,7 +8,8 @@ const TOKEN: &str = "a-token-that-nobody-shall-see";
 
 #[tokio::test]
 async fn a_token_is_neither_in_the_environment_nor_in_the_arguments() {
-    let [mut by_environment, mut by_argument] = [AGENT; 2].map(tokio::process::Command::new);
+    let mut by_environment = tokio::process::Command::new(AGENT);
+    let mut by_argument = tokio::process::Command::new(AGENT);
     by_environment.env("RINGRIFT_CLUSTER_AUTH_TOKEN", TOKEN);
     by_argument.args(["--token", TOKEN]);
     for mut command in [by_environment, by_argument] {

@@ -432,7 +432,8 @@ async fn a_token_of_one_queue_uploads_within_its_quota_and_reads_no_other_blobs(
     let theirs = a.post("/data?name=theirs", &json!([0])).await.ok()["digest"].clone();
     let hers =
         with(&anna, &b, "POST /data?name=hers", json!({ "a": 1 })).await.ok()["digest"].clone();
-    let [theirs, hers] = [&theirs, &hers].map(|digest| digest.as_str().unwrap());
+    let theirs = theirs.as_str().unwrap();
+    let hers = hers.as_str().unwrap();
     for agent in [&a, &b] {
         for (line, body, status) in [
             (format!("GET /data/{hers}"), Value::Null, 200),

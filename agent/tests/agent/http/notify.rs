@@ -38,11 +38,11 @@ impl Trial {
                 "slowly" => tokio::time::sleep(Duration::from_secs(3)).await,
                 _ => {}
             }
-            let status = way
-                .parse()
-                .ok()
-                .filter(|_| is_first)
-                .map_or(StatusCode::OK, |code| StatusCode::from_u16(code).unwrap());
+            let status = if is_first && let Ok(code) = way.parse() {
+                StatusCode::from_u16(code).unwrap()
+            } else {
+                StatusCode::OK
+            };
             (status, [("retry-after", "0.5")])
         };
         tokio::spawn(async {

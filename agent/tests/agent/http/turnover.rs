@@ -89,7 +89,8 @@ async fn a_busy_client_fills_a_learners_place_and_exits_when_it_is_idle() {
     let b = member("b", "", Some(&home), "learner").await;
     let c = member("c", "", Some(&home), "learner").await;
     let scratch = TempDir::new().unwrap();
-    let [starts, go] = ["starts", "go"].map(|name| scratch.path().join(name));
+    let starts = scratch.path().join("starts");
+    let go = scratch.path().join("go");
     let script = r#"echo started >> "$0"; until [ -e "$1" ]; do sleep 0.1; done; echo kept > "$2""#;
     let argv = json!(["sh", "-c", script, starts, go, "ringrift-output:out"]);
     home.post("/runs", &json!({ "run_id": "r", "spec": { "job": { "argv": argv } } })).await.ok();

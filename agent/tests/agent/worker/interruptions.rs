@@ -55,7 +55,10 @@ async fn each_kind_of_stop_leaves_the_grace() {
         bench.begin(SAVES, config, 600.0).await;
         bench.agent.with(|script| match cause {
             "drain" => script.is_drained = true,
-            "cancel" => (script.lost, script.in_grace) = (["w1".into()].into(), vec!["w1".into()]),
+            "cancel" => {
+                script.lost = ["w1".into()].into();
+                script.in_grace = vec!["w1".into()];
+            }
             _ => bench.cancel.cancel(),
         });
         bench.expect_release().await;

@@ -9,7 +9,7 @@ use crate::http::harness::{Reply, Running, send, until};
 
 const AUDIENCE: &str = "ringrift:ringrift/ringrift";
 
-fn token(issuer: &Issuer, [namespace, role, audience]: [&str; 3], life: u32) -> String {
+fn token(issuer: &Issuer, namespace: &str, role: &str, audience: &str, life: u32) -> String {
     let place =
         json!({ "namespace": namespace, "serviceaccount": { "name": format!("ringrift-{role}") } });
     issuer.sign(&json!({ "aud": [audience], "iat": u32::MAX - life, "exp": u32::MAX, "kubernetes.io": place }))
@@ -42,7 +42,8 @@ fn training(id: &str, pool: &str, initial: &Value) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_person_has_the_runs_of_one_namespace_with_one_role() {
     let (agent, issuer, _) = voter().await;
-    let [edit, view] = ["edit", "view"].map(|role| token(&issuer, ["lab", role, AUDIENCE], 600));
+    let edit = token(&issuer, "lab", "edit", AUDIENCE, 600);
+    let view = token(&issuer, "lab", "view", AUDIENCE, 600);
     assert_eq!(get(&agent, &edit, "/runs").await.status, 401, "it is off");
     turn_on(&agent, &issuer).await;
     for (role, audience, life) in [
@@ -51,7 +52,7 @@ async fn a_person_has_the_runs_of_one_namespace_with_one_role() {
         ("other", AUDIENCE, 600),
     ] {
         assert_eq!(
-            get(&agent, &token(&issuer, ["lab", role, audience], life), "/runs").await.status,
+            get(&agent, &token(&issuer, "lab", role, audience, life), "/runs").await.status,
             401
         );
     }
@@ -117,7 +118,7 @@ async fn a_digest_opens_no_blob_of_another_namespace() {
     }
     let ours = &inputs[0];
     let theirs = &inputs[1];
-    let person = token(&issuer, ["lab", "edit", AUDIENCE], 600);
+    let person = token(&issuer, "lab", "edit", AUDIENCE, 600);
     let reads = async |blob: &str| {
         let path = format!("/data/{blob}/content");
         [get(&agent, &runner, &path).await.status, get(&agent, &person, &path).await.status]
@@ -142,7 +143,7 @@ async fn a_digest_opens_no_blob_of_another_namespace() {
     let claimed = until("the task is claimed", || async {
         let claim = json!({ "node_id": NODE, "capabilities": ["pool lab:gpu"] });
         Some(post(&agent, &runner, "/work/claim", claim).await.ok())
-            .filter(|it| it["work"].is_object())
+            .filter(|reply| reply["work"].is_object())
     })
     .await;
     let output =
