@@ -61,14 +61,17 @@ pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Access>), Fa
     let own = words.iter().position(|word| word == "--").unwrap_or(words.len());
     let names_object = words[..own].iter().any(|word| word.to_str().and_then(object).is_some());
     let words = words.into_iter().enumerate().map(|(at, word)| {
-        match word.to_str().and_then(object).filter(|_| at < own) {
+        let named = if at < own { word.to_str().and_then(object) } else { None };
+        match named {
             Some((kind, name, task)) => {
                 kubectl.run_of(kind, name).map(|run| format!("{run}{task}").into())
             }
             None => Ok(word),
         }
     });
-    let command = help::command().before_help(HELP).mut_subcommands(|it| it.before_help(HELP));
+    let command = help::command()
+        .before_help(HELP)
+        .mut_subcommands(|subcommand| subcommand.before_help(HELP));
     let matches = command.get_matches_from(words.collect::<Result<Vec<_>, _>>()?);
     let mut args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     match &mut args.command {

@@ -66,7 +66,10 @@ async fn run(
     let is_for_browser = matches!(command, commands::Command::Ui(_));
     let outcome = commands::carry_out(&connection, args.json, command).await;
     connection.close().await;
-    if let Some(tunnel) = tunnel.filter(|_| is_for_browser && outcome.is_ok()) {
+    if is_for_browser
+        && outcome.is_ok()
+        && let Some(tunnel) = tunnel
+    {
         tunnel.hold().await?;
     }
     outcome

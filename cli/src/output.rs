@@ -254,7 +254,7 @@ pub(crate) fn print_table(table: &Table) {
 }
 
 /// A difference in whole Elo with the two ends of its interval: `+36 (+12 to +60)`.
-pub(crate) fn whole_elo([elo, lower, upper]: [Option<i32>; 3]) -> String {
+pub(crate) fn whole_elo(elo: Option<i32>, lower: Option<i32>, upper: Option<i32>) -> String {
     let interval = match (lower, upper) {
         (Some(lower), Some(upper)) => format!("{lower:+} to {upper:+}"),
         (Some(lower), None) => format!("at least {lower:+}"),

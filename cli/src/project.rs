@@ -213,8 +213,8 @@ fn name(title: &str, paths: impl IntoIterator<Item = impl AsRef<Path>>, remedy: 
 }
 
 fn looks_secret(path: &Path) -> bool {
-    let [name, extension] =
-        [path.file_name(), path.extension()].map(|it| it.unwrap_or_default().to_string_lossy());
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let extension = path.extension().unwrap_or_default().to_string_lossy();
     let has_name = SECRET_NAMES.contains(&&*name)
         || extension == "env"
         || (name.starts_with(".env.") && !TEMPLATES.contains(&&*extension));
@@ -224,8 +224,9 @@ fn looks_secret(path: &Path) -> bool {
             && memchr::memmem::find(&bytes, b"PRIVATE KEY-----").is_some()
     };
     (has_name || KEY_EXTENSIONS.contains(&&*extension))
-        && fs::symlink_metadata(path).is_ok_and(|it| {
-            it.is_file()
-                && (has_name || (it.len() <= KEY_BYTES_MAX && File::open(path).is_ok_and(has_key)))
+        && fs::symlink_metadata(path).is_ok_and(|metadata| {
+            metadata.is_file()
+                && (has_name
+                    || (metadata.len() <= KEY_BYTES_MAX && File::open(path).is_ok_and(has_key)))
         })
 }

@@ -91,7 +91,8 @@ pub(crate) fn replaced_files(run: &RunStatus) -> Vec<String> {
 }
 
 fn locate(name: &str, cwd: &Path) -> Option<PathBuf> {
-    let search = std::env::var_os("PATH").filter(|_| !name.contains('/')).unwrap_or_default();
+    let search = if name.contains('/') { None } else { std::env::var_os("PATH") };
+    let search = search.unwrap_or_default();
     let directories = std::env::split_paths(&search).chain([PathBuf::new()]);
-    directories.map(|it| cwd.join(it).join(name)).find(|it| it.is_file())
+    directories.map(|directory| cwd.join(directory).join(name)).find(|path| path.is_file())
 }

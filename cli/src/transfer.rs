@@ -36,7 +36,8 @@ fn announce(bar: &ProgressBar, bytes: u64) {
 /// Uploads a file of this length. `query` is that of `POST /data`.
 pub(crate) async fn put_file(
     client: &Client,
-    (path, bytes): (&Path, u64),
+    path: &Path,
+    bytes: u64,
     query: &str,
 ) -> Result<BlobStatus, Failure> {
     let bar = bar("uploading");

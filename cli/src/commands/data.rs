@@ -240,11 +240,13 @@ async fn put(
     let name = plain(&name.unwrap_or_else(|| own_name.to_string_lossy().into_owned()));
     if metadata.is_file() {
         let expect = expect.map(|digest| format!("&expect={}", plain(&digest))).unwrap_or_default();
-        return transfer::put_file(client, (path, metadata.len()), &format!("name={name}{expect}"))
+        return transfer::put_file(client, path, metadata.len(), &format!("name={name}{expect}"))
             .await;
     }
     let digest = transfer::put_directory(client, path).await?;
-    if let Some(expect) = expect.filter(|it| !it.eq_ignore_ascii_case(&digest.to_string())) {
+    if let Some(expect) =
+        expect.filter(|expected| !expected.eq_ignore_ascii_case(&digest.to_string()))
+    {
         return Err(Failure::failed(format!(
             "the directory has the digest {digest}, not {expect}; it is not kept"
         )));

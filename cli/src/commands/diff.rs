@@ -50,7 +50,7 @@ pub(crate) async fn run(
         last::resolve(client, id).await?;
     }
     let found = match new {
-        Some(new) => between(client, [&old, &new]).await?,
+        Some(new) => between(client, &old, &new).await?,
         None => with_this_machine(client, &old).await?,
     };
     if json {
@@ -61,19 +61,19 @@ pub(crate) async fn run(
     Ok(ExitCode::SUCCESS)
 }
 
-async fn between(client: &Client, [old, new]: [&str; 2]) -> Result<Differences, Failure> {
+async fn between(client: &Client, old: &str, new: &str) -> Result<Differences, Failure> {
     let mut runs =
         [staleness::provenance(client, old).await?, staleness::provenance(client, new).await?];
-    let snapshots = runs.each_ref().map(|it| it.code.last().map(|code| code.snapshot));
+    let snapshots = runs.each_ref().map(|run| run.code.last().map(|code| code.snapshot));
     let mut files = [Values::new(), Values::new()];
     for ((run, snapshot), files) in runs.iter_mut().zip(snapshots).zip(&mut files) {
         let builds = client.run(&run.run_id).await?.builds;
         *files = joined(
             builds
                 .into_iter()
-                .flat_map(|it| it.contestants)
-                .flat_map(|it| it.files)
-                .map(|it| (it.name, it.digest)),
+                .flat_map(|builds| builds.contestants)
+                .flat_map(|contestant| contestant.files)
+                .map(|file| (file.name, file.digest)),
         );
         match snapshot {
             Some(id) if snapshots[0] != snapshots[1] => {
@@ -90,18 +90,18 @@ async fn between(client: &Client, [old, new]: [&str; 2]) -> Result<Differences, 
                 run.run_id,
                 run.code.len()
             ));
-            run.environments.retain(|it| it.snapshot == snapshot);
+            run.environments.retain(|environment| environment.snapshot == snapshot);
         }
     }
-    if let Some(run) = runs.iter().find(|it| it.environments.is_empty()) {
+    if let Some(run) = runs.iter().find(|run| run.environments.is_empty()) {
         output::note(&format!("no node has reported its environment for {}", run.run_id));
-        runs.iter_mut().for_each(|it| it.environments.clear());
+        runs.iter_mut().for_each(|run| run.environments.clear());
     }
     Ok(Differences {
         environment: changes(&runs.each_ref().map(facts)),
         packages: changes(&runs.each_ref().map(packages)),
         files: changed_files(&files),
-        spec: changes(&runs.map(|it| it.spec)),
+        spec: changes(&runs.map(|run| run.spec)),
     })
 }
 
@@ -196,7 +196,8 @@ impl Differences {
     fn print(&self) {
         let lines = |changes: &Changes| {
             Vec::from_iter(changes.iter().map(|(name, Change { old, new })| {
-                let [old, new] = [old, new].map(|it| it.as_deref().unwrap_or("none"));
+                let old = old.as_deref().unwrap_or("none");
+                let new = new.as_deref().unwrap_or("none");
                 format!("{name}: {old} -> {new}")
             }))
         };

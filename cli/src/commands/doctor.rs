@@ -157,8 +157,11 @@ pub(crate) fn print_without_agents(
 /// Prints the findings by node. The exit status is 1 if a check failed.
 fn print(mut findings: Vec<Finding>, json: bool) -> Result<ExitCode, Failure> {
     findings.sort_by(|one, other| (&one.node_id, one.check).cmp(&(&other.node_id, other.check)));
-    let [passed, warnings, failed] = [Grade::Ok, Grade::Warning, Grade::Failed]
-        .map(|grade| findings.iter().filter(|finding| finding.status == grade).count() as u64);
+    let count =
+        |grade: Grade| findings.iter().filter(|finding| finding.status == grade).count() as u64;
+    let passed = count(Grade::Ok);
+    let warnings = count(Grade::Warning);
+    let failed = count(Grade::Failed);
     if json {
         output::json(&json!({ "ok": failed == 0, "findings": findings }))?;
     } else {

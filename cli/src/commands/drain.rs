@@ -131,7 +131,9 @@ async fn until_left(client: &Client, node_id: &str, is_last: bool) -> Result<(),
             Err(error) => return Err(error.into()),
         };
         looks_apart = if problem.is_some() { looks_apart + 1 } else { 0 };
-        if let Some(problem) = problem.filter(|_| looks_apart > LOOKS_APART_MAX) {
+        if looks_apart > LOOKS_APART_MAX
+            && let Some(problem) = problem
+        {
             return Err(Failure { message: format!("{node_id} {problem}"), exit: 1 });
         }
         tokio::time::sleep(LOOK_INTERVAL).await;

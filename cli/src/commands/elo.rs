@@ -85,7 +85,7 @@ pub(crate) async fn run(client: &Client, args: Elo, json: bool) -> Result<ExitCo
     }
     let (names, meetings) = tally.finish();
     if let Some(pool) = &args.import {
-        return cluster::import(client, pool, (&names, &meetings), json).await;
+        return cluster::import(client, pool, &names, &meetings, json).await;
     }
     if args.export {
         return export(&names, &meetings, json);

@@ -61,12 +61,15 @@ impl Logs {
 
     /// `--stdout` promises the exact bytes, so it fails if there is a gap.
     fn outcome(&self, gap: Option<&str>) -> Result<ExitCode, Failure> {
-        match gap.filter(|_| self.stdout) {
-            Some(cause) => {
-                Err(Failure::failed(format!("the output of {} is incomplete: {cause}", self.id)))
-            }
-            None => Ok(ExitCode::SUCCESS),
+        if self.stdout
+            && let Some(cause) = gap
+        {
+            return Err(Failure::failed(format!(
+                "the output of {} is incomplete: {cause}",
+                self.id
+            )));
         }
+        Ok(ExitCode::SUCCESS)
     }
 
     /// The part of a task's log that the flags ask for.

@@ -31,17 +31,19 @@ pub(crate) async fn run(client: &Client, id: &str, json: bool) -> Result<ExitCod
         status
             .builds
             .iter()
-            .flat_map(|it| &it.contestants)
-            .flat_map(|it| &it.files)
-            .map(|it| ("file", it.to_string())),
+            .flat_map(|builds| &builds.contestants)
+            .flat_map(|contestant| &contestant.files)
+            .map(|file| ("file", file.to_string())),
     );
-    print(record.code.iter().flat_map(|it| it.facts()));
+    print(record.code.iter().flat_map(|code| code.facts()));
     for nodes in &record.environments {
         output::line("");
         print([("nodes", nodes.nodes_in_words())]);
-        print(
-            nodes.snapshot.filter(|_| record.code.len() > 1).map(|it| ("snapshot", it.to_string())),
-        );
+        if record.code.len() > 1
+            && let Some(snapshot) = nodes.snapshot
+        {
+            print([("snapshot", snapshot.to_string())]);
+        }
         print(nodes.facts());
         print(std::iter::once("packages").chain(std::iter::repeat("")).zip(nodes.requirements()));
     }
@@ -50,7 +52,7 @@ pub(crate) async fn run(client: &Client, id: &str, json: bool) -> Result<ExitCod
             "no node has reported its environment; a node does that before its first task",
         );
     }
-    status.warnings.iter().for_each(|it| output::note(&format!("{run_id}: {it}")));
+    status.warnings.iter().for_each(|warning| output::note(&format!("{run_id}: {warning}")));
     Ok(ExitCode::SUCCESS)
 }
 

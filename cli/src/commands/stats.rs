@@ -193,24 +193,23 @@ fn add_figures<const K: usize>(
     hypotheses: [f64; 2],
 ) {
     sheet.add(json!(["score", counts.score()]));
+    let is_decided = test.status(counts) != Status::Continue;
     for (name, estimate) in [
         ("elo_of_fixed_length", Estimate::fixed(counts)),
-        (
-            "elo_after_this_test",
-            test.estimate(counts).filter(|_| test.status(counts) != Status::Continue),
-        ),
+        ("elo_after_this_test", if is_decided { test.estimate(counts) } else { None }),
         ("elo_while_it_grows", Estimate::live(counts)),
     ] {
-        sheet.add(
-            estimate.map_or_else(
-                || json!([name, null]),
-                |it| json!([name, it.elo, it.lower, it.upper]),
-            ),
-        );
+        sheet.add(estimate.map_or_else(
+            || json!([name, null]),
+            |estimate| json!([name, estimate.elo, estimate.lower, estimate.upper]),
+        ));
     }
     let end = |side: f64| Some(nelo(counts)? + side * nelo_error(counts)?);
     sheet.add(json!(["nelo_of_fixed_length", nelo(counts), end(-1.0), end(1.0)]));
-    sheet.add(json!(["los_of_fixed_length", Estimate::fixed(counts).and_then(|it| it.los)]));
+    sheet.add(json!([
+        "los_of_fixed_length",
+        Estimate::fixed(counts).and_then(|estimate| estimate.los)
+    ]));
     sheet.add(json!(["llr", test.llr(counts), test.bounds().lower, test.bounds().upper]));
     sheet.add(json!(["llr_by_closed_form", closed_form_llr(model, hypotheses, counts)]));
     let decision = match test.status(counts) {

@@ -35,7 +35,9 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// `None` if the cluster cannot tell.
 pub(super) async fn store(client: &Client, status: &Status) -> Option<StoreStatus> {
-    status.leader_id.as_ref().filter(|_| status.voter_quorum_ok)?;
+    if status.leader_id.is_none() || !status.voter_quorum_ok {
+        return None;
+    }
     let ask = |path| tokio::time::timeout(STORE_TIMEOUT, client.get::<StoreStatus>(path));
     // The search for blobs at risk may take too long among millions of results.
     let (whole, brief) = tokio::join!(ask("/cluster/store"), ask("/cluster/store?brief=true"));

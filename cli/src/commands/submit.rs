@@ -514,7 +514,9 @@ spec:
 
     #[test]
     fn ids_of_the_same_moment_differ() {
-        let [a, b, c] = ["job"; 3].map(fresh_id);
+        let a = fresh_id("job");
+        let b = fresh_id("job");
+        let c = fresh_id("job");
         assert!(a != b && b != c, "{a} {b} {c}");
     }
 }

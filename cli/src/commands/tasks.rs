@@ -84,7 +84,7 @@ pub(crate) async fn list(client: &Client, args: &Tasks, json: bool) -> Result<Ex
     while let Some(offset) = next {
         let path = format!("/runs/{run}/tasks?limit={limit}&offset={offset}{filter}");
         let page: TaskPage = client.get(&path).await?;
-        next = page.next_offset.filter(|_| limit == PAGE).map(|offset| offset.to_string());
+        next = if limit == PAGE { page.next_offset.map(|offset| offset.to_string()) } else { None };
         for task in &page.tasks {
             if json {
                 output::json_line(task)?;

@@ -121,7 +121,10 @@ impl Screen {
     fn take(&mut self, look: Result<Look, Failure>) {
         let chosen = self.chosen_run().map(|run| run.run_id.clone());
         match look {
-            Ok(look) => (self.look, self.problem) = (Some(look), None),
+            Ok(look) => {
+                self.look = Some(look);
+                self.problem = None;
+            }
             Err(failure) => self.problem = Some(failure.message),
         }
         // The choice stays with its run when others come and go.
@@ -193,7 +196,10 @@ impl Screen {
             (KeyCode::Char('u'), _) => self.pane = Pane::Queues,
             (KeyCode::Char('e'), _) => self.pane = Pane::Events,
             (KeyCode::Char('?'), _) => self.pane = Pane::Keys,
-            (KeyCode::Char('/'), _) => (self.pane, self.input) = (Pane::Runs, Input::Filter),
+            (KeyCode::Char('/'), _) => {
+                self.pane = Pane::Runs;
+                self.input = Input::Filter;
+            }
             (KeyCode::Char('l'), Some(run_id)) => self.pane = Pane::Log(run_id),
             (KeyCode::Char('c'), Some(run_id)) => self.input = Input::Consent(run_id),
             _ => {}
@@ -232,7 +238,9 @@ impl Screen {
         .areas(frame.area());
         frame.render_widget(Paragraph::new(self.head()), head);
         frame.render_widget(self.foot(), help);
-        if let Some(look) = self.look.as_ref().filter(|_| self.pane != Pane::Runs) {
+        if self.pane != Pane::Runs
+            && let Some(look) = &self.look
+        {
             let area = list.union(detail);
             self.viewport.height = area.height.saturating_sub(1).into();
             let text =

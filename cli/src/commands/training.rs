@@ -233,7 +233,7 @@ pub(crate) async fn run(
         }
         Training::Replay { id, generation } => return replay(client, &id, generation, json).await,
         Training::Compare { first, second, at, pairs } => {
-            return compare::run(client, [first, second], at, pairs, json).await;
+            return compare::run(client, first, second, at, pairs, json).await;
         }
         Training::Forget { id }
             if output::agrees(&format!("delete the models and games of {id}?")) =>

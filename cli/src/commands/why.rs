@@ -65,19 +65,22 @@ async fn of_run(client: &Client, id: &str, json: bool) -> Result<ExitCode, Failu
             output::line("the others wait for the run's own limit, --parallelism");
         }
     }
-    match status.waits.first().filter(|_| status.running > 0) {
-        Some(reason) => output::line(&format!(
+    if status.running > 0
+        && let Some(reason) = status.waits.first()
+    {
+        output::line(&format!(
             "{id}: {} of {} run; the next one waits: {}",
             status.running, status.total, reason.message
-        )),
-        None => show(id, &status.waits),
+        ));
+    } else {
+        show(id, &status.waits);
     }
     let setups = status
         .waits
         .iter()
         .skip(1)
-        .filter(|it| status.running > 0 && it.reason == PendingReason::SettingUp);
-    setups.for_each(|it| output::line(&it.message));
+        .filter(|wait| status.running > 0 && wait.reason == PendingReason::SettingUp);
+    setups.for_each(|setup| output::line(&setup.message));
     if let Some(sentence) = status.left_out_sentence() {
         output::line(&sentence);
     }

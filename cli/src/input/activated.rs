@@ -19,7 +19,7 @@ impl Activated {
     /// Passes the environment on to a command, unless its variables are given. Without an activated environment, the
     /// command gets the `PATH` of its node.
     pub(crate) fn pass_on(&self, variables: &mut BTreeMap<String, String>) {
-        let path = self.search_path.as_ref().filter(|_| self.is_active());
+        let path = if self.is_active() { self.search_path.as_ref() } else { None };
         for (name, value) in self.directories().chain(path.map(|path| ("PATH", path))) {
             variables.entry(name.to_owned()).or_insert_with(|| value.clone());
         }

@@ -89,8 +89,8 @@ mod tests {
 
     #[test]
     fn an_option_goes_to_the_contestant_that_it_names() {
-        let [mut new, mut old] =
-            ["new", "new:2"].map(|name| parse(&format!("{name}=own@depth=3")).unwrap());
+        let mut new = parse("new=own@depth=3").unwrap();
+        let mut old = parse("new:2=own@depth=3").unwrap();
         let mut set = |text: &str| set_options(&[text.to_owned()], &mut [&mut new, &mut old]);
         assert!(set("new:Skill Level=10").is_ok() && set("new:UCI_Opponent=a=b").is_ok());
         let refused = set("od:Hash=16").unwrap_err().message;

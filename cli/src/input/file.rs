@@ -155,11 +155,12 @@ fn documents(path: &Path) -> Result<Vec<Document>, Failure> {
     let mut documents = Vec::<Document>::new();
     let mut has_begun = false;
     for (number, line) in text::lines(&text) {
-        let after_marker =
-            line.strip_prefix("---").filter(|it| it.is_empty() || it.starts_with([' ', '\t']));
+        let after_marker = line
+            .strip_prefix("---")
+            .filter(|rest| rest.is_empty() || rest.starts_with([' ', '\t']));
         let content = after_marker.unwrap_or(line).trim();
         has_begun &= after_marker.is_none() && line != "...";
-        if let Some(document) = documents.last_mut().filter(|_| has_begun) {
+        if has_begun && let Some(document) = documents.last_mut() {
             document.text.extend(["\n", line]);
         } else if !matches!(content, "" | "...") && !content.starts_with(['#', '%']) {
             documents.push(Document { line: number, text: line.to_owned() });
@@ -167,7 +168,10 @@ fn documents(path: &Path) -> Result<Vec<Document>, Failure> {
         }
     }
     // The marker after a document took its last line end, which belongs to a block scalar.
-    documents.iter_mut().rev().skip(usize::from(has_begun)).for_each(|it| it.text.push('\n'));
+    let closed = if has_begun { documents.len() - 1 } else { documents.len() };
+    for document in &mut documents[..closed] {
+        document.text.push('\n');
+    }
     match documents.len() {
         0 => Err(unreadable(path, "it is empty")),
         1..=DOCUMENTS_MAX => Ok(documents),
@@ -264,10 +268,12 @@ spec: {template: {command: [train]}, maxAttempts: 2, queueName: research}
     fn the_examples_of_the_first_release_mean_the_same_as_the_current_ones() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         for name in ["job.yaml", "gauntlet.yaml", "tournament.yaml"] {
-            let [mut old, new] = ["tests/support/examples-0", "examples"].map(|directory| {
+            let example_in = |directory: &str| {
                 let text = std::fs::read_to_string(root.join(directory).join(name)).unwrap();
                 RunFile::parse(&text.replace("/bin/ringrift", "ringrift")).unwrap()
-            });
+            };
+            let mut old = example_in("tests/support/examples-0");
+            let new = example_in("examples");
             // Only the current ones request resources.
             old.spec.resources_mut().clone_from(new.spec.resources());
             assert_eq!((old.run_id, old.queue, old.spec), (new.run_id, new.queue, new.spec));

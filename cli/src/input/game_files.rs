@@ -40,7 +40,9 @@ impl GameFiles {
     ) -> Result<(), Failure> {
         let Self { openings, mut program, revisions, unpinned } = self;
         play.unpinned.extend(unpinned);
-        if let Some(directory) = program.upload.as_deref().filter(|_| !revisions.is_empty()) {
+        if !revisions.is_empty()
+            && let Some(directory) = program.upload.as_deref()
+        {
             let project = Project::open(directory)?;
             let setup = program.setup.clone().or_else(|| play.setup.clone());
             let exports = Exports::new(&project, setup, &revisions, &mut contestants);

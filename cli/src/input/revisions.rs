@@ -157,8 +157,11 @@ impl<'a> Exports<'a> {
 fn bench_line(line: &str) -> Option<u64> {
     let line = line.to_ascii_lowercase();
     let (before, count) = line.rsplit_once("bench")?;
+    if before.ends_with(char::is_alphabetic) {
+        return None;
+    }
     let count = count.trim_matches([' ', '\t', ':', '=', ')', ']', '.']).trim_end_matches(" nodes");
-    count.replace(',', "").parse().ok().filter(|_| !before.ends_with(char::is_alphabetic))
+    count.replace(',', "").parse().ok()
 }
 
 #[cfg(test)]

@@ -54,8 +54,9 @@ fn separated(
     while let Some((index, record)) = records.next() {
         let at_line = |cause: String| format!("line {}: {cause}", record.line);
         check_shape(&record, &names).map_err(at_line)?;
-        let place = (index == 0, records.peek().is_none());
-        if let Some(kind) = decoration::kind(&record, &header, place, rows) {
+        let is_first = index == 0;
+        let is_last = records.peek().is_none();
+        if let Some(kind) = decoration::kind(&record, &header, is_first, is_last, rows) {
             return Err(at_line(format!(
                 "it looks like {kind}; delete it, or put its first cell in quotes if it is data"
             )));
@@ -71,8 +72,13 @@ fn names<'a>(header: &'a Record<'_>, wanted: &[&'a str]) -> Result<Vec<&'a str>,
     header.check_quotes()?;
     let given: Vec<&str> = header.texts().take(header.width()).map(str::trim).collect();
     let spelled = |name: &&'a str| {
-        let other = wanted.iter().find(|it| it.eq_ignore_ascii_case(name) && !given.contains(it));
-        *other.filter(|_| !wanted.contains(name)).unwrap_or(name)
+        if wanted.contains(name) {
+            return *name;
+        }
+        let other = wanted
+            .iter()
+            .find(|spelling| spelling.eq_ignore_ascii_case(name) && !given.contains(spelling));
+        *other.unwrap_or(name)
     };
     let names: Vec<&str> = given.iter().map(spelled).collect();
     let mut seen = BTreeSet::new();

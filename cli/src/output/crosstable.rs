@@ -132,16 +132,19 @@ async fn show_nodes(client: &Client, status: &RunStatus) {
         let path = format!("/runs/{}/path?matchup={at}", status.run_id);
         // The verdict must be shown even if the agents have just gone.
         let Ok(MatchupPath { nodes, .. }) = client.get(&path).await else { break };
-        for it in nodes.iter().filter(|_| nodes.len() > 1) {
-            has_outlier |= it.outlier().is_some();
+        if nodes.len() <= 1 {
+            continue;
+        }
+        for of_node in &nodes {
+            has_outlier |= of_node.outlier().is_some();
             table.add_row([
-                it.node.clone(),
+                of_node.node.clone(),
                 matchup.contestants[1].clone(),
-                it.pairs.to_string(),
-                it.difference().unwrap_or_else(|| "-".to_owned()),
-                it.pentanomial.map(|count| count.to_string()).join(" "),
-                it.faulty_pairs.to_string(),
-                it.outlier().unwrap_or("-").to_uppercase(),
+                of_node.pairs.to_string(),
+                of_node.difference().unwrap_or_else(|| "-".to_owned()),
+                of_node.pentanomial.map(|count| count.to_string()).join(" "),
+                of_node.faulty_pairs.to_string(),
+                of_node.outlier().unwrap_or("-").to_uppercase(),
             ]);
         }
     }

@@ -65,11 +65,18 @@ impl<'a, S: DeserializeOwned> Follower<'a, S> {
             }
         };
         let Concerns { troubles, runs } = (self.concerns)(&status);
-        troubles.iter().filter(|it| !self.told.contains(*it)).for_each(|it| output::note(it));
+        troubles
+            .iter()
+            .filter(|trouble| !self.told.contains(*trouble))
+            .for_each(|trouble| output::note(trouble));
         let standstill = standstill(runs);
-        self.still = standstill.as_ref().map_or(0, |_| self.still + 1);
+        self.still = if standstill.is_some() { self.still + 1 } else { 0 };
         self.told = troubles;
-        standstill.filter(|_| self.still == STILL_LOOKS).inspect(|reasons| output::note(reasons));
+        if self.still == STILL_LOOKS
+            && let Some(reasons) = &standstill
+        {
+            output::note(reasons);
+        }
         Ok(status)
     }
 }
@@ -77,11 +84,8 @@ impl<'a, S: DeserializeOwned> Follower<'a, S> {
 /// The reasons for which the runs wait, while none of their tasks runs.
 fn standstill(runs: &[RunStatus]) -> Option<String> {
     let reasons = runs.iter().map(|run| {
-        Some(format!(
-            "{} waits: {}",
-            run.run_id,
-            run.waits.first().filter(|_| run.running == 0)?.message
-        ))
+        let reason = run.standstill()?;
+        Some(format!("{} waits: {}", run.run_id, reason.message))
     });
     Some(reasons.collect::<Option<Vec<_>>>()?.join("; ")).filter(|text| !text.is_empty())
 }

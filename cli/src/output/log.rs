@@ -75,10 +75,8 @@ impl Followed {
                     self.may_set_up[0],
                 ];
                 // An attempt is counted a little after its begin.
-                self.turn_to((
-                    (item.last_start() + u32::from(item.status == ItemStatus::Claimed)).max(1),
-                    item.claimed_by,
-                ));
+                let attempt = item.last_start() + u32::from(item.status == ItemStatus::Claimed);
+                self.turn_to(attempt.max(1), item.claimed_by);
                 matches!(
                     item.status,
                     ItemStatus::Completed | ItemStatus::Failed | ItemStatus::Cancelled
@@ -103,7 +101,7 @@ impl Followed {
             output::note(&format!("a part of the output may be missing: {error}"));
         }
         let stdout = take_lines(&mut self.stdout.rest, has_ended);
-        let stderr = self.stderr.as_mut().map(|it| take_lines(&mut it.rest, has_ended));
+        let stderr = self.stderr.as_mut().map(|cursor| take_lines(&mut cursor.rest, has_ended));
         FreshOutput {
             stdout,
             stderr: stderr.unwrap_or_default(),
@@ -124,8 +122,8 @@ impl Followed {
         bytes
     }
 
-    fn turn_to(&mut self, attempt: (u32, Option<String>)) {
-        let before = std::mem::replace(&mut self.attempt, attempt);
+    fn turn_to(&mut self, attempt: u32, node: Option<String>) {
+        let before = std::mem::replace(&mut self.attempt, (attempt, node));
         // A task may start between the two requests of a look, so its first output can come before its node is known.
         let is_first = before.1.is_none() && self.attempt.0 == 1;
         if is_first || before == self.attempt {
@@ -211,9 +209,9 @@ mod tests {
     fn output_that_comes_before_its_node_is_known_is_not_repeated() {
         let mut followed = Followed::new("a/0", None);
         followed.stdout.read = 7;
-        followed.turn_to((1, Some("gpu-1".to_owned())));
+        followed.turn_to(1, Some("gpu-1".to_owned()));
         assert_eq!(followed.stdout.read, 7);
-        followed.turn_to((1, Some("gpu-2".to_owned())));
+        followed.turn_to(1, Some("gpu-2".to_owned()));
         assert_eq!(followed.stdout.read, 0);
     }
 }

@@ -260,8 +260,11 @@ impl View {
     }
 
     fn tell_setup(&mut self, status: &RunStatus) {
-        let setup = status.waits.iter().find(|it| it.reason == PendingReason::SettingUp);
-        if let Some(setup) = setup.filter(|_| !self.quiet && !self.told_setup) {
+        let setup = status.waits.iter().find(|wait| wait.reason == PendingReason::SettingUp);
+        if !self.quiet
+            && !self.told_setup
+            && let Some(setup) = setup
+        {
             self.told_setup = true;
             self.reason = setup.reason.to_string();
             self.complain(&format!("{}: {}", status.run_id, setup.message));

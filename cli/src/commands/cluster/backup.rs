@@ -83,13 +83,15 @@ pub(super) async fn to_store(client: &Client, json: bool) -> Result<(), Failure>
     loop {
         // Repeating the request passes it on to a new leader.
         let status: StoreStatus = client.post("/cluster/store/backups", &request).await?;
-        if let Some(backup) = status.last_backup.filter(|it| it.created_ms >= since) {
+        if let Some(backup) = status.last_backup.filter(|backup| backup.created_ms >= since) {
             let text =
                 format!("backup {} is in {}", backup.name, status.location.unwrap_or_default());
             return super::say(&backup, &text, json);
         }
         problems = if status.problem.is_some() { problems + 1 } else { 0 };
-        if let Some(problem) = status.problem.filter(|_| problems > PROBLEMS_MAX) {
+        if problems > PROBLEMS_MAX
+            && let Some(problem) = status.problem
+        {
             return Err(Failure::failed(format!(
                 "no backup yet, and the leader keeps trying: {problem}"
             )));

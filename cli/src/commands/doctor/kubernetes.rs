@@ -64,17 +64,20 @@ fn pods(list: &Value) -> Vec<Finding> {
 }
 
 fn pod(pod: &Value) -> Finding {
-    let [namespace, name] =
-        ["namespace", "name"].map(|it| pod["metadata"][it].as_str().unwrap_or_default());
+    let namespace = pod["metadata"]["namespace"].as_str().unwrap_or_default();
+    let name = pod["metadata"]["name"].as_str().unwrap_or_default();
     let status = &pod["status"];
-    if each(&status["conditions"]).any(|it| it["type"] == "Ready" && it["status"] == "True") {
+    if each(&status["conditions"])
+        .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+    {
         return Topic::Kubernetes.ok(format!("pod {namespace}/{name} is ready"));
     }
     let containers =
         each(&status["initContainerStatuses"]).chain(each(&status["containerStatuses"]));
-    let mut causes =
-        containers.map(|it| &it["state"]["waiting"]).chain(each(&status["conditions"]));
-    let cause = causes.find_map(|it| it["reason"].as_str()).unwrap_or("Pending");
+    let mut causes = containers
+        .map(|container| &container["state"]["waiting"])
+        .chain(each(&status["conditions"]));
+    let cause = causes.find_map(|cause| cause["reason"].as_str()).unwrap_or("Pending");
     let message = format!("pod {namespace}/{name} is not ready: {cause}");
     let remedy = format!("see `kubectl describe pod -n {namespace} {name}`");
     // Pools start pods all the time, and may ask for more than the nodes hold.

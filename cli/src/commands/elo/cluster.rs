@@ -79,7 +79,8 @@ pub(super) async fn download(
 pub(super) async fn import(
     client: &Client,
     pool: &RunId,
-    (names, meetings): (&Names, &[Meeting]),
+    names: &Names,
+    meetings: &[Meeting],
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let row = |Meeting { players, results }: &Meeting| {
@@ -89,9 +90,15 @@ pub(super) async fn import(
         };
         EloRow::new(players.map(|player| names.all[player].clone()), counted)
     };
-    let rows = Vec::from_iter(meetings.iter().filter(|it| it.players[0] != it.players[1]).map(row));
+    let rows = Vec::from_iter(
+        meetings.iter().filter(|meeting| meeting.players[0] != meeting.players[1]).map(row),
+    );
     let games = |status: EloStatus| {
-        status.pools.into_iter().find(|it| it.pool == pool.as_str()).map_or(0, |it| it.games)
+        status
+            .pools
+            .into_iter()
+            .find(|summary| summary.pool == pool.as_str())
+            .map_or(0, |summary| summary.games)
     };
     let before = games(client.post("/elo/sync/trigger", &()).await?);
     let whole = fingerprint(&rows);

@@ -188,7 +188,10 @@ impl<'a> Translator<'a> {
                 (key, _) if PGN_DETAILS.contains(&key) => {
                     self.ignored.push(format!("-pgnout {key}"))
                 }
-                (file, "") if path.is_none() => (path, self.is_cutechess) = (Some(file), true),
+                (file, "") if path.is_none() => {
+                    path = Some(file);
+                    self.is_cutechess = true;
+                }
                 _ => return Err(unsupported(flag.name, setting)),
             }
         }

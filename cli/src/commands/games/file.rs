@@ -116,7 +116,8 @@ mod tests {
             let games = ["1", "2", "2", "3"].map(|number| pattern.replace('#', number));
             let file = tempfile::NamedTempFile::new().unwrap();
             std::fs::write(&file, "x").unwrap();
-            let [mut one, mut other] = [(); 2].map(|()| GameFile::open(file.path()).unwrap());
+            let mut one = GameFile::open(file.path()).unwrap();
+            let mut other = GameFile::open(file.path()).unwrap();
             one.append(&games[..2]).unwrap();
             other.append(&games[..3]).unwrap();
             one.append(&games[2..]).unwrap();

@@ -21,7 +21,7 @@ fn headline(it: &OptimizationSummary) -> String {
 }
 
 fn gain(test: &Confirmation) -> String {
-    output::whole_elo([test.elo, test.elo_lower, test.elo_upper])
+    output::whole_elo(test.elo, test.elo_lower, test.elo_upper)
 }
 
 pub(super) fn summary(it: &OptimizationSummary) {

@@ -28,7 +28,8 @@ fn costs(training: &TrainingStatus, at: Cost) -> impl Iterator<Item = (f64, &Gen
 
 pub(super) async fn run(
     client: &Client,
-    [first, second]: [RunId; 2],
+    first: RunId,
+    second: RunId,
     at: Cost,
     pairs: u32,
     json: bool,
@@ -37,12 +38,13 @@ pub(super) async fn run(
         [status(client, &first, usize::MAX).await?, status(client, &second, usize::MAX).await?];
     let cost = trainings
         .iter()
-        .map(|it| costs(it, at).last().map_or(0.0, |(cost, _)| cost))
+        .map(|training| costs(training, at).last().map_or(0.0, |(cost, _)| cost))
         .fold(f64::MAX, f64::min);
     let [(own_cost, model), (other_cost, other_model)] = trainings.each_ref().map(|training| {
         let nearest = costs(training, at)
             .min_by(|one, other| (one.0 - cost).abs().total_cmp(&(other.0 - cost).abs()));
-        let (cost, generation) = nearest.map_or((0.0, 0), |(cost, it)| (cost, it.generation));
+        let (cost, generation) =
+            nearest.map_or((0.0, 0), |(cost, nearest)| (cost, nearest.generation));
         (
             cost,
             training
@@ -72,7 +74,8 @@ pub(super) async fn run(
     let Submitted { run_id, .. } =
         client.post(&format!("/trainings/{first}/match"), &asked).await?;
     let run = watch::to_the_end(client, &run_id, json).await?;
-    let Some(result) = run.matchups.first().filter(|_| run.phase == Phase::Succeeded) else {
+    let result = if run.phase == Phase::Succeeded { run.matchups.first() } else { None };
+    let Some(result) = result else {
         return wait::run(client, &run_id, json).await;
     };
     let stronger = match (result.elo_lower, result.elo_upper) {

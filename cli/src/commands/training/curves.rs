@@ -34,12 +34,12 @@ impl CurveExport {
     /// Writes the new points. Returns whether a later generation has more.
     pub(super) fn write(&mut self, step: &StepCurves, file: &mut EventFile) -> io::Result<bool> {
         // A trainer may count its steps over all generations.
-        let first = step.curves.values().filter_map(|it| it.steps.first()).min();
+        let first = step.curves.values().filter_map(|curve| curve.steps.first()).min();
         let offset = if first > Some(&self.end) { 0 } else { self.end };
         for (name, curve) in &step.curves {
             let tag = format!("step/{name}");
             for (number, value) in
-                curve.points().map(|(it, value)| (it.saturating_add(offset), value))
+                curve.points().map(|(number, value)| (number.saturating_add(offset), value))
             {
                 if self.written.get(&tag) < Some(&number) {
                     file.append(number, step.at, [(tag.as_str(), value)].into_iter())?;
@@ -47,7 +47,10 @@ impl CurveExport {
                 }
             }
         }
-        let Some(next) = step.next.filter(|_| step.is_final) else { return Ok(false) };
+        if !step.is_final {
+            return Ok(false);
+        }
+        let Some(next) = step.next else { return Ok(false) };
         self.generation = next;
         self.end = self.written.values().copied().max().unwrap_or(0);
         Ok(true)

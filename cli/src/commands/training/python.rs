@@ -56,10 +56,14 @@ pub(super) fn try_file(flags: TryFlags) -> Result<ExitCode, Failure> {
         return Err(file::unreadable(&file, "`training try` takes a Python file, such as loop.py"));
     }
     let mut command = launcher("try", &file, upload.as_deref(), &activated)?;
-    command.envs(std::env::current_exe().ok().filter(|_| !in_place).map(|own| (CLI_VARIABLE, own)));
+    if !in_place && let Ok(own) = std::env::current_exe() {
+        command.env(CLI_VARIABLE, own);
+    }
     command.args(settings);
-    let paths =
-        model.iter().map(|it| ("--model", it)).chain(games.iter().map(|it| ("--games", it)));
+    let paths = model
+        .iter()
+        .map(|path| ("--model", path))
+        .chain(games.iter().map(|path| ("--games", path)));
     for (flag, path) in paths {
         command.arg(flag).arg(path);
     }
@@ -87,7 +91,7 @@ pub(super) async fn read(
         return Err(file::unreadable(path, &format!("Python ended with {}", printed.status)));
     }
     let bytes = bundle.metadata().map_err(failed)?.len();
-    let digest = transfer::put_file(client, (&bundle, bytes), "").await?.digest;
+    let digest = transfer::put_file(client, &bundle, bytes, "").await?.digest;
     let text = String::from_utf8_lossy(&printed.stdout)
         .replace(BUNDLE, &format!("\"ringrift-data:{digest}\""));
     serde_json::from_str(&text).map_err(|error| {
@@ -140,13 +144,16 @@ fn launcher(
     activated: &Activated,
 ) -> Result<Command, Failure> {
     path.metadata().map_err(|error| file::unreadable(path, &error.to_string()))?;
-    let beside = std::env::current_exe().ok().map(|own| own.with_file_name("python3"));
+    let beside = if activated.is_active() {
+        None
+    } else {
+        std::env::current_exe().ok().map(|own| own.with_file_name("python3"))
+    };
     let has_package = |python: &PathBuf| {
         let probe = Command::new(python).args(["-c", "import ringrift.loop"]).output();
-        probe.is_ok_and(|it| it.status.success())
+        probe.is_ok_and(|output| output.status.success())
     };
-    let mut pythons =
-        [PathBuf::from("python3")].into_iter().chain(beside.filter(|_| !activated.is_active()));
+    let mut pythons = [PathBuf::from("python3")].into_iter().chain(beside);
     let python = pythons.find(has_package).ok_or_else(|| {
         let text = "python3 cannot import ringrift.loop; activate your project's environment, and install RingRift's Python package in it";
         Failure::usage(text.to_owned())

@@ -68,7 +68,9 @@ impl SpecFlags {
         // The agents need digests in place of the file's paths.
         if declared.upload.is_some() {
             declared.upload.clone_from(&spec.upload);
-            declared.setup.take_if(|_| spec.upload.is_none());
+            if spec.upload.is_none() {
+                declared.setup = None;
+            }
         }
         if let Some((gate, uploaded)) = declared.gate.as_mut().zip(spec.gate.as_ref()) {
             let env = gate.play.env.clone();

@@ -76,7 +76,8 @@ impl NewTraining {
     }
 
     fn path(&self) -> Option<&Path> {
-        self.file.as_deref().or(self.path.as_deref().filter(|_| self.first_assignment().is_none()))
+        let argument = if self.first_assignment().is_none() { self.path.as_deref() } else { None };
+        self.file.as_deref().or(argument)
     }
 
     /// The file, or else the spec of the forked Training.
@@ -109,7 +110,7 @@ impl NewTraining {
                 "--init needs a file with @loop.init or initial.program".to_owned(),
             ));
         }
-        let program = initial.program.take_if(|_| self.init);
+        let program = if self.init { initial.program.take() } else { None };
         let fork = Some(Fork { training, generation: self.from });
         *initial = InitialModel { program, fork, ..InitialModel::default() };
         Ok(())
@@ -185,9 +186,9 @@ pub(super) async fn put(client: &Client, path: &Path) -> Result<BlobId, Failure>
         return Ok(digest);
     }
     match path.metadata().map_err(|error| file::unreadable(path, &error.to_string()))? {
-        it if it.is_dir() => transfer::put_directory(client, path).await,
-        it if it.is_file() => {
-            let blob = transfer::put_file(client, (path, it.len()), "").await?;
+        metadata if metadata.is_dir() => transfer::put_directory(client, path).await,
+        metadata if metadata.is_file() => {
+            let blob = transfer::put_file(client, path, metadata.len(), "").await?;
             blob.digest.parse().map_err(Failure::failed)
         }
         _ => Err(file::unreadable(path, "it is not a regular file or a directory")),

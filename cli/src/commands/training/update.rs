@@ -54,7 +54,9 @@ pub(super) async fn run(
         flags.apply(client, &mut flagged, Path::new("")).await?;
     }
     let mut patch = merge_diff(&json!(declared.as_ref().unwrap_or(&current)), &json!(flagged));
-    if let Some(upload) = flagged.upload.filter(|_| file.is_some()) {
+    if file.is_some()
+        && let Some(upload) = flagged.upload
+    {
         // An unchanged directory still replaces that of an earlier --upload.
         patch["upload"] = upload.into();
         patch["cwd"] = json!(null);
@@ -66,12 +68,12 @@ pub(super) async fn run(
         TrainingUpdate { spec: declared.clone(), patch: Some(patch), ..TrainingUpdate::default() };
     let summary = order(client, &id, &TrainingAction::Update(Box::new(update))).await?;
     let after = status(client, &id, 0).await?;
-    for (name, of_file) in declared.iter().flat_map(|it| &it.settings) {
-        if let Some(value) = after.settings.get(name).filter(|it| *it != of_file) {
+    for (name, of_file) in declared.iter().flat_map(|spec| &spec.settings) {
+        if let Some(value) = after.settings.get(name).filter(|value| *value != of_file) {
             output::note(&format!("{name} is {value} by an update, though the file has {of_file}"));
         }
     }
-    view::warnings(&after).for_each(|it| output::note(&it));
+    view::warnings(&after).for_each(|warning| output::note(&warning));
     print(json, &summary, |_| view::updated(&after, before))
 }
 

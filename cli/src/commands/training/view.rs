@@ -57,13 +57,14 @@ pub(super) fn list(TrainingList { trainings }: &TrainingList) {
 pub(super) fn history(status: &TrainingStatus) {
     let mut table = output::table(&["since", "champion", "cause", "by", "reason"]);
     for ReignStatus { model, since, cause, reason, by, after: _ } in &status.history {
-        let [by, reason] = [by, reason].map(|text| text.clone().unwrap_or_else(|| "-".to_owned()));
+        let by = by.as_deref().unwrap_or("-").to_owned();
+        let reason = reason.as_deref().unwrap_or("-").to_owned();
         table.add_row([output::moment(*since), format!("g{model}"), cause.to_string(), by, reason]);
     }
     output::print_table(&table);
-    for it in &status.revisions {
+    for entry in &status.revisions {
         output::line("");
-        revision(it);
+        revision(entry);
     }
 }
 
@@ -253,33 +254,36 @@ fn header() -> String {
 }
 
 /// The bar of its rating begins at `from`, and has a sign for each `step` of Elo.
-fn line(it: &GenerationStatus, from: f64, step: f64) -> String {
+fn line(status: &GenerationStatus, from: f64, step: f64) -> String {
     let steps = |[elo, _]: [f64; 2]| {
         (1..=BAR_STEPS_MAX).filter(|steps| elo - from > (f64::from(*steps) - 0.5) * step).count()
     };
     let loss = |name: &str, loss: Option<f64>| {
-        it.metrics.get(name).map(|it| it.0).or(loss).map(|loss| format!("{loss:.3}"))
+        status.metrics.get(name).map(|metric| metric.0).or(loss).map(|loss| format!("{loss:.3}"))
     };
     let cells = [
-        Some(format!("g{}", it.generation)),
-        Some(match it.state {
-            GenerationState::Champion | GenerationState::Retired if it.generation == 0 => {
+        Some(format!("g{}", status.generation)),
+        Some(match status.state {
+            GenerationState::Champion | GenerationState::Retired if status.generation == 0 => {
                 "first".to_owned()
             }
             // A line stays on the screen when the next champion comes. The heading names the present one.
             GenerationState::Champion | GenerationState::Retired => "promoted".to_owned(),
-            _ => it.state.to_string(),
+            _ => status.state.to_string(),
         }),
-        it.gate.as_ref().map(|it| output::whole_elo([it.elo, it.elo_lower, it.elo_upper])),
-        it.gate.as_ref().map(|gate| gate.pairs.to_string()),
-        it.window.map(|positions| positions.to_string()),
-        loss("loss", it.loss),
-        loss("holdout_loss", it.holdout_loss),
-        it.rating.map(|[elo, error]| format!("{elo:+.0} ± {error:.0}")),
+        status
+            .gate
+            .as_ref()
+            .map(|gate| output::whole_elo(gate.elo, gate.elo_lower, gate.elo_upper)),
+        status.gate.as_ref().map(|gate| gate.pairs.to_string()),
+        status.window.map(|positions| positions.to_string()),
+        loss("loss", status.loss),
+        loss("holdout_loss", status.holdout_loss),
+        status.rating.map(|[elo, error]| format!("{elo:+.0} ± {error:.0}")),
     ];
     let line = columns(
         cells.each_ref().map(|cell| cell.as_deref().unwrap_or("-")),
-        &"█".repeat(it.rating.map_or(0, steps)),
+        &"█".repeat(status.rating.map_or(0, steps)),
     );
-    it.findings.iter().fold(line, |lines, finding| format!("{lines}\n       {finding}"))
+    status.findings.iter().fold(line, |lines, finding| format!("{lines}\n       {finding}"))
 }

@@ -33,7 +33,8 @@ impl Column {
 pub(super) fn kind<'a, Rows: Iterator<Item = Record<'a>>>(
     record: &Record<'_>,
     header: &Record<'_>,
-    (is_first, is_last): (bool, bool),
+    is_first: bool,
+    is_last: bool,
     rows: impl Fn() -> Rows,
 ) -> Option<&'static str> {
     let [Cell { is_quoted: false, .. }, _, ..] = &record.cells[..] else { return None };

@@ -30,24 +30,27 @@ pub(super) fn find<'a>(
     // Excel's way to declare the separator.
     let first_line = text::lines(text).next().and_then(|(_, line)| line.strip_prefix("sep="));
     let declared = first_line.map(str::as_bytes).filter(|separator| separator.len() == 1);
+    let declaration_lines = if declared.is_some() { 1 } else { 0 };
     let mut found = Vec::new();
     let mut table_below = None;
     for &separator in declared.unwrap_or(separators) {
-        let records = records::split(text, separator).skip(usize::from(declared.is_some()));
+        let records = records::split(text, separator).skip(declaration_lines);
         let records: Vec<_> = records.take(RECORDS_TRIED_MAX).collect();
         for (at, record) in records.iter().enumerate() {
             let likelihood = likelihood(&records[..at], record, records.get(at + 1), wanted);
-            found.extend(likelihood.map(|it| (it, separator, record.clone(), at > 0)));
+            found.extend(
+                likelihood.map(|likelihood| (likelihood, separator, record.clone(), at > 0)),
+            );
         }
-        let second = records.get(1).filter(|it| it.filled() > 1 && has_only_names(it));
-        table_below = table_below.or(second.map(|it| it.line));
+        let second = records.get(1).filter(|record| record.filled() > 1 && has_only_names(record));
+        table_below = table_below.or(second.map(|record| record.line));
     }
     found.sort_by_key(|(likelihood, _, _, has_title)| (Reverse(*likelihood), *has_title));
     let mut found = found.into_iter();
     let Some((best, separator, header, has_title)) = found.next() else { return Ok(None) };
     let line = header.line;
     if best.has_separator
-        && let Some((_, other, ..)) = found.find(|it| it.0 == best && it.2.line == line)
+        && let Some((_, other, ..)) = found.find(|rival| rival.0 == best && rival.2.line == line)
     {
         let one = char::from(separator);
         let other = char::from(other);
@@ -55,7 +58,10 @@ pub(super) fn find<'a>(
             "line {line}: the separator may be {one:?} or {other:?}; name it in a first line such as sep=;"
         ));
     }
-    if let Some(below) = table_below.filter(|_| best.wanted_names == 0 && best.names == 1) {
+    if best.wanted_names == 0
+        && best.names == 1
+        && let Some(below) = table_below
+    {
         return Err(format!(
             "line {below}: it may be the header or a value; put a blank line below a title, or the value in quotes"
         ));
