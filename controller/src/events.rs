@@ -23,7 +23,9 @@ pub(crate) const WARNING: &str = "Warning";
 pub(crate) async fn publish<K: Stored>(
     context: &Context,
     about: &ObjectMeta,
-    [type_, reason, action]: [&str; 3],
+    type_: &str,
+    reason: &str,
+    action: &str,
     note: &str,
 ) {
     let stem = String::from_iter(name_of(about).chars().take(STEM_CHARS_MAX));

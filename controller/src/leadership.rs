@@ -88,7 +88,7 @@ impl Elector {
 
     fn term(&self, election: &Election, held: Option<&Lease>) -> Term {
         let uid = held.and_then(|lease| lease.metadata.uid.as_deref());
-        uid.filter(|_| election.leads(self.clock.monotonic())).map(Arc::from)
+        if election.leads(self.clock.monotonic()) { uid.map(Arc::from) } else { None }
     }
 
     fn tell(&self, terms: &watch::Sender<Term>, now: Term) {

@@ -37,23 +37,25 @@ pub(crate) struct Origin {
 impl Origin {
     pub(crate) fn of(pod: &Pod, is_in_trouble: bool) -> Self {
         let status = pod.status.as_ref();
-        let runner = status
-            .and_then(|it| it.container_statuses.as_ref()?.iter().find(|it| it.name == CONTAINER));
-        let is_running =
-            runner.and_then(|it| it.state.as_ref()).is_some_and(|it| it.running.is_some());
-        let is_starting =
-            !is_in_trouble && status.is_some_and(|it| it.phase.as_deref() == Some("Pending"));
-        let conditions = status.into_iter().flat_map(|it| it.conditions.iter().flatten());
-        let mut initialized =
-            conditions.filter(|it| it.type_ == "Initialized" && it.status == "True");
-        let image = runner.map(|it| it.image_id.trim_start_matches("docker-pullable://"));
+        let runner = status.and_then(|status| {
+            status.container_statuses.as_ref()?.iter().find(|container| container.name == CONTAINER)
+        });
+        let is_running = runner
+            .and_then(|runner| runner.state.as_ref())
+            .is_some_and(|state| state.running.is_some());
+        let is_starting = !is_in_trouble
+            && status.is_some_and(|status| status.phase.as_deref() == Some("Pending"));
+        let conditions = status.into_iter().flat_map(|status| status.conditions.iter().flatten());
+        let mut initialized = conditions
+            .filter(|condition| condition.type_ == "Initialized" && condition.status == "True");
+        let initialized_at =
+            initialized.find_map(|condition| Some(condition.last_transition_time.as_ref()?.0));
+        let image = runner.map(|runner| runner.image_id.trim_start_matches("docker-pullable://"));
         Self {
             sources: pod.spec.as_ref().and_then(sources).unwrap_or_default(),
-            read_since: initialized
-                .find_map(|it| Some(it.last_transition_time.as_ref()?.0))
-                .filter(|_| is_running || is_starting),
+            read_since: if is_running || is_starting { initialized_at } else { None },
             is_running,
-            image: image.filter(|it| !it.is_empty()).map(str::to_owned),
+            image: image.filter(|image| !image.is_empty()).map(str::to_owned),
         }
     }
 

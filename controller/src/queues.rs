@@ -104,21 +104,20 @@ async fn look(
                 DEFAULT => context.agents.put::<_, Set>(&path, &wanted.replacing(queue)).await,
                 _ => context.agents.delete::<_, Set>(&path, &()).await,
             };
-            match removed
-                .err()
-                .filter(|error| error.problem().is_none_or(|it| it.code != Code::QueueUnknown))
-            {
+            match removed.err().filter(|error| {
+                error.problem().is_none_or(|problem| problem.code != Code::QueueUnknown)
+            }) {
                 None => return Ok(server::hold(&api, metadata, false).await?),
                 refusal => refusal,
             }
         }
     };
     let (state, reason, message) = match refusal {
-        Some(ClientError::Refused(it)) if it.code == Code::QueueInUse => {
-            (State::Deleting, Reason::QueueInUse, it.error)
+        Some(ClientError::Refused(problem)) if problem.code == Code::QueueInUse => {
+            (State::Deleting, Reason::QueueInUse, problem.error)
         }
-        Some(ClientError::Refused(it)) if it.code == Code::InvalidValue => {
-            (State::Held, Reason::SpecRefused, it.error)
+        Some(ClientError::Refused(problem)) if problem.code == Code::InvalidValue => {
+            (State::Held, Reason::SpecRefused, problem.error)
         }
         Some(error) => return Err(error.into()),
         None if object.spec.stop_policy == StopPolicy::Hold => (
@@ -132,7 +131,9 @@ async fn look(
     let mut summing = Summing::new(
         &before.summary,
         metadata.generation,
-        (state, reason, &message),
+        state,
+        reason,
+        &message,
         context.clock.wall(),
     );
     summing.tell(ConditionType::Active, Some(state == State::Active));

@@ -17,7 +17,9 @@ impl<'a> Summing<'a> {
     pub(crate) fn new(
         before: &'a Summary,
         generation: Option<i64>,
-        (state, reason, message): (State, Reason, &str),
+        state: State,
+        reason: Reason,
+        message: &str,
         now: Timestamp,
     ) -> Self {
         let summary = Summary {

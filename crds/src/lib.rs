@@ -44,15 +44,18 @@ const KEEP: (&str, &str) = ("helm.sh/resource-policy", "keep");
 /// Every definition, in order of name.
 #[must_use]
 pub fn all() -> Vec<CustomResourceDefinition> {
-    let [gauntlet, job, tournament] = [Gauntlet::crd(), Job::crd(), Tournament::crd()]
-        .map(deprecated::accept)
-        .map(|kind| freeze(kind, |field| !runs::CHANGING.contains(&field)));
+    let of_run = |kind: CustomResourceDefinition| {
+        freeze(deprecated::accept(kind), |field| !runs::CHANGING.contains(&field))
+    };
+    let gauntlet = of_run(Gauntlet::crd());
+    let job = of_run(Job::crd());
+    let tournament = of_run(Tournament::crd());
     let optimization = freeze(Optimization::crd(), |field| {
         field == "priority" || !runs::CHANGING.contains(&field)
     });
     let training = freeze(Training::crd(), |field| runs::FROZEN.contains(&field));
-    let [pool, queue] = [RunnerPool::crd(), WorkQueue::crd()]
-        .map(|kind| freeze(kind, |field| field == "clusterName"));
+    let pool = freeze(RunnerPool::crd(), |field| field == "clusterName");
+    let queue = freeze(WorkQueue::crd(), |field| field == "clusterName");
     let mut definitions =
         vec![Engine::crd(), gauntlet, job, optimization, pool, tournament, training, queue];
     for definition in &mut definitions {

@@ -110,8 +110,8 @@ pub(super) fn build(
     replicas: u32,
 ) -> (Value, Digests) {
     // A new default of the platform waits until the pool is idle.
-    let inputs =
-        inputs(pool, base.as_ref().filter(|_| pool.spec.pod_template_name.is_some()), runner);
+    let own_base = if pool.spec.pod_template_name.is_some() { base.as_ref() } else { None };
+    let inputs = inputs(pool, own_base, runner);
     let selector = json!({ LABEL: name_of(&pool.metadata) });
     let mut labels = json!({ "app.kubernetes.io/name": "ringrift-runner", "app.kubernetes.io/managed-by": "ringrift-controller" });
     merge(&mut labels, selector.clone());
@@ -220,13 +220,14 @@ fn pod(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Value {
 /// The fields of a pod that choose its node and its runtime.
 fn placement(pool: &RunnerPool, defaults: &PodDefaults) -> Value {
     let spec = &pool.spec;
-    let [architecture, of_all, of_gpus] = [
-        &defaults.runner_architecture,
-        &defaults.runner_runtime_class,
-        &defaults.runner_gpu_runtime_class,
-    ]
-    .map(|setting| setting.as_ref().filter(|it| !it.is_empty()));
-    let of_gpus = of_gpus.filter(|_| gpu_milli(pool) > Some(0));
+    let is_given = |setting: &&String| !setting.is_empty();
+    let architecture = defaults.runner_architecture.as_ref().filter(is_given);
+    let of_all = defaults.runner_runtime_class.as_ref().filter(is_given);
+    let of_gpus = if gpu_milli(pool) > Some(0) {
+        defaults.runner_gpu_runtime_class.as_ref().filter(is_given)
+    } else {
+        None
+    };
     let mut fields = json!({
         "nodeSelector": { "kubernetes.io/arch": architecture },
         "runtimeClassName": spec.runtime_class_name.as_ref().or(of_gpus).or(of_all),
@@ -269,7 +270,8 @@ pub(super) fn gpu_milli(pool: &RunnerPool) -> Option<u32> {
 
 fn command(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Vec<String> {
     let RunnerPoolSpec { resources, slots_per_runner, .. } = &pool.spec;
-    let [cpu, memory] = ["cpu", "memory"].map(|name| json!(resources.get(name)));
+    let cpu = json!(resources.get("cpu"));
+    let memory = json!(resources.get("memory"));
     let fixed = [
         "/ringrift/bin/ringrift-agent",
         "runner",

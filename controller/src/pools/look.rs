@@ -136,9 +136,9 @@ async fn scale(
     };
     // A pool whose PodTemplate has gone must still give its GPUs back.
     let base =
-        template::of(context, (pool, sight.is_automatic()), sight.load.runs > 0, &mut memory.base)
+        template::of(context, pool, sight.is_automatic(), sight.load.runs > 0, &mut memory.base)
             .await;
-    let wanted = base.as_ref().ok().filter(|_| sight.outage.is_none());
+    let wanted = if sight.outage.is_none() { base.as_ref().ok() } else { None };
     let (whole, digests) =
         wanted.map(|base| deployment::build(pool, base.clone(), &runner, plan.replicas)).unzip();
     if let Some(write) = plan::write(sight, plan, memory, digests) {

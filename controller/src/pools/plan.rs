@@ -48,22 +48,24 @@ impl Sight {
 
     /// The reason why a pod has no working GPU, although its pool asks for one.
     pub(super) fn gpu_fault_of(&self, pod: &SeenPod) -> Option<&String> {
-        self.of_runner(&self.load.gpu_faults, pod).filter(|_| gpu_milli(&self.pool) > Some(0))
+        let asks_for_gpus = gpu_milli(&self.pool) > Some(0);
+        if asks_for_gpus { self.of_runner(&self.load.gpu_faults, pod) } else { None }
     }
 
     /// The reason why a pod works with only some of the GPUs that its pool asks for.
     pub(super) fn partial_gpu_fault_of(&self, pod: &SeenPod) -> Option<&String> {
-        self.of_runner(&self.load.partial_gpu_faults, pod)
-            .filter(|_| gpu_milli(&self.pool) > Some(0))
+        let asks_for_gpus = gpu_milli(&self.pool) > Some(0);
+        if asks_for_gpus { self.of_runner(&self.load.partial_gpu_faults, pod) } else { None }
     }
 
     /// The pods that get no more work.
     pub(super) fn drained(&self) -> impl Iterator<Item = &Arc<SeenPod>> {
         let pool = full_name(&self.pool);
-        let pods = self.pods.iter().filter(|_| !self.load.drained.is_empty());
-        pods.filter(move |pod| {
-            pool::runner(&pool, name_of(&pod.metadata))
-                .is_some_and(|it| self.load.drained.contains(&it.into()))
+        let has_drains = !self.load.drained.is_empty();
+        self.pods.iter().filter(move |pod| {
+            has_drains
+                && pool::runner(&pool, name_of(&pod.metadata))
+                    .is_some_and(|runner| self.load.drained.contains(&runner.into()))
         })
     }
 
@@ -137,8 +139,8 @@ pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
         memory.used = now;
         let replicas = if sizing.max == 0 { 0 } else { sight.replicas() };
         let last = sight.pool.status.as_ref().map(|status| status.runners).unwrap_or_default();
-        let [ready, busy] =
-            [last.ready, last.busy].map(|pods| u32::try_from(pods).unwrap_or(0).min(replicas));
+        let ready = u32::try_from(last.ready).unwrap_or(0).min(replicas);
+        let busy = u32::try_from(last.busy).unwrap_or(0).min(replicas);
         return Plan { replicas, ready, busy, is_forsaken: false };
     }
     let backlog =
@@ -235,14 +237,10 @@ pub(super) fn status(
     let before = sight.pool.status.clone().unwrap_or_default();
     // An outage hides the causes for which pods are missing, and does not end them.
     let earlier = before.summary.state.as_deref().and_then(State::parse);
-    let state =
-        earlier.filter(|_| sight.outage.is_some() && state != State::Suspended).unwrap_or(state);
-    let mut summing = Summing::new(
-        &before.summary,
-        sight.pool.metadata.generation,
-        (state, reason, &message),
-        now,
-    );
+    let keeps_state = sight.outage.is_some() && state != State::Suspended;
+    let state = if keeps_state { earlier.unwrap_or(state) } else { state };
+    let mut summing =
+        Summing::new(&before.summary, sight.pool.metadata.generation, state, reason, &message, now);
     summing.tell(ConditionType::Available, Some(ready > 0));
     summing.flag(ConditionType::Stalled, state == State::Stalled);
     match sight.outage {

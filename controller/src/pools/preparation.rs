@@ -107,8 +107,9 @@ impl Preparations {
         let states = self.states();
         let Preparation { done, failure, sandbox_failure } = states.get(uid(pod))?;
         // The kubelet makes the sandbox last, so its failure means that the other steps have succeeded.
-        let of_sandbox = sandbox_failure.as_ref().filter(|it| Some(it.last) > *done);
-        let failure = of_sandbox.or(failure.as_ref().filter(|_| done.is_none()))?;
+        let of_sandbox = sandbox_failure.as_ref().filter(|failure| Some(failure.last) > *done);
+        let of_other_step = if done.is_none() { failure.as_ref() } else { None };
+        let failure = of_sandbox.or(of_other_step)?;
         is_slow(pod, now).then(|| failure.cause.clone())
     }
 

@@ -29,14 +29,15 @@ pub(super) struct KnownTemplate {
 /// A default is read again only for work, so idle pools cost no calls.
 pub(super) async fn of(
     context: &Context,
-    (pool, is_automatic): (&RunnerPool, bool),
+    pool: &RunnerPool,
+    is_automatic: bool,
     has_runs: bool,
     known: &mut Option<KnownTemplate>,
 ) -> Result<Option<PodTemplateSpec>, Trouble> {
     let now = context.clock.monotonic();
     let generation = pool.metadata.generation;
     let own = &pool.spec.pod_template_name;
-    if let Some(known) = known.as_ref().filter(|it| it.generation == generation)
+    if let Some(known) = known.as_ref().filter(|known| known.generation == generation)
         && (now.saturating_sub(known.at) < READ_PERIOD || own.is_none() && !has_runs)
     {
         return Ok(known.content.clone());
@@ -50,10 +51,12 @@ pub(super) async fn of(
     if let Some((namespace, name)) = place {
         let text = server::text_of::<PodTemplate>(&context.kube, namespace, &name).await;
         content = deployment::template(&name, &text.map_err(trouble::refusal)?)?.template;
-        let containers =
-            content.as_ref().and_then(|it| it.spec.as_ref()).map_or(&[][..], |it| &it.containers);
-        if containers.iter().all(|it| it.name != CONTAINER)
-            && known.as_ref().is_none_or(|it| it.content != content)
+        let containers = content
+            .as_ref()
+            .and_then(|template| template.spec.as_ref())
+            .map_or(&[][..], |spec| &spec.containers);
+        if containers.iter().all(|container| container.name != CONTAINER)
+            && known.as_ref().is_none_or(|known| known.content != content)
         {
             let note = format!(
                 "the PodTemplate {name} has no container named {CONTAINER}, so tasks get none of its mounts and variables"
@@ -61,7 +64,9 @@ pub(super) async fn of(
             events::publish::<RunnerPool>(
                 context,
                 &pool.metadata,
-                [WARNING, "NoRunnerContainer", "Read"],
+                WARNING,
+                "NoRunnerContainer",
+                "Read",
                 &note,
             )
             .await;

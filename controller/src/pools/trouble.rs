@@ -117,14 +117,20 @@ pub(super) fn last_crash(pod: &Pod) -> Option<(Timestamp, Trouble)> {
 
 /// The time and the cause, if the node has ended the pod or has rejected it. The pod of a Deployment ends in no other way.
 fn eviction(pod: &Pod) -> Option<(Timestamp, Trouble)> {
+    if !has_ended(pod) {
+        return None;
+    }
     let name = name_of(&pod.metadata);
-    let status = pod.status.as_ref().filter(|_| has_ended(pod))?;
+    let status = pod.status.as_ref()?;
     // The kubelet often loses its message if the runner ends with status 0.
     let unknown = format!("`kubectl describe pod {name}` says why, for example too much disk");
     let cause = status.message.as_deref().map_or(unknown.as_str(), str::trim);
     // A rejected pod has no conditions.
-    let changes =
-        status.conditions.iter().flatten().filter_map(|it| it.last_transition_time.as_ref());
+    let changes = status
+        .conditions
+        .iter()
+        .flatten()
+        .filter_map(|condition| condition.last_transition_time.as_ref());
     let at = changes.chain(&status.start_time).map(|time| time.0).max()?;
     Some((
         at,

@@ -55,12 +55,14 @@ pub(super) fn build<K: Kind>(
     let kueue_queue = referenced.kueue_queue.or(label);
     let mut pool = None;
     let mut train_pool = None;
-    if let Some(image) = image.filter(|_| object.control().runner_pool_name.is_none()) {
-        let grace_seconds = object.grace_seconds().and_then(|it| it.try_into().ok());
+    if object.control().runner_pool_name.is_none()
+        && let Some(image) = image
+    {
+        let grace_seconds = object.grace_seconds().and_then(|seconds| seconds.try_into().ok());
         let mut labels = object.meta().labels.clone().unwrap_or_default();
         labels.retain(|label, _| settings.pools.inherited_labels.contains(label));
-        let pool_for = |resources, of_pods| {
-            let spec = shape(&image, resources, of_pods, kueue_queue.clone(), settings)?;
+        let pool_for = |resources, env, placement| {
+            let spec = shape(&image, resources, env, placement, kueue_queue.clone(), settings)?;
             Ok::<_, ManifestError>(automatic(
                 &namespace,
                 RunnerPoolSpec { grace_seconds, pod_labels: labels.clone(), ..spec },
@@ -68,11 +70,11 @@ pub(super) fn build<K: Kind>(
             ))
         };
         let (env, placement) = object.take_for_pods();
-        pool = Some(pool_for(json!(object.control().resources), (env, placement.clone()))?);
+        pool = Some(pool_for(json!(object.control().resources), env, placement.clone())?);
         if object.pool_of_trainer().is_none()
             && let Some((resources, env, own)) = object.take_for_trainer()
         {
-            train_pool = Some(pool_for(json!(resources), (env, own.or(placement)))?);
+            train_pool = Some(pool_for(json!(resources), env, own.or(placement))?);
         }
     }
     let name = |given: Option<&String>, made: &Option<RunnerPool>| {
@@ -126,26 +128,33 @@ fn complete_contestants<K: Kind>(
 fn shape(
     image: &str,
     task: Value,
-    (env, placement): (Vec<EnvVar>, Option<Placement>),
+    env: Vec<EnvVar>,
+    placement: Option<Placement>,
     kueue_queue: Option<String>,
     settings: &Settings,
 ) -> Result<RunnerPoolSpec, ManifestError> {
-    if let Some(EnvVar { name, .. }) = env.iter().find(|it| it.value_from.is_none()) {
+    if let Some(EnvVar { name, .. }) = env.iter().find(|variable| variable.value_from.is_none()) {
         let problem = format!(
             "takes {name} from a secret file of agents, which pods lack; use valueFrom.secretKeyRef"
         );
         return Err(ManifestError { field: "spec".to_owned(), problem });
     }
-    let [cpu, gpu] = ["cpu", "gpu"].map(|name| number::milli(&task[name]).unwrap_or(0));
-    let [memory, gpu_memory, disk] =
-        ["memory", "gpuMemory", "disk"].map(|name| number::mebibytes(&task[name]).unwrap_or(0));
+    let cpu = number::milli(&task["cpu"]).unwrap_or(0);
+    let gpu = number::milli(&task["gpu"]).unwrap_or(0);
+    let memory = number::mebibytes(&task["memory"]).unwrap_or(0);
+    let gpu_memory = number::mebibytes(&task["gpuMemory"]).unwrap_or(0);
+    let disk = number::mebibytes(&task["disk"]).unwrap_or(0);
     let slots = u64::from(1_000_u32.checked_div(gpu).unwrap_or(1).clamp(1, SHARES_MAX));
     let gpus = gpu.div_ceil(1_000).max(u32::from(gpu_memory > 0));
     let gpu_resource = settings.pools.gpu_resource.as_str();
     let of_cpu = (cpu > 0).then(|| ("cpu", format!("{}m", slots * u64::from(cpu))));
     let disk_limit = format!("{}Mi", slots * u64::from(disk) + RUNNER_DISK_MIB);
     let limits = [of_cpu.clone(), (disk > 0).then_some(("ephemeral-storage", disk_limit))];
-    let limits = limits.into_iter().flatten().filter(|_| settings.pools.runners_limited);
+    let limits = if settings.pools.runners_limited {
+        BTreeMap::from_iter(limits.into_iter().flatten())
+    } else {
+        BTreeMap::new()
+    };
     let resources = [
         of_cpu,
         (memory > 0).then(|| ("memory", format!("{}Mi", slots * u64::from(memory) + RUNNER_MIB))),
@@ -158,7 +167,7 @@ fn shape(
         "runners": { "max": settings.pools.runners_max, "idleSeconds": settings.pools.runners_idle },
         "slotsPerRunner": slots,
         "resources": resources.into_iter().flatten().collect::<BTreeMap<_, _>>(),
-        "limits": limits.collect::<BTreeMap<_, _>>(),
+        "limits": limits,
         "env": env,
         "nodeSelector": placement.map(|placement| placement.node_labels).unwrap_or_default(),
         "tolerations": Vec::from_iter((gpus > 0).then(|| json!({ "key": gpu_resource, "operator": "Exists" }))),

@@ -37,13 +37,22 @@ pub(super) async fn dereference<K: Kind>(
     let kueue_queue = admit(&object.control().queue_name, &namespace, context).await?;
     let mut found = Referenced { kueue_queue, ..Referenced::default() };
     for Predecessor { kind, name } in after {
-        let place = (namespace.as_str(), name.as_str(), K::IS_LOOP);
         found.after.extend(match kind {
-            PredecessorKind::Job => predecessor::<Job>(place, context).await?,
-            PredecessorKind::Gauntlet => predecessor::<Gauntlet>(place, context).await?,
-            PredecessorKind::Tournament => predecessor::<Tournament>(place, context).await?,
-            PredecessorKind::Training => predecessor::<Training>(place, context).await?,
-            PredecessorKind::Optimization => predecessor::<Optimization>(place, context).await?,
+            PredecessorKind::Job => {
+                predecessor::<Job>(&namespace, name, K::IS_LOOP, context).await?
+            }
+            PredecessorKind::Gauntlet => {
+                predecessor::<Gauntlet>(&namespace, name, K::IS_LOOP, context).await?
+            }
+            PredecessorKind::Tournament => {
+                predecessor::<Tournament>(&namespace, name, K::IS_LOOP, context).await?
+            }
+            PredecessorKind::Training => {
+                predecessor::<Training>(&namespace, name, K::IS_LOOP, context).await?
+            }
+            PredecessorKind::Optimization => {
+                predecessor::<Optimization>(&namespace, name, K::IS_LOOP, context).await?
+            }
         });
     }
     let names: Vec<String> =
@@ -105,7 +114,9 @@ async fn admit(
 /// The run to wait for; `None` if the object is complete. The agents do the waiting, so it needs no API server. If one of
 /// the two is a loop, the controller waits instead.
 async fn predecessor<K: Kind>(
-    (namespace, name, is_for_loop): (&str, &str, bool),
+    namespace: &str,
+    name: &str,
+    is_for_loop: bool,
     context: &Context,
 ) -> Result<Option<String>, StageError> {
     let objects: Api<Cached<K>> = Api::namespaced(context.kube.clone(), namespace);

@@ -35,7 +35,8 @@ const FAULTS_BYTES_MAX: usize = 512;
 /// Returns the status after a finding. Fields that the finding does not concern stay unchanged.
 pub(super) fn digest(
     before: &Status,
-    (generation, suspend): (Option<i64>, bool),
+    generation: Option<i64>,
+    suspend: bool,
     run_id: &str,
     finding: &Finding<'_>,
     now: Timestamp,
@@ -59,15 +60,15 @@ pub(super) fn digest(
     };
     let (reason, message) = ending(finding);
     let state = state(before, &status, finding, suspend);
-    let mut summing = Summing::new(&before.summary, generation, (state, reason, message), now);
+    let mut summing = Summing::new(&before.summary, generation, state, reason, message, now);
     if status.start_time.is_some() {
-        let earlier =
-            condition(&before.summary, ConditionType::Accepted).filter(|it| it.status == "True");
+        let earlier = condition(&before.summary, ConditionType::Accepted)
+            .filter(|accepted| accepted.status == "True");
         let message = match finding {
             Finding::Seen(run) | Finding::Impaired { run, .. } => {
-                images(run).map(|it| format!("its pods have run {it}"))
+                images(run).map(|names| format!("its pods have run {names}"))
             }
-            _ => earlier.map(|it| it.message.clone()),
+            _ => earlier.map(|accepted| accepted.message.clone()),
         };
         summing.add(
             ConditionType::Accepted,
@@ -170,7 +171,7 @@ pub(super) fn malformed(generation: Option<i64>, error: &str, now: Timestamp) ->
     let before = Summary::default();
     let message = format!("the object cannot be read: {error}");
     let mut summing =
-        Summing::new(&before, generation, (State::Pending, Reason::SpecInvalid, &message), now);
+        Summing::new(&before, generation, State::Pending, Reason::SpecInvalid, &message, now);
     summing.tell(ConditionType::Malformed, Some(true));
     Status {
         summary: Summary { conditions: summing.summary.conditions, ..Summary::default() },
@@ -320,19 +321,20 @@ fn results(run: &RunStatus) -> BTreeMap<String, String> {
         results.extend(elo_lead(run).map(|lead| ("eloLead".to_owned(), lead)));
     }
     // The results of an Optimization are its parameters.
-    results.extend(
-        images(run)
-            .filter(|_| run.kind != RunKind::Optimization)
-            .map(|it| ("image".to_owned(), it)),
-    );
-    let contestants = run.builds.iter().flat_map(|it| &it.contestants);
-    let benches = contestants.clone().filter_map(|it| Some(format!("{}: {}", it.name, it.bench?)));
+    if run.kind != RunKind::Optimization
+        && let Some(names) = images(run)
+    {
+        results.insert("image".to_owned(), names);
+    }
+    let contestants = run.builds.iter().flat_map(|builds| &builds.contestants);
+    let benches =
+        contestants.clone().filter_map(|build| Some(format!("{}: {}", build.name, build.bench?)));
     for (key, texts) in [("bench", &benches.collect()), ("warnings", &run.warnings)] {
         if run.builds.is_some() && !texts.is_empty() {
             results.insert(key.to_owned(), cut(&texts.join("; "), TEXT_LENGTH_MAX));
         }
     }
-    for build in contestants.filter(|it| !it.files.is_empty()).take(BUILDS_MAX) {
+    for build in contestants.filter(|build| !build.files.is_empty()).take(BUILDS_MAX) {
         let files = Vec::from_iter(build.files.iter().map(ToString::to_string)).join(", ");
         results.insert(format!("files.{}", build.name), cut(&files, FILES_BYTES_MAX));
     }
@@ -391,7 +393,7 @@ fn elo_list(matchups: &[MatchupStatus]) -> Option<String> {
 
 /// The smallest lead of the candidate, or of a tournament's leader, over an opponent.
 fn elo_lead(run: &RunStatus) -> Option<String> {
-    let leader = run.standings.first().filter(|_| run.kind == RunKind::Tournament);
+    let leader = if run.kind == RunKind::Tournament { run.standings.first() } else { None };
     let lead = |given: &MatchupStatus| {
         // A score of 0 or 100 % has no finite estimate, and only one bound.
         let elo = match (given.elo, given.elo_lower, given.elo_upper) {

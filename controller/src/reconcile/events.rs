@@ -52,5 +52,5 @@ pub(super) async fn publish<K: Kind>(context: &Context, metadata: &ObjectMeta, e
         ),
         Event::RunLost { message } => (WARNING, "RunLost", "Observe", (*message).to_owned()),
     };
-    events::publish::<K>(context, metadata, [type_, reason, action], &note).await;
+    events::publish::<K>(context, metadata, type_, reason, action, &note).await;
 }

@@ -41,8 +41,15 @@ pub(super) async fn write<K: Kind>(
     if condition(&before.summary, ConditionType::Malformed).is_some() {
         runs.told.forget(&run_id);
     }
-    let wish = (metadata.generation, object.control().suspend);
-    let after = digest::digest(&before, wish, &run_id, finding, context.clock.wall());
+    let suspend = object.control().suspend;
+    let after = digest::digest(
+        &before,
+        metadata.generation,
+        suspend,
+        &run_id,
+        finding,
+        context.clock.wall(),
+    );
     let has_ended = is_true(&after.summary, ConditionType::Finished);
     let must_wait = || {
         matches!(finding, Finding::Seen(run) if run.standstill().is_some())
@@ -54,8 +61,8 @@ pub(super) async fn write<K: Kind>(
     }
     store::<K>(metadata, runs, &after).await?;
     let (reason, message) = digest::ending(finding);
-    let [was_stalled, is_stalled] =
-        [&before, &after].map(|it| is_true(&it.summary, ConditionType::Stalled));
+    let was_stalled = is_true(&before.summary, ConditionType::Stalled);
+    let is_stalled = is_true(&after.summary, ConditionType::Stalled);
     let loss = digest::loss(&before, finding);
     let events = [
         loss.map(|message| Event::RunLost { message }),

@@ -125,7 +125,7 @@ fn seen(phase: Phase) -> RunStatus {
 
 fn told(before: &Status, finding: &Finding<'_>, second: i64) -> Status {
     let now = Timestamp::new(second, 999_000_000).unwrap();
-    digest(before, (Some(1), false), &format!("gauntlet-{UID}"), finding, now)
+    digest(before, Some(1), false, &format!("gauntlet-{UID}"), finding, now)
 }
 
 fn condition(status: &Status, type_: ConditionType) -> (String, String, i64) {
@@ -147,7 +147,7 @@ fn deadlines_count_from_the_end_of_a_suspension() {
     let begin = 1_700_000_000;
     let run = RunStatus { done: 0, failed: 0, running: 0, ..seen(Phase::Active) };
     let at = |second| Timestamp::from_second(begin + second).unwrap();
-    let suspended = digest(&Status::default(), (Some(1), true), "r", &Finding::Seen(&run), at(0));
+    let suspended = digest(&Status::default(), Some(1), true, "r", &Finding::Seen(&run), at(0));
     let resumed = told(&suspended, &Finding::Seen(&run), begin + 500);
     let exceeded =
         |status, has_begun, second| deadline::exceeded(&control, status, has_begun, at(second));

@@ -140,7 +140,8 @@ impl Turns {
                 && turn.pool.as_ref().is_some_and(|pool| pool.has_news(reports))
         });
         due.map(|(_, turn)| {
-            (turn.is_woken, turn.pool_wakes) = (true, turn.pool_wakes + 1);
+            turn.is_woken = true;
+            turn.pool_wakes += 1;
             turn.object.clone()
         })
         .collect()
@@ -219,8 +220,8 @@ mod tests {
             turns.book("job-a", Some(1), Some(PoolSeen::new("lab:gpu", obstacles)), AT(at));
         };
         let woken = |obstacles: &_| turns.wake_by_pools("job", obstacles).len();
-        let [typo, full] =
-            ["ImagePullFailed", "PodsUnschedulable"].map(|reason| with_obstacle("lab:gpu", reason));
+        let typo = with_obstacle("lab:gpu", "ImagePullFailed");
+        let full = with_obstacle("lab:gpu", "PodsUnschedulable");
         look(&typo, 0);
         assert_eq!([&typo, &with_obstacle("lab:cpu", "PodsRefused")].map(woken), [0, 0]);
         assert_eq!(turns.wake_by_pools("gauntlet", &full), []);

@@ -118,7 +118,8 @@ fn objects_of_one_shape_share_a_pool_and_their_secrets_go_to_its_pods() {
     let rich = "{template: {image: 'ghcr.io/lab/self-play:2', command: [play], env: [{name: KEY, valueFrom: {secretKeyRef: {name: s3, key: k}}}]},
                  resources: {cpu: 2, memory: 1Gi, gpu: 250m}, placement: {nodeLabels: {zone: a}}}";
     let build::Built { submit, pool, .. } = built(rich, "");
-    let (pool, RunSpec::Job(job)) = (pool.unwrap(), submit.spec) else { panic!("a job") };
+    let pool = pool.unwrap();
+    let RunSpec::Job(job) = submit.spec else { panic!("a job") };
     assert!(
         submit.pool.as_ref().unwrap().starts_with("lab:selfplay-")
             && job.env.is_empty()
