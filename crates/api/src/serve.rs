@@ -210,8 +210,8 @@ impl Listener {
         let is_for_log = is_for_log(&greeted.client_hello());
         let (stream, caller) = self.shake_hands(greeted, &self.tls, from, person).await?;
         if is_for_log {
-            if let Some(consensus) =
-                self.consensus.as_ref().filter(|_| caller.certificate == Certificate::OfSecret)
+            if caller.certificate == Certificate::OfSecret
+                && let Some(consensus) = self.consensus.as_ref()
             {
                 consensus.take_connection(stream, from, &caller.withdrawn);
             }

@@ -32,7 +32,7 @@ impl Call {
 
     /// `None` unless the body is a JSON object. The handler then reports the error.
     pub(super) fn fields(&self) -> Option<Fields> {
-        body::parse(&self.body).ok().filter(|_| body::is_json(&self.parts.headers))
+        if body::is_json(&self.parts.headers) { body::parse(&self.body).ok() } else { None }
     }
 
     pub(super) async fn pass(self) -> Response {

@@ -62,9 +62,10 @@ pub(crate) async fn grant(State(requests): State<Arc<Requests>>) -> Answer<Leade
     })?;
     let status = voter.status();
     let left = voter.lease_left().as_secs_f64();
-    let leader = status.leader.filter(|_| left > 0.0).map(|leader| leader.node_id.to_string());
+    let leader =
+        if left > 0.0 { status.leader.map(|leader| leader.node_id.to_string()) } else { None };
     let now = convert::unix_seconds(requests.clock.wall());
-    let left = leader.as_ref().map_or(0.0, |_| left);
+    let left = if leader.is_some() { left } else { 0.0 };
     Ok(Json(LeaderGrant {
         voter_id: requests.node_id.to_string(),
         granted: leader.is_some(),

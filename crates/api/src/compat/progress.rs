@@ -133,10 +133,11 @@ fn abtest(test: &AbTest) -> Value {
     let rate =
         |wins: u32| (f64::from(wins) + f64::from(test.draws) / 2.0) / f64::from(games.max(1));
     let ahead = if test.model_a_wins > test.model_b_wins { "model_a" } else { "model_b" };
-    let winner = test.likely_winner.as_ref().map(|_| ahead);
+    let winner = if test.likely_winner.is_some() { Some(ahead) } else { None };
+    let final_winner = if test.status == Phase::Succeeded { winner } else { None };
     let mut view = json!(test);
     view["status"] = abtests::legacy_status(&test.status).into();
-    view["winner"] = winner.filter(|_| test.status == Phase::Succeeded).into();
+    view["winner"] = final_winner.into();
     view["games_played"] = games.into();
     view["stats"] = json!({
         "games_played": games,

@@ -252,14 +252,15 @@ pub(crate) async fn authenticate(
 
 /// Gives a node its name, on an agent that has the log.
 pub(crate) fn named(app: &AppState, caller: Principal) -> Result<Principal, Failure> {
-    let Some(replica) = app.requests.consensus.as_ref().filter(|_| caller.role == Role::Node)
-    else {
+    if caller.role != Role::Node {
         return Ok(caller);
-    };
+    }
+    let Some(replica) = app.requests.consensus.as_ref() else { return Ok(caller) };
     let key = fixed_from_hex(caller.name.as_str()).ok_or_else(unauthorized)?;
     let identity = replica.read(|machine| machine.access().identities().get(&key).cloned());
-    let identity =
-        identity.filter(|it| replica.next_moment() < it.expires).ok_or_else(unauthorized)?;
+    let identity = identity
+        .filter(|identity| replica.next_moment() < identity.expires)
+        .ok_or_else(unauthorized)?;
     if identity.is_revoked {
         return Err(revoked());
     }

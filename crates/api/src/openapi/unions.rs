@@ -48,8 +48,8 @@ fn merge_parts(variant: &mut Value, schemas: &Value) {
 /// The value of its tag, or the name of its only field.
 fn title(variant: &Value) -> Option<String> {
     let properties = variant["properties"].as_object()?;
-    let tag = properties.values().find_map(|it| it["enum"][0].as_str());
-    let field = properties.keys().next().filter(|_| properties.len() == 1);
+    let tag = properties.values().find_map(|property| property["enum"][0].as_str());
+    let field = if properties.len() == 1 { properties.keys().next() } else { None };
     tag.or(field.map(String::as_str)).map(pascal_case)
 }
 

@@ -31,7 +31,7 @@ use crate::v1::{runs, status, trainings};
 const PROBLEM_BYTES_MAX: usize = 64 * 1024;
 
 /// The word of an action, and the name of its run or node. Both kinds of name have the same characters.
-fn read((word, name): &(String, String)) -> Result<(Action, RunId), Failure> {
+fn read(word: &str, name: &str) -> Result<(Action, RunId), Failure> {
     let action = Action::named(word)
         .ok_or_else(|| Failure::problem(Code::NotFound, "there is no such action"))?;
     Ok((action, convert::id("name", name)?))
@@ -39,19 +39,19 @@ fn read((word, name): &(String, String)) -> Result<(Action, RunId), Failure> {
 
 /// Runs on the agent that the browser has called. It takes only forms of its own pages, and leads back after an action.
 pub(crate) async fn from_own_page(
-    Path(path): Path<(String, String)>,
+    Path((word, name)): Path<(String, String)>,
     request: Request,
     next: Next,
 ) -> Result<Response, Failure> {
-    let (action, name) = read(&path)?;
+    let (action, name) = read(&word, &name)?;
     let headers = request.headers();
     // `check_host` has refused another origin, unless the request has a token. An agent that passes it on has checked both.
     let is_own = headers.contains_key(header::ORIGIN)
-        && headers.get("sec-fetch-site").is_none_or(|it| it == "same-origin");
+        && headers.get("sec-fetch-site").is_none_or(|site| site == "same-origin");
     let is_passed_on = request
         .extensions()
         .get::<Caller>()
-        .is_some_and(|it| it.certificate == Certificate::OfSecret);
+        .is_some_and(|caller| caller.certificate == Certificate::OfSecret);
     if request.method() == Method::POST && !is_own && !is_passed_on {
         return Err(Failure::problem(
             Code::ForeignHost,
@@ -68,9 +68,9 @@ pub(crate) async fn from_own_page(
 
 pub(crate) async fn ask(
     State(requests): State<Arc<Requests>>,
-    Path(path): Path<(String, String)>,
+    Path((word, name)): Path<(String, String)>,
 ) -> Shown {
-    let (action, name) = read(&path)?;
+    let (action, name) = read(&word, &name)?;
     shown(match action.target() {
         Target::Run => action
             .ask_for_run(&requests.view_own(|machine| runs::status(&requests, machine, &name))??),
@@ -99,10 +99,10 @@ pub(crate) async fn carry_out(
     State(app): State<AppState>,
     Extension(routes): Extension<Router>,
     Extension(reader): Extension<Principal>,
-    Path(path): Path<(String, String)>,
+    Path((word, name)): Path<(String, String)>,
     FormBody(ActionFields { reason, priority, champion, model }): FormBody<ActionFields>,
 ) -> Result<StatusCode, Unshown> {
-    let (action, name) = read(&path)?;
+    let (action, name) = read(&word, &name)?;
     let (method, path, body) = match action {
         Action::Cancel => (Method::POST, format!("/runs/{name}/cancel"), json!({})),
         Action::Retry => (Method::POST, format!("/runs/{name}/retry"), json!({})),

@@ -197,19 +197,21 @@ pub(crate) async fn demand(State(app): State<AppState>, request: Request, next: 
         Some(reader) => reader.is_valid(&app, &parts.method).await,
         None => false,
     };
-    let Some(Reader(reader, digest, _)) = reader.filter(|_| is_valid) else {
+    let valid_reader = if is_valid { reader } else { None };
+    let Some(Reader(reader, digest, _)) = valid_reader else {
         return match parts.uri.path() {
             DASHBOARD => {
                 html(&app, &pages::of_cluster::for_stranger(&app, pages::made(&app)).await)
             }
-            _ => form(&app, parts.uri.path_and_query().map_or("", |it| it.as_str()), None),
+            _ => form(&app, parts.uri.path_and_query().map_or("", |target| target.as_str()), None),
         };
     };
     if let Some(connection) = parts.extensions.get::<Caller>() {
         connection.place.keep();
     }
     parts.extensions.insert(reader);
-    if let Some(digest) = digest.and_then(|it| HeaderValue::try_from(hex::encode(it)).ok()) {
+    if let Some(digest) = digest.and_then(|digest| HeaderValue::try_from(hex::encode(digest)).ok())
+    {
         parts.headers.insert(LOGIN_HEADER, digest);
     }
     next.run(Request::from_parts(parts, body)).await

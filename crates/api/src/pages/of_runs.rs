@@ -119,7 +119,7 @@ pub(crate) async fn csv(
 /// Has the browser save a report or a CSV file. It runs on the agent that the browser has called.
 pub(crate) async fn as_file(Path(id): Path<String>, uri: Uri, mut response: Response) -> Response {
     let ending = if uri.path().ends_with("/report") { "html" } else { "csv" };
-    let name = id.parse::<RunId>().ok().filter(|_| response.status().is_success());
+    let name = if response.status().is_success() { id.parse::<RunId>().ok() } else { None };
     let value = name.and_then(|name| {
         HeaderValue::try_from(format!("attachment; filename=\"{name}.{ending}\"")).ok()
     });

@@ -148,7 +148,8 @@ pub(crate) async fn record(
     let node = convert::id("node_id", &node_id)?;
     let recorded = requests.commit_in(session, Command::RecordIncident { node, incident });
     // Only an agent with the secret may name another caller. A node with an identity could blame anybody.
-    match by.filter(|_| caller::current().is_none()) {
+    let by = if caller::current().is_none() { by } else { None };
+    match by {
         Some(name) => {
             caller::on_behalf_of(Principal { name, role: Role::Operate, queue: None }, recorded)
                 .await?

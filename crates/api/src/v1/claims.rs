@@ -53,7 +53,8 @@ pub(crate) async fn claim(
         requests.replica()?.read(|machine| convert::claimed_items(machine, &items, programs_once));
     let status =
         if items.is_empty() { ClaimOutcome::NoWorkAvailable } else { ClaimOutcome::Claimed };
-    Ok(Json(Claimed { status, work: items.first().filter(|_| !programs_once).cloned(), items }))
+    let work = if programs_once { None } else { items.first().cloned() };
+    Ok(Json(Claimed { status, work, items }))
 }
 
 /// Renews all claims of a node at once, and names those that it no longer holds.

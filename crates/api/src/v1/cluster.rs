@@ -48,7 +48,8 @@ pub(crate) async fn join(
     must_be_free(&app, &node_id, &http_address).await?;
     // A node with an identity never gets the log.
     let is_node = caller::current().is_some_and(|caller| caller.role == Role::Node);
-    let taken_as = match raft_address.filter(|_| !is_node) {
+    let raft_address = if is_node { None } else { raft_address };
+    let taken_as = match raft_address {
         None => part(Part::Client),
         Some(raft_address) => {
             host_and_port("raft_address", &raft_address)?;

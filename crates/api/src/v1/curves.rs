@@ -48,21 +48,25 @@ pub(crate) async fn of_training(
     generation: Option<u32>,
 ) -> Result<StepCurves, Failure> {
     let training = app.requests.view_own(|machine| find(machine, id))??;
-    let may_have = |(number, it): (u32, &Generation)| match it.model {
-        Some(model) => model.curves.map(|_| number),
-        None => it.lesson.filter(|_| number > training.settled).map(|_| number),
+    let may_have_curves = |(number, entry): &(u32, &Generation)| match entry.model {
+        Some(model) => model.curves.is_some(),
+        None => entry.lesson.is_some() && *number > training.settled,
     };
-    let known = Vec::from_iter(training.numbered().filter_map(may_have));
-    let tried =
-        generation.map_or_else(|| known.iter().rev().take(2).copied().collect(), |it| vec![it]);
+    let known =
+        Vec::from_iter(training.numbered().filter(may_have_curves).map(|(number, _)| number));
+    let tried = generation
+        .map_or_else(|| known.iter().rev().take(2).copied().collect(), |asked| vec![asked]);
     let mut found = StepCurves::default();
     for generation in tried {
-        let (model, lesson) =
-            training.generation(generation).map(|it| (it.model, it.lesson)).unwrap_or_default();
+        let (model, lesson) = training
+            .generation(generation)
+            .map(|entry| (entry.model, entry.lesson))
+            .unwrap_or_default();
         let read = async {
             match model {
                 Some(model) => {
-                    stored(app, model.curves.filter(|it| is_readable(app, &training, *it))?).await
+                    stored(app, model.curves.filter(|blob| is_readable(app, &training, *blob))?)
+                        .await
                 }
                 None => live(app, &training, generation).await,
             }
@@ -70,13 +74,15 @@ pub(crate) async fn of_training(
         let curves = tokio::time::timeout(NODE_TIMEOUT, read).await.ok().flatten();
         // A reader must come back for a blob that is on its way.
         let is_late = curves.is_none()
-            && model.and_then(|it| it.curves).is_some_and(|it| is_readable(app, &training, it));
+            && model
+                .and_then(|model| model.curves)
+                .is_some_and(|blob| is_readable(app, &training, blob));
         found = StepCurves {
             generation,
-            at: convert::unix_seconds(lesson.map_or(training.started, |it| it.begun)),
+            at: convert::unix_seconds(lesson.map_or(training.started, |lesson| lesson.begun)),
             is_final: !is_late && (model.is_some() || generation <= training.settled),
             curves: curves.unwrap_or_default(),
-            next: known.iter().copied().find(|it| *it > generation),
+            next: known.iter().copied().find(|number| *number > generation),
         };
         if !found.curves.is_empty() {
             break;

@@ -439,7 +439,7 @@ pub(crate) async fn compare(
     let on_disk = blobs.iter().map(|text| digest(text)).collect::<Result<_, _>>()?;
     let catalog = requests.view(|machine| Arc::clone(machine.catalog())).await?;
     let Differences { unknown, unlisted, missing } = catalog.compare(&node, &on_disk);
-    let [unknown, to_report] = [unknown, [unlisted, missing].concat()]
-        .map(|ids| ids.iter().map(ToString::to_string).collect());
+    let unknown = unknown.iter().map(ToString::to_string).collect();
+    let to_report = unlisted.iter().chain(&missing).map(ToString::to_string).collect();
     Ok(Json(Compared { unknown, to_report }))
 }

@@ -51,7 +51,7 @@ pub(crate) async fn health(State(app): State<AppState>) -> Response {
         None => {
             let facts = app.port.facts.known().await;
             let has_voter = app.requests.replicas_alive().iter().any(|replica| {
-                facts.get(replica.node_id.as_str()).is_none_or(|it| it.role != Role::Learner)
+                facts.get(replica.node_id.as_str()).is_none_or(|peer| peer.role != Role::Learner)
             });
             (Role::Client, None, has_voter)
         }
@@ -78,7 +78,7 @@ pub(crate) async fn health(State(app): State<AppState>) -> Response {
             .authenticator
             .notice()
             .or_else(|| app.requests.missing_majority())
-            .or_else(|| app.requests.joining.borrow().clone().filter(|_| healthy))
+            .or_else(|| if healthy { app.requests.joining.borrow().clone() } else { None })
             .or_else(|| app.requests.warnings().into_iter().next()),
         now: Some(convert::unix_seconds(app.requests.clock.wall())),
         uptime_seconds: app.requests.clock.monotonic().as_secs_f64(),

@@ -42,37 +42,49 @@ fn is_on(requests: &Requests) -> bool {
 /// The queue or namespace whose blobs the caller may read; `None` for all blobs.
 pub(super) fn blob_scope(requests: &Requests) -> Option<QueueName> {
     let caller = caller::current()?;
-    caller
-        .queue
-        .or_else(|| pool::scope(pool::of_runner(caller.name.as_str()).filter(|_| is_on(requests))?))
+    if caller.queue.is_some() {
+        return caller.queue;
+    }
+    let pool = pool::of_runner(caller.name.as_str())?;
+    if is_on(requests) { pool::scope(pool) } else { None }
 }
 
 /// Refuses to parse the blobs of others for a confined caller, since an error would quote them.
 pub(super) fn check_readable(requests: &Requests, blobs: &[BlobId]) -> Result<(), Failure> {
-    let Some(own) = own_queue().filter(|_| is_on(requests)) else { return Ok(()) };
-    let foreign =
-        requests.view_own(|it| blobs.iter().find(|id| !it.catalog().belongs_to(&own, id)))?;
+    let Some(own) = own_queue() else { return Ok(()) };
+    if !is_on(requests) {
+        return Ok(());
+    }
+    let foreign = requests
+        .view_own(|machine| blobs.iter().find(|id| !machine.catalog().belongs_to(&own, id)))?;
     foreign.map_or(Ok(()), |id| Err(DataError::Unknown(*id).into()))
 }
 
 /// Refuses a spec for a pool that names a blob of others. It must come before the leader reads a table or a book.
 pub(super) async fn admit(
     requests: &Requests,
-    (queue, pool): (&QueueName, Option<&str>),
+    queue: &QueueName,
+    pool: Option<&str>,
     body: &(impl serde::Serialize + Sync),
 ) -> Result<(), Failure> {
-    let Some(pool) = pool.filter(|_| is_on(requests)) else { return Ok(()) };
-    let text = serde_json::to_string(body).map_err(|it| Failure::internal(it.to_string()))?;
+    let Some(pool) = pool else { return Ok(()) };
+    if !is_on(requests) {
+        return Ok(());
+    }
+    let text = serde_json::to_string(body).map_err(|error| Failure::internal(error.to_string()))?;
     let lacking = requests.view(|machine| machine.admit_inputs(queue, pool, &text)).await?;
-    grant(requests, Some(pool), Vec::from_iter(lacking.map_err(|it| Failure::invalid("data", it))?))
-        .await
+    let lacking = Vec::from_iter(lacking.map_err(|problem| Failure::invalid("data", problem))?);
+    grant(requests, Some(pool), lacking).await
 }
 
 /// [`admit`] for a submission, which must not fork the Training of another namespace either.
 pub(super) async fn admit_run(requests: &Requests, submit: &Submit) -> Result<(), Failure> {
-    let Some(pool) = submit.pool.as_deref().filter(|_| is_on(requests)) else { return Ok(()) };
+    let Some(pool) = submit.pool.as_deref() else { return Ok(()) };
+    if !is_on(requests) {
+        return Ok(());
+    }
     // The command is checked only after the grants.
-    if caller::current().is_some_and(|it| it.role != Role::Operate) {
+    if caller::current().is_some_and(|caller| caller.role != Role::Operate) {
         return Err(Failure::problem(
             Code::Forbidden,
             "only the controller may use a pool; create an object in its namespace",
@@ -87,7 +99,7 @@ pub(super) async fn admit_run(requests: &Requests, submit: &Submit) -> Result<()
             return Err(Failure::invalid(field, "must be a Training of this namespace"));
         }
     }
-    admit(requests, (&convert::id("queue", &submit.queue)?, Some(pool)), &submit.spec).await
+    admit(requests, &convert::id("queue", &submit.queue)?, Some(pool), &submit.spec).await
 }
 
 /// Lets the namespace of a pool read blobs, if it is isolated. The leader does this by its own right.

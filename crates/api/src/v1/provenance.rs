@@ -44,7 +44,9 @@ pub(crate) async fn get(
         Some(Provenance { spec, ..convert::provenance::of_run(machine, &id) })
     });
     let mut found = found.await?.ok_or(Refusal::UnknownRun(id))?;
-    found.spec.values_mut().filter(|_| !whole).for_each(convert::provenance::shorten);
+    if !whole {
+        found.spec.values_mut().for_each(convert::provenance::shorten);
+    }
     Ok(Json(found))
 }
 

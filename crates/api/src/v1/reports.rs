@@ -73,7 +73,7 @@ impl RunView {
         let Selection { matchup, sort, error, page, is_live } = wanted;
         let (status, run, job) = requests.view_own(|machine| {
             let status = runs::status(requests, machine, &id)?;
-            let run = machine.run(&id).filter(|_| status.kind.has_games()).cloned();
+            let run = if status.kind.has_games() { machine.run(&id).cloned() } else { None };
             let job = JobCopy::of(machine, &id).map(|job| (job, running(requests, machine, &id)));
             Ok::<_, Failure>((status, run, job))
         })??;
@@ -88,8 +88,11 @@ impl RunView {
             let training =
                 trainings::status(requests, &id, Some(training::GENERATIONS_DRAWN)).await?;
             let kept = requests.view_own(|machine| {
-                let runs =
-                    machine.trainings().get(&id).into_iter().flat_map(|it| machine.runs_of(it));
+                let runs = machine
+                    .trainings()
+                    .get(&id)
+                    .into_iter()
+                    .flat_map(|training| machine.runs_of(training));
                 Vec::from_iter(runs.map(|run| run.id.to_string()))
             })?;
             let steps = curves::of_training(app, &id, None).await?;
@@ -105,7 +108,7 @@ impl RunView {
         let lineup = Lineup::of(&run.spec);
         let drawn = requests.compute(move || {
             Course::of(&run, matchup)
-                .map(|it| convert::course::matchup_path(matchup, it))
+                .map(|course| convert::course::matchup_path(matchup, course))
                 .map(|path| (last_pairs(&run, &path), path))
         });
         let (last, path) = drawn.await?.ok_or_else(unknown)?;
@@ -171,9 +174,10 @@ fn last_pairs(run: &Run, path: &MatchupPath) -> Vec<LedgerPair> {
 
 /// Some running tasks of a Job.
 fn running(requests: &Requests, machine: &Machine, id: &RunId) -> Vec<Task> {
-    let Some(run) = machine.run(id).filter(|_| machine.run_items(id).running > 0) else {
+    let Some(run) = machine.run(id) else { return Vec::new() };
+    if machine.run_items(id).running == 0 {
         return Vec::new();
-    };
+    }
     // One scan covers only a part of a large Job, so it begins near the newest tasks.
     let from = run.ledger.tasks_ended().saturating_sub(limits::TASKS_SCANNED_MAX / 2);
     tasks::tasks(requests, machine, id, tasks::first(ROWS_SHOWN, from), Some(TaskState::Running))

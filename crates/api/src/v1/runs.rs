@@ -212,12 +212,15 @@ pub(crate) fn statuses<'a>(
         let mut waits = match machine.why_no_items(run) {
             Some(reason) => vec![reason],
             None => {
-                let first = machine.first_held_up(&run.id).filter(|_| explained < EXPLAINED_MAX);
+                let first =
+                    if explained < EXPLAINED_MAX { machine.first_held_up(&run.id) } else { None };
                 explained += usize::from(first.is_some());
                 first.map(|item| explainer.why(item)).unwrap_or_default()
             }
         };
-        if let Some(setup) = machine.setting_up(&run.id, None).filter(|it| !waits.contains(it)) {
+        if let Some(setup) =
+            machine.setting_up(&run.id, None).filter(|setup| !waits.contains(setup))
+        {
             let is_cause =
                 machine.run_items(&run.id).running == 0 && !machine.is_suspended(&run.id);
             waits.insert(if is_cause { 0 } else { waits.len() }, setup);

@@ -114,7 +114,7 @@ fn data_at_risk(consensus: &Consensus) -> Option<String> {
 
 fn refuses_new_work(consensus: &Consensus) -> Option<String> {
     let leads = consensus.leadership().borrow().is_leader;
-    consensus.admit().err().filter(|_| leads).map(|full| full.to_string())
+    if leads { consensus.admit().err().map(|full| full.to_string()) } else { None }
 }
 
 fn count(number: usize) -> u32 {

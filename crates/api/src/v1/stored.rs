@@ -132,9 +132,10 @@ impl JobBlobs {
         &self,
         StoredResult { blob, at, bytes }: StoredResult,
     ) -> io::Result<Option<ExactJson>> {
-        let Some(path) = self.results.get(&blob).filter(|_| bytes <= PAGED_RESULT_BYTES_MAX) else {
+        if bytes > PAGED_RESULT_BYTES_MAX {
             return Ok(None);
-        };
+        }
+        let Some(path) = self.results.get(&blob) else { return Ok(None) };
         let mut json = vec![0; usize::try_from(bytes).map_err(io::Error::other)?];
         File::open(path)?.read_exact_at(&mut json, at)?;
         Ok(Some(str::from_utf8(&json).map_err(io::Error::other)?.parse()?))

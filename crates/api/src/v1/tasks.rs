@@ -290,7 +290,8 @@ pub(crate) async fn target(requests: &Requests, text: &str) -> Result<Target, Fa
         let Some(JobTask { work_id, node, index, attempts, state, text: end, .. }) = task else {
             return Err(no_such_task(machine, &id, text));
         };
-        let end = end.filter(|_| matches!(state, TaskState::Done | TaskState::Failed));
+        let has_ended = matches!(state, TaskState::Done | TaskState::Failed);
+        let end = if has_ended { end } else { None };
         Ok(match work_id {
             Some(id) => Target::Item(Named {
                 id,

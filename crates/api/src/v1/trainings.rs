@@ -200,7 +200,7 @@ pub(crate) async fn order(
     let training = requests.view(|machine| find(machine, &id)).await??;
     if let TrainingAction::Update(update) = &mut action {
         let pool = training.spec.pools().next();
-        isolation::admit(&requests, (&training.queue, pool), update).await?;
+        isolation::admit(&requests, &training.queue, pool, update).await?;
         if let Some(whole) = &mut update.spec {
             let book = books::index_gate(&app, "gate.", whole).await?;
             isolation::grant(&requests, pool, Vec::from_iter(book)).await?;

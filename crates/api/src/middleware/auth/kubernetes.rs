@@ -16,20 +16,24 @@ pub(super) fn caller(requests: &Requests, token: &str) -> Result<Principal, Fail
     let replica = replica.ok_or_else(|| {
         refuse("this agent has no log, and serves no pods; ask a voter".to_owned())
     })?;
-    let (keys, of_pools, isolates) = replica.read(|it| {
-        (it.access().pod_keys().to_owned(), audience(it.cluster_id(), ""), it.catalog().isolates())
+    let (keys, of_pools, isolates) = replica.read(|machine| {
+        (
+            machine.access().pod_keys().to_owned(),
+            audience(machine.cluster_id(), ""),
+            machine.catalog().isolates(),
+        )
     });
     // Kubernetes dates its tokens by the wall clock, and replicated time may be days behind that.
     let now = Duration::from_millis(requests.clock.wall().0);
-    let token = PodToken::check(token, &keys, now).map_err(|it| refuse(it.to_string()))?;
+    let token = PodToken::check(token, &keys, now).map_err(|error| refuse(error.to_string()))?;
     // A viewer could bind its token to a pod, so these accounts are never runners.
     let role = match token.account.as_deref() {
         Some(EDIT_ACCOUNT) => Role::Submit,
         Some(VIEW_ACCOUNT) => Role::Read,
         _ => return runner(&token, &of_pools).map_err(refuse),
     };
-    let keys = serde_json::from_str::<PodKeys>(&keys).ok().filter(|_| isolates);
-    person(&token, role, keys.and_then(|it| it.user_audience).as_deref()).map_err(refuse)
+    let keys = if isolates { serde_json::from_str::<PodKeys>(&keys).ok() } else { None };
+    person(&token, role, keys.and_then(|keys| keys.user_audience).as_deref()).map_err(refuse)
 }
 
 /// The token names the namespace and the pod, and its audience the pool.

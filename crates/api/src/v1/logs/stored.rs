@@ -15,9 +15,12 @@ use crate::AppState;
 pub(super) async fn copy(app: &AppState, id: WorkId, query: LogsQuery) -> Option<Vec<u8>> {
     let copy = app.requests.view_own(|machine| machine.log_copy(id, query.attempt?)).ok()??;
     let log = app.port.data.fetch(copy.log).await.ok()?;
-    let switches = match copy.switches.filter(|_| query.stream.is_some()) {
-        Some(blob) => tokio::fs::read(app.port.data.fetch(blob).await.ok()?).await.ok()?,
-        None => Vec::new(),
+    let switches = if query.stream.is_some()
+        && let Some(blob) = copy.switches
+    {
+        tokio::fs::read(app.port.data.fetch(blob).await.ok()?).await.ok()?
+    } else {
+        Vec::new()
     };
     let read = move || {
         let log = File::open(log)?;
