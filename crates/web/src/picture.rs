@@ -105,8 +105,9 @@ impl Canvas {
                 let off = [left as f64 + 0.5 - from[0], top as f64 + 0.5 - from[1]];
                 let along = (off[0] * way[0] + off[1] * way[1])
                     / (way[0] * way[0] + way[1] * way[1]).max(1e-9);
-                let [across, down] =
-                    [0, 1].map(|axis| off[axis] - along.clamp(0.0, 1.0) * way[axis]);
+                let along = along.clamp(0.0, 1.0);
+                let across = off[0] - along * way[0];
+                let down = off[1] - along * way[1];
                 self.cover([left, top], colour, reach - across.hypot(down));
             }
         }
@@ -136,7 +137,7 @@ impl Canvas {
         let text = text.replace('−', "-").replace('±', "+/-");
         let letters: Vec<_> = text
             .chars()
-            .filter_map(|it| get_raster(it, weight, size).or(get_raster('?', weight, size)))
+            .filter_map(|letter| get_raster(letter, weight, size).or(get_raster('?', weight, size)))
             .collect();
         let step = get_raster_width(weight, size);
         let before = if class.ends_with("end") {
@@ -146,10 +147,10 @@ impl Canvas {
         } else {
             0.0
         };
-        let [left, top] =
-            [0, 1].map(|axis| in_pixels(*place)[axis] + f64::from(shift[axis]) * f64::from(SCALE));
-        let left = pixel(left - before * (step * letters.len()) as f64);
-        let top = pixel(top - BASELINE);
+        let shifted =
+            |axis: usize| in_pixels(*place)[axis] + f64::from(shift[axis]) * f64::from(SCALE);
+        let left = pixel(shifted(0) - before * (step * letters.len()) as f64);
+        let top = pixel(shifted(1) - BASELINE);
         let colour = if class.starts_with("say") { 0x15_19_1e } else { 0x56_60_6b };
         for (at, letter) in letters.iter().enumerate() {
             for (down, row) in letter.rows().enumerate() {

@@ -405,8 +405,8 @@ fn the_page_of_a_tournament_has_the_table() {
 fn a_pair_shows_chess_or_stones_or_only_its_moves() {
     let run = run_of("gauntlet", json!({ "matchups": [matchup(json!({}))] }));
     let show = |moves: &[&str], positions: &[&str], ply| {
-        let [moves, positions] =
-            [moves, positions].map(|texts| texts.iter().map(|it| (*it).to_owned()).collect());
+        let moves = moves.iter().map(|text| (*text).to_owned()).collect();
+        let positions = positions.iter().map(|fen| (*fen).to_owned()).collect();
         sound(
             &pair::page(
                 &run,

@@ -7,7 +7,7 @@ use super::games::{self, Lineup};
 use super::run;
 use crate::figures::{amount, count, interval, or_dash, percent, signed, span};
 use crate::frame::{Made, Page};
-use crate::parts::chart::{Chart, Pen};
+use crate::parts::chart::{Captions, Chart, Pen};
 use crate::parts::table::{Cell, CellPlot, Table};
 use crate::parts::{Fact, Link, Part};
 
@@ -92,15 +92,20 @@ pub fn page(
 
 /// The time for so many pairs, at the pace of the last ones. `None` while no pair runs.
 fn time_for(pairs: u32, run: &RunStatus, pair_seconds: Option<f64>) -> Option<String> {
-    pair_seconds.filter(|_| run.running > 0).map(|each| span(each * f64::from(pairs)))
+    if run.running == 0 {
+        return None;
+    }
+    pair_seconds.map(|each| span(each * f64::from(pairs)))
 }
 
 fn answer(run: &RunStatus, outlook: Option<TestOutlook>) -> String {
     let candidate =
         run.matchups.first().map_or("The candidate", |matchup| matchup.contestants[0].as_str());
     let is_last =
-        run.matchups.iter().filter(|it| it.decision != Some(Decision::AcceptH1)).count() == 1;
-    match (&run.phase, &run.verdict, outlook.filter(|_| is_last)) {
+        run.matchups.iter().filter(|matchup| matchup.decision != Some(Decision::AcceptH1)).count()
+            == 1;
+    let outlook = if is_last { outlook } else { None };
+    match (&run.phase, &run.verdict, outlook) {
         (Phase::Failed, _, _) => "The gauntlet failed".to_owned(),
         (Phase::Cancelled, _, _) => format!("Cancelled after {}", amount(run.done, "pair")),
         (_, Some(Verdict::Promote), _) => format!("{candidate} passed: promote it"),
@@ -126,7 +131,7 @@ fn answer(run: &RunStatus, outlook: Option<TestOutlook>) -> String {
 
 fn outlook(run: &RunStatus, outlook: TestOutlook) -> Vec<Fact> {
     let TestOutlook { pass, inconclusive, pairs, pair_seconds } = outlook;
-    let [early, half, late] = pairs.map(|it| count(it.into()));
+    let [early, half, late] = pairs.map(|number| count(number.into()));
     let times = time_for(pairs[0], run, pair_seconds).zip(time_for(pairs[2], run, pair_seconds));
     let times = times.map(|(early, late)| {
         if early == late {
@@ -142,12 +147,14 @@ fn outlook(run: &RunStatus, outlook: TestOutlook) -> Vec<Fact> {
     } else {
         "in most cases".to_owned()
     };
-    let [pass, reject, inconclusive] =
-        [pass, 1.0 - pass - inconclusive, inconclusive].map(|share| match share {
-            0.975.. => "> 95 %".to_owned(),
-            ..0.025 => "< 5 %".to_owned(),
-            _ => format!("~{:.0} %", (share * 20.0).round() * 5.0),
-        });
+    let percentage = |share: f64| match share {
+        0.975.. => "> 95 %".to_owned(),
+        ..0.025 => "< 5 %".to_owned(),
+        _ => format!("~{:.0} %", (share * 20.0).round() * 5.0),
+    };
+    let reject = percentage(1.0 - pass - inconclusive);
+    let pass = percentage(pass);
+    let inconclusive = percentage(inconclusive);
     vec![
         Fact::new(
             "Forecast for this test",
@@ -235,19 +242,22 @@ pub fn charts(run: &RunStatus, path: &MatchupPath) -> Vec<Chart> {
 
 fn evidence_chart(matchup: &MatchupStatus, path: &MatchupPath, across: [f64; 2]) -> Option<Chart> {
     let [lower, upper] = matchup.llr_bounds?;
-    let points = path.points.iter().filter_map(|it| Some([f64::from(it.pairs), it.llr?]));
+    let points = path.points.iter().filter_map(|point| Some([f64::from(point.pairs), point.llr?]));
     let now = points.clone().next_back()?;
     let [low, high] =
         points.clone().fold([lower, upper], |[low, high], [_, llr]| [low.min(llr), high.max(llr)]);
     let remark = format!("log-likelihood ratio against {}", matchup.contestants[1]);
     let room = 0.12 * (high - low);
-    let [llr, passes, fails] = [now[1], upper, lower].map(|it| signed(it, 2));
+    let llr = signed(now[1], 2);
+    let passes = signed(upper, 2);
+    let fails = signed(lower, 2);
     let finding = format!(
         "It stands at {llr} after {} pairs. The candidate passes at {passes}, and is rejected at {fails}.",
         now[0]
     );
-    let words = ["evidence", "LLR after each pair", "pairs of games"];
-    let mut chart = Chart::new(words, remark, finding, [across, [low - room, high + room]]);
+    let captions =
+        Captions { name: "evidence", title: "LLR after each pair", unit: "pairs of games" };
+    let mut chart = Chart::new(captions, remark, finding, [across, [low - room, high + room]]);
     for (bound, shift, text) in
         [(upper, -6, format!("pass at {passes}")), (lower, 16, format!("reject at {fails}"))]
     {
@@ -255,7 +265,7 @@ fn evidence_chart(matchup: &MatchupStatus, path: &MatchupPath, across: [f64; 2])
         chart.write([0.0, bound], [4, shift], "say", text);
     }
     if let Some(TestOutlook { pass, pairs, .. }) =
-        path.outlook.filter(|it| (it.pass - 0.5).abs() >= PROBABLE - 0.5)
+        path.outlook.filter(|outlook| (outlook.pass - 0.5).abs() >= PROBABLE - 0.5)
     {
         let (bound, shift) = if pass > 0.5 { (upper, -8) } else { (lower, 16) };
         let [early, half, late] = pairs.map(|more| [now[0] + f64::from(more), bound]);
@@ -271,7 +281,7 @@ fn evidence_chart(matchup: &MatchupStatus, path: &MatchupPath, across: [f64; 2])
 }
 
 fn elo_chart(matchup: &MatchupStatus, points: &[PathPoint], across: [f64; 2]) -> Option<Chart> {
-    let known = points.iter().filter_map(|it| Some((f64::from(it.pairs), it.elo?, it)));
+    let known = points.iter().filter_map(|point| Some((f64::from(point.pairs), point.elo?, point)));
     let (pairs, elo, last) = known.clone().next_back()?;
     let distances =
         [last.elo_lower, last.elo_upper].into_iter().flatten().map(|end| (end - elo).abs());
@@ -292,11 +302,13 @@ fn elo_chart(matchup: &MatchupStatus, points: &[PathPoint], across: [f64; 2]) ->
         "The lead is {words}; confidence interval: {}.",
         interval(matchup.elo, matchup.elo_lower, matchup.elo_upper)
     );
-    let mut chart =
-        Chart::new(["elo", "Lead in Elo", "pairs of games"], remark, finding, [across, ends]);
-    let upper = known.clone().map(|(pairs, _, it)| [pairs, it.elo_upper.unwrap_or(f64::INFINITY)]);
-    let lower =
-        known.clone().map(|(pairs, _, it)| [pairs, it.elo_lower.unwrap_or(f64::NEG_INFINITY)]);
+    let captions = Captions { name: "elo", title: "Lead in Elo", unit: "pairs of games" };
+    let mut chart = Chart::new(captions, remark, finding, [across, ends]);
+    let upper =
+        known.clone().map(|(pairs, _, point)| [pairs, point.elo_upper.unwrap_or(f64::INFINITY)]);
+    let lower = known
+        .clone()
+        .map(|(pairs, _, point)| [pairs, point.elo_lower.unwrap_or(f64::NEG_INFINITY)]);
     chart.draw(Pen::Area, upper.chain(lower.rev()));
     chart.draw(Pen::Data, known.map(|(pairs, elo, _)| [pairs, elo]));
     chart.point_out([pairs, matchup.elo.unwrap_or(elo)], words);

@@ -86,7 +86,9 @@ fn of_run(run: &RunStatus, made: Made) -> Option<Need> {
 
 fn of_cluster(status: &Status, made: Made) -> Vec<Need> {
     let mut needs = Vec::new();
-    if let Some(reason) = status.joining.as_ref().filter(|_| status.leader_id.is_none()) {
+    if status.leader_id.is_none()
+        && let Some(reason) = &status.joining
+    {
         let text = format!("is not part of a cluster yet: {reason}");
         needs.push(about_nodes(Mark::bad("alone"), &status.node_id, text));
     } else if status.leader_id.is_none() || made.age.is_some() {

@@ -15,7 +15,7 @@ pub fn page(status: &OptimizationStatus, run: &RunStatus, made: Made) -> Page {
     let OptimizationStatus { summary, why, run: child, forfeits, parameters } = status;
     let played =
         format!("{} of {}", count(summary.pairs.into()), amount(summary.pairs_max.into(), "pair"));
-    let answer = match (summary.confirmation.as_ref().map(|it| &it.verdict), &summary.phase) {
+    let answer = match (summary.confirmation.as_ref().map(|test| &test.verdict), &summary.phase) {
         (Some(Verdict::Promote), _) => "The tuned values beat the initial ones".to_owned(),
         (Some(Verdict::Reject), _) => "The tuned values did not pass their test".to_owned(),
         (Some(_), _) => "The test of the tuned values was inconclusive".to_owned(),
@@ -25,13 +25,14 @@ pub fn page(status: &OptimizationStatus, run: &RunStatus, made: Made) -> Page {
     };
     let mut facts =
         vec![run::time(run, made), Fact::new("Search", played, summary.method.to_string())];
-    facts.extend(summary.confirmation.iter().map(|it| {
-        let [elo, lower, upper] =
-            [it.elo, it.elo_lower, it.elo_upper].map(|elo| elo.map(f64::from));
+    facts.extend(summary.confirmation.iter().map(|test| {
+        let elo = test.elo.map(f64::from);
+        let lower = test.elo_lower.map(f64::from);
+        let upper = test.elo_upper.map(f64::from);
         Fact::new(
             "Elo over the initial values",
             or_dash(elo.map(|elo| signed(elo, 0))),
-            format!("{} after {}", interval(elo, lower, upper), amount(it.pairs.into(), "pair")),
+            format!("{} after {}", interval(elo, lower, upper), amount(test.pairs.into(), "pair")),
         )
     }));
     facts.extend((*forfeits > 0).then(|| Fact::new("Forfeited", amount(*forfeits, "game"), "")));

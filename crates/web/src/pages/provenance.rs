@@ -21,18 +21,22 @@ pub fn below(
     made: Made,
 ) -> Page {
     let most = if made.is_report { usize::MAX } else { SHOWN_MAX };
-    let of_nodes = |it: &NodeEnvironment| {
-        let mut facts = vec![("nodes", it.nodes_in_words())];
-        facts.extend(it.snapshot.filter(|_| code.len() > 1).map(|it| ("snapshot", it.to_string())));
-        facts.extend(it.facts());
-        facts.extend(packages(it, environments, made).map(|list| ("packages", list)));
+    let of_nodes = |environment: &NodeEnvironment| {
+        let mut facts = vec![("nodes", environment.nodes_in_words())];
+        if code.len() > 1
+            && let Some(snapshot) = environment.snapshot
+        {
+            facts.push(("snapshot", snapshot.to_string()));
+        }
+        facts.extend(environment.facts());
+        facts.extend(packages(environment, environments, made).map(|list| ("packages", list)));
         facts
     };
     let blocks = code
         .iter()
         .rev()
         .take(most)
-        .map(|it| it.facts())
+        .map(|version| version.facts())
         .chain(environments.iter().rev().take(most).map(of_nodes));
     let mut parts = Vec::from_iter(blocks.map(|facts| {
         Part::Code(

@@ -70,9 +70,10 @@ pub(super) fn section(
 
 /// Parameters identify a task, so they are never rounded.
 fn cell(value: &ExactJson, is_parameter: bool) -> Cell {
-    match rounded(value.json()).filter(|_| !is_parameter) {
-        Some(short) => Cell { tooltip: Some(value.text()), ..Cell::of(short) },
-        None => Cell::verbatim(&value.text(), CELL_CHARS_MAX),
+    if !is_parameter && let Some(short) = rounded(value.json()) {
+        Cell { tooltip: Some(value.text()), ..Cell::of(short) }
+    } else {
+        Cell::verbatim(&value.text(), CELL_CHARS_MAX)
     }
 }
 

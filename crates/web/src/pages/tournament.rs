@@ -113,7 +113,8 @@ fn player(run: &RunStatus, standing: &Standing) -> [Cell; 9] {
         elo_lower,
         elo_upper,
     } = standing;
-    let ends = run.standings.iter().flat_map(|it| [it.elo_lower, it.elo_upper]).flatten();
+    let ends =
+        run.standings.iter().flat_map(|player| [player.elo_lower, player.elo_upper]).flatten();
     let reach = ends.map(f64::abs).fold(1.0, f64::max);
     let place = |elo: f64| percent(0.5 + elo / reach / 2.0);
     // A bar would give an open interval an end.
@@ -121,19 +122,18 @@ fn player(run: &RunStatus, standing: &Standing) -> [Cell; 9] {
         .zip(elo_lower.zip(*elo_upper))
         .map(|(elo, (lower, upper))| CellPlot::Range(place(lower), place(elo), place(upper)));
     // Before the end, players have not played equally often.
-    let rank = rank.filter(|_| run.phase != Phase::Active);
-    let [games, wins, draws, losses] =
-        [games, wins, draws, losses].map(|it| Cell::of(count((*it).into())));
+    let rank = if run.phase == Phase::Active { None } else { *rank };
+    let count_cell = |number: u32| Cell::of(count(number.into()));
     [
         Cell::of(name),
-        Cell::of(or_dash(rank.map(|it| it.to_string()))),
+        Cell::of(or_dash(rank.map(|rank| rank.to_string()))),
         Cell::of(format!("{points:.1}")),
         Cell::of(or_dash(elo.map(|elo| signed(elo, 0))))
             .more(interval(*elo, *elo_lower, *elo_upper)),
         Cell::plot(plot),
-        games,
-        wins,
-        draws,
-        losses,
+        count_cell(*games),
+        count_cell(*wins),
+        count_cell(*draws),
+        count_cell(*losses),
     ]
 }

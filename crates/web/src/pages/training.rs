@@ -14,7 +14,7 @@ use super::action::Action;
 use super::run;
 use crate::figures::{amount, count, interval, moment, or_dash, signed};
 use crate::frame::{Made, Page, Section};
-use crate::parts::chart::{Chart, Pen};
+use crate::parts::chart::{Captions, Chart, Pen};
 use crate::parts::table::{Cell, Table};
 use crate::parts::{Link, Mark, Need, Part, Step};
 
@@ -216,7 +216,8 @@ fn generations(status: &TrainingStatus, kept: &[String]) -> Vec<Part> {
 
 fn champions(status: &TrainingStatus, made: Made) -> Vec<Part> {
     let reign = |ReignStatus { model, since, cause, reason, by, after: _ }: &ReignStatus| {
-        let [by, reason] = [by, reason].map(|text| or_dash(text.clone()));
+        let by = or_dash(by.clone());
+        let reason = or_dash(reason.clone());
         [format!("g{model}"), moment(*since, made.at), cause.to_string(), by, reason].map(Cell::of)
     };
     let history = Table::new(
@@ -225,7 +226,9 @@ fn champions(status: &TrainingStatus, made: Made) -> Vec<Part> {
     );
     let mut parts = history.slim().under("Last champions", "");
     let digest = status.summary.champion_digest.iter();
-    parts.extend(digest.flat_map(|it| Part::command("The digest of the current champion:", it)));
+    parts.extend(
+        digest.flat_map(|digest| Part::command("The digest of the current champion:", digest)),
+    );
     parts
 }
 
@@ -285,20 +288,28 @@ fn generation(it: &GenerationStatus, id: &str, kept: &[String]) -> [Cell; 8] {
 
 /// The strength of the champions by generation; `None` before the first rating.
 fn strength(status: &TrainingStatus) -> Option<Chart> {
-    let rating = |model: u32| status.generations.iter().find(|it| it.generation == model)?.rating;
+    let rating =
+        |model: u32| status.generations.iter().find(|entry| entry.generation == model)?.rating;
     let champions = || {
         status
             .generations
             .iter()
-            .filter(|it| it.was_promoted())
-            .filter_map(|it| Some((it, it.rating?)))
+            .filter(|model| model.was_promoted())
+            .filter_map(|model| Some((model, model.rating?)))
     };
-    let reigned = || champions().filter(|(it, _)| it.state != GenerationState::RolledBack);
-    let (newest, [elo, error]) = reigned().next_back().filter(|_| champions().count() > 1)?;
+    let reigned =
+        || champions().filter(|(champion, _)| champion.state != GenerationState::RolledBack);
+    if champions().count() <= 1 {
+        return None;
+    }
+    let (newest, [elo, error]) = reigned().next_back()?;
     // A model that was not promoted has met only the champion of its time.
-    let other = |it: &GenerationStatus| {
-        let gate = it.gate.as_ref().filter(|_| !it.was_promoted())?;
-        Some([f64::from(it.generation), rating(gate.against)?[0] + f64::from(gate.elo?)])
+    let other = |model: &GenerationStatus| {
+        if model.was_promoted() {
+            return None;
+        }
+        let gate = model.gate.as_ref()?;
+        Some([f64::from(model.generation), rating(gate.against)?[0] + f64::from(gate.elo?)])
     };
     let others = || status.generations.iter().filter_map(other);
     let values = champions()
@@ -315,20 +326,20 @@ fn strength(status: &TrainingStatus) -> Option<Chart> {
     let remark = format!("Elo over {}, with 95 % confidence interval{dots}", anchor(status));
     let ends = [[first, last + 0.03 * (last - first).max(1.0)], [low - room, high + room]];
     let mut chart = Chart::new(
-        ["strength", "Strength", "generation"],
+        Captions { name: "strength", title: "Strength", unit: "generation" },
         remark,
         format!("The last rated champion is {words} Elo."),
         ends,
     );
-    for (it, [elo, error]) in champions() {
-        let at = f64::from(it.generation);
+    for (champion, [elo, error]) in champions() {
+        let at = f64::from(champion.generation);
         chart.draw(Pen::Whisker, [[at, elo - error], [at, elo + error]]);
         chart.draw(Pen::Dots, [[at, elo]]);
     }
     let mut line: Vec<[f64; 2]> = Vec::new();
-    for (it, [elo, _]) in reigned() {
-        line.extend(line.last().map(|before| [f64::from(it.generation), before[1]]));
-        line.push([f64::from(it.generation), elo]);
+    for (champion, [elo, _]) in reigned() {
+        line.extend(line.last().map(|before| [f64::from(champion.generation), before[1]]));
+        line.push([f64::from(champion.generation), elo]);
     }
     chart.draw(Pen::Data, line);
     others().for_each(|dot| chart.draw(Pen::SmallDots, [dot]));

@@ -27,6 +27,16 @@ pub struct Chart {
     pub(crate) ends: [[f64; 2]; 2],
 }
 
+/// The words that identify a chart and its lower axis.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Captions<'a> {
+    /// Becomes [`Chart::name`].
+    pub(crate) name: &'a str,
+    pub(crate) title: &'a str,
+    /// The unit of the lower axis.
+    pub(crate) unit: &'a str,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Pen {
     Area,
@@ -155,35 +165,36 @@ fn fraction(tick: f64) -> String {
 }
 
 impl Chart {
-    /// `words` are the name, the title, and the name of the lower axis.
     pub(crate) fn new(
-        words: [&str; 3],
+        captions: Captions<'_>,
         remark: String,
         finding: String,
         ends: [[f64; 2]; 2],
     ) -> Self {
-        let levels = ticks(ends[1], 1.0).map(|it| (it, signed(it, 0)));
-        Self::with_levels(words, [remark, finding], ends, levels)
+        let levels = ticks(ends[1], 1.0).map(|tick| (tick, signed(tick, 0)));
+        Self::with_levels(captions, remark, finding, ends, levels)
     }
 
     /// The same for values of any magnitude.
     pub(crate) fn of_fractions(
-        words: [&str; 3],
+        captions: Captions<'_>,
         remark: String,
         finding: String,
         ends: [[f64; 2]; 2],
     ) -> Self {
-        let levels = ticks(ends[1], 0.0).map(|it| (it, fraction(it)));
-        Self::with_levels(words, [remark, finding], ends, levels)
+        let levels = ticks(ends[1], 0.0).map(|tick| (tick, fraction(tick)));
+        Self::with_levels(captions, remark, finding, ends, levels)
     }
 
     fn with_levels(
-        words: [&str; 3],
-        [remark, finding]: [String; 2],
+        captions: Captions<'_>,
+        remark: String,
+        finding: String,
         ends: [[f64; 2]; 2],
         levels: impl Iterator<Item = (f64, String)>,
     ) -> Self {
-        let [name, title, across] = words.map(str::to_owned);
+        let name = captions.name.to_owned();
+        let title = captions.title.to_owned();
         let mut chart =
             Self { name, title, remark, finding, traces: Vec::new(), labels: Vec::new(), ends };
         let [[first, last], [low, _]] = ends;
@@ -198,16 +209,18 @@ impl Chart {
             #[expect(clippy::cast_possible_truncation, reason = "it counts pairs or generations")]
             chart.write([value, low], [0, 20], "mid", count(value as u64));
         }
-        chart.write([last, low], [0, 36], "end", across);
+        chart.write([last, low], [0, 36], "end", captions.unit.to_owned());
         chart
     }
 
     /// A value beyond an axis stands at its end.
     fn place(&self, values: [f64; 2]) -> Place {
-        let [left, up] = [0, 1].map(|axis| {
+        let share = |axis: usize| {
             let [low, high] = self.ends[axis];
             ((values[axis] - low) / (high - low)).clamp(0.0, 1.0)
-        });
+        };
+        let left = share(0);
+        let up = share(1);
         [left, 1.0 - up]
     }
 

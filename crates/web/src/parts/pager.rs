@@ -31,8 +31,9 @@ impl Pager {
     /// `51 to 100 of 1,200`, or `24 in all`.
     pub(crate) fn remark(self) -> String {
         let Self { page, last, rows, total } = self;
-        let [from, to, total] =
-            [(page - 1) * rows + 1, total.min(page * rows), total].map(|it| count(it as u64));
+        let from = count(((page - 1) * rows + 1) as u64);
+        let to = count(total.min(page * rows) as u64);
+        let total = count(total as u64);
         if last == 1 { format!("{total} in all") } else { format!("{from} to {to} of {total}") }
     }
 

@@ -85,10 +85,11 @@ fn group(ended: &EndedTasks, tasks: Vec<u32>, otherwise: Likeness) -> Option<Err
         // An unavailable row is empty, and then nothing is known to be shared.
         parameters.truncate(row.len());
         for (shared, own) in parameters.iter_mut().zip(row) {
-            shared.take_if(|it| *it != own);
+            shared.take_if(|parameter| *parameter != own);
         }
     }
-    let node = first.node.as_ref().filter(|_| ends().all(|end| end.node == first.node));
+    let is_same_node = ends().all(|end| end.node == first.node);
+    let node = if is_same_node { first.node.as_ref() } else { None };
     let parameters =
         parameters.into_iter().flatten().map(|(name, value)| format!("{name}={value}"));
     let shared = parameters.chain(node.map(|node| format!("node {node}"))).collect();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ringrift_wire::training::{Metric, StepCurves, TrainingStatus};
 
 use crate::figures::{amount, count, rounded};
-use crate::parts::chart::{Chart, Pen};
+use crate::parts::chart::{Captions, Chart, Pen};
 
 /// The share of the width that the label of a mark needs.
 const LABEL_WIDTH: f64 = 0.08;
@@ -18,9 +18,9 @@ type Curves<'a> = BTreeMap<&'a str, Vec<[f64; 2]>>;
 /// One chart for each baseline.
 pub(super) fn scores(status: &TrainingStatus) -> Vec<Chart> {
     let mut curves = Curves::new();
-    for it in &status.generations {
-        for (name, score) in &it.scores {
-            curves.entry(name).or_default().push([it.generation.into(), 100.0 * score]);
+    for model in &status.generations {
+        for (name, score) in &model.scores {
+            curves.entry(name).or_default().push([model.generation.into(), 100.0 * score]);
         }
     }
     let one = |(name, points): (&str, Vec<[f64; 2]>)| {
@@ -28,7 +28,11 @@ pub(super) fn scores(status: &TrainingStatus) -> Vec<Chart> {
         let words = format!("g{generation}, {score:.0} %");
         let across = across(status);
         let mut chart = Chart::of_fractions(
-            [&format!("score/{name}"), &format!("Champions against {name}"), "generation"],
+            Captions {
+                name: &format!("score/{name}"),
+                title: &format!("Champions against {name}"),
+                unit: "generation",
+            },
             "percent of the points; 50 is equal strength".to_owned(),
             format!("The last score is that of {words}."),
             [across, [0.0, 100.0]],
@@ -58,7 +62,8 @@ pub(super) fn metrics(status: &TrainingStatus) -> Vec<Chart> {
 
 fn metric(status: &TrainingStatus, name: &str, points: &[[f64; 2]]) -> Option<Chart> {
     let place = format!("in g{}", points.last()?[0]);
-    let mut chart = line_chart([name, name, "generation"], &place, across(status), points)?;
+    let captions = Captions { name, title: name, unit: "generation" };
+    let mut chart = line_chart(captions, &place, across(status), points)?;
     mark_changes(&mut chart, status);
     Some(chart)
 }
@@ -70,7 +75,7 @@ pub(super) fn by_step(step: &StepCurves) -> impl Iterator<Item = Chart> {
         let points = Vec::from_iter(curve.points().map(|(at, value)| [at as f64, value]));
         let across = [first as f64, first as f64 + 1.03 * last.saturating_sub(first).max(1) as f64];
         line_chart(
-            [&format!("step/{name}"), name, "step"],
+            Captions { name: &format!("step/{name}"), title: name, unit: "step" },
             &format!("at step {}", count(last)),
             across,
             &points,
@@ -78,9 +83,9 @@ pub(super) fn by_step(step: &StepCurves) -> impl Iterator<Item = Chart> {
     })
 }
 
-/// `words` are its name, its title and the unit of `across`. `place` is that of the last point.
+/// `place` is that of the last point.
 fn line_chart(
-    words: [&str; 3],
+    captions: Captions<'_>,
     place: &str,
     across: [f64; 2],
     points: &[[f64; 2]],
@@ -96,10 +101,10 @@ fn line_chart(
     let room = if room > 1.0 / VALUE_MAX { room } else { 1.0 };
     let mut remark = format!("{} {place}", number(last));
     if !faults.is_empty() {
-        remark += &format!("; not finite in {}", amount(faults.len() as u64, words[2]));
+        remark += &format!("; not finite in {}", amount(faults.len() as u64, captions.unit));
     }
     let ends = [across, [low - room, high + room]];
-    let mut chart = Chart::of_fractions(words, remark.clone(), remark, ends);
+    let mut chart = Chart::of_fractions(captions, remark.clone(), remark, ends);
     draw(&mut chart, points);
     let edge = |value: f64| if value < 0.0 { low - room } else { high + room };
     faults.iter().for_each(|[at, value]| chart.draw(Pen::Faults, [[*at, edge(*value)]]));
@@ -117,8 +122,8 @@ pub(super) fn number(value: f64) -> String {
 
 /// Charts share their generations, so that the marks of changes line up.
 fn across(status: &TrainingStatus) -> [f64; 2] {
-    let [first, last] = [status.generations.first(), status.generations.last()]
-        .map(|it| it.map_or(0.0, |it| f64::from(it.generation)));
+    let first = status.generations.first().map_or(0.0, |oldest| f64::from(oldest.generation));
+    let last = status.generations.last().map_or(0.0, |newest| f64::from(newest.generation));
     [first, last + 0.03 * (last - first).max(1.0)]
 }
 
