@@ -325,8 +325,8 @@ mod tests {
 
     #[test]
     fn every_cut_and_every_changed_byte_is_found() {
-        let [blob, last] = [Section::Blob(BlobId([1; 32])), Section::End(Omissions::default())]
-            .map(|it| it.encode().unwrap());
+        let blob = Section::Blob(BlobId([1; 32])).encode().unwrap();
+        let last = Section::End(Omissions::default()).encode().unwrap();
         let begin = begin_with_blobs(&head()).unwrap();
         let with_blob =
             [begin, block(b"state"), end(5), blob, block(b"net"), end(3), last].concat();

@@ -259,7 +259,7 @@ impl RunStatus {
     /// Why none of its items runs; `None` while one does.
     #[must_use]
     pub fn standstill(&self) -> Option<&Pending> {
-        self.waits.first().filter(|_| self.running == 0)
+        if self.running == 0 { self.waits.first() } else { None }
     }
 }
 

@@ -584,7 +584,10 @@ impl Peer {
     /// If it is alive and its clock is wrong, a warning that follows its name.
     #[must_use]
     pub fn clock_warning(&self) -> Option<String> {
-        let facts = self.facts.as_ref().filter(|_| self.state == PeerState::Alive)?;
+        if self.state != PeerState::Alive {
+            return None;
+        }
+        let facts = self.facts.as_ref()?;
         let skew = facts.clock_skew_seconds.filter(|seconds| *seconds != 0)?;
         let seconds = skew.unsigned_abs();
         let side = if skew > 0 { "ahead of" } else { "behind" };

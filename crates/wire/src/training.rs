@@ -370,8 +370,10 @@ impl TrainingStatus {
     /// Says whether it still gets stronger, such as `getting stronger: +77 ± 40 Elo in the last 24 hours`.
     #[must_use]
     pub fn trend(&self) -> Option<String> {
-        let [elo, error] =
-            self.gain_of_day.filter(|_| self.summary.phase == TrainingPhase::Running)?;
+        if self.summary.phase != TrainingPhase::Running {
+            return None;
+        }
+        let [elo, error] = self.gain_of_day?;
         let words = match elo {
             _ if error <= 0.0 => {
                 return Some("the champion is the same as 24 hours ago".to_owned());

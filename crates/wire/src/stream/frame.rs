@@ -80,8 +80,10 @@ fn append<T: Serialize>(
     buffer.extend_from_slice(&[0; HEAD_BYTES]);
     postcard::serialize_with_flavor(message, Appending(buffer)).map_err(FrameError::Unwritable)?;
     let bytes = buffer.len().saturating_sub(start + HEAD_BYTES);
-    let too_long = FrameError::TooLong { bytes, bytes_max };
-    let length = u32::try_from(bytes).ok().filter(|_| bytes <= bytes_max).ok_or(too_long)?;
+    let length = match u32::try_from(bytes) {
+        Ok(length) if bytes <= bytes_max => length,
+        _ => return Err(FrameError::TooLong { bytes, bytes_max }),
+    };
     if let Some(head) = buffer.get_mut(start..start + HEAD_BYTES) {
         head.copy_from_slice(&length.to_be_bytes());
     }

@@ -68,13 +68,15 @@ pub struct FieldChange {
 /// Such as `settings.lr: 0.01 -> 0.003`.
 impl fmt::Display for FieldChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [old, new] = [&self.old, &self.new].map(|value| match value {
+        let shown = |value: &Value| match value {
             Value::Null => "unset".to_owned(),
             Value::String(digest) if self.path == "upload" => {
                 digest.chars().take(DIGEST_CHARS_SHOWN).collect()
             }
             other => other.to_string(),
-        });
+        };
+        let old = shown(&self.old);
+        let new = shown(&self.new);
         write!(f, "{}: {old} -> {new}", self.path)
     }
 }
