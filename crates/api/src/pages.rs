@@ -37,7 +37,7 @@ use ringrift_wire::run::RunStatus;
 
 use crate::AppState;
 use crate::middleware::forward::REFRESH_HEADER;
-use crate::v1::{reports, runs, status, tenancy};
+use crate::v1::{nodes, reports, runs, status};
 
 /// Open pages share what was made within this time. They refresh themselves no sooner, so none goes back in time.
 const FRESH: Duration = Duration::from_secs(2);
@@ -258,7 +258,7 @@ async fn count_needs(app: &AppState) -> [usize; 2] {
     let status = status::status(State(app.clone())).await.0;
     let seen = requests.view_own(|machine| {
         let may_need = |run: &Run| has_failed(run) || machine.first_held_up(&run.id).is_some();
-        (recent_runs(requests, machine, may_need), tenancy::capacities(machine))
+        (recent_runs(requests, machine, may_need), nodes::capacities(machine))
     });
     let (runs, nodes) = seen.unwrap_or_default();
     known.insert((requests.clock.monotonic(), needs::counts(&status, &runs, &nodes, made(app)))).1

@@ -20,9 +20,9 @@ use crate::middleware::shallow::shallow;
 use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
-    access, admin, artifacts, backup, claims, cluster, curves, data, elo, events, games, gossip,
-    health, isolation, locks, logs, members, metrics, modes, notify, optimizations, pools,
-    provenance, queue, raft, relay, reports, runs, sessions, stream, swim, tasks, tenancy,
+    self, access, admin, artifacts, backup, claims, cluster, curves, data, elo, events, games,
+    gossip, health, isolation, locks, logs, members, metrics, modes, notify, optimizations, pools,
+    provenance, queue, queue_settings, raft, relay, reports, runs, sessions, stream, swim, tasks,
     trainings, uploads, work,
 };
 
@@ -115,11 +115,11 @@ pub(crate) fn table(app: &AppState) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(work::cancel_array)))
         .routes(t.leader(routes!(work::redrive)))
         .routes(t.leader(routes!(work::redrive_dead)))
-        .routes(t.leader(routes!(tenancy::queues)))
-        .routes(t.leader(routes!(tenancy::set_queue, tenancy::remove_queue)))
-        .routes(t.leader(routes!(tenancy::nodes)))
-        .routes(t.leader(routes!(tenancy::set_capacity, tenancy::remove_capacity)))
-        .routes(t.leader(routes!(tenancy::drain, tenancy::undrain)))
+        .routes(t.leader(routes!(queue_settings::queues)))
+        .routes(t.leader(routes!(queue_settings::set_queue, queue_settings::remove_queue)))
+        .routes(t.leader(routes!(v1::nodes::nodes)))
+        .routes(t.leader(routes!(v1::nodes::set_capacity, v1::nodes::remove_capacity)))
+        .routes(t.leader(routes!(v1::nodes::drain, v1::nodes::undrain)))
         .routes(t.replica(routes!(claims::stops)))
         .routes(t.leader(routes!(sessions::open)))
         .routes(t.leader(routes!(sessions::close)))

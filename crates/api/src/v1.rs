@@ -20,11 +20,13 @@ pub mod logs;
 pub(crate) mod members;
 pub(crate) mod metrics;
 pub(crate) mod modes;
+pub(crate) mod nodes;
 pub(crate) mod notify;
 pub(crate) mod optimizations;
 pub(crate) mod pools;
 pub(crate) mod provenance;
 pub(crate) mod queue;
+pub(crate) mod queue_settings;
 pub(crate) mod raft;
 pub(crate) mod relay;
 pub(crate) mod reports;
@@ -36,7 +38,27 @@ pub(crate) mod stream;
 pub(crate) mod swim;
 mod tables;
 pub(crate) mod tasks;
-pub(crate) mod tenancy;
 pub(crate) mod trainings;
 pub(crate) mod uploads;
 pub(crate) mod work;
+
+use axum::Json;
+use ringrift_core::command::{Command, Reply};
+use ringrift_node::requests::failure::Failure;
+use ringrift_node::requests::{Requests, convert};
+use ringrift_wire::tenancy::{Set, SetOutcome};
+
+use crate::middleware::reply::Answer;
+
+/// Commits a command that sets or removes a setting of the queue or node `name`.
+async fn commit_setting(
+    requests: &Requests,
+    command: Command,
+    name: String,
+    status: SetOutcome,
+) -> Answer<Set> {
+    match requests.commit(command).await.map_err(convert::wire_field)? {
+        Reply::Done => Ok(Json(Set { status, name })),
+        other => Err(Failure::unexpected(&other)),
+    }
+}

@@ -17,7 +17,8 @@ use ringrift_wire::tenancy::Nodes;
 use super::{Shown, of_runs, shown};
 use crate::AppState;
 use crate::middleware::forward;
-use crate::v1::{elo, queue, raft, status, tenancy};
+use crate::v1::nodes::{capacities, drained};
+use crate::v1::{elo, queue, queue_settings, raft, status};
 
 /// Events on the overview.
 const LATELY_SHOWN: usize = 6;
@@ -55,7 +56,7 @@ pub(crate) async fn dashboard(
     let (runs, nodes, events) = app.requests.view_own(|machine| {
         (
             of_runs::listed(&app.requests, machine, ""),
-            tenancy::capacities(machine),
+            capacities(machine),
             newest(machine, u64::MAX, LATELY_SHOWN, matters),
         )
     })?;
@@ -115,7 +116,7 @@ pub(crate) async fn nodes(
 ) -> Shown {
     let status = status::status(State(app.clone())).await.0;
     let (all, held) = app.requests.view_own(|machine| {
-        let all = Nodes { nodes: tenancy::capacities(machine), drained: tenancy::drained(machine) };
+        let all = Nodes { nodes: capacities(machine), drained: drained(machine) };
         let names = status.peers.keys().chain(all.nodes.iter().map(|it| &it.node_id));
         let held = names
             .filter_map(|name| Some((name.clone(), status::held_by(machine, &name.parse().ok()?))))
@@ -129,8 +130,9 @@ pub(crate) async fn queues(
     State(requests): State<Arc<Requests>>,
     Extension(made): Extension<Made>,
 ) -> Shown {
-    let (all, work) = requests
-        .view_own(|machine| (tenancy::all_queues(machine), queue::status_of(&requests, machine)))?;
+    let (all, work) = requests.view_own(|machine| {
+        (queue_settings::all_queues(machine), queue::status_of(&requests, machine))
+    })?;
     shown(queues::page(&all, &work, made))
 }
 

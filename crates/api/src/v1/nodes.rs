@@ -1,120 +1,28 @@
-//! Tenants' queues, and what nodes have.
+//! The capacities and drains of nodes.
 
-use std::collections::BTreeSet;
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
 use ringrift_core::access::Role;
-use ringrift_core::command::{Command, Reply};
-use ringrift_core::id::{NodeId, QueueName};
+use ringrift_core::command::Command;
+use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::drain::DrainRequest;
 use ringrift_core::queue::pool;
-use ringrift_core::queue::tenant;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, caller, convert};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::tenancy::{
-    Capacity, CapacityQuery, Drain, DrainedNode, NO_PRIORITY_CAP, NodeCapacity, Nodes, NodesQuery,
-    Queue, QueueSettings, Queues, Set, SetOutcome, SourceQuery,
+    Capacity, CapacityQuery, Drain, DrainedNode, NodeCapacity, Nodes, NodesQuery, Set, SetOutcome,
+    SourceQuery,
 };
 
-use super::isolation::{may_see, own_namespace};
+use super::commit_setting;
+use super::isolation::own_namespace;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
-
-/// All queues with their settings and what they hold.
-#[utoipa::path(
-    get, path = "/queues", operation_id = "queues", tag = "queues",
-    responses((status = 200, body = Queues), (status = "default", body = Problem))
-)]
-pub(crate) async fn queues(State(requests): State<Arc<Requests>>) -> Answer<Queues> {
-    let queues = requests.view(|machine| {
-        let mut queues = all_queues(machine);
-        if own_namespace().is_some() {
-            let used = BTreeSet::from_iter(
-                machine
-                    .runs()
-                    .filter(|run| may_see(machine, &run.id))
-                    .map(|run| run.queue.as_str()),
-            );
-            queues.retain(|it| used.contains(it.name.as_str()));
-        }
-        queues
-    });
-    Ok(Json(Queues { queues: queues.await? }))
-}
-
-pub(crate) fn all_queues(machine: &Machine) -> Vec<Queue> {
-    let queues = machine.queues().into_iter();
-    queues
-        .map(|(name, (settings, load))| {
-            let tenant::QueueSettings {
-                weight,
-                max_running,
-                max_queued,
-                max_gpu_milli,
-                max_priority,
-            } = settings;
-            Queue {
-                name: name.to_string(),
-                settings: QueueSettings {
-                    weight,
-                    max_running,
-                    max_queued,
-                    max_gpu_milli,
-                    max_priority: None,
-                },
-                max_priority: max_priority.map(u32::from),
-                queued: load.queued,
-                held: load.held,
-                gpu_milli: load.gpu_milli,
-            }
-        })
-        .collect()
-}
-
-/// Makes a queue or changes its settings.
-#[utoipa::path(
-    put, path = "/queues/{name}", operation_id = "queue_set", tag = "queues",
-    params(("name" = String, Path, description = "The queue.")),
-    request_body = QueueSettings,
-    responses((status = 200, body = Set), (status = "default", body = Problem))
-)]
-pub(crate) async fn set_queue(
-    State(requests): State<Arc<Requests>>,
-    Path(name): Path<String>,
-    JsonBody(settings): JsonBody<QueueSettings>,
-) -> Answer<Set> {
-    let QueueSettings { weight, max_running, max_queued, max_gpu_milli, max_priority } = settings;
-    let queue: QueueName = convert::id("name", &name)?;
-    let max_priority = match max_priority {
-        // Released clients write back the settings that they read, which lack the cap.
-        None => requests.view(|machine| machine.queues().get(&queue)?.0.max_priority).await?,
-        Some(NO_PRIORITY_CAP) => None,
-        // The machine refuses a cap that is too large, and names the range.
-        Some(cap) => Some(u8::try_from(cap).unwrap_or(u8::MAX)),
-    };
-    let settings =
-        tenant::QueueSettings { weight, max_running, max_queued, max_gpu_milli, max_priority };
-    set(&requests, Command::SetQueue { queue, settings }, name, SetOutcome::Set).await
-}
-
-/// Removes a queue that holds nothing.
-#[utoipa::path(
-    delete, path = "/queues/{name}", operation_id = "queue_remove", tag = "queues",
-    params(("name" = String, Path, description = "The queue.")),
-    responses((status = 200, body = Set), (status = "default", body = Problem))
-)]
-pub(crate) async fn remove_queue(
-    State(requests): State<Arc<Requests>>,
-    Path(name): Path<String>,
-) -> Answer<Set> {
-    let queue = convert::id("name", &name)?;
-    set(&requests, Command::RemoveQueue { queue }, name, SetOutcome::Removed).await
-}
 
 /// Nodes of which is known what they have, with what is reserved of it.
 #[utoipa::path(
@@ -186,7 +94,7 @@ pub(crate) async fn drain(
         return Err(Failure::problem(Code::NotFound, text).at("node_id"));
     }
     let by = convert::capacity::said_by(by);
-    set(&requests, Command::DrainNode { node, drain, by }, name, SetOutcome::Set).await
+    commit_setting(&requests, Command::DrainNode { node, drain, by }, name, SetOutcome::Set).await
 }
 
 /// Lets a drained node take work again.
@@ -202,7 +110,13 @@ pub(crate) async fn undrain(
 ) -> Answer<Set> {
     let node = convert::id("node_id", &name)?;
     let by = convert::capacity::said_by(by);
-    set(&requests, Command::DrainNode { node, drain: None, by }, name, SetOutcome::Removed).await
+    commit_setting(
+        &requests,
+        Command::DrainNode { node, drain: None, by },
+        name,
+        SetOutcome::Removed,
+    )
+    .await
 }
 
 /// The known capacity of each node, and what is reserved of it.
@@ -242,7 +156,7 @@ pub(crate) async fn set_capacity(
         restarts_within_seconds.map(convert::capacity::restarts_within).transpose()?;
     let capacity = Some(convert::capacity::capacity(&capacity, restarts_within));
     let node = convert::id("node_id", &name)?;
-    set(
+    commit_setting(
         &requests,
         Command::SetCapacity { node, capacity, by: convert::capacity::said_by(by) },
         name,
@@ -265,17 +179,5 @@ pub(crate) async fn remove_capacity(
 ) -> Answer<Set> {
     let node = convert::id("node_id", &name)?;
     let command = Command::SetCapacity { node, capacity: None, by: convert::capacity::said_by(by) };
-    set(&requests, command, name, SetOutcome::Removed).await
-}
-
-async fn set(
-    requests: &Requests,
-    command: Command,
-    name: String,
-    status: SetOutcome,
-) -> Answer<Set> {
-    match requests.commit(command).await.map_err(convert::wire_field)? {
-        Reply::Done => Ok(Json(Set { status, name })),
-        other => Err(Failure::unexpected(&other)),
-    }
+    commit_setting(&requests, command, name, SetOutcome::Removed).await
 }
