@@ -35,8 +35,9 @@ use crate::staleness::{self, Uploaded};
 /// How often to look whether a new run has its first task, and the pause between two looks.
 const LOOKS_MAX: u32 = 50;
 const LOOK_PAUSE: Duration = Duration::from_millis(20);
-/// Fewer, because a cluster with a shared directory waits for all of them.
-const LOOKS_FOR_LEFT_OUT_MAX: u32 = 10;
+/// How often to poll a new run for nodes that lack its working directory. If all nodes have the directory, no poll finds
+/// one and the command waits through all of them, so this limit is lower than [`LOOKS_MAX`].
+const MISSING_DIRECTORY_POLLS_MAX: u32 = 10;
 /// So many tasks may be a slip of the finger, so a person at a terminal is asked.
 const ASKED_FROM: u32 = 1_000_000;
 
@@ -378,7 +379,7 @@ async fn warn_if_no_node_fits(client: &Client, run_id: &str) {
 pub(super) async fn warn_if_nodes_are_left_out(client: &Client, run_id: &str) {
     // The run is accepted, whatever the replies are.
     let has_peers = client.status().await.is_ok_and(|status| !status.peers.is_empty());
-    for _ in 0..LOOKS_FOR_LEFT_OUT_MAX {
+    for _ in 0..MISSING_DIRECTORY_POLLS_MAX {
         let Ok(status) = client.run(run_id).await else { return };
         if let Some(sentence) = status.left_out_sentence() {
             return output::note(&sentence);
