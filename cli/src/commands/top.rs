@@ -1,11 +1,10 @@
 //! `ringrift top`: the cluster in a live view.
 
-mod look;
+mod sample;
 
 use std::process::ExitCode;
 use std::time::Duration;
 
-use look::{Look, Pane, Viewport};
 use ratatui::Frame;
 use ratatui::crossterm::event::{self, Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use ratatui::layout::{Constraint, Layout};
@@ -14,12 +13,13 @@ use ratatui::text::Line;
 use ratatui::widgets::{Cell, Paragraph, Row, Table, TableState, Wrap};
 use ringrift_client::Client;
 use ringrift_wire::run::{Phase, RunStatus};
+use sample::{ClusterSample, Pane, Viewport};
 use tokio::sync::mpsc;
 
 use super::ls;
 use crate::output::{self, Failure, crosstable, watch};
 
-/// Pause between two looks at the cluster.
+/// Pause between two samples of the cluster.
 const PERIOD: Duration = Duration::from_secs(1);
 /// Keys that wait while the view is drawn.
 const KEYS_MAX: usize = 16;
@@ -49,8 +49,8 @@ enum Wish {
 /// The view with the choices of its reader.
 #[derive(Default)]
 struct Screen {
-    look: Option<Look>,
-    /// Why the last look failed; the figures are older then.
+    sample: Option<ClusterSample>,
+    /// Why the last sample failed; the figures are older then.
     problem: Option<String>,
     chosen: TableState,
     shows_ended: bool,
@@ -73,15 +73,15 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
         if let Err(error) = terminal.draw(|frame| view.draw(frame)) {
             break Err(Failure::failed(format!("cannot draw on this terminal: {error}")));
         }
-        // A look that is on its way when a key comes is begun again; keys are rare.
-        let is_shown =
-            view.problem.is_some() || view.look.as_ref().is_some_and(|it| it.pane == view.pane);
+        // A sample that is on its way when a key comes is begun again; keys are rare.
+        let is_shown = view.problem.is_some()
+            || view.sample.as_ref().is_some_and(|sample| sample.pane == view.pane);
         let pane = view.pane.clone();
         let pause = if is_shown { PERIOD } else { Duration::ZERO };
-        let marks = view.look.as_ref().map(|look| look.marks.clone()).unwrap_or_default();
-        let look = async {
+        let marks = view.sample.as_ref().map(|sample| sample.marks.clone()).unwrap_or_default();
+        let sample = async {
             tokio::time::sleep(pause).await;
-            Look::at(client, pane, marks).await
+            ClusterSample::fetch(client, pane, marks).await
         };
         tokio::select! {
             key = keys.recv() => match key.map_or(Wish::Leave, |key| view.press(key)) {
@@ -91,7 +91,7 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
                     view.problem = client.cancel_run(&run_id).await.err().map(|it| it.to_string());
                 }
             },
-            look = look => view.take(look),
+            sample = sample => view.take(sample),
         }
     };
     ratatui::restore();
@@ -118,11 +118,11 @@ fn keys() -> mpsc::Receiver<KeyEvent> {
 }
 
 impl Screen {
-    fn take(&mut self, look: Result<Look, Failure>) {
+    fn take(&mut self, sample: Result<ClusterSample, Failure>) {
         let chosen = self.chosen_run().map(|run| run.run_id.clone());
-        match look {
-            Ok(look) => {
-                self.look = Some(look);
+        match sample {
+            Ok(sample) => {
+                self.sample = Some(sample);
                 self.problem = None;
             }
             Err(failure) => self.problem = Some(failure.message),
@@ -208,7 +208,7 @@ impl Screen {
     }
 
     fn runs(&self) -> Vec<&RunStatus> {
-        let runs = self.look.iter().flat_map(|look| &look.runs);
+        let runs = self.sample.iter().flat_map(|sample| &sample.runs);
         let runs = runs.filter(|run| run.run_id.contains(&self.filter));
         runs.filter(|run| self.shows_ended || run.phase == Phase::Active).collect()
     }
@@ -239,12 +239,15 @@ impl Screen {
         frame.render_widget(Paragraph::new(self.head()), head);
         frame.render_widget(self.foot(), help);
         if self.pane != Pane::Runs
-            && let Some(look) = &self.look
+            && let Some(sample) = &self.sample
         {
             let area = list.union(detail);
             self.viewport.height = area.height.saturating_sub(1).into();
-            let text =
-                if look.pane == self.pane { look.lines(&mut self.viewport) } else { String::new() };
+            let text = if sample.pane == self.pane {
+                sample.lines(&mut self.viewport)
+            } else {
+                String::new()
+            };
             return frame.render_widget(Paragraph::new(shown(&text)), area);
         }
         let rows: Vec<Row<'_>> = self.runs().into_iter().map(row).collect();
@@ -267,7 +270,7 @@ impl Screen {
 
     fn head(&self) -> Vec<Line<'static>> {
         let problem = self.problem.as_ref().map(|problem| shown(problem).red());
-        let Some(Look {
+        let Some(ClusterSample {
             leader,
             voters: [alive, voters],
             agents,
@@ -275,7 +278,7 @@ impl Screen {
             lost,
             work,
             ..
-        }) = &self.look
+        }) = &self.sample
         else {
             return vec![
                 problem.map_or_else(|| Line::from("connecting to the cluster"), Line::from),
@@ -348,7 +351,7 @@ mod tests {
 
     use super::*;
 
-    fn look() -> Look {
+    fn sample() -> ClusterSample {
         let run = |id: &str, phase: &str| {
             json!({
                 "run_id": id, "queue": "default", "kind": "job", "phase": phase, "version": 1, "log_index": 1,
@@ -358,14 +361,14 @@ mod tests {
                 "resources": { "cpu": 0.0, "memory_mib": 0, "gpus": 0.0, "disk_free_mib": 0 },
             })
         };
-        Look {
+        ClusterSample {
             leader: "a1".to_owned(),
             voters: [2, 3],
             agents: 2,
             gpus: [1.5, 4.0],
             pane: Pane::Runs,
             text: String::new(),
-            marks: look::Bookmarks::default(),
+            marks: sample::Bookmarks::default(),
             lost: vec!["a3 is failed".to_owned()],
             work: WorkStats::default(),
             runs: [run("sweep1", "active"), run("old", "succeeded")]
@@ -384,7 +387,7 @@ mod tests {
     fn the_chosen_run_is_shown_with_its_failures() {
         let mut view = Screen::default();
         assert!(text(&mut view).contains("connecting to the cluster"));
-        view.take(Ok(look()));
+        view.take(Ok(sample()));
         let shown = text(&mut view);
         assert!(shown.contains("leader a1   voters 2/3   agents 2"), "{shown}");
         assert!(shown.contains("79/200") && !shown.contains("13 failed"), "{shown}");
@@ -410,9 +413,9 @@ mod tests {
     #[test]
     fn the_chosen_run_is_cancelled_after_a_question_although_the_list_has_changed() {
         let mut view = Screen::default();
-        view.take(Ok(look()));
+        view.take(Ok(sample()));
         assert_eq!(type_in(&mut view, "ajcny"), Some(Wish::Stay));
-        let mut later = look();
+        let mut later = sample();
         later.runs.reverse();
         view.take(Ok(later));
         assert_eq!(type_in(&mut view, "cy"), Some(Wish::Cancel("sweep1".to_owned())));
@@ -423,7 +426,11 @@ mod tests {
         let mut view = Screen::default();
         type_in(&mut view, "n");
         let rows = Vec::from_iter((0..2_000).map(|at| format!("w{at:04}"))).join("\n");
-        view.take(Ok(Look { pane: Pane::Nodes, text: format!("NODE\n{rows}"), ..look() }));
+        view.take(Ok(ClusterSample {
+            pane: Pane::Nodes,
+            text: format!("NODE\n{rows}"),
+            ..sample()
+        }));
         assert!(text(&mut view).contains("w0012"));
         view.press(KeyCode::PageDown.into());
         type_in(&mut view, "j");
@@ -438,12 +445,12 @@ mod tests {
     #[test]
     fn runs_are_filtered_and_a_log_shows_its_end() {
         let mut view = Screen::default();
-        view.take(Ok(look()));
+        view.take(Ok(sample()));
         type_in(&mut view, "a/ol\n");
         assert!(!text(&mut view).contains("sweep1"));
         type_in(&mut view, "l");
         let log = format!("old/3 failed\n{}last words", "noise\n".repeat(99));
-        view.take(Ok(Look { pane: Pane::Log("old".to_owned()), text: log, ..look() }));
+        view.take(Ok(ClusterSample { pane: Pane::Log("old".to_owned()), text: log, ..sample() }));
         let shown = text(&mut view);
         assert!(shown.contains("old/3 failed") && shown.contains("last words"), "{shown}");
     }

@@ -13,10 +13,10 @@ use crate::commands::logs::last_lines;
 use crate::commands::{events, nodes, queues};
 use crate::output::Failure;
 
-/// Events of one request, and the most requests of one look: more than the agents keep.
+/// Events of one request, and the most requests of one sample: more than the agents keep.
 const EVENTS_PAGE: usize = 1_000;
 const EVENT_PAGES_MAX: usize = 100;
-/// Events, and bytes of a log, that the next look reads again: enough for a large terminal.
+/// Events, and bytes of a log, that the next sample reads again: enough for a large terminal.
 const EVENTS_SHOWN: u64 = 200;
 const LOG_BYTES_SHOWN: u64 = 64 * 1024;
 const KEYS: &str = "\
@@ -61,7 +61,7 @@ pub(super) struct Viewport {
     pub(super) height: usize,
 }
 
-/// Where the next look begins to read.
+/// Where the next sample begins to read.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Bookmarks {
     event: u64,
@@ -69,8 +69,8 @@ pub(super) struct Bookmarks {
     log: (String, u64),
 }
 
-/// One look at the cluster.
-pub(super) struct Look {
+/// The state of the cluster at one refresh of the view.
+pub(super) struct ClusterSample {
     pub(super) leader: String,
     /// Those that are alive, and all.
     pub(super) voters: [usize; 2],
@@ -87,8 +87,8 @@ pub(super) struct Look {
     pub(super) marks: Bookmarks,
 }
 
-impl Look {
-    pub(super) async fn at(
+impl ClusterSample {
+    pub(super) async fn fetch(
         client: &Client,
         pane: Pane,
         mut marks: Bookmarks,
