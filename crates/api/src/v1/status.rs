@@ -19,7 +19,7 @@ use crate::middleware::forward;
 use crate::{AppState, VERSION};
 
 /// The part of `/status` about consensus, from this replica or, on a client, from a voter.
-struct Picture {
+struct ConsensusSummary {
     role: Role,
     leader_id: Option<String>,
     leader_address: Option<String>,
@@ -34,7 +34,7 @@ struct Picture {
 
 /// This agent, its peers, membership and consensus.
 pub(crate) async fn status(State(app): State<AppState>) -> Json<Status> {
-    let picture = match &app.requests.consensus {
+    let summary = match &app.requests.consensus {
         Some(_) => of_replica(&app),
         None => of_client(&app).await,
     };
@@ -44,21 +44,21 @@ pub(crate) async fn status(State(app): State<AppState>) -> Json<Status> {
         let member = members.iter().find(|member| member.node_id.as_str() == voter.as_str());
         member.is_some_and(|member| member.state == MemberState::Alive)
     };
-    let voters_alive = count(picture.voters.iter().filter(is_alive).count());
-    let quorum = count(picture.voters.len() / 2 + 1);
+    let voters_alive = count(summary.voters.iter().filter(is_alive).count());
+    let quorum = count(summary.voters.len() / 2 + 1);
     let profile = app.requests.gossip.profile();
     let health = app.requests.gossip.health();
     let mode = modes::running(&app.requests);
     Json(Status {
         node_id: app.requests.node_id.to_string(),
-        role: picture.role,
-        leader_id: picture.leader_id,
+        role: summary.role,
+        leader_id: summary.leader_id,
         alive_peers: alive,
         voter_quorum_size: quorum,
         voters_alive,
-        voter_quorum_ok: !picture.voters.is_empty() && voters_alive >= quorum,
-        voter_node_ids: picture.voters,
-        learner_node_ids: Some(picture.learners),
+        voter_quorum_ok: !summary.voters.is_empty() && voters_alive >= quorum,
+        voter_node_ids: summary.voters,
+        learner_node_ids: Some(summary.learners),
         warnings: app.requests.warnings(),
         peers: swim::peers(&app, &members).await,
         http: swim::http_section(&app),
@@ -79,18 +79,18 @@ pub(crate) async fn status(State(app): State<AppState>) -> Json<Status> {
                 enabled: app.requests.consensus.is_some()
                     && mode.modes.consensus != ConsensusMode::Bully,
                 available: true,
-                initialized: picture.initialized,
-                is_leader: picture.is_leader,
-                leader_address: picture.leader_address,
-                work_queue_size: picture.unfinished,
-                pending_jobs: picture.active_runs,
+                initialized: summary.initialized,
+                is_leader: summary.is_leader,
+                leader_address: summary.leader_address,
+                work_queue_size: summary.unfinished,
+                pending_jobs: summary.active_runs,
             },
             hybrid_status: HybridStatus {
                 swim_fallback_active: health.is_fallback,
                 raft_fallback_active: mode.is_fallback,
             },
         },
-        local_jobs: u32::try_from(picture.local_jobs).unwrap_or(u32::MAX),
+        local_jobs: u32::try_from(summary.local_jobs).unwrap_or(u32::MAX),
         version: VERSION.to_owned(),
         build: Some(ProgramBuild::current()),
         format: app.requests.consensus.as_ref().map(|replica| replica.read(Machine::format)),
@@ -126,7 +126,7 @@ pub(crate) fn held_by(machine: &Machine, node_id: &NodeId) -> u64 {
     machine.held_by(node_id).count() as u64
 }
 
-fn of_replica(app: &AppState) -> Picture {
+fn of_replica(app: &AppState) -> ConsensusSummary {
     let Some(consensus) = &app.requests.consensus else {
         return unknown();
     };
@@ -136,7 +136,7 @@ fn of_replica(app: &AppState) -> Picture {
         (machine.counts().unfinished(), active_runs, held_by(machine, &app.requests.node_id))
     });
     let is_leader = consensus.leadership().borrow().is_leader;
-    Picture {
+    ConsensusSummary {
         role: convert::role(status.role),
         leader_id: status.leader.as_ref().map(|leader| leader.node_id.to_string()),
         leader_address: status.leader.as_ref().map(|leader| leader.raft_address.clone()),
@@ -150,7 +150,7 @@ fn of_replica(app: &AppState) -> Picture {
     }
 }
 
-async fn of_client(app: &AppState) -> Picture {
+async fn of_client(app: &AppState) -> ConsensusSummary {
     let Some(status) = forward::ask_replica::<RaftStatus>(app, "/raft/status").await else {
         return unknown();
     };
@@ -158,7 +158,7 @@ async fn of_client(app: &AppState) -> Picture {
     let unfinished = work.map(|work| work.stats.pending + work.stats.claimed + work.stats.running);
     let jobs = forward::ask_replica::<RaftStats<JobStats>>(app, "/raft/jobs").await;
     let jobs = jobs.map(|jobs| jobs.stats).unwrap_or_default();
-    Picture {
+    ConsensusSummary {
         leader_id: status.leader_id,
         leader_address: status.work_queue.leader_address,
         initialized: status.raft_initialized,
@@ -171,8 +171,8 @@ async fn of_client(app: &AppState) -> Picture {
     }
 }
 
-fn unknown() -> Picture {
-    Picture {
+fn unknown() -> ConsensusSummary {
+    ConsensusSummary {
         role: Role::Client,
         leader_id: None,
         leader_address: None,
