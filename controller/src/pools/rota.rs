@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn sound_watches_begin_once_and_32_in_a_second() {
+    fn watches_without_errors_start_only_once_and_at_most_32_per_second() {
         let begins = begins(WATCHES_MAX, 200, |_| false);
         assert!(begins.iter().all(|times| matches!(times[..], [0..8])));
         assert_eq!(most_in_one_second(&begins), STARTS_MAX);
