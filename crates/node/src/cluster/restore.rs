@@ -124,7 +124,7 @@ struct BlobCounts {
 }
 
 /// The new cluster.
-struct Begun {
+struct RestoredCluster {
     restored: Restored,
     node_id: NodeId,
     data_dir: PathBuf,
@@ -140,7 +140,8 @@ pub fn main(words: impl Iterator<Item = OsString>) -> ExitCode {
     let given = command.get_matches_from(std::iter::once(name).chain(words));
     let args = RestoreArgs::from_arg_matches(&given).unwrap_or_else(|error| error.exit());
     let json = args.json;
-    let outcome = if args.list { list(&args) } else { run(args).map(|begun| report(&begun, json)) };
+    let outcome =
+        if args.list { list(&args) } else { run(args).map(|cluster| report(&cluster, json)) };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(refused) => {
@@ -176,7 +177,7 @@ fn list(args: &RestoreArgs) -> Result<(), Refused> {
     Ok(())
 }
 
-fn run(args: RestoreArgs) -> Result<Begun, Refused> {
+fn run(args: RestoreArgs) -> Result<RestoredCluster, Refused> {
     let RestoreArgs {
         from,
         store,
@@ -206,25 +207,31 @@ fn run(args: RestoreArgs) -> Result<Begun, Refused> {
                 Refused::Restore(error)
             }
         })?;
-        return Ok(Begun { restored, node_id, data_dir, head: None, blobs: BlobCounts::default() });
+        return Ok(RestoredCluster {
+            restored,
+            node_id,
+            data_dir,
+            head: None,
+            blobs: BlobCounts::default(),
+        });
     }
     must_be_empty(&data_dir)?;
     let file = from.map(checked).transpose()?;
     let created: Vec<&Path> = data_dir.ancestors().take_while(|path| !path.exists()).collect();
     let owned = DataDir::open(&data_dir)?;
     let node_id = own_name(&owned, wanted)?;
-    let begun = match file {
+    let outcome = match file {
         Some(file) => sources::from_file(file, None, &owned, node_id, now),
         None => bucket(store.as_deref()).and_then(|bucket| {
             block_on(sources::from_store((&bucket, backup.as_deref()), &owned, node_id, now))?
         }),
     };
-    if begun.is_err() && restore::copy_in(&data_dir).is_none() {
+    if outcome.is_err() && restore::copy_in(&data_dir).is_none() {
         let _no_blobs = fs::remove_dir_all(owned.data());
         // The next try needs an empty directory, and names any file that is left.
         let _left = owned.abandon().and_then(|()| created.iter().try_for_each(fs::remove_dir));
     }
-    begun
+    outcome
 }
 
 /// All of a file is checked before anything is written.
@@ -273,8 +280,8 @@ fn must_be_empty(path: &Path) -> Result<(), Refused> {
 }
 
 #[expect(clippy::print_stdout, reason = "this is what the subcommand is for")]
-fn report(begun: &Begun, json: bool) {
-    let Begun { restored, node_id, data_dir, head, blobs } = begun;
+fn report(cluster: &RestoredCluster, json: bool) {
+    let RestoredCluster { restored, node_id, data_dir, head, blobs } = cluster;
     let Restored { former_cluster_id, cluster_id, position, unfinished } = restored;
     if json {
         let report = json!({
@@ -292,7 +299,7 @@ fn report(begun: &Begun, json: bool) {
         println!("{report:#}");
         return;
     }
-    begun.print_summary();
+    cluster.print_summary();
     let directory = data_dir.display();
     if head.is_some() {
         println!(
@@ -309,7 +316,7 @@ fn report(begun: &Begun, json: bool) {
     }
 }
 
-impl Begun {
+impl RestoredCluster {
     #[expect(clippy::print_stdout, reason = "the operator must see what was restored")]
     fn print_summary(&self) {
         let Restored { former_cluster_id, cluster_id, position, unfinished } = &self.restored;

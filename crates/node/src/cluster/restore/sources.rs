@@ -19,7 +19,7 @@ use ringrift_system::data_dir::DataDir;
 use ringrift_wire::backup::{BackupError, Reader};
 
 use super::search::finds_cluster;
-use super::{Begun, BlobCounts, Refused};
+use super::{BlobCounts, Refused, RestoredCluster};
 use crate::cluster::join::drawn_cluster_id;
 use crate::settings::config::Config;
 
@@ -51,7 +51,7 @@ pub(super) async fn from_store(
     directory: &DataDir,
     node_id: NodeId,
     now: Moment,
-) -> Result<Begun, Refused> {
+) -> Result<RestoredCluster, Refused> {
     let download = async {
         let Chosen { name, stored } = bucket.choose(wanted).await?;
         let path = directory.path().join("backup.partial");
@@ -76,7 +76,7 @@ pub(super) fn from_file(
     directory: &DataDir,
     node_id: NodeId,
     now: Moment,
-) -> Result<Begun, Refused> {
+) -> Result<RestoredCluster, Refused> {
     file.rewind().map_err(BackupError::Io)?;
     let mut backup = Reader::open(BufReader::new(&file))?;
     let on_disk = unpack_blobs(&mut backup, directory.data())?;
@@ -105,5 +105,5 @@ pub(super) fn from_file(
     let restored = restored.map_err(Refused::Restore)?;
     origin::write(&data_dir, &cluster_id, Moment(head.created_ms))
         .map_err(|source| Refused::Disk { what: "write in", path: data_dir.clone(), source })?;
-    Ok(Begun { restored, node_id, data_dir, head: Some(head), blobs })
+    Ok(RestoredCluster { restored, node_id, data_dir, head: Some(head), blobs })
 }
