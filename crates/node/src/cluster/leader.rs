@@ -9,7 +9,7 @@ mod arrivals;
 mod format;
 mod health;
 mod loops;
-mod missing;
+mod lost_nodes;
 mod pairs;
 mod planner;
 mod reachable;
@@ -40,7 +40,7 @@ pub fn run(
         let duties = async {
             tokio::join!(
                 go_on(&consensus),
-                missing::expire_missing(&consensus, &gossip),
+                lost_nodes::expire_missing(&consensus, &gossip),
                 runners::forget_gone(&consensus, |node| relay.has_stream(node)),
                 voters::keep_voters(&consensus, &gossip),
                 health::watch(&consensus, &gossip),
