@@ -58,7 +58,7 @@ fn occupant(row: &str, ip: IpAddr, port: u16) -> Option<&str> {
     let overlaps = is_same || ip.is_unspecified() || octets.iter().all(|octet| *octet == 0);
     let has_port =
         u16::from_str_radix(its_port, 16) == Ok(port) && WAITING.contains(fields.get(3)?);
-    fields.get(9).copied().filter(|_| overlaps && has_port)
+    if overlaps && has_port { fields.get(9).copied() } else { None }
 }
 
 /// The name of the program that has this socket.
