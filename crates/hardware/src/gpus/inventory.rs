@@ -90,5 +90,7 @@ fn named(cards: &[PhysicalGpu], entry: &str) -> Option<PhysicalGpu> {
     let all = cards.iter().cloned().chain(instances.cloned().map(PhysicalGpu::whole));
     let prefix = entry.to_lowercase();
     let mut matching = all.filter(|card| card.id.to_lowercase().starts_with(&prefix));
-    matching.next().filter(|_| matching.next().is_none())
+    let first = matching.next()?;
+    let is_unique = matching.next().is_none();
+    if is_unique { Some(first) } else { None }
 }

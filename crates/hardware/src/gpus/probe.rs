@@ -120,11 +120,10 @@ fn find(args: &ProbeArgs) -> Found {
     let variable = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
     let root = Path::new("/");
     let of_nvidia = nvidia::find();
-    let absence = of_nvidia.absence.clone();
     // A failure of NVIDIA's driver must not replace its cards by others.
-    let of_amd = absence.as_ref().and_then(|_| amd::find(root));
+    let of_amd = if of_nvidia.absence.is_some() { amd::find(root) } else { None };
     let is_amd = of_amd.is_some();
-    let absence = absence.filter(|_| !is_amd);
+    let absence = if is_amd { None } else { of_nvidia.absence.clone() };
     let mut found = usable(of_amd.unwrap_or(of_nvidia), is_amd, &args.gpu_devices, variable);
     found.access.library_path = libraries::path();
     let count = found.gpus.len();
@@ -134,7 +133,9 @@ fn find(args: &ProbeArgs) -> Found {
             format!("check {NVIDIA_VARIABLE} in its image, and whether cards are time-sliced")
         });
         found.faults.push(format!("this pod finds {count} of its {expected} GPUs: {cause}"));
-    } else if let Some(cause) = absence.filter(|_| nvidia::is_expected(root, variable)) {
+    } else if let Some(cause) = absence
+        && nvidia::is_expected(root, variable)
+    {
         found.faults.push(format!("there should be an NVIDIA GPU here, but {cause}"));
     }
     found
