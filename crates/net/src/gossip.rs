@@ -122,12 +122,13 @@ impl Gossip {
         let chance = |error| GossipError::Thread { cause: io::Error::other(error) };
         let seed = getrandom::u64().map_err(chance)?;
         let authenticator = peers.authenticator().clone();
-        let envelope = || {
+        let new_envelope = || {
             let mut session = [0; 12];
             getrandom::fill(&mut session).map_err(chance)?;
             Ok(Envelope::new(authenticator.clone(), &config.cluster, session))
         };
-        let (envelope, calls) = (envelope()?, SealedCalls::new(peers, envelope()?));
+        let envelope = new_envelope()?;
+        let calls = SealedCalls::new(peers, new_envelope()?);
         let machine = Membership::new(identity, config.profile, seed);
         let (sender, inbox) = inbox::open().map_err(|cause| GossipError::Thread { cause })?;
         let (roster_sender, roster) = watch::channel(Arc::from(machine.roster()));
@@ -146,7 +147,8 @@ impl Gossip {
             machine,
             envelope,
             authenticator,
-            (listen_address, socket),
+            listen_address,
+            socket,
             publish,
             Arc::downgrade(&sender),
         );

@@ -73,7 +73,9 @@ pub fn watch_own_address(gossip: &Gossip) -> BoxFuture<'_, ()> {
         while !watched.is_empty() {
             tokio::time::sleep(ADDRESS_INTERVAL).await;
             let lost = watched.iter().copied().find(|ip| !is_local(*ip));
-            if let Some(address) = lost.filter(|_| lost != reported) {
+            if let Some(address) = lost
+                && lost != reported
+            {
                 tracing::error!(
                     %address,
                     "this machine has lost the agent's address; restart the agent with the new one in --listen or --advertise"

@@ -72,7 +72,8 @@ impl Detector {
         machine: Membership,
         envelope: Envelope,
         authenticator: Authenticator,
-        (listen, socket): (SocketAddr, Option<UdpSocket>),
+        listen: SocketAddr,
+        socket: Option<UdpSocket>,
         publish: Publish,
         sender: Weak<GossipSender>,
     ) -> Self {
@@ -144,7 +145,7 @@ impl Detector {
     }
 
     fn pause(&self) -> Duration {
-        let seeds = self.seeds.next_at().filter(|_| self.may_look_up());
+        let seeds = if self.may_look_up() { self.seeds.next_at() } else { None };
         let due = [self.timers.next_due(self.machine.is_quiet()), seeds];
         due.into_iter().flatten().fold(self.tick_at, Duration::min).saturating_sub(self.now())
     }
