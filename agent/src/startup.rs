@@ -444,8 +444,7 @@ async fn start_guard(
         ));
     };
     let identity =
-        OwnIdentity::open(data_dir.path(), node_id, (token, config.join_addresses()), clock)
-            .await?;
+        OwnIdentity::open(data_dir.path(), node_id, token, config.join_addresses(), clock).await?;
     let mut chance = [0; 32];
     getrandom::fill(&mut chance).map_err(|error| system("draw random numbers", &error))?;
     let trust = Trust::of_node(identity.credentials(&[]), &chance).map_err(IdentityError::from)?;
@@ -505,7 +504,7 @@ async fn open_consensus(
     }
     let peers = Peers::connecting_within(authenticator.clone(), clones::TIMEOUT)
         .map_err(|error| system("set up an HTTP client", &error))?;
-    clones::refuse(data_dir, (node_id, http_address), config.join_addresses(), &peers).await?;
+    clones::refuse(data_dir, node_id, http_address, config.join_addresses(), &peers).await?;
     let consensus = ConsensusConfig {
         node_id: node_id.clone(),
         data_dir: data_dir.path().to_owned(),

@@ -36,15 +36,20 @@ pub struct ClonedDirectory {
 /// When the original answers.
 pub fn refuse<'a>(
     data_dir: &'a DataDir,
-    (node_id, own_address): (&'a NodeId, &'a str),
+    node_id: &'a NodeId,
+    own_address: &'a str,
     contacts: &'a [String],
     peers: &'a Peers,
 ) -> BoxFuture<'a, Result<(), ClonedDirectory>> {
     Box::pin(async move {
         let earlier = data_dir.peers();
         let has_moved = earlier.first().is_some_and(|last| last != own_address);
-        let stored = ringrift_consensus::stored_raft_id(data_dir.path());
-        let Some(raft_id) = stored.filter(|_| has_moved) else { return Ok(()) };
+        if !has_moved {
+            return Ok(());
+        }
+        let Some(raft_id) = ringrift_consensus::stored_raft_id(data_dir.path()) else {
+            return Ok(());
+        };
         let mut asked: BTreeSet<&str> =
             earlier.iter().take(PEERS_ASKED).chain(contacts).map(String::as_str).collect();
         asked.remove(own_address);
@@ -57,7 +62,7 @@ pub fn refuse<'a>(
         addresses.remove(own_address);
         for address in addresses {
             let there = ask::<RaftStatus>(peers, &address, "/raft/status").await;
-            if there.and_then(|it| it.raft_id) == Some(format!("{raft_id:016x}")) {
+            if there.and_then(|status| status.raft_id) == Some(format!("{raft_id:016x}")) {
                 return Err(ClonedDirectory { node_id: node_id.clone(), address });
             }
         }

@@ -77,7 +77,8 @@ impl OwnIdentity {
     pub fn open<'a>(
         data_dir: &'a Path,
         node_id: &'a NodeId,
-        (token, addresses): (&'a str, &'a [String]),
+        token: &'a str,
+        addresses: &'a [String],
         clock: Clock,
     ) -> BoxFuture<'a, Result<Self, IdentityError>> {
         Box::pin(async move {
@@ -85,15 +86,17 @@ impl OwnIdentity {
             let unusable = |source| IdentityError::File { path: path.clone(), source };
             let stored = match std::fs::read(&path) {
                 Ok(bytes) => Some(
-                    serde_json::from_slice::<Stored>(&bytes).map_err(|it| unusable(it.into()))?,
+                    serde_json::from_slice::<Stored>(&bytes)
+                        .map_err(|error| unusable(error.into()))?,
                 ),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
                 Err(error) => return Err(unusable(error)),
             };
             let now = unix_seconds(clock.wall());
-            let stored = match stored
-                .filter(|it| it.issued.as_ref().is_none_or(|it| now < it.expires_at))
-            {
+            let is_unexpired = |stored: &Stored| {
+                stored.issued.as_ref().is_none_or(|issued| now < issued.expires_at)
+            };
+            let stored = match stored.filter(is_unexpired) {
                 Some(stored) => stored,
                 None => {
                     Stored { key: hex::encode(new_key()?), issued: None, authorities: Vec::new() }

@@ -177,7 +177,9 @@ impl Joiner {
             let addresses = self.addresses(&mut chance);
             if addresses.is_empty() {
                 // There is nobody to ask: this is a restarted single agent, or one that joins only itself.
-                if let Some(consensus) = self.consensus.as_ref().filter(|_| self.may_bootstrap()) {
+                if self.may_bootstrap()
+                    && let Some(consensus) = &self.consensus
+                {
                     self.found(consensus).await?;
                 }
                 return Ok(Entered::Settled);

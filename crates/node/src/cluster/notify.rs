@@ -146,8 +146,11 @@ impl Notifier {
             &title,
             &requests.missing_majority().unwrap_or_default(),
         );
-        // The news is false as soon as there is a leader.
-        for tries in (1..=u32::MAX).take_while(|_| consensus.out_of_touch().is_some()) {
+        for tries in 1..=u32::MAX {
+            // The news is false as soon as there is a leader.
+            if consensus.out_of_touch().is_none() {
+                break;
+            }
             let Err(Undelivered { error, is_refused, asked }) =
                 self.poster.send(receiver, &message, requests.clock.wall()).await
             else {

@@ -223,7 +223,7 @@ fn run(args: RestoreArgs) -> Result<RestoredCluster, Refused> {
     let outcome = match file {
         Some(file) => sources::from_file(file, None, &owned, node_id, now),
         None => bucket(store.as_deref()).and_then(|bucket| {
-            block_on(sources::from_store((&bucket, backup.as_deref()), &owned, node_id, now))?
+            block_on(sources::from_store(&bucket, backup.as_deref(), &owned, node_id, now))?
         }),
     };
     if outcome.is_err() && restore::copy_in(&data_dir).is_none() {
@@ -284,6 +284,7 @@ fn report(cluster: &RestoredCluster, json: bool) {
     let RestoredCluster { restored, node_id, data_dir, head, blobs } = cluster;
     let Restored { former_cluster_id, cluster_id, position, unfinished } = restored;
     if json {
+        let blobs = if head.is_some() { Some(blobs) } else { None };
         let report = json!({
             "node_id": node_id.as_str(),
             "data_dir": data_dir,
@@ -294,7 +295,7 @@ fn report(cluster: &RestoredCluster, json: bool) {
             "term": position.term,
             "index": position.index,
             "unfinished": unfinished,
-            "blobs": head.as_ref().map(|_| blobs),
+            "blobs": blobs,
         });
         println!("{report:#}");
         return;

@@ -97,7 +97,10 @@ async fn pass_on_sightings(consensus: Consensus, gossip: Gossip) {
 }
 
 fn sighting(seen: gossip::Member) -> Option<Member> {
-    let raft_address = seen.raft_address.filter(|_| seen.state != State::Failed)?;
+    if seen.state == State::Failed {
+        return None;
+    }
+    let raft_address = seen.raft_address?;
     Some(Member {
         node_id: seen.node_id,
         raft_address,

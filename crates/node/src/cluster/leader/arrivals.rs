@@ -74,10 +74,13 @@ async fn record(
     before: Option<Announced>,
 ) -> Option<Announced> {
     let leadership = consensus.leadership().borrow().clone();
+    if !leadership.is_leader {
+        return None;
+    }
     let term = leadership.term;
-    let leader = leadership.leader.filter(|_| leadership.is_leader)?;
+    let leader = leadership.leader?;
     let online = online(consensus, gossip);
-    let before = match before.filter(|it| it.term == Some(term)) {
+    let before = match before.filter(|announced| announced.term == Some(term)) {
         Some(before) => before,
         None => {
             consensus.barrier().await.ok()?;

@@ -94,8 +94,8 @@ async fn of_training(
         None => return Ok(None),
         Some((Move::Propose(change), _)) => change,
         Some((Move::Store(syllabus), training)) => {
-            let [manifest, details] = [&syllabus.manifest, &syllabus.details]
-                .map(|text| data.store(text.as_bytes(), Source::Manifest));
+            let manifest = data.store(syllabus.manifest.as_bytes(), Source::Manifest);
+            let details = data.store(syllabus.details.as_bytes(), Source::Manifest);
             let blobs = futures::future::try_join(manifest, details)
                 .await
                 .map_err(|error| error.to_string())?;

@@ -26,15 +26,17 @@ pub fn stay_reachable<'a>(consensus: Option<&'a Consensus>, peers: &'a Peers) ->
         while leads(consensus).await {
             tokio::time::sleep(PROBE_PERIOD).await;
             let status = consensus.status();
-            let others =
-                status.voters.iter().filter(|it| it.node_id != consensus.this_member().node_id);
-            let probes =
-                others.map(|it| async { (&it.node_id, probe(peers, &it.http_address).await) });
+            let others = status
+                .voters
+                .iter()
+                .filter(|voter| voter.node_id != consensus.this_member().node_id);
+            let probes = others
+                .map(|voter| async { (&voter.node_id, probe(peers, &voter.http_address).await) });
             let heir = heir(&join_all(Vec::from_iter(probes)).await);
             // A single failure may be the end of an election or of a partition.
-            let is_repeated =
-                std::mem::replace(&mut failed_in, heir.map(|_| status.term)) == Some(status.term);
-            if let Some(heir) = heir.filter(|_| is_repeated) {
+            let is_repeated = failed_in == Some(status.term);
+            failed_in = if heir.is_some() { Some(status.term) } else { None };
+            if is_repeated && let Some(heir) = heir {
                 tracing::warn!(%heir, "no voter can call this leader; handing over. Check its firewall and --advertise");
                 if let Err(error) = consensus.transfer(Some(heir)).await {
                     tracing::warn!(%error, "cannot hand over leadership");
@@ -54,8 +56,10 @@ async fn probe(peers: &Peers, address: &str) -> Option<bool> {
 
 /// While any voter reaches the leader, the fault may be that of the others.
 fn heir<'a>(probes: &[(&'a NodeId, Option<bool>)]) -> Option<&'a NodeId> {
-    let find = |reaches| probes.iter().find(|it| it.1 == Some(reaches)).map(|it| it.0);
-    find(false).filter(|_| find(true).is_none())
+    if probes.iter().any(|(_, reaches)| *reaches == Some(true)) {
+        return None;
+    }
+    probes.iter().find(|(_, reaches)| *reaches == Some(false)).map(|(voter, _)| *voter)
 }
 
 #[cfg(test)]
@@ -64,7 +68,8 @@ mod tests {
 
     #[test]
     fn neither_silence_nor_one_broken_link_moves_leadership() {
-        let [a, b] = &["a", "b"].map(|name| name.parse::<NodeId>().unwrap());
+        let a = &"a".parse::<NodeId>().unwrap();
+        let b = &"b".parse::<NodeId>().unwrap();
         assert_eq!(heir(&[(a, None), (b, None)]), None);
         assert_eq!(heir(&[(a, Some(true)), (b, Some(false))]), None);
         assert_eq!(heir(&[(a, None), (b, Some(false))]), Some(b));

@@ -40,14 +40,15 @@ pub fn at_start<'a>(
         }
         let wanted = config.store.backup.as_deref();
         let now = peers.authenticator().clock().wall();
-        from_store((bucket, wanted), directory, node_id.clone(), now).await?.print_summary();
+        from_store(bucket, wanted, directory, node_id.clone(), now).await?.print_summary();
         Ok(())
     })
 }
 
 /// The blobs stay in the store until a node needs them.
 pub(super) async fn from_store(
-    (bucket, wanted): (&Bucket, Option<&str>),
+    bucket: &Bucket,
+    wanted: Option<&str>,
     directory: &DataDir,
     node_id: NodeId,
     now: Moment,
