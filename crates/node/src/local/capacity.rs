@@ -147,12 +147,16 @@ impl Offer {
         let given = *given;
         let data_dir = data_dir.clone();
         // Beside the runtime's threads: a disk that hangs answers this late.
-        let measured =
+        let measuring =
             tokio::task::spawn_blocking(move || offered(given, measure::now(&data_dir), found));
         let restarts_within = Some(Span::seconds(self.restarts_within.as_secs()));
-        let mut offered =
-            measured.await.ok().filter(|_| works).map(|it| Capacity { restarts_within, ..it });
-        if let (Some(offered), Some(stated), false) = (&mut offered, &ledger, are_known) {
+        let measured =
+            measuring.await.ok().map(|capacity| Capacity { restarts_within, ..capacity });
+        let mut offered = if works { measured } else { None };
+        if !are_known
+            && let Some(offered) = &mut offered
+            && let Some(stated) = &ledger
+        {
             offered.gpu_devices = stated.capacity.gpu_devices;
             offered.gpus.clone_from(&stated.capacity.gpus);
             if offered.gpu_faults.is_empty() {

@@ -169,10 +169,13 @@ impl SharedFacts {
         });
         let (load, memory_percent, disk_percent) = measured.await.unwrap_or_default();
         let clock_skew_seconds = skew::correct(&self.requests, &self.peers).await;
-        let role =
-            self.requests.consensus.as_ref().map(|it| convert::role(it.leadership().borrow().role));
+        let role = self
+            .requests
+            .consensus
+            .as_ref()
+            .map(|consensus| convert::role(consensus.leadership().borrow().role));
         // An agent without slots does not look for GPUs.
-        let gpus = self.gpus.borrow().as_ref().filter(|_| self.slots > 0).map(models);
+        let gpus = if self.slots > 0 { self.gpus.borrow().as_ref().map(models) } else { None };
         let gpu_count = gpus.iter().flat_map(BTreeMap::values).sum();
         NodeFacts {
             measured_at: convert::unix_seconds(self.requests.clock.wall()),

@@ -135,7 +135,10 @@ impl Watcher {
     }
 
     fn report_idle(&mut self, busy: &BTreeMap<String, u8>) {
-        let Some(node) = self.agent.as_ref().filter(|_| !busy.is_empty()) else { return };
+        if busy.is_empty() {
+            return;
+        }
+        let Some(node) = &self.agent else { return };
         self.look_at = self.look_at.min(self.clock.monotonic().saturating_add(BUSY_INTERVAL));
         let now = self.now();
         while let Some(report) = self.reports.try_join_next() {
@@ -163,7 +166,9 @@ impl Watcher {
         tell(&found);
         self.reply = Some(found.clone());
         // The known devices stay if only the driver has failed, as after its upgrade. Programs go on with the old one.
-        if let Some(known) = self.found.take().filter(|_| found.has_driver_failed) {
+        if found.has_driver_failed
+            && let Some(known) = self.found.take()
+        {
             found = Found { faults: found.faults, ..known };
         }
         let models = found.gpus.iter().map(|gpu| gpu.model.clone()).collect();

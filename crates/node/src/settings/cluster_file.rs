@@ -200,11 +200,13 @@ hosts:
 
     #[test]
     fn all_hosts_join_the_voters_and_the_first_voter_starts_the_cluster() {
-        let [a, c, d] =
-            ["a", "c", "d"].map(|host| parsed(FILE, &format!("--node-id {host}")).unwrap());
+        let args_of = |host: &str| parsed(FILE, &format!("--node-id {host}")).unwrap();
+        let a = args_of("a");
+        let c = args_of("c");
+        let d = args_of("d");
         assert_eq!(d.join, ["10.0.0.1:9000", "b:9001", "c:9000"]);
         assert_eq!(
-            [&a, &c, &d].map(|it| (it.bootstrap, it.client)),
+            [&a, &c, &d].map(|args| (args.bootstrap, args.client)),
             [(true, false), (false, false), (false, true)]
         );
         assert_eq!((c.voters, c.advertise.as_deref()), (3, Some("c")));

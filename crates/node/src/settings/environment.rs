@@ -35,10 +35,14 @@ pub(crate) fn adapt(command: Command) -> Command {
         let setting = if setting.get_id() == "listen" { with_parts(setting) } else { setting };
         let Some(own) = setting.get_env().filter(|own| !is_set(own)) else { return setting };
         let alias = ALIASES.into_iter().find(|(name, alias)| own == *name && is_set(alias));
-        match alias.filter(|_| !is_settled(&setting)) {
-            Some((_, alias)) => setting.env(alias),
-            None if std::env::var_os(own).is_some() => setting.env(None::<&str>),
-            None => setting,
+        if let Some((_, alias)) = alias
+            && !is_settled(&setting)
+        {
+            setting.env(alias)
+        } else if std::env::var_os(own).is_some() {
+            setting.env(None::<&str>)
+        } else {
+            setting
         }
     })
 }

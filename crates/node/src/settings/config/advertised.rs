@@ -54,9 +54,9 @@ impl Advertised {
 }
 
 fn split(text: &str) -> Option<(String, Option<u16>)> {
-    let (host, port) = match text.rsplit_once(':').filter(|_| is_host_and_port(text)) {
-        Some((host, port)) => (host, port.parse().ok()),
-        None => (text, None),
+    let (host, port) = match text.rsplit_once(':') {
+        Some((host, port)) if is_host_and_port(text) => (host, port.parse().ok()),
+        Some(_) | None => (text, None),
     };
     let host = host.trim_start_matches('[').trim_end_matches(']');
     is_host_and_port(&host_and_port(host, 1)).then(|| (host.to_owned(), port))

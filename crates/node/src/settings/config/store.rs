@@ -15,10 +15,10 @@ pub(super) fn settings(args: &Args) -> Result<StoreSettings, ConfigError> {
     let given = &args.store;
     let location = given.store.as_deref().filter(|text| !text.is_empty());
     let is_disabled = location == Some("none");
-    let bucket = location.filter(|_| !is_disabled).map(Bucket::open).transpose();
+    let bucket = if is_disabled { Ok(None) } else { location.map(Bucket::open).transpose() };
     let bucket = bucket.map_err(|error| setting("--store", format!("cannot be used: {error}")))?;
     let period = humantime::parse_duration(&given.backup_every).ok();
-    let backup_period = period.filter(|it| *it >= BACKUP_PERIOD_MIN).ok_or_else(|| {
+    let backup_period = period.filter(|period| *period >= BACKUP_PERIOD_MIN).ok_or_else(|| {
         let problem =
             format!("is {:?}; give a time of at least 1s, such as 5m", given.backup_every);
         setting("--backup-every", problem)
