@@ -341,8 +341,10 @@ impl Requests {
     pub fn check_format(&self, commands: &[Command]) -> Result<(), String> {
         let needed = commands.iter().map(Command::format).max().unwrap_or_default();
         // Nearly all commands are as old as the first format, so the replica need not be asked.
-        let replica = self.consensus.as_ref().filter(|_| needed > 1);
-        match replica.map(|replica| replica.read(Machine::format)) {
+        if needed <= 1 {
+            return Ok(());
+        }
+        match self.consensus.as_ref().map(|replica| replica.read(Machine::format)) {
             Some(format) if format < needed => Err(format!(
                 "this needs format {needed}, and the cluster uses format {format}; upgrade all agents, and try again ten \
                  minutes later"

@@ -226,10 +226,10 @@ pub fn claimed_items(
 ) -> Vec<work::WorkItem> {
     let mut embedded_data = false;
     let convert = |(at, item): (usize, &Arc<Item>)| {
-        let before = items[..at].last().filter(|_| programs_once);
+        let before = if programs_once { items[..at].last() } else { None };
         let short = before.and_then(|before| config::without_program(machine, before, item));
-        let source = short.is_none().then(|| provenance::claimed(machine, item)).flatten();
-        let reuse_key = short.is_none().then(|| warm::reuse_key(machine, item)).flatten();
+        let source = if short.is_none() { provenance::claimed(machine, item) } else { None };
+        let reuse_key = if short.is_none() { warm::reuse_key(machine, item) } else { None };
         let config = short.unwrap_or_else(|| {
             let config = config::render(machine, item);
             embedded_data = Placement::Anywhere.is_in(config.json())
@@ -237,7 +237,7 @@ pub fn claimed_items(
             config
         });
         let token = item.state.lease().map(|lease| lease.token.to_string());
-        let files = item.origin().map(|it| machine.file_checks(it)).unwrap_or_default();
+        let files = item.origin().map(|origin| machine.file_checks(origin)).unwrap_or_default();
         let training = warm::part(machine, item);
         work::WorkItem {
             token,

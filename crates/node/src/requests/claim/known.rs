@@ -90,13 +90,17 @@ impl Known {
             of_node.retain(|(_, last)| holds || is_fresh(*last));
             !of_node.is_empty()
         });
-        let nobody = std::mem::take(&mut table.overflown);
+        let has_overflown = std::mem::take(&mut table.overflown);
         let lost = lost();
         let is_there = |(claimer, last): &&(Claimer, Duration)| {
             !lost.contains(&claimer.node) || now.saturating_sub(*last) < CLAIMS_WITHIN
         };
-        let claimers = table.nodes.values().flatten().filter(|_| !nobody).filter(is_there);
-        let claimers: Arc<[Claimer]> = claimers.map(|(claimer, _)| claimer.clone()).collect();
+        let claimers: Arc<[Claimer]> = if has_overflown {
+            Arc::from([])
+        } else {
+            let present = table.nodes.values().flatten().filter(is_there);
+            present.map(|(claimer, _)| claimer.clone()).collect()
+        };
         table.listed = Some((Arc::clone(&claimers), now));
         claimers
     }

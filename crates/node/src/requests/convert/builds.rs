@@ -69,20 +69,23 @@ pub(super) fn due_benches(
     let has_duels = run.spec.has_duels();
     let at = usize::from(origin.matchup);
     let proofs = if has_duels { &run.ledger.pairs } else { run.ledger.pairs.get(at..=at)? };
-    if proofs.iter().any(|it| it.by_node().contains_key(node)) {
+    if proofs.iter().any(|pairs| pairs.by_node().contains_key(node)) {
         return None;
     }
     let found = &run.ledger.checks.bench;
-    let known = |name| {
-        expected.get(name).or(found.get(name)).or(found.values().next().filter(|_| has_duels))
-    };
+    let of_shared_engine = if has_duels { found.values().next() } else { None };
+    let known = |name| expected.get(name).or(found.get(name)).or(of_shared_engine);
     let due = if origin.is_trial() {
         run.spec.typical_players().collect()
     } else {
         run.spec.contestants(origin.matchup)?.to_vec()
     };
-    let built = due.into_iter().filter(|it| it.argv != [OWN_ENGINE]);
-    Some(built.map(|it| (it.name.clone(), known(&it.name).copied())).collect())
+    let built = due.into_iter().filter(|contestant| contestant.argv != [OWN_ENGINE]);
+    Some(
+        built
+            .map(|contestant| (contestant.name.clone(), known(&contestant.name).copied()))
+            .collect(),
+    )
 }
 
 fn file(pin: &PinnedFile) -> Option<FileDigest> {

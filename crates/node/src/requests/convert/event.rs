@@ -83,8 +83,10 @@ impl LegacyNames {
         let Recorded { at, event, .. } = recorded;
         let is_superseded = matches!(event.kind(), EventKind::TermBegan | EventKind::NodeJoined)
             && machine.format() >= FORMAT_10
-            && self.takeover(machine).is_none_or(|it| it.since(*at) <= ANNOUNCEMENT_DELAY_MAX);
-        event.original_name().filter(|_| !is_superseded)
+            && self
+                .takeover(machine)
+                .is_none_or(|takeover| takeover.since(*at) <= ANNOUNCEMENT_DELAY_MAX);
+        if is_superseded { None } else { event.original_name() }
     }
 
     fn takeover(&self, machine: &Machine) -> Option<Moment> {

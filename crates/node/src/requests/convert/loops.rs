@@ -59,7 +59,8 @@ pub fn change(
     id: &RunId,
     change: &ChangeRun,
 ) -> Option<Result<Command, Failure>> {
-    let (id, is_training) = (id.clone(), machine.trainings().contains_key(id));
+    let is_training = machine.trainings().contains_key(id);
+    let id = id.clone();
     if machine.run(&id).is_some() || !is_training && !machine.optimizations().contains_key(&id) {
         return None;
     }
@@ -90,18 +91,20 @@ pub fn status<'a>(
     statuses: impl FnOnce(Vec<&'a Run>) -> Vec<RunStatus>,
 ) -> Option<RunStatus> {
     let (mut status, runs, trouble) = match machine.trainings().get(id) {
-        Some(it) => {
+        Some(training) => {
             let (trouble, why) =
-                machine.ask_planner(it, now, |planner| (planner.trouble(), planner.why()));
-            (of_training(machine, it, why.first()), Vec::from_iter(machine.runs_of(it)), trouble)
+                machine.ask_planner(training, now, |planner| (planner.trouble(), planner.why()));
+            let status = of_training(machine, training, why.first());
+            (status, Vec::from_iter(machine.runs_of(training)), trouble)
         }
         None => {
-            let it = machine.optimizations().get(id)?;
-            let trouble = match machine.plan_optimization(it, now) {
+            let optimization = machine.optimizations().get(id)?;
+            let trouble = match machine.plan_optimization(optimization, now) {
                 OptimizationPlan::Wait(sentence) => Some(sentence),
                 OptimizationPlan::Go(_) | OptimizationPlan::Rest => None,
             };
-            (of_optimization(machine, it), Vec::from_iter(machine.run_of(it)), trouble)
+            let status = of_optimization(machine, optimization);
+            (status, Vec::from_iter(machine.run_of(optimization)), trouble)
         }
     };
     status.warnings = super::provenance::warnings(machine, id);
@@ -122,10 +125,11 @@ pub fn status<'a>(
     let trainer = active.iter().find(|run| Stage::Train.is_of(&run.run_id));
     let stands = |run: &&RunStatus| run.standstill().is_some();
     status.pool = trainer.and_then(|run| run.pool.clone()).or(status.pool);
-    if let Some(run) = trainer
-        .filter(stands)
-        .or_else(|| active.iter().find(stands).filter(|_| status.running == 0))
-    {
+    let mut stalled = trainer.filter(stands);
+    if stalled.is_none() && status.running == 0 {
+        stalled = active.iter().find(stands);
+    }
+    if let Some(run) = stalled {
         status.message = format!("{}; {}: {}", status.message, run.run_id, run.message);
         status.waits = run.waits.clone();
         status.pool = run.pool.clone();
@@ -169,7 +173,8 @@ fn of_training(machine: &Machine, it: &Training, why: Option<&String>) -> RunSta
             .collect(),
         ..bare(
             machine,
-            (&it.id, &it.queue),
+            &it.id,
+            &it.queue,
             RunKind::Training,
             it.started,
             &it.spec.play.task.workspace,
@@ -203,7 +208,8 @@ fn of_optimization(machine: &Machine, it: &Optimization) -> RunStatus {
             .collect(),
         ..bare(
             machine,
-            (&it.id, &it.queue),
+            &it.id,
+            &it.queue,
             RunKind::Optimization,
             it.started,
             &it.spec.play.workspace,
@@ -213,7 +219,8 @@ fn of_optimization(machine: &Machine, it: &Optimization) -> RunStatus {
 
 fn bare(
     machine: &Machine,
-    (id, queue): (&RunId, &QueueName),
+    id: &RunId,
+    queue: &QueueName,
     kind: RunKind,
     started: Moment,
     workspace: &Workspace,

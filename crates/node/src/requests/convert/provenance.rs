@@ -17,31 +17,34 @@ const SETTING_BYTES_MAX: usize = 300;
 const INNER_PARTS: [&str; 4] = ["task", "workspace", "needs", "demand"];
 
 pub(super) fn claimed(machine: &Machine, item: &Item) -> Option<Box<ClaimedSource>> {
-    let origin = item.origin().filter(|_| machine.format() >= FORMAT_11)?;
-    let code = machine.provenance(&origin.run).and_then(|it| it.code_of(item.id));
-    let source = code.and_then(|it| it.source.as_deref());
+    if machine.format() < FORMAT_11 {
+        return None;
+    }
+    let origin = item.origin()?;
+    let code = machine.provenance(&origin.run).and_then(|record| record.code_of(item.id));
+    let source = code.and_then(|code| code.source.as_deref());
     // It differs for a later run with this id, after a retry, and for new code.
-    let since = machine.run(&origin.run)?.submitted.0 + code.map_or(0, |it| it.first_item.0);
+    let since = machine.run(&origin.run)?.submitted.0 + code.map_or(0, |code| code.first_item.0);
     Some(Box::new(ClaimedSource {
         round: since + u64::from(origin.replay),
-        times: source.and_then(|it| it.times),
-        commit: source.and_then(|it| Some(it.git.as_ref()?.commit.clone())),
-        describe: source.and_then(|it| it.describe.clone()),
+        times: source.and_then(|source| source.times),
+        commit: source.and_then(|source| Some(source.git.as_ref()?.commit.clone())),
+        describe: source.and_then(|source| source.describe.clone()),
     }))
 }
 
 /// The record of a run, without its spec.
 pub fn of_run(machine: &Machine, id: &RunId) -> Provenance {
     let record = machine.provenance(id);
-    let code = record.iter().flat_map(|it| &it.code);
-    let mut code = Vec::from_iter(
-        code.map(|it| CodeStatus { snapshot: it.snapshot, source: it.source.as_deref().cloned() }),
-    );
-    let unrecorded = machine
-        .run(id)
-        .and_then(|run| run.spec.program().workspace.upload)
-        .filter(|_| code.is_empty());
-    code.extend(unrecorded.map(|snapshot| CodeStatus { snapshot, source: None }));
+    let recorded = record.iter().flat_map(|record| &record.code);
+    let mut code = Vec::from_iter(recorded.map(|code| CodeStatus {
+        snapshot: code.snapshot,
+        source: code.source.as_deref().cloned(),
+    }));
+    if code.is_empty() {
+        let unrecorded = machine.run(id).and_then(|run| run.spec.program().workspace.upload);
+        code.extend(unrecorded.map(|snapshot| CodeStatus { snapshot, source: None }));
+    }
     let group = |(platform, nodes): &NodeGroup| {
         let Platform { environment: _, snapshot, git, image } = platform.clone();
         let nodes = nodes.iter().map(ToString::to_string).collect();
@@ -53,7 +56,7 @@ pub fn of_run(machine: &Machine, id: &RunId) -> Provenance {
             environment: machine.environment(platform)?.clone(),
         })
     };
-    let environments = record.iter().flat_map(|it| &it.groups).filter_map(group).collect();
+    let environments = record.iter().flat_map(|record| &record.groups).filter_map(group).collect();
     Provenance { run_id: id.to_string(), code, environments, spec: BTreeMap::new() }
 }
 
@@ -197,9 +200,12 @@ fn package_difference(
 ) -> Option<String> {
     let here = here.first()?;
     let there = there.first()?;
-    let first = machine.environment(one).filter(|_| one.environment != other.environment)?;
+    if one.environment == other.environment {
+        return None;
+    }
+    let first = machine.environment(one)?;
     let (name, versions) = first.first_difference(machine.environment(other)?)?;
-    let [a, b] = versions.map(|it| it.map_or("absent", String::as_str));
+    let [a, b] = versions.map(|version| version.map_or("absent", String::as_str));
     let subject = subject("packages", here == there);
     Some(format!("{subject}: {name:.64} is {a:.64} on {here}, {b:.64} on {there}"))
 }

@@ -42,7 +42,8 @@ pub fn task(
         TaskState::Cancelled => wire::TaskStatus::Cancelled,
     };
     let (kept, fallback) = machine.checkpoints_of_task(run, *index);
-    let record = machine.provenance(run).filter(|it| it.code.len() > 1);
+    let record = machine.provenance(run).filter(|record| record.code.len() > 1);
+    let error = if *state == TaskState::Done { None } else { text.map(ToOwned::to_owned) };
     wire::Task {
         task: format!("{run}/{index}"),
         index: *index,
@@ -58,9 +59,9 @@ pub fn task(
             TaskState::Running => seconds(Span(took.0.saturating_add(lag.0))),
             _ => seconds(took),
         }),
-        error: text.filter(|_| *state != TaskState::Done).map(ToOwned::to_owned),
+        error,
         checkpoints: data::checkpoints(machine, kept),
         fallback: fallback.map(data::fallback),
-        upload: record.and_then(|it| Some(it.code_of((*work_id)?)?.snapshot.to_string())),
+        upload: record.and_then(|record| Some(record.code_of((*work_id)?)?.snapshot.to_string())),
     }
 }

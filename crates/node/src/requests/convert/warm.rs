@@ -13,8 +13,11 @@ use ringrift_wire::warm::TrainingPart;
 
 /// The part of an item in a Training. Leaders of older formats could not read the results that it allows.
 pub(super) fn part(machine: &Machine, item: &Item) -> Option<Box<TrainingPart>> {
+    if machine.format() < FORMAT_10 {
+        return None;
+    }
     let run = machine.run(&item.origin()?.run)?;
-    let training = machine.training_of_run(run).filter(|_| machine.format() >= FORMAT_10)?;
+    let training = machine.training_of_run(run)?;
     Some(Box::new(TrainingPart {
         role: role(run).to_owned(),
         programs_key: training.programs_key(),
@@ -23,8 +26,10 @@ pub(super) fn part(machine: &Machine, item: &Item) -> Option<Box<TrainingPart>> 
 
 /// A retry gets a new program.
 pub(super) fn reuse_key(machine: &Machine, item: &Item) -> Option<String> {
-    let run = machine.run(&item.origin().filter(|it| it.replay == 0)?.run)?;
-    run.reuse_key().filter(|_| machine.training_of_run(run).is_none())
+    let origin = item.origin().filter(|origin| origin.replay == 0)?;
+    let run = machine.run(&origin.run)?;
+    let key = run.reuse_key()?;
+    if machine.training_of_run(run).is_some() { None } else { Some(key) }
 }
 
 fn role(run: &Run) -> &'static str {

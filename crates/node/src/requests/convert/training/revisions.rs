@@ -116,8 +116,9 @@ fn differing<'a>(old: &'a Value, new: &'a Value) -> BTreeSet<&'a String> {
 
 /// Makes the changes from `old` to `new` in `current`. Unlike a merge patch, it keeps a setting that is null.
 fn apply_changes(pointer: &str, current: &mut Value, old: &Value, new: &Value) {
-    let Some(fields) = current.as_object_mut().filter(|_| new.is_object() && pointer != LIMIT)
-    else {
+    let changes_by_field = new.is_object() && pointer != LIMIT;
+    let fields = if changes_by_field { current.as_object_mut() } else { None };
+    let Some(fields) = fields else {
         return current.clone_from(new);
     };
     for name in differing(old, new) {

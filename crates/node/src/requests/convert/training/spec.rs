@@ -18,9 +18,9 @@ pub(in crate::requests::convert) fn put_into_pools(
     pool: Option<&str>,
     train_pool: Option<&str>,
 ) -> Result<(), Failure> {
-    let [need, of_trainer] = [pool, train_pool.or(pool)].map(|it| it.map(need_of_pool).transpose());
-    let need = need?;
-    let of_trainer = of_trainer.map_err(|it| it.rename(|_| "train_pool".to_owned()))?;
+    let need = pool.map(need_of_pool).transpose()?;
+    let of_trainer = train_pool.or(pool).map(need_of_pool).transpose();
+    let of_trainer = of_trainer.map_err(|failure| failure.rename(|_| "train_pool".to_owned()))?;
     spec.train.needs.capabilities.extend(of_trainer);
     spec.play.needs.capabilities.extend(need.clone());
     if let Some(gate) = &mut spec.gate {
