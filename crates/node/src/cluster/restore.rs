@@ -13,6 +13,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use ringrift_consensus::restore::{self, RestoreError, Restored};
 use ringrift_core::id::NodeId;
+use ringrift_core::time::Moment;
 use ringrift_store::Bucket;
 use ringrift_system::clock::Clock;
 use ringrift_system::data_dir::{DataDir, DataDirError};
@@ -190,52 +191,71 @@ fn run(args: RestoreArgs) -> Result<RestoredCluster, Refused> {
         xdg_state_home,
         home,
     } = args;
-    let wanted = node_id.map(|text| text.parse()).transpose()?;
+    let wanted_name = node_id.map(|text| text.parse()).transpose()?;
     let now = Clock::start().wall();
     let data_dir = data_dir.or_else(|| secret::default_directory(xdg_state_home, home));
     let data_dir = data_dir.ok_or(Refused::NoDataDir)?;
     ringrift_consensus::refuse_format_0(&data_dir)?;
     if alone {
-        must_be_own(&data_dir)?;
-        let owned = DataDir::open(&data_dir)?;
-        let node_id = own_name(&owned, wanted)?;
-        let restored = restore::go_on_alone(owned.path(), &node_id, &drawn_cluster_id()?, now);
-        let restored = restored.map_err(|error| {
-            if matches!(error, RestoreError::Empty) {
-                Refused::NoCopy { path: data_dir.clone() }
-            } else {
-                Refused::Restore(error)
-            }
-        })?;
-        return Ok(RestoredCluster {
-            restored,
-            node_id,
-            data_dir,
-            head: None,
-            blobs: BlobCounts::default(),
-        });
+        return from_own_replica(data_dir, wanted_name, now);
     }
+
     must_be_empty(&data_dir)?;
-    let file = from.map(checked).transpose()?;
-    let created: Vec<&Path> = data_dir.ancestors().take_while(|path| !path.exists()).collect();
+    let file = from.map(open_verified).transpose()?;
+    // Opening the data directory creates these.
+    let new_directories: Vec<&Path> =
+        data_dir.ancestors().take_while(|path| !path.exists()).collect();
     let owned = DataDir::open(&data_dir)?;
-    let node_id = own_name(&owned, wanted)?;
+    let node_id = own_name(&owned, wanted_name)?;
     let outcome = match file {
         Some(file) => sources::from_file(file, None, &owned, node_id, now),
-        None => bucket(store.as_deref()).and_then(|bucket| {
-            block_on(sources::from_store(&bucket, backup.as_deref(), &owned, node_id, now))?
-        }),
+        None => from_store_at(store.as_deref(), backup.as_deref(), &owned, node_id, now),
     };
     if outcome.is_err() && restore::copy_in(&data_dir).is_none() {
-        let _no_blobs = fs::remove_dir_all(owned.data());
-        // The next try needs an empty directory, and names any file that is left.
-        let _left = owned.abandon().and_then(|()| created.iter().try_for_each(fs::remove_dir));
+        remove_leftovers(owned, &new_directories);
     }
     outcome
 }
 
+/// Carries out `--alone`.
+fn from_own_replica(
+    data_dir: PathBuf,
+    wanted_name: Option<NodeId>,
+    now: Moment,
+) -> Result<RestoredCluster, Refused> {
+    must_be_own(&data_dir)?;
+    let owned = DataDir::open(&data_dir)?;
+    let node_id = own_name(&owned, wanted_name)?;
+    let cluster_id = drawn_cluster_id()?;
+    let restored = match restore::go_on_alone(owned.path(), &node_id, &cluster_id, now) {
+        Ok(restored) => restored,
+        Err(RestoreError::Empty) => return Err(Refused::NoCopy { path: data_dir }),
+        Err(error) => return Err(Refused::Restore(error)),
+    };
+    Ok(RestoredCluster { restored, node_id, data_dir, head: None, blobs: BlobCounts::default() })
+}
+
+fn from_store_at(
+    location: Option<&str>,
+    backup: Option<&str>,
+    owned: &DataDir,
+    node_id: NodeId,
+    now: Moment,
+) -> Result<RestoredCluster, Refused> {
+    let bucket = bucket(location)?;
+    block_on(sources::from_store(&bucket, backup, owned, node_id, now))?
+}
+
+/// The next try needs an empty directory. It names any file that is left, so errors are ignored here.
+fn remove_leftovers(owned: DataDir, new_directories: &[&Path]) {
+    let _no_blobs = fs::remove_dir_all(owned.data());
+    if owned.abandon().is_ok() {
+        let _left = new_directories.iter().try_for_each(fs::remove_dir);
+    }
+}
+
 /// All of a file is checked before anything is written.
-fn checked(path: PathBuf) -> Result<File, Refused> {
+fn open_verified(path: PathBuf) -> Result<File, Refused> {
     let file = File::open(&path).map_err(|source| Refused::Disk { what: "open", path, source })?;
     Reader::open(io::BufReader::new(&file))?.verify()?;
     Ok(file)

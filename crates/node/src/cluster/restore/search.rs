@@ -25,31 +25,38 @@ enum AtAddress {
     ClosedPort,
 }
 
+/// Asks the addresses of `--join` until one has a cluster, or all are known to have none.
+///
 /// # Errors
 /// If an address stays silent, and no other has a cluster.
 pub(super) async fn finds_cluster(config: &Config, peers: &Peers) -> Result<bool> {
-    let own = config.advertise.http_address(config.listen.port());
+    let own_address = config.advertise.http_address(config.listen.port());
     let clock = peers.authenticator().clock();
-    let begun = clock.monotonic();
+    let started_at = clock.monotonic();
     let mut logged = String::new();
     loop {
-        let others = config.join_addresses().iter().filter(|address| **address != own);
-        let replies = join_all(Vec::from_iter(others.map(|address| ask(peers, address)))).await;
+        let others = config.join_addresses().iter().filter(|address| **address != own_address);
+        let requests = Vec::from_iter(others.map(|address| ask(peers, address)));
+        let replies = join_all(requests).await;
         if replies.contains(&Ok(AtAddress::Cluster)) {
             return Ok(true);
         }
-        let waited = clock.monotonic().saturating_sub(begun);
-        let may_start = waited < RESTART_WAIT && replies.contains(&Ok(AtAddress::ClosedPort));
-        let unknown = Vec::from_iter(replies.into_iter().filter_map(Result::err)).join("; ");
-        if unknown.is_empty() && !may_start {
+
+        let waited = clock.monotonic().saturating_sub(started_at);
+        let has_closed_port = replies.contains(&Ok(AtAddress::ClosedPort));
+        let may_be_restarting = has_closed_port && waited < RESTART_WAIT;
+        let failures = Vec::from_iter(replies.into_iter().filter_map(Result::err));
+        if failures.is_empty() && !may_be_restarting {
             return Ok(false);
         }
+
+        let unknown = failures.join("; ");
         ensure!(
             waited < SEARCH_MAX,
             "nothing was restored, since the cluster may still run ({unknown}). If those machines are gone, remove \
              them from --join, or run `ringrift-agent restore --store URL` first"
         );
-        if !unknown.is_empty() && unknown != logged {
+        if !failures.is_empty() && unknown != logged {
             tracing::warn!(unknown, "--restore waits, since the cluster may still run");
             logged = unknown;
         }
@@ -57,20 +64,30 @@ pub(super) async fn finds_cluster(config: &Config, peers: &Peers) -> Result<bool
     }
 }
 
+/// An error leaves open whether there is a cluster. Its text has the address and the cause.
 async fn ask(peers: &Peers, address: &str) -> Result<AtAddress, String> {
-    let unknown = |cause: String| format!("{address}: {cause}");
-    let request =
-        peers.send_ignoring_breaker(Method::GET, address, "/raft/status", |it| it.timeout(TIMEOUT));
-    let body = match async { collect_reply(request.await?).await }.await {
+    let body = match fetch_raft_status(peers, address).await {
+        Ok(body) => body,
         Err(Lost::Refused(_)) => return Ok(AtAddress::ClosedPort),
-        body => body.map_err(|lost| unknown(lost.to_string()))?,
+        Err(lost @ (Lost::Unsent(_) | Lost::Unanswered(_))) => {
+            return Err(format!("{address}: {lost}"));
+        }
     };
     if let Ok(RaftStatus { raft_initialized, .. }) = serde_json::from_slice(&body) {
         return Ok(if raft_initialized { AtAddress::Cluster } else { AtAddress::NoCluster });
     }
-    let problem: Problem =
-        serde_json::from_slice(&body).map_err(|error| unknown(error.to_string()))?;
-    (problem.code == Code::NoCluster)
-        .then_some(AtAddress::NoCluster)
-        .ok_or_else(|| unknown(problem.error))
+    match serde_json::from_slice::<Problem>(&body) {
+        Ok(problem) if problem.code == Code::NoCluster => Ok(AtAddress::NoCluster),
+        Ok(problem) => Err(format!("{address}: {}", problem.error)),
+        Err(error) => Err(format!("{address}: {error}")),
+    }
+}
+
+async fn fetch_raft_status(peers: &Peers, address: &str) -> Result<Vec<u8>, Lost> {
+    let reply = peers
+        .send_ignoring_breaker(Method::GET, address, "/raft/status", |request| {
+            request.timeout(TIMEOUT)
+        })
+        .await?;
+    collect_reply(reply).await
 }

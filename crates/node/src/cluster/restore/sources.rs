@@ -32,7 +32,8 @@ pub fn at_start<'a>(
 ) -> BoxFuture<'a, anyhow::Result<()>> {
     Box::pin(async move {
         let Some(bucket) = &config.store.bucket else { return Ok(()) };
-        if restore::copy_in(directory.path()).is_some() || finds_cluster(config, peers).await? {
+        let has_replica = restore::copy_in(directory.path()).is_some();
+        if has_replica || finds_cluster(config, peers).await? {
             tracing::info!(
                 "--restore has no effect, since the data directory has a log or --join leads to a cluster"
             );
@@ -40,7 +41,8 @@ pub fn at_start<'a>(
         }
         let wanted = config.store.backup.as_deref();
         let now = peers.authenticator().clock().wall();
-        from_store(bucket, wanted, directory, node_id.clone(), now).await?.print_summary();
+        let cluster = from_store(bucket, wanted, directory, node_id.clone(), now).await?;
+        cluster.print_summary();
         Ok(())
     })
 }
