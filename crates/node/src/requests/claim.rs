@@ -370,7 +370,7 @@ type Wish = (Option<NodeId>, BTreeSet<String>, BTreeMap<String, String>, BTreeSe
 
 fn wish(claim: &Claim, machine: &Machine) -> Wish {
     let Claim { node, capabilities, labels, work_types, limit: _, lease: _ } = claim;
-    let node = machine.capacity(node).map(|_| node.clone());
+    let node = if machine.capacity(node).is_some() { Some(node.clone()) } else { None };
     (node, capabilities.clone(), labels.clone(), work_types.clone())
 }
 

@@ -254,7 +254,8 @@ pub fn ledger(run: &Run, offset: u64, limit: usize) -> wire::LedgerPage {
     });
     let pairs: Vec<_> =
         rest.by_ref().take(limit).map(|(at, index, pair)| ledger_pair(at, index, pair)).collect();
-    let next_offset = rest.next().map(|_| offset.saturating_add(pairs.len() as u64));
+    let has_more = rest.next().is_some();
+    let next_offset = if has_more { Some(offset.saturating_add(pairs.len() as u64)) } else { None };
     wire::LedgerPage { run_id: run.id.to_string(), pairs, next_offset }
 }
 
