@@ -8,14 +8,14 @@
 //! rebuilt when a snapshot is read: a snapshot cannot smuggle in an index that disagrees. Every
 //! command costs O(log n) for each item that it touches, and touches a bounded number of them.
 
+mod autoscaling;
+mod blob_retention;
 mod callers;
 mod checks;
 mod data;
-mod door;
 mod events;
 mod items;
 mod namespaces;
-mod needed;
 mod notify;
 mod optimizations;
 mod owners;
@@ -24,9 +24,9 @@ mod query;
 mod ratings;
 mod runs;
 mod state;
+mod test_hooks;
 mod trainings;
 mod waits;
-mod wanted;
 mod warm;
 mod why;
 
@@ -36,6 +36,7 @@ mod tests;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+pub use autoscaling::Wanted;
 pub use events::EventPage;
 pub use items::arrays::ArrayStatus;
 pub use items::claims::check_claim;
@@ -51,7 +52,6 @@ use state::index::Index;
 pub use state::index::{Counts, QueueLoad};
 use state::written;
 pub use waits::OTHER_TYPES;
-pub use wanted::Wanted;
 pub use why::{Claimer, Explainer, UNEXAMINED};
 
 use crate::command::Command as C;

@@ -2,6 +2,7 @@
 
 mod arrays;
 mod artifacts;
+mod autoscaling;
 mod bounds;
 mod changes;
 mod claims;
@@ -26,7 +27,6 @@ mod tasks;
 mod tenants;
 mod trainings;
 mod trial;
-mod wanted;
 mod why;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! How much room the queues could use now. Programs that start and stop machines look at this.
+//! The inputs of autoscaling: how much room the queues and pools could use now.
 //!
 //! Example: 3 tasks of a queue run, and 7 more could begin. Each needs half a GPU. The queue wants 10 slots and 5 GPUs.
 
