@@ -17,7 +17,7 @@ use crate::id::{
 };
 use crate::machine::callers::Authors;
 use crate::machine::events::Events;
-use crate::machine::places::members::Members;
+use crate::machine::members::Members;
 use crate::machine::state::history::History;
 use crate::machine::state::provenance::ProvenanceState;
 use crate::mode::ModeState;

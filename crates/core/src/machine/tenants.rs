@@ -21,7 +21,7 @@ const HELD_PER_READY: u64 = 16;
 
 impl Machine {
     /// Makes a queue or changes its settings. What it holds stays, even beyond a new limit.
-    pub(in crate::machine) fn set_queue(
+    pub(super) fn set_queue(
         &mut self,
         name: &QueueName,
         settings: QueueSettings,
@@ -50,7 +50,7 @@ impl Machine {
     }
 
     /// Removes an empty queue. A repeat is refused, since the queue is unknown then.
-    pub(in crate::machine) fn remove_queue(&mut self, name: &QueueName) -> Result<Reply, Refusal> {
+    pub(super) fn remove_queue(&mut self, name: &QueueName) -> Result<Reply, Refusal> {
         if !self.facts.queues.contains_key(name) {
             return Err(Refusal::UnknownQueue(name.clone()));
         }
@@ -68,11 +68,7 @@ impl Machine {
     }
 
     /// Whether this number of further items may wait in a queue.
-    pub(in crate::machine) fn check_room(
-        &self,
-        name: &QueueName,
-        more: u64,
-    ) -> Result<(), Refusal> {
+    pub(super) fn check_room(&self, name: &QueueName, more: u64) -> Result<(), Refusal> {
         if name.as_str() != DEFAULT_QUEUE && !self.facts.queues.contains_key(name) {
             return Err(Refusal::UnknownQueue(name.clone()));
         }
@@ -167,7 +163,7 @@ impl Machine {
     }
 
     /// The tasks that a replica may add when it applies a step that names `most`.
-    pub(in crate::machine) fn room_of_replica(&self, run: &Run, most: u32) -> u64 {
+    pub(super) fn room_of_replica(&self, run: &Run, most: u32) -> u64 {
         self.room_to_plan(run, most).min(most.into())
     }
 
@@ -193,14 +189,14 @@ impl Machine {
     }
 
     /// The items of a run that have not started, and how many of them are claimed. The start of a short task is never reported.
-    pub(in crate::machine) fn waiting_and_claimed(&self, run: &Run) -> (u64, u64) {
+    pub(super) fn waiting_and_claimed(&self, run: &Run) -> (u64, u64) {
         self.index.runs.get(&run.id).map_or((0, 0), |of_run| {
             ((of_run.outstanding.len() as u64).saturating_sub(of_run.running), of_run.claimed)
         })
     }
 
     /// Counts one item that was given away.
-    pub(in crate::machine) fn count_service(&mut self, name: &QueueName) {
+    pub(super) fn count_service(&mut self, name: &QueueName) {
         let now = self.facts.now;
         if let Some(queue) = self.facts.queues.get_mut(name) {
             queue.service.serve(now);

@@ -5,6 +5,10 @@
 //!
 //! Step by step: `crates/core/tests/transcripts/capacity.txt`.
 
+mod drains;
+mod health;
+mod reservations;
+
 use alloc::format;
 use alloc::vec::Vec;
 
@@ -19,7 +23,7 @@ use crate::queue::resources::{Capacity, ReportedBy, ReportedCapacity};
 impl Machine {
     /// Sets the capacity of a node. Reservations never exceed it: claims of devices that are gone end, and if the others
     /// do not fit, the newest of them.
-    pub(in crate::machine) fn set_capacity(
+    pub(super) fn set_capacity(
         &mut self,
         node: &NodeId,
         capacity: Option<&Capacity>,
@@ -84,7 +88,7 @@ impl Machine {
 
     /// Ends the claims of a lost node, as if their leases had ended. Also forgets the capacity that its agent reported and
     /// the drain that it asked for, since only that agent would remove them.
-    pub(in crate::machine) fn expire_node(&mut self, node: &NodeId) -> u32 {
+    pub(super) fn expire_node(&mut self, node: &NodeId) -> u32 {
         self.facts.reservations.remove(node);
         self.end_stops(node, |_| true);
         self.newest_first(node).into_iter().for_each(|id| self.note_lapse(id));

@@ -12,7 +12,7 @@ impl Machine {
         self.facts.mode
     }
 
-    pub(in crate::machine) fn change_mode(&mut self, change: ModeChange) -> Reply {
+    pub(super) fn change_mode(&mut self, change: ModeChange) -> Reply {
         let before = self.facts.mode;
         let now = self.facts.mode.after(change);
         self.facts.mode = now;

@@ -117,7 +117,7 @@ impl Machine {
         self.facts.now = self.facts.now.after(gap);
     }
 
-    pub(in crate::machine) fn name_cluster(&mut self, cluster_id: &str) -> Result<Reply, Refusal> {
+    pub(super) fn name_cluster(&mut self, cluster_id: &str) -> Result<Reply, Refusal> {
         check_text("cluster_id", cluster_id, limits::NAME_BYTES_MAX)?;
         if self.facts.cluster_id.is_empty() {
             self.facts.cluster_id = String::from(cluster_id);
@@ -136,14 +136,14 @@ impl Machine {
         if self.facts.format == 0 { 1 } else { self.facts.format }
     }
 
-    pub(in crate::machine) fn raise_format(&mut self, format: u16) -> Reply {
+    pub(super) fn raise_format(&mut self, format: u16) -> Reply {
         self.note_placement(format);
         self.facts.format = self.facts.format.max(format);
         self.migrate_checkpoints();
         Reply::Done
     }
 
-    pub(in crate::machine) fn change_members(
+    pub(super) fn change_members(
         &mut self,
         retired: Option<u64>,
         automatic: bool,
