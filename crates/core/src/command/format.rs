@@ -131,31 +131,6 @@ impl Command {
             | Self::DisownRun { run: _ } => 1,
         }
     }
-
-    /// Whether it brings work for a [pool], or claims some as one of its runners.
-    #[must_use]
-    pub fn names_pool(&self) -> bool {
-        let is_for_pool = |item: &NewItem| pool::among(&item.needs.capabilities).is_some();
-        match self {
-            Self::Claim(claim) | Self::ClaimItem { claim, .. } => {
-                pool::among(&claim.capabilities).is_some()
-            }
-            Self::Enqueue(items) | Self::Complete { then: items, .. } => {
-                items.iter().any(is_for_pool)
-            }
-            Self::EnqueueArray { request, .. } => is_for_pool(request),
-            Self::SubmitRun { spec, .. }
-            | Self::SubmitOwnedRun { spec, .. }
-            | Self::SubmitRunAfter { spec, .. } => spec.pool().is_some(),
-            Self::ChangeTraining { change, .. } => {
-                change.spec().is_some_and(|spec| spec.pools().next().is_some())
-            }
-            Self::ChangeOptimization { change: OptimizationChange::Start { spec, .. }, .. } => {
-                spec.pool().is_some()
-            }
-            _ => false,
-        }
-    }
 }
 
 /// The capacity without the fields that agents of the first format cannot read.

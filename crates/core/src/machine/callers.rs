@@ -14,6 +14,7 @@ use crate::event::Event;
 use crate::id::{CallerName, QueueName, RunId, SessionId, WorkId};
 use crate::limits;
 use crate::machine::{Grants, Machine, invalid};
+use crate::optimization::OptimizationChange;
 use crate::provenance::ProvenanceChange;
 use crate::queue::artifact::Artifact;
 use crate::queue::item::{NewItem, Predecessor};
@@ -120,7 +121,7 @@ impl Machine {
                     "the namespace of {name} may have {runners} runners and {sessions} sessions at most"
                 ))
             }
-            (command, _) if *role != Role::Runner && command.names_pool() => Err(format!(
+            (command, _) if *role != Role::Runner && names_pool(command) => Err(format!(
                 "{name} may not use a pool; create an object in the namespace of that pool"
             )),
             (
@@ -334,4 +335,28 @@ fn confinement(name: &CallerName, scope: &QueueName) -> String {
 pub(super) fn is_kept_for(parent: &RunId, run: &RunId) -> bool {
     let rest = run.as_str().strip_prefix(parent.as_str()).and_then(|rest| rest.strip_prefix(".g"));
     rest.is_some_and(|rest| rest.starts_with(|it: char| it.is_ascii_digit()))
+}
+
+/// Whether a command brings work for a [pool], or claims some as one of its runners.
+fn names_pool(command: &Command) -> bool {
+    let is_for_pool = |item: &NewItem| pool::among(&item.needs.capabilities).is_some();
+    match command {
+        Command::Claim(claim) | Command::ClaimItem { claim, .. } => {
+            pool::among(&claim.capabilities).is_some()
+        }
+        Command::Enqueue(items) | Command::Complete { then: items, .. } => {
+            items.iter().any(is_for_pool)
+        }
+        Command::EnqueueArray { request, .. } => is_for_pool(request),
+        Command::SubmitRun { spec, .. }
+        | Command::SubmitOwnedRun { spec, .. }
+        | Command::SubmitRunAfter { spec, .. } => spec.pool().is_some(),
+        Command::ChangeTraining { change, .. } => {
+            change.spec().is_some_and(|spec| spec.pools().next().is_some())
+        }
+        Command::ChangeOptimization { change: OptimizationChange::Start { spec, .. }, .. } => {
+            spec.pool().is_some()
+        }
+        _ => false,
+    }
 }
