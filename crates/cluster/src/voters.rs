@@ -119,7 +119,7 @@ impl MemberHealth {
 
 /// The members as the leader sees them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Picture {
+pub struct LeaderView {
     /// Raft id of the leader.
     pub leader: u64,
     /// Wanted number of voters.
@@ -177,22 +177,22 @@ pub enum Decision {
 
 /// Decides what the leader does about the voters.
 #[must_use]
-pub fn decide(rules: &Rules, picture: &Picture) -> Decision {
-    let repair = repair(rules, picture);
+pub fn decide(rules: &Rules, view: &LeaderView) -> Decision {
+    let repair = repair(rules, view);
     let is_free = matches!(repair, Decision::Rest | Decision::Wait { .. });
-    if is_free && picture.change == Change::None {
-        return tenure::next_step(rules, picture).unwrap_or(repair);
+    if is_free && view.change == Change::None {
+        return tenure::next_step(rules, view).unwrap_or(repair);
     }
     repair
 }
 
 /// The step towards the wanted number of living voters.
-fn repair(rules: &Rules, picture: &Picture) -> Decision {
-    match (picture.change, longest_dead(picture)) {
+fn repair(rules: &Rules, view: &LeaderView) -> Decision {
+    match (view.change, longest_dead(view)) {
         (Change::Halfway, _) => Decision::Finish,
         (Change::UnderWay, None) => Decision::Rest,
-        (Change::None, None) => grow(rules, picture),
-        (Change::UnderWay | Change::None, Some(dead)) => match replace(rules, picture, dead) {
+        (Change::None, None) => grow(rules, view),
+        (Change::UnderWay | Change::None, Some(dead)) => match replace(rules, view, dead) {
             Ok(by) => Decision::Replace { dead: dead.raft_id, by },
             Err(obstacle) => Decision::Wait { dead: dead.node_id.clone(), obstacle },
         },
@@ -222,19 +222,19 @@ pub fn spare(
     if well < majority { Err(Obstacle::NoMajority { well, majority }) } else { Ok(()) }
 }
 
-fn voters(picture: &Picture) -> impl Iterator<Item = &MemberHealth> {
-    picture.members.iter().filter(|member| member.votes)
+fn voters(view: &LeaderView) -> impl Iterator<Item = &MemberHealth> {
+    view.members.iter().filter(|member| member.votes)
 }
 
 /// The failed voter with the longest silence.
-fn longest_dead(picture: &Picture) -> Option<&MemberHealth> {
-    voters(picture)
-        .filter(|voter| voter.raft_id != picture.leader && voter.failed_for.is_some())
+fn longest_dead(view: &LeaderView) -> Option<&MemberHealth> {
+    voters(view)
+        .filter(|voter| voter.raft_id != view.leader && voter.failed_for.is_some())
         .max_by_key(|voter| (voter.silent_for, core::cmp::Reverse(voter.raft_id)))
 }
 
 /// The learner that takes the place of the dead voter, or the obstacle.
-fn replace(rules: &Rules, picture: &Picture, dead: &MemberHealth) -> Result<u64, Obstacle> {
+fn replace(rules: &Rules, view: &LeaderView, dead: &MemberHealth) -> Result<u64, Obstacle> {
     let needed = rules.silence.ok_or(Obstacle::Off)?;
     let failed_for = dead.failed_for.unwrap_or_default();
     if failed_for < needed {
@@ -243,11 +243,11 @@ fn replace(rules: &Rules, picture: &Picture, dead: &MemberHealth) -> Result<u64,
     if dead.silent_for < needed {
         return Err(Obstacle::JustHeard { silent_for: dead.silent_for, needed });
     }
-    if picture.change == Change::UnderWay {
+    if view.change == Change::UnderWay {
         return Err(Obstacle::UnderWay);
     }
-    let count = voters(picture).count();
-    let well = staying(picture, Some(dead)).filter(|voter| voter.is_well(rules)).count();
+    let count = voters(view).count();
+    let well = staying(view, Some(dead)).filter(|voter| voter.is_well(rules)).count();
     let majority = count / 2 + 1;
     // A replacement keeps the number of voters. One or two voters have no majority without the dead
     // one.
@@ -255,16 +255,16 @@ fn replace(rules: &Rules, picture: &Picture, dead: &MemberHealth) -> Result<u64,
         return Err(Obstacle::NoMajority { well, majority });
     }
     // Even a temporary voter is better than a dead one.
-    ready_learner(rules, picture, Some(dead), |tenure| tenure != Tenure::Leaving)
+    ready_learner(rules, view, Some(dead), |tenure| tenure != Tenure::Leaving)
 }
 
 /// The voters without the one that is about to lose its vote.
 fn staying<'a>(
-    picture: &'a Picture,
+    view: &'a LeaderView,
     leaving: Option<&MemberHealth>,
 ) -> impl Iterator<Item = &'a MemberHealth> + use<'a> {
     let leaving = leaving.map(|leaving| leaving.raft_id);
-    voters(picture).filter(move |voter| Some(voter.raft_id) != leaving)
+    voters(view).filter(move |voter| Some(voter.raft_id) != leaving)
 }
 
 /// Counts these voters by zone, and those without a zone.
@@ -291,12 +291,12 @@ fn together<'a>(voters: impl Iterator<Item = &'a MemberHealth>) -> usize {
 
 /// The obstacle if more voters could fail together once the learner has replaced the voter.
 fn worse_spread(
-    picture: &Picture,
+    view: &LeaderView,
     leaving: &MemberHealth,
     learner: &MemberHealth,
 ) -> Option<Obstacle> {
-    let replaced = staying(picture, Some(leaving)).chain(core::iter::once(learner));
-    let before = together(voters(picture));
+    let replaced = staying(view, Some(leaving)).chain(core::iter::once(learner));
+    let before = together(voters(view));
     let after = together(replaced);
     let worse = || Obstacle::WorseSpread {
         learner: learner.node_id.clone(),
@@ -309,8 +309,8 @@ fn worse_spread(
 
 /// How many voters are in the zone of a member, without the one that is about to lose its vote. A
 /// member without a zone is counted in the fullest one.
-fn crowd(picture: &Picture, leaving: Option<&MemberHealth>, zone: Option<&ZoneName>) -> usize {
-    let (counts, _) = by_zone(staying(picture, leaving));
+fn crowd(view: &LeaderView, leaving: Option<&MemberHealth>, zone: Option<&ZoneName>) -> usize {
+    let (counts, _) = by_zone(staying(view, leaving));
     match zone {
         Some(zone) => counts.get(zone).copied().unwrap_or(0),
         None => counts.into_values().max().unwrap_or(0),
@@ -320,16 +320,16 @@ fn crowd(picture: &Picture, leaving: Option<&MemberHealth>, zone: Option<&ZoneNa
 /// The learner that gets a vote: in the place of `leaving`, or as a further voter.
 fn ready_learner(
     rules: &Rules,
-    picture: &Picture,
+    view: &LeaderView,
     leaving: Option<&MemberHealth>,
     is_eligible: impl Fn(Tenure) -> bool,
 ) -> Result<u64, Obstacle> {
-    let learners = picture.members.iter().filter(|it| !it.votes && is_eligible(it.tenure));
-    let worse = |learner| leaving.and_then(|leaving| worse_spread(picture, leaving, learner));
+    let learners = view.members.iter().filter(|it| !it.votes && is_eligible(it.tenure));
+    let worse = |learner| leaving.and_then(|leaving| worse_spread(view, leaving, learner));
     let nearest = learners.filter(|learner| learner.failed_for.is_none()).min_by_key(|learner| {
         // Prefer, in this order: does not make the spread worse; is ready; lasts; has the fewest
         // voters in its zone; lacks the fewest entries.
-        let crowd = crowd(picture, leaving, learner.zone.as_ref());
+        let crowd = crowd(view, leaving, learner.zone.as_ref());
         let behind = learner.behind.unwrap_or(u64::MAX);
         let unfit = (worse(learner).is_some(), !learner.is_ready(rules));
         (unfit, learner.tenure, crowd, behind, learner.raft_id)
@@ -350,13 +350,13 @@ fn ready_learner(
 }
 
 /// Gives a learner a vote while there are too few voters and all voters are well.
-fn grow(rules: &Rules, picture: &Picture) -> Decision {
-    let all_well = voters(picture).all(|voter| voter.is_well(rules));
-    if voters(picture).count() >= picture.voters_wanted || !all_well {
+fn grow(rules: &Rules, view: &LeaderView) -> Decision {
+    let all_well = voters(view).all(|voter| voter.is_well(rules));
+    if voters(view).count() >= view.voters_wanted || !all_well {
         return Decision::Rest;
     }
-    let is_eligible = |tenure| may_vote(tenure, voters(picture).map(|voter| voter.tenure));
-    match ready_learner(rules, picture, None, is_eligible) {
+    let is_eligible = |tenure| may_vote(tenure, voters(view).map(|voter| voter.tenure));
+    match ready_learner(rules, view, None, is_eligible) {
         Ok(learner) => Decision::Promote { learner },
         Err(_nobody_ready) => Decision::Rest,
     }

@@ -27,7 +27,7 @@ fn member(raft_id: u64, votes: bool) -> MemberHealth {
 }
 
 /// Three voters, of which the third is dead for long, and a warm learner.
-fn due() -> Picture {
+fn due() -> LeaderView {
     let dead = MemberHealth {
         failed_for: Some(Span::seconds(61)),
         silent_for: Span::seconds(70),
@@ -35,7 +35,7 @@ fn due() -> Picture {
         warm_for: Span(0),
         ..member(3, true)
     };
-    Picture {
+    LeaderView {
         leader: 1,
         voters_wanted: 3,
         change: Change::None,
@@ -43,8 +43,8 @@ fn due() -> Picture {
     }
 }
 
-fn obstacle(picture: &Picture) -> &'static str {
-    match decide(&Rules::default(), picture) {
+fn obstacle(view: &LeaderView) -> &'static str {
+    match decide(&Rules::default(), view) {
         Decision::Wait { dead, obstacle } => {
             assert_eq!(dead, node(3));
             assert!(!obstacle.to_string().is_empty());
@@ -61,10 +61,10 @@ fn a_dead_voter_is_replaced_when_nothing_stands_in_the_way() {
 
 #[test]
 fn every_precondition_alone_holds_it_back() {
-    let with = |change: &dyn Fn(&mut Picture)| {
-        let mut picture = due();
-        change(&mut picture);
-        picture
+    let with = |change: &dyn Fn(&mut LeaderView)| {
+        let mut view = due();
+        change(&mut view);
+        view
     };
     let off = Rules { silence: None, ..Rules::default() };
     let decision = decide(&off, &due());
@@ -85,38 +85,38 @@ fn every_precondition_alone_holds_it_back() {
 
 #[test]
 fn a_change_left_halfway_is_finished_first() {
-    let halfway = Picture { change: Change::Halfway, ..due() };
+    let halfway = LeaderView { change: Change::Halfway, ..due() };
     assert_eq!(decide(&Rules::default(), &halfway), Decision::Finish);
 }
 
 #[test]
 fn a_learner_gets_a_vote_while_there_are_too_few() {
-    let mut picture = due();
-    picture.members.remove(2);
-    assert_eq!(decide(&Rules::default(), &picture), Decision::Promote { learner: 4 });
-    let enough = Picture { voters_wanted: 1, ..picture.clone() };
+    let mut view = due();
+    view.members.remove(2);
+    assert_eq!(decide(&Rules::default(), &view), Decision::Promote { learner: 4 });
+    let enough = LeaderView { voters_wanted: 1, ..view.clone() };
     assert_eq!(decide(&Rules::default(), &enough), Decision::Rest);
-    let busy = Picture { change: Change::UnderWay, ..picture.clone() };
+    let busy = LeaderView { change: Change::UnderWay, ..view.clone() };
     assert_eq!(decide(&Rules::default(), &busy), Decision::Rest);
-    picture.members[1].silent_for = Span::seconds(5);
-    assert_eq!(decide(&Rules::default(), &picture), Decision::Rest, "a voter is not well");
+    view.members[1].silent_for = Span::seconds(5);
+    assert_eq!(decide(&Rules::default(), &view), Decision::Rest, "a voter is not well");
 }
 
 /// Returns the decision for the members of [`due`] in the given zones, `-` for none. Further words are the
 /// zones of learners 4, 5, ....
 fn decided(zones: &str, adjust: impl Fn(&mut [MemberHealth])) -> Decision {
-    let mut picture = due();
-    picture.members.pop();
+    let mut view = due();
+    view.members.pop();
     let words = zones.split(' ').zip(1_u64..);
     for (word, raft_id) in words {
         if raft_id > 3 {
-            picture.members.push(member(raft_id, false));
+            view.members.push(member(raft_id, false));
         }
         let at = usize::try_from(raft_id - 1).expect("few");
-        picture.members[at].zone = (word != "-").then(|| zone(word));
+        view.members[at].zone = (word != "-").then(|| zone(word));
     }
-    adjust(&mut picture.members[3..]);
-    decide(&Rules::default(), &picture)
+    adjust(&mut view.members[3..]);
+    decide(&Rules::default(), &view)
 }
 
 /// Returns the learner that replaces the dead voter in [`decided`].
@@ -204,33 +204,33 @@ fn no_replacement_lets_more_voters_fail_together_than_before() {
 
 #[test]
 fn growth_takes_a_learner_of_any_zone() {
-    let mut picture = due();
-    picture.members.remove(2);
-    for member in &mut picture.members {
+    let mut view = due();
+    view.members.remove(2);
+    for member in &mut view.members {
         member.zone = Some(zone("a"));
     }
-    assert_eq!(decide(&Rules::default(), &picture), Decision::Promote { learner: 4 });
+    assert_eq!(decide(&Rules::default(), &view), Decision::Promote { learner: 4 });
 }
 
 #[test]
 fn growth_spreads_over_zones_too() {
-    let mut picture = due();
-    picture.voters_wanted = 5;
-    picture.members = (1..=5).map(|raft_id| member(raft_id, raft_id <= 3)).collect();
-    for (member, name) in picture.members.iter_mut().zip(["a", "b", "c", "b", "d"]) {
+    let mut view = due();
+    view.voters_wanted = 5;
+    view.members = (1..=5).map(|raft_id| member(raft_id, raft_id <= 3)).collect();
+    for (member, name) in view.members.iter_mut().zip(["a", "b", "c", "b", "d"]) {
         member.zone = Some(zone(name));
     }
-    assert_eq!(decide(&Rules::default(), &picture), Decision::Promote { learner: 5 });
-    picture.members[4].zone = Some(zone("a"));
-    assert_eq!(decide(&Rules::default(), &picture), Decision::Promote { learner: 4 });
+    assert_eq!(decide(&Rules::default(), &view), Decision::Promote { learner: 5 });
+    view.members[4].zone = Some(zone("a"));
+    assert_eq!(decide(&Rules::default(), &view), Decision::Promote { learner: 4 });
 }
 
 /// Number of other voters in the zone of a learner, or in the fullest zone if it has none.
-fn neighbours(picture: &Picture, learner: u64, dead: Option<u64>) -> usize {
-    let others = picture.members.iter().filter(|it| it.votes && Some(it.raft_id) != dead);
+fn neighbours(view: &LeaderView, learner: u64, dead: Option<u64>) -> usize {
+    let others = view.members.iter().filter(|it| it.votes && Some(it.raft_id) != dead);
     let zones: Vec<_> = others.filter_map(|it| it.zone.as_ref()).collect();
     let count = |zone: &ZoneName| zones.iter().filter(|other| **other == zone).count();
-    let learner = picture.members.iter().find(|it| it.raft_id == learner).expect("a member");
+    let learner = view.members.iter().find(|it| it.raft_id == learner).expect("a member");
     match &learner.zone {
         Some(zone) => count(zone),
         None => zones.iter().map(|zone| count(zone)).max().unwrap_or(0),
@@ -274,31 +274,31 @@ fn members() -> impl Strategy<Value = Vec<MemberHealth>> {
     })
 }
 
-fn picture() -> impl Strategy<Value = Picture> {
+fn view() -> impl Strategy<Value = LeaderView> {
     let change = prop_oneof![8 => Just(Change::None), 1 => Just(Change::UnderWay), 1 => Just(Change::Halfway)];
     (members(), 1..6_usize, change).prop_map(|(mut members, voters_wanted, change)| {
         members[0] = member(1, true);
-        Picture { leader: 1, voters_wanted, change, members }
+        LeaderView { leader: 1, voters_wanted, change, members }
     })
 }
 
 /// The preconditions once more, as they stand in the operators' page, all at once and in no order.
-fn may_replace(picture: &Picture, dead: u64, by: u64) -> bool {
-    let of = |raft_id| picture.members.iter().find(|member| member.raft_id == raft_id);
+fn may_replace(view: &LeaderView, dead: u64, by: u64) -> bool {
+    let of = |raft_id| view.members.iter().find(|member| member.raft_id == raft_id);
     let (Some(dead), Some(by)) = (of(dead), of(by)) else { return false };
     let is_well = |member: &MemberHealth| {
         member.silent_for.0 < 1_000 && member.behind < Some(1_000) && member.behind.is_some()
     };
-    let voters: Vec<_> = picture.members.iter().filter(|member| member.votes).collect();
+    let voters: Vec<_> = view.members.iter().filter(|member| member.votes).collect();
     let well = voters.iter().filter(|voter| voter.raft_id != dead.raft_id && is_well(voter));
     let mut afterwards: Vec<_> = voters.iter().copied().filter(|it| *it != dead).collect();
     afterwards.push(by);
     at_once(&afterwards) <= at_once(&voters)
         && dead.votes
-        && dead.raft_id != picture.leader
+        && dead.raft_id != view.leader
         && dead.failed_for.is_some_and(|failed| failed.0 >= 60_000)
         && dead.silent_for.0 >= 60_000
-        && picture.change == Change::None
+        && view.change == Change::None
         && voters.len() >= 3
         && well.count() > voters.len() / 2
         && !by.votes
@@ -311,31 +311,31 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn nobody_is_replaced_unless_all_preconditions_hold(picture in picture()) {
-        let ids = || picture.members.iter().map(|member| member.raft_id);
-        match decide(&Rules::default(), &picture) {
+    fn nobody_is_replaced_unless_all_preconditions_hold(view in view()) {
+        let ids = || view.members.iter().map(|member| member.raft_id);
+        match decide(&Rules::default(), &view) {
             Decision::Replace { dead, by } => {
-                prop_assert!(may_replace(&picture, dead, by), "{picture:?}");
-                let least = ids().filter(|by| may_replace(&picture, dead, *by));
-                let least = least.map(|by| neighbours(&picture, by, Some(dead))).min();
-                prop_assert_eq!(Some(neighbours(&picture, by, Some(dead))), least, "{:?}", &picture);
+                prop_assert!(may_replace(&view, dead, by), "{view:?}");
+                let least = ids().filter(|by| may_replace(&view, dead, *by));
+                let least = least.map(|by| neighbours(&view, by, Some(dead))).min();
+                prop_assert_eq!(Some(neighbours(&view, by, Some(dead))), least, "{:?}", &view);
             }
             Decision::Promote { learner } => {
-                let voters = picture.members.iter().filter(|member| member.votes).count();
-                prop_assert!(voters < picture.voters_wanted);
-                prop_assert!(picture.members.iter().any(|it| it.raft_id == learner && !it.votes));
+                let voters = view.members.iter().filter(|member| member.votes).count();
+                prop_assert!(voters < view.voters_wanted);
+                prop_assert!(view.members.iter().any(|it| it.raft_id == learner && !it.votes));
             }
             Decision::Wait { dead, .. } => {
                 // The one that was silent for the longest goes first; the others wait for their turn.
-                let dead = picture.members.iter().find(|it| it.node_id == dead).expect("a member");
-                prop_assert!(!ids().any(|by| may_replace(&picture, dead.raft_id, by)));
+                let dead = view.members.iter().find(|it| it.node_id == dead).expect("a member");
+                prop_assert!(!ids().any(|by| may_replace(&view, dead.raft_id, by)));
             }
             Decision::Rest => {
-                prop_assert!(!ids().any(|dead| ids().any(|by| may_replace(&picture, dead, by))));
+                prop_assert!(!ids().any(|dead| ids().any(|by| may_replace(&view, dead, by))));
             }
-            Decision::Finish => prop_assert_eq!(picture.change, Change::Halfway),
+            Decision::Finish => prop_assert_eq!(view.change, Change::Halfway),
             Decision::Demote { .. } | Decision::Transfer { .. } | Decision::Dismiss { .. } => {
-                prop_assert!(false, "all members last: {picture:?}");
+                prop_assert!(false, "all members last: {view:?}");
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringrift_cluster::voters::{Change, MemberHealth, Picture, Rules, Tenure, decide};
+use ringrift_cluster::voters::{Change, LeaderView, MemberHealth, Rules, Tenure, decide};
 use ringrift_consensus::Consensus;
 use ringrift_core::id::NodeId;
 use ringrift_core::time::Span;
@@ -54,12 +54,12 @@ pub(crate) async fn take_vote(consensus: &Consensus, name: &NodeId, is_leaving: 
             warm_for: long,
         }
     });
-    let picture = Picture {
+    let view = LeaderView {
         leader: seen.leader,
         voters_wanted: 3,
         change: seen.change,
         members: members.collect(),
     };
     // Other faults may interrupt it at any point.
-    let _ = consensus.enact(&seen, decide(&Rules::default(), &picture)).await;
+    let _ = consensus.enact(&seen, decide(&Rules::default(), &view)).await;
 }

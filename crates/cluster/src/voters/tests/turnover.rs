@@ -5,7 +5,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::*;
 
 /// One letter a member: lasting, temporary, going or dead; capitals vote. The first one leads.
-fn fleet(letters: &str, voters_wanted: usize) -> Picture {
+fn fleet(letters: &str, voters_wanted: usize) -> LeaderView {
     let members = letters.chars().zip(1..).map(|(letter, raft_id)| {
         let it = member(raft_id, letter.is_uppercase());
         match letter.to_ascii_lowercase() {
@@ -15,41 +15,41 @@ fn fleet(letters: &str, voters_wanted: usize) -> Picture {
             _ => it,
         }
     });
-    Picture { leader: 1, voters_wanted, change: Change::None, members: members.collect() }
+    LeaderView { leader: 1, voters_wanted, change: Change::None, members: members.collect() }
 }
 
-fn has_majority(picture: &Picture) -> bool {
-    voters(picture).filter(|it| it.silent_for == Span(0)).count() * 2 > voters(picture).count()
+fn has_majority(view: &LeaderView) -> bool {
+    voters(view).filter(|it| it.silent_for == Span(0)).count() * 2 > voters(view).count()
 }
 
 /// Carries out one decision. Returns false if there is none.
-fn step(picture: &mut Picture) -> bool {
-    let (removed, demoted, promoted) = match decide(&Rules::default(), picture) {
+fn step(view: &mut LeaderView) -> bool {
+    let (removed, demoted, promoted) = match decide(&Rules::default(), view) {
         Decision::Rest | Decision::Wait { .. } | Decision::Finish => return false,
         Decision::Replace { dead, by } => (Some(dead), None, Some(by)),
         Decision::Promote { learner } => (None, None, Some(learner)),
         Decision::Demote { voter, successor } => (None, Some(voter), successor),
         Decision::Dismiss { learner } => (Some(learner), None, None),
         Decision::Transfer { to } => {
-            let heir = voters(picture).find(|it| it.node_id == to).unwrap().raft_id;
-            picture.leader = heir;
+            let heir = voters(view).find(|it| it.node_id == to).unwrap().raft_id;
+            view.leader = heir;
             return true;
         }
     };
-    assert!(has_majority(picture), "before: {picture:?}");
-    picture.members.retain(|it| Some(it.raft_id) != removed);
-    for it in &mut picture.members {
+    assert!(has_majority(view), "before: {view:?}");
+    view.members.retain(|it| Some(it.raft_id) != removed);
+    for it in &mut view.members {
         it.votes = Some(it.raft_id) == promoted || it.votes && Some(it.raft_id) != demoted;
     }
-    assert!(has_majority(picture), "after: {picture:?}");
-    assert!(voters(picture).any(|it| it.raft_id == picture.leader), "{picture:?}");
+    assert!(has_majority(view), "after: {view:?}");
+    assert!(voters(view).any(|it| it.raft_id == view.leader), "{view:?}");
     true
 }
 
-fn settled(letters: &str, wanted: usize) -> Picture {
-    let mut picture = fleet(letters, wanted);
-    assert!((0..20).any(|_| !step(&mut picture)), "{letters} with {wanted} voters never settles");
-    picture
+fn settled(letters: &str, wanted: usize) -> LeaderView {
+    let mut view = fleet(letters, wanted);
+    assert!((0..20).any(|_| !step(&mut view)), "{letters} with {wanted} voters never settles");
+    view
 }
 
 #[test]
@@ -81,12 +81,9 @@ fn every_fleet_of_five_settles_and_lets_its_leavers_go() {
         for digits in 0..8_usize.pow(4) {
             let others = (0..4).map(|at| char::from(b"LTGDltgd"[(digits >> (3 * at)) & 7]));
             let letters: String = core::iter::once(leader).chain(others).collect();
-            let picture = settled(&letters, wanted);
-            if has_majority(&picture) && letters.contains(['L', 'T', 'l', 't']) {
-                assert!(
-                    voters(&picture).all(|it| it.tenure != Tenure::Leaving),
-                    "{letters} {wanted}"
-                );
+            let view = settled(&letters, wanted);
+            if has_majority(&view) && letters.contains(['L', 'T', 'l', 't']) {
+                assert!(voters(&view).all(|it| it.tenure != Tenure::Leaving), "{letters} {wanted}");
             }
         }
     }
@@ -96,30 +93,26 @@ fn every_fleet_of_five_settles_and_lets_its_leavers_go() {
 fn a_day_of_losing_a_voter_every_90_seconds_keeps_the_majority() {
     let rules = Rules::default();
     let mut chance = rand::rngs::StdRng::seed_from_u64(1);
-    let mut picture = fleet("LLL", 3);
+    let mut view = fleet("LLL", 3);
     let mut watch = Watch::default();
     let mut dead = 0;
     let mut next_id = 4;
     for second in 0..86_400 {
         let dead_for = second % 90;
         if dead_for == 0 {
-            assert_eq!(
-                voters(&picture).filter(|it| it.raft_id != dead).count(),
-                3,
-                "at {second} s"
-            );
-            dead = voters(&picture).nth(chance.random_range(0..3)).unwrap().raft_id;
+            assert_eq!(voters(&view).filter(|it| it.raft_id != dead).count(), 3, "at {second} s");
+            dead = voters(&view).nth(chance.random_range(0..3)).unwrap().raft_id;
         }
-        if picture.leader == dead {
-            let heir = voters(&picture).find(|it| it.raft_id != dead).unwrap().raft_id;
-            picture.leader = heir;
+        if view.leader == dead {
+            let heir = voters(&view).find(|it| it.raft_id != dead).unwrap().raft_id;
+            view.leader = heir;
             watch = Watch::default();
         }
-        if has_room(Tenure::Lasting, 3, picture.members.len() - 3, 3) {
-            picture.members.push(member(next_id, false));
+        if has_room(Tenure::Lasting, 3, view.members.len() - 3, 3) {
+            view.members.push(member(next_id, false));
             next_id += 1;
         }
-        let looks = picture.members.drain(..).map(|it| Look {
+        let looks = view.members.drain(..).map(|it| Look {
             raft_id: it.raft_id,
             node_id: it.node_id,
             zone: None,
@@ -130,8 +123,8 @@ fn a_day_of_losing_a_voter_every_90_seconds_keeps_the_majority() {
             behind: Some(0),
         });
         let looks = looks.collect();
-        picture.members = watch.look(&rules, Span::seconds(second), looks);
-        step(&mut picture);
+        view.members = watch.look(&rules, Span::seconds(second), looks);
+        step(&mut view);
     }
 }
 

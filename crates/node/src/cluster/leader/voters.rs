@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use ringrift_cluster::membership::State;
-use ringrift_cluster::voters::{Change, Decision, Look, Picture, Watch, decide};
+use ringrift_cluster::voters::{Change, Decision, LeaderView, Look, Watch, decide};
 use ringrift_consensus::duty::leads;
 use ringrift_consensus::{Consensus, Electorate, MemberProgress, MembershipError, Outlook};
 use ringrift_core::time::Span;
@@ -25,10 +25,10 @@ pub(super) async fn keep_voters(consensus: &Consensus, gossip: &Gossip) {
         while leadership.borrow().is_leader {
             if let Some(seen) = consensus.electorate() {
                 let now = Span::from(clock.monotonic());
-                let picture = picture(consensus, &mut watch, now, &seen, &gossip.members());
-                let decision = decide(&consensus.voter_policy().rules, &picture);
-                told.tell(&picture, &decision);
-                let outlook = Outlook { members: picture.members, decision: decision.clone() };
+                let view = leader_view(consensus, &mut watch, now, &seen, &gossip.members());
+                let decision = decide(&consensus.voter_policy().rules, &view);
+                told.tell(&view, &decision);
+                let outlook = Outlook { members: view.members, decision: decision.clone() };
                 consensus.note_outlook(Some(outlook));
                 act(consensus, &seen, decision).await;
             }
@@ -40,13 +40,13 @@ pub(super) async fn keep_voters(consensus: &Consensus, gossip: &Gossip) {
 }
 
 /// The input for the core's decision.
-fn picture(
+fn leader_view(
     consensus: &Consensus,
     watch: &mut Watch,
     now: Span,
     seen: &Electorate,
     gossip: &[Member],
-) -> Picture {
+) -> LeaderView {
     let policy = consensus.voter_policy();
     let lives = |progress: &MemberProgress| {
         let known = gossip.iter().find(|member| member.node_id == progress.member.node_id);
@@ -64,7 +64,7 @@ fn picture(
         behind: progress.behind,
     };
     let members = watch.look(&policy.rules, now, seen.members.iter().map(look).collect());
-    Picture {
+    LeaderView {
         leader: seen.leader,
         voters_wanted: policy.wanted.get(),
         change: seen.change,
@@ -88,9 +88,9 @@ struct Told {
 }
 
 impl Told {
-    fn tell(&mut self, picture: &Picture, decision: &Decision) {
+    fn tell(&mut self, view: &LeaderView, decision: &Decision) {
         let name = |raft_id: u64| {
-            let member = picture.members.iter().find(|member| member.raft_id == raft_id);
+            let member = view.members.iter().find(|member| member.raft_id == raft_id);
             member.map_or_else(|| format!("{raft_id:016x}"), |member| member.node_id.to_string())
         };
         let (subject, word) = match decision {
@@ -130,7 +130,7 @@ impl Told {
             Decision::Dismiss { learner } => {
                 tracing::info!(learner = name(*learner), "removing a learner that has left");
             }
-            Decision::Finish if picture.change == Change::Halfway => {
+            Decision::Finish if view.change == Change::Halfway => {
                 tracing::info!("finishing an interrupted change of members");
             }
             Decision::Finish => {}
