@@ -61,7 +61,13 @@ impl Machine {
         Ok(())
     }
 
-    /// The next trainer gets the cure, also in a generation that is open already. An object has no other way to resume.
+    /// Treats an update as the fix for a divergence.
+    ///
+    /// If the last settled model was dropped as diverged, the generations after it get the new revision for all stages that have
+    /// not begun. Otherwise a generation that is open already would train with the settings that diverged.
+    ///
+    /// If the divergence has paused a Training that belongs to a Kubernetes object, the update also resumes it: applying a
+    /// changed spec is the only way in which the object can ask for that.
     fn revise_after_divergence(&mut self, id: &RunId) -> Result<(), Refusal> {
         let training = self.training(id)?;
         if training
