@@ -56,7 +56,11 @@ pub fn next_command(run: &Run, room: u64, format: u16) -> Option<Command> {
     let replicas_plan = format >= FORMAT_WITH_TASKS && matches!(run.spec, RunSpec::Job(_));
     let advance = match run.trial() {
         Trial::Due if format >= FORMAT_WITH_POOLS && run.outcome.is_none() => {
-            pairs::trial(run).filter(|_| room > 0)
+            if room > 0 {
+                pairs::trial(run)
+            } else {
+                None
+            }
         }
         Trial::Added => None,
         // Replicas plan the step again, so one task is enough here.

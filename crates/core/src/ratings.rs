@@ -245,11 +245,18 @@ impl PoolFit {
     }
 
     fn follow(mut self, pool: &RatingPool) -> Option<Self> {
-        let new = pool.added.checked_sub(self.seen.1).filter(|_| pool.made == self.seen.0)?;
+        let (seen_made, seen_added) = self.seen;
+        if pool.made != seen_made {
+            return None;
+        }
+        let new = pool.added.checked_sub(seen_added)?;
         let first = pool.recent.len().checked_sub(usize::try_from(new).ok()?)?;
         for (players, counted) in pool.recent.range(first..) {
             let meeting = Meeting { players: players.map(usize::from), results: (*counted).into() };
-            self.groups.iter_mut().any(|group| group.add(meeting)).then_some(())?;
+            let is_added = self.groups.iter_mut().any(|group| group.add(meeting));
+            if !is_added {
+                return None;
+            }
         }
         Some(Self { seen: (pool.made, pool.added), ..self })
     }

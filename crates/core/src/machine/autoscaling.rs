@@ -94,14 +94,18 @@ impl Machine {
             let slots = slots.min(self.running_max(run).saturating_sub(*taken));
             *taken += slots;
             backlog.slots += slots;
-            match self.time_left(run).filter(|_| !waits) {
+            let time_left = if waits { None } else { self.time_left(run) };
+            match time_left {
                 Some(left) => backlog.work = Span(backlog.work.0.saturating_add(left.0)),
                 None => backlog.slots_untimed += slots,
             }
         }
         // The pool of a trainer may have no run for hours, and must stay.
-        let trainings =
-            self.facts.trainings.values().filter(|it| it.state != TrainingState::Complete);
+        let trainings = self
+            .facts
+            .trainings
+            .values()
+            .filter(|training| training.state != TrainingState::Complete);
         for pool in trainings.flat_map(|training| training.pools()) {
             backlogs.entry(pool).or_default().runs += 1;
         }

@@ -152,7 +152,7 @@ impl Machine {
         // A machine that was only away may join again, and endless replacements must not fill the set.
         let may_return = automatic && self.facts.format >= FORMAT_10;
         let members = &mut self.facts.members;
-        if let Some(raft_id) = retired.filter(|_| !may_return) {
+        if !may_return && let Some(raft_id) = retired {
             let full = members.retired.len() >= limits::MEMBERS_RETIRED_MAX;
             if full && !members.retired.contains(&raft_id) {
                 let most = limits::MEMBERS_RETIRED_MAX;
@@ -163,7 +163,7 @@ impl Machine {
             }
             members.retired.insert(raft_id);
         }
-        if let Some(retired) = retired.filter(|_| automatic) {
+        if automatic && let Some(retired) = retired {
             members.replaced = Some(Replacement { retired, at: now });
         }
         members.changed = Some(now);

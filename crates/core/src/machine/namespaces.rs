@@ -33,8 +33,9 @@ impl Machine {
 
     /// Lets the namespace of a run read a blob that the cluster has chosen for it.
     pub(super) fn grant_to_run(&mut self, id: &RunId, blob: Option<BlobId>) {
-        if let Some(scope) =
-            self.scope_of(id).filter(|_| blob.is_some() && self.catalog().isolates())
+        if blob.is_some()
+            && self.catalog().isolates()
+            && let Some(scope) = self.scope_of(id)
         {
             Arc::make_mut(&mut self.facts.catalog).grant(&scope, blob);
         }

@@ -34,8 +34,8 @@ impl Machine {
                 self.facts.deliveries.quiet_until = self.facts.now.after(*span)
             }
             NotifyChange::Add(receiver) => self.add_receiver(receiver),
-            NotifyChange::Step { receiver, seen, step } => {
-                self.step_delivery(receiver, *seen, step)?
+            NotifyChange::Step { receiver, seen: (done, tries), step } => {
+                self.step_delivery(receiver, *done, *tries, step)?
             }
         }
         Ok(Reply::Done)
@@ -55,7 +55,8 @@ impl Machine {
     fn step_delivery(
         &mut self,
         receiver: &ReceiverName,
-        seen: (u64, u32),
+        seen_done: u64,
+        seen_tries: u32,
         step: &DeliveryStep,
     ) -> Result<(), Refusal> {
         let now = self.facts.now;
@@ -63,18 +64,20 @@ impl Machine {
         let stale =
             || invalid("receiver", format!("{receiver} is not where this step has seen it"));
         let delivery = self.facts.deliveries.receivers.get_mut(receiver);
-        let delivery = delivery.filter(|it| (it.done, it.tries()) == seen).ok_or_else(stale)?;
+        let delivery = delivery
+            .filter(|delivery| delivery.done == seen_done && delivery.tries() == seen_tries)
+            .ok_or_else(stale)?;
         match (step, &mut delivery.outgoing) {
             (DeliveryStep::Skip(up_to), None) => {
                 delivery.done = (*up_to).min(last).max(delivery.done)
             }
             (DeliveryStep::Begin(up_to), outgoing) => {
                 let new = Outgoing {
-                    up_to: (*up_to).min(last).max(seen.0),
+                    up_to: (*up_to).min(last).max(seen_done),
                     since: now,
                     ..Outgoing::default()
                 };
-                outgoing.get_or_insert(new).tries = seen.1.saturating_add(1);
+                outgoing.get_or_insert(new).tries = seen_tries.saturating_add(1);
             }
             (DeliveryStep::Delivered, Some(outgoing)) => {
                 *delivery =
@@ -86,7 +89,7 @@ impl Machine {
                 outgoing.retry_at = now.after(*pause);
             }
             (DeliveryStep::GiveUp, Some(outgoing)) => {
-                let events = [seen.0.saturating_add(1), outgoing.up_to];
+                let events = [seen_done.saturating_add(1), outgoing.up_to];
                 let error = outgoing.error.take();
                 delivery.done = events[1];
                 delivery.outgoing = None;

@@ -45,13 +45,16 @@ impl Machine {
             .facts
             .optimizations
             .get(id)
-            .and_then(|it| Some((Optimization::clone(it), it.run_id()?)));
+            .and_then(|known| Some((Optimization::clone(known), known.run_id()?)));
         let known = known.ok_or_else(|| Refusal::UnknownRun(id.clone()));
         let mut changed = match change {
             OptimizationChange::Start { queue, spec, owner } => {
                 return self.start_optimization(id, queue, spec, owner.as_ref());
             }
-            OptimizationChange::Forget => return self.forget_optimization(&known?),
+            OptimizationChange::Forget => {
+                let (optimization, run) = known?;
+                return self.forget_optimization(&optimization, &run);
+            }
             OptimizationChange::Step { started, version, step } => {
                 let (mut changed, run) = known?;
                 if (*started, *version) != (changed.started, changed.version) {
@@ -64,14 +67,23 @@ impl Machine {
                 self.step_optimization(&mut changed, &run, step)?;
                 changed
             }
-            OptimizationChange::Pause => self.set_paused(known?, true)?,
+            OptimizationChange::Pause => {
+                let (optimization, run) = known?;
+                self.set_paused(optimization, &run, true)?
+            }
             OptimizationChange::Resume => {
+                let (optimization, run) = known?;
                 // After a failed run, the user may have repaired the engine.
-                let run = known.as_ref().ok().and_then(|(it, _)| self.run_of(it));
-                if run.is_some_and(|it| matches!(it.outcome, Some(RunOutcome::Failed { .. }))) {
+                let has_failed = self
+                    .run_of(&optimization)
+                    .is_some_and(|run| matches!(run.outcome, Some(RunOutcome::Failed { .. })));
+                if has_failed {
                     self.facts.pins.remove(id);
                 }
-                Optimization { resumed: self.facts.now, ..self.set_paused(known?, false)? }
+                Optimization {
+                    resumed: self.facts.now,
+                    ..self.set_paused(optimization, &run, false)?
+                }
             }
         };
         changed.version += 1;
@@ -81,18 +93,20 @@ impl Machine {
 
     fn set_paused(
         &mut self,
-        (optimization, run): (Optimization, RunId),
+        optimization: Optimization,
+        run: &RunId,
         is_paused: bool,
     ) -> Result<Optimization, Refusal> {
         if let Some(submitted) = optimization.submitted {
-            self.suspend_child(&run, submitted, is_paused)?;
+            self.suspend_child(run, submitted, is_paused)?;
         }
         Ok(Optimization { is_paused, ..optimization })
     }
 
     fn forget_optimization(
         &mut self,
-        (optimization, run): &(Optimization, RunId),
+        optimization: &Optimization,
+        run: &RunId,
     ) -> Result<Reply, Refusal> {
         let Optimization { id, is_paused, confirmation, submitted, .. } = optimization;
         if !is_paused && confirmation.is_none() {
@@ -133,7 +147,7 @@ impl Machine {
         match step {
             OptimizationStep::Submit(spec) => {
                 changed.submitted =
-                    Some(self.submit_child((run, changed.submitted), &changed.queue, spec)?);
+                    Some(self.submit_child(run, changed.submitted, &changed.queue, spec)?);
             }
             OptimizationStep::Learnt(search) => {
                 self.drop_child(run, changed.submitted.take());

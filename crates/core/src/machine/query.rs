@@ -233,7 +233,7 @@ impl Machine {
         let is_held = |id: &WorkId| self.item(*id).is_some_and(|item| item.state.lease().is_some());
         let mut items = of_run.outstanding.iter().take(WAITING_LOOKED_AT_MAX);
         let is_starting = of_run.running == 0 && items.any(|(_, item)| is_held(item));
-        self.first_waiting(id).filter(|_| !is_starting)
+        if is_starting { None } else { self.first_waiting(id) }
     }
 
     /// The first item of a run that waits. Looks at a bounded number of them.

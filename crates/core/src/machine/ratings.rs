@@ -61,7 +61,10 @@ impl Machine {
             let mut numbers = pool.numbers();
             let is_new =
                 source.as_ref().is_none_or(|source| pool.take_source(fingerprint(source), 1) == 0);
-            for ([first, second], counted) in rows.iter().filter(|_| is_new) {
+            if !is_new {
+                return Some(());
+            }
+            for ([first, second], counted) in rows {
                 let players = [
                     pool.enter(&mut numbers, first, None)?,
                     pool.enter(&mut numbers, second, None)?,
@@ -70,7 +73,7 @@ impl Machine {
             }
             Some(())
         };
-        self.add_to_pool((name.clone(), "imported games".into()), None, import)
+        self.add_to_pool(name.clone(), "imported games".into(), None, import)
             .map_err(|problem| invalid("pool", problem))?;
         Ok(Reply::Done)
     }
@@ -84,8 +87,10 @@ impl Machine {
         };
         let Some(run) = self.facts.runs.get(id).cloned().filter(is_counted) else { return };
         let namespace = run.spec.pool().and_then(|pool| pool.split(':').next());
-        let Some(pool) = run.spec.play().and_then(|play| pool_of(play, namespace)) else { return };
-        if let Err(problem) = self.add_to_pool(pool, Some(id), |pool| count(pool, &run)) {
+        let Some(play) = run.spec.play() else { return };
+        let Some((name, conditions)) = pool_of(play, namespace) else { return };
+        if let Err(problem) = self.add_to_pool(name, conditions, Some(id), |pool| count(pool, &run))
+        {
             self.record(Event::RatingsFull { run: id.clone(), problem });
         }
     }
@@ -93,7 +98,8 @@ impl Machine {
     /// Changes a pool or makes it. Changes nothing if `add` returns `None` or the results have no room.
     fn add_to_pool(
         &mut self,
-        (name, conditions): (RunId, String),
+        name: RunId,
+        conditions: String,
         run: Option<&RunId>,
         add: impl FnOnce(&mut RatingPool) -> Option<()>,
     ) -> Result<(), String> {

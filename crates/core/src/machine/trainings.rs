@@ -93,8 +93,8 @@ impl Machine {
                 && Reserved::default().place(&needs.demand, &stated.capacity).is_some()
         });
         let priorities = able.map(|(node, ReportedCapacity { capacity, .. }, reserved)| {
-            let gpu =
-                capacity.gpus.values().next().filter(|_| needs.demand.gpus_wanted_milli() > 0);
+            let needs_gpu = needs.demand.gpus_wanted_milli() > 0;
+            let gpu = if needs_gpu { capacity.gpus.values().next() } else { None };
             let load = 100.0 * reserved.cpu_milli as f64 / f64::from(capacity.cpu_milli.max(1));
             let has_games =
                 all - held.get(node).unwrap_or(&0) < preference::BYTES_THAT_MATTER.max(all / 2);
@@ -130,13 +130,14 @@ impl Machine {
 
     /// The champion of a Training that has an owner, and the queue or isolated namespace that may keep it.
     fn owned_champion(&self, id: &RunId) -> Option<(QueueName, BlobId)> {
-        let training = self.facts.trainings.get(id).filter(|it| it.owner.is_some())?;
+        let training = self.facts.trainings.get(id).filter(|training| training.owner.is_some())?;
         let champion = training.digest(training.champion()?)?;
-        match self.scope_of(id).filter(|_| self.catalog().isolates()) {
-            Some(scope) => {
-                self.catalog().belongs_to(&scope, &champion).then_some((scope, champion))
-            }
-            None => Some((training.queue.clone(), champion)),
+        if self.catalog().isolates()
+            && let Some(scope) = self.scope_of(id)
+        {
+            self.catalog().belongs_to(&scope, &champion).then_some((scope, champion))
+        } else {
+            Some((training.queue.clone(), champion))
         }
     }
 
@@ -214,7 +215,7 @@ impl Machine {
                 )?;
             }
             TrainingChange::Crown { champion, model, by_hand } => {
-                self.crown_by_hand(id, [*champion, *model], by_hand)?
+                self.crown_by_hand(id, *champion, *model, by_hand)?
             }
             TrainingChange::Replay { generation } => self.ask_for_replay(id, *generation)?,
         }

@@ -57,9 +57,8 @@ impl Machine {
     pub fn programs_key_of(&self, run: &Run) -> Option<String> {
         let is_persistent = run.spec.has_own_runner()
             || matches!(&run.spec, RunSpec::Job(job) if job.task.persistent);
-        self.training_of_run(run)
-            .filter(|_| is_persistent)
-            .map_or_else(|| run.reuse_key(), Training::programs_key)
+        let training = if is_persistent { self.training_of_run(run) } else { None };
+        training.map_or_else(|| run.reuse_key(), Training::programs_key)
     }
 
     /// Whether the idle programs with this key will get further tasks.

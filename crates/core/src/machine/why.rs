@@ -129,10 +129,10 @@ impl Explainer<'_> {
             }
             State::Ready { since } => self.why_ready(&item, *since),
             State::Claimed(lease) => {
-                let origin = item.origin().filter(|_| lease.started.is_none());
-                Vec::from_iter(
-                    origin.and_then(|it| self.machine.setting_up(&it.run, Some(&lease.node))),
-                )
+                let origin = if lease.started.is_none() { item.origin() } else { None };
+                let setting_up = origin
+                    .and_then(|origin| self.machine.setting_up(&origin.run, Some(&lease.node)));
+                Vec::from_iter(setting_up)
             }
             State::Completed(_) | State::Dead { .. } | State::Cancelled { .. } => Vec::new(),
         }
@@ -173,13 +173,16 @@ impl Explainer<'_> {
             };
             let request = &array.request;
             let class = (request.work_type.as_str(), &request.queue, &request.needs);
-            let is_open = !facts.holds_back(&request.queue, request.priority);
-            let Some((reason, places)) = by_class.get_mut(&class).filter(|_| is_open) else {
+            if facts.holds_back(&request.queue, request.priority) {
+                continue;
+            }
+            let Some((reason, places)) = by_class.get_mut(&class) else {
                 continue;
             };
             let more = range.len(*first).saturating_sub(1);
-            let stays = self.must_stay(*first).filter(|_| *reason == "in_line");
-            if let Some(stays) = stays {
+            if *reason == "in_line"
+                && let Some(stays) = self.must_stay(*first)
+            {
                 // All of the range, its place in the class among them.
                 *places = places.saturating_sub(1);
                 in_line = in_line.saturating_add(more).saturating_add(1);
@@ -194,7 +197,10 @@ impl Explainer<'_> {
             *counts.entry(reason).or_default() += items;
         }
         // While the cluster is unhealthy, items that wait for their group are counted as `cluster_unhealthy` too.
-        let rest = facts.health.absence.map_or("group_busy", |it| Reason::Unhealthy(it).as_str());
+        let rest = facts
+            .health
+            .absence
+            .map_or("group_busy", |absence| Reason::Unhealthy(absence).as_str());
         counts.insert(rest, index.counts.ready.saturating_sub(in_line));
         counts
     }
@@ -219,7 +225,7 @@ impl Explainer<'_> {
     fn why_ready(&self, item: &Item, since: Moment) -> Vec<Reason> {
         let NewItem { queue, priority, needs, .. } = &item.request;
         let facts = &self.machine.facts;
-        let absence = facts.health.absence.filter(|_| facts.holds_back(queue, *priority));
+        let absence = if facts.holds_back(queue, *priority) { facts.health.absence } else { None };
         let mut reasons = Vec::from_iter(absence.map(Reason::Unhealthy));
         reasons.extend(self.busy_group(item, PlaceInClass::of(item, since)));
         reasons.extend(self.queue_limits(&item.request.queue, &needs.demand));

@@ -48,7 +48,8 @@ impl Runs<'_> {
     pub(super) fn child<T>(
         &self,
         parent: &Parent<'_>,
-        (id, submitted): (&RunId, Option<Moment>),
+        id: &RunId,
+        submitted: Option<Moment>,
         result: impl FnOnce(&Run) -> Option<T>,
     ) -> Child<T> {
         let child = match (self.find)(id) {

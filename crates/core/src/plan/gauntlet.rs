@@ -40,14 +40,11 @@ pub(super) fn step(run: &Run, spec: &GauntletSpec, items_max: usize) -> Advance 
     read_prefixes(&mut step, run, spec);
     end_at_first_rejection(&mut step);
     if let Some(verdict) = verdict(&step.advance.plan.decided) {
-        let unearned = broken_baseline(run, spec, &step.advance.plan.decided);
-        let unearned = unearned.filter(|_| verdict != Verdict::Reject);
-        let used = step
-            .advance
-            .plan
-            .decided
-            .iter()
-            .map(|decision| decision.as_ref().map_or(0, |it| it.pairs));
+        let decided = &step.advance.plan.decided;
+        let unearned =
+            if verdict == Verdict::Reject { None } else { broken_baseline(run, spec, decided) };
+        let used =
+            decided.iter().map(|decision| decision.as_ref().map_or(0, |decision| decision.pairs));
         let unearned = unearned.or_else(|| repeated_games(run, used));
         return step.end(unearned.unwrap_or(RunOutcome::Verdict(verdict)));
     }

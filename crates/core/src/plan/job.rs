@@ -62,9 +62,10 @@ fn outcome(run: &Run, spec: &JobSpec) -> Option<RunOutcome> {
         return Some(RunOutcome::Succeeded);
     }
     let first = run.failures.first();
-    let first = first.map(|it| format!("; task {}: {}", it.origin.index, in_one_line(&it.error)));
+    let first = first
+        .map(|failure| format!("; task {}: {}", failure.origin.index, in_one_line(&failure.error)));
     let counts = format!("{failed} of {} tasks failed, {done} are done", spec.completions);
-    let stopped = most.filter(|_| !is_over);
+    let stopped = if is_over { None } else { most };
     let stopped = stopped.map(|most| format!(", and the rest was cancelled (max_failures {most})"));
     let stopped = stopped.unwrap_or_default();
     let first = first.unwrap_or_default();

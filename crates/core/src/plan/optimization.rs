@@ -62,7 +62,10 @@ impl OptimizationMove {
 #[must_use]
 pub fn plan(optimization: &Optimization, runs: &Runs<'_>) -> OptimizationPlan {
     let Optimization { id, resumed, submitted, is_paused, confirmation, .. } = optimization;
-    let Some(run) = optimization.run_id().filter(|_| confirmation.is_none()) else {
+    if confirmation.is_some() {
+        return OptimizationPlan::Rest;
+    }
+    let Some(run) = optimization.run_id() else {
         return OptimizationPlan::Rest;
     };
     let pause = limits::OPTIMIZATION_RETRY_PAUSE;
@@ -75,7 +78,7 @@ pub fn plan(optimization: &Optimization, runs: &Runs<'_>) -> OptimizationPlan {
             Judgement::of(run).map(OptimizationMove::Judge)
         }
     };
-    match runs.child(&parent, (&run, *submitted), result) {
+    match runs.child(&parent, &run, *submitted, result) {
         Child::Due | Child::Failed if !is_paused => OptimizationPlan::Go(OptimizationMove::Submit),
         Child::Due | Child::Failed | Child::Busy => OptimizationPlan::Rest,
         Child::Wait(sentence) => OptimizationPlan::Wait(sentence),

@@ -146,23 +146,29 @@ impl Planner<'_> {
         let mut rulings: Vec<_> = training
             .numbered()
             .skip(1)
-            .filter_map(|(number, it)| self.replay(number, it))
+            .filter_map(|(number, generation)| self.replay(number, generation))
             .collect();
         if training.state == TrainingState::Complete {
             return rulings;
         }
         let is_review_due = self.is_review_due();
-        rulings.extend((!is_review_due).then(|| self.candidate()).flatten());
+        if !is_review_due {
+            rulings.extend(self.candidate());
+        }
         let meetings = self.meetings();
-        let open = training.numbered().filter(|(number, it)| *number > 0 && it.played.is_none());
-        rulings.extend(open.map(|(number, it)| {
-            self.matchmaking(number, it, &meetings).unwrap_or_else(|| {
+        let open = training
+            .numbered()
+            .filter(|(number, generation)| *number > 0 && generation.played.is_none());
+        rulings.extend(open.map(|(number, generation)| {
+            self.matchmaking(number, generation, &meetings).unwrap_or_else(|| {
                 self.close(number).map_or_else(|ruling| ruling, |step| Ruling::Record(number, step))
             })
         }));
         rulings.extend(self.open());
         // It comes after all generations that may be opened, so a rollback drops the same ones on any machines.
-        rulings.extend(is_review_due.then(|| self.review(&meetings)));
+        if is_review_due {
+            rulings.push(self.review(&meetings));
+        }
         // A meeting that fails may do so again and again, and no model depends on it.
         let is_rated = meetings.iter().all(|(_, meeting)| matches!(meeting, Ruling::Stuck(_)));
         if rulings.is_empty() && is_rated && training.settled >= training.spec.generations {
@@ -245,7 +251,7 @@ impl Planner<'_> {
             pause: limits::TRAINING_RETRY_PAUSE,
             unreadable: results::BROKEN,
         };
-        Err(match self.runs.child(&parent, (&run, submitted), result) {
+        Err(match self.runs.child(&parent, &run, submitted, result) {
             Child::Due | Child::Failed if outdated.is_some() => {
                 Ruling::Go(generation, TrainingStep::Revise(stage))
             }
@@ -372,11 +378,8 @@ impl Planner<'_> {
             || !self.catalog.lost().is_empty()
                 && !generation.is_excluded
                 && self.has_players(generation);
-        let shards = generation
-            .played
-            .iter()
-            .filter(move |_| may_have_some)
-            .flat_map(|it| (0..).zip(it.shards.iter()));
+        let played = if may_have_some { generation.played.as_ref() } else { None };
+        let shards = played.into_iter().flat_map(|played| (0..).zip(played.shards.iter()));
         shards
             .filter(|(_, shard)| generation.wants_replay || self.catalog.lost().contains(shard))
             .map(|(index, _)| index)
@@ -399,16 +402,16 @@ impl Planner<'_> {
         let generation = self.training.generation(number)?;
         let run = match (stage, &spec.initial) {
             (Stage::Init, Initial::Program(program)) => {
-                preferring(spec.job(program, (stage, 0), 0..1, &[]), Vec::new())
+                preferring(spec.job(program, stage, 0, 0..1, &[]), Vec::new())
             }
             (Stage::Init, Initial::Model(_) | Initial::Forked) => return None,
-            (Stage::Play, _) => self.play_job((stage, number), 0..spec.shards(), Vec::new())?,
+            (Stage::Play, _) => self.play_job(stage, number, 0..spec.shards(), Vec::new())?,
             (Stage::Check(round), _) => self.check_job(number, round)?,
             (Stage::Replay, _) if self.to_replay(generation).next().is_none() => {
                 return Some(self.propose(number, TrainingStep::Replayed(Vec::new())));
             }
             (Stage::Replay, _) => {
-                self.play_job((stage, number), self.to_replay(generation), Vec::new())?
+                self.play_job(stage, number, self.to_replay(generation), Vec::new())?
             }
             (Stage::Train, _) => return self.syllabus(number).map(Move::Store),
             (Stage::Gate | Stage::Rate(_) | Stage::Redo(_) | Stage::Baseline(_), _) => {
@@ -421,7 +424,8 @@ impl Planner<'_> {
     /// The Job that plays some shards of a generation.
     fn play_job(
         &self,
-        (stage, number): (Stage, u32),
+        stage: Stage,
+        number: u32,
         shards: impl Iterator<Item = u32>,
         preferences: Vec<String>,
     ) -> Option<RunSpec> {
@@ -434,7 +438,7 @@ impl Planner<'_> {
             variables.push(("EXPLORATION_FACTOR", decimal(review.exploration_milli)));
             variables.push(("SEARCH_FACTOR", decimal(review.search_milli)));
         }
-        let mut job = spec.job(&spec.play, (stage, number), shards, &variables);
+        let mut job = spec.job(&spec.play, stage, number, shards, &variables);
         self.add_opponents(&mut job, self.training.generation(number)?)?;
         Some(preferring(job, preferences))
     }

@@ -101,7 +101,8 @@ pub fn own_step(state: OwnState, drained: Option<&Drain>) -> DrainStep {
     let is_full = disk_limit < 100 && disk_used > disk_limit.saturating_sub(slack);
     let wanted = time_left.and_then(leaving);
     let wanted = wanted.or_else(|| is_full.then(|| full(disk_used, disk_limit)));
-    match wanted.filter(|_| works) {
+    let wanted = if works { wanted } else { None };
+    match wanted {
         Some(wanted) if leaves == Some(wanted.deadline.is_some()) => DrainStep::None,
         Some(wanted) => DrainStep::Drain(wanted),
         None if drained.is_some() => DrainStep::Resume,

@@ -388,8 +388,10 @@ impl Item {
     /// The time at which it fails for good if it has not been claimed.
     #[must_use]
     pub fn pending_deadline(&self) -> Option<Moment> {
-        let span = self.request.pending_timeout.filter(|_| self.deliveries == 0);
-        span.map(|span| self.created.after(span))
+        if self.deliveries > 0 {
+            return None;
+        }
+        self.request.pending_timeout.map(|span| self.created.after(span))
     }
 
     /// When it dies unless it has ended.

@@ -429,7 +429,7 @@ impl fmt::Display for Reason {
                 write!(f, "it can be claimed in {left}")
             }
             Self::Delayed { until: _, left, after: Some(error), attempt: [next, last] } => {
-                delayed(f, *left, [*next, *last], error)
+                delayed(f, *left, *next, *last, error)
             }
             Self::Suspended { run } => {
                 write!(f, "run {run} is suspended; it continues after `ringrift resume {run}`")
@@ -457,7 +457,7 @@ impl fmt::Display for Reason {
                 write!(f, "`ringrift queues set {queue} --max-running N` changes that")
             }
             Self::QueueMaxGpu { queue, taken, asked, limit } => {
-                max_gpu(f, queue, [taken, asked, limit])
+                max_gpu(f, queue, *taken, *asked, *limit)
             }
             Self::NoNodeLargeEnough { nodes, short } => too_small(f, *nodes, short.as_ref()),
             Self::NoCapableNode { label: Some(label), .. } => no_label(f, label),
@@ -544,7 +544,9 @@ fn no_folder(f: &mut fmt::Formatter<'_>, folder: &str, nodes: usize) -> fmt::Res
 fn max_gpu(
     f: &mut fmt::Formatter<'_>,
     queue: &QueueName,
-    [taken, asked, limit]: [&dyn fmt::Display; 3],
+    taken: u64,
+    asked: u32,
+    limit: u32,
 ) -> fmt::Result {
     write!(
         f,
@@ -556,7 +558,8 @@ fn max_gpu(
 fn delayed(
     f: &mut fmt::Formatter<'_>,
     left: Span,
-    [next, last]: [u32; 2],
+    next: u32,
+    last: u32,
     error: &str,
 ) -> fmt::Result {
     write!(
@@ -601,11 +604,11 @@ fn drained(
 }
 
 fn too_small(f: &mut fmt::Formatter<'_>, nodes: usize, short: Option<&Shortage>) -> fmt::Result {
-    let Some(short) = short.filter(|_| nodes > 0) else {
-        return match nodes {
-            0 => f.write_str("no node has reported its capacity yet"),
-            nodes => write!(f, "none of {nodes} nodes has all that it needs"),
-        };
+    if nodes == 0 {
+        return f.write_str("no node has reported its capacity yet");
+    }
+    let Some(short) = short else {
+        return write!(f, "none of {nodes} nodes has all that it needs");
     };
     let most = Thousandths(short.most);
     match nodes {

@@ -238,7 +238,8 @@ mod tests {
         let read = |blobs: &BTreeMap<BlobId, String>, report| match report {
             KeptReport::Text(text) => text,
             KeptReport::Stored(StoredResult { blob, at, bytes }) => {
-                let [from, to] = [at, at + bytes].map(|it| usize::try_from(it).unwrap());
+                let from = usize::try_from(at).unwrap();
+                let to = usize::try_from(at + bytes).unwrap();
                 blobs[&blob][from..to].to_owned()
             }
         };

@@ -26,18 +26,20 @@ impl Generation {
 impl Training {
     /// The step that drops a candidate; `None` if it may play.
     pub(crate) fn divergence_step(&self, candidate: &Generation) -> Option<TrainingStep> {
+        if !candidate.has_diverged() {
+            return None;
+        }
         let default = self.pauses_by_default.then_some(OnDivergence::Pause);
-        let pauses =
-            match self.spec.on_divergence.or(default).filter(|_| candidate.has_diverged())? {
-                OnDivergence::Continue => return None,
-                OnDivergence::Pause => true,
-                OnDivergence::Rollback if self.champion() != Some(self.last_good()) => true,
-                OnDivergence::Rollback => {
-                    let dropped =
-                        self.generations.iter().rev().filter_map(Generation::paused_for_divergence);
-                    dropped.take_while(|has_paused| !has_paused).count() >= limits::DIVERGENCES_MAX
-                }
-            };
+        let pauses = match self.spec.on_divergence.or(default)? {
+            OnDivergence::Continue => return None,
+            OnDivergence::Pause => true,
+            OnDivergence::Rollback if self.champion() != Some(self.last_good()) => true,
+            OnDivergence::Rollback => {
+                let dropped =
+                    self.generations.iter().rev().filter_map(Generation::paused_for_divergence);
+                dropped.take_while(|has_paused| !has_paused).count() >= limits::DIVERGENCES_MAX
+            }
+        };
         Some(TrainingStep::Diverged { pauses })
     }
 

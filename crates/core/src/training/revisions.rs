@@ -3,10 +3,12 @@
 //! Example: the learning rate is changed while g6 is played. That makes revision 1, which g7 gets when it is opened. If the
 //! training of g6 fails, it gets revision 1 too. A replay of g6 still runs revision 0.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
+use ringrift_spec::program::workspace::Workspace;
 use serde::{Deserialize, Serialize};
 
 use super::{Initial, Order, Stage, Training, TrainingSpec};
@@ -127,20 +129,18 @@ impl Training {
     /// Whether the newest revision plays like an older one whose run has this timeout.
     pub(crate) fn plays_like(&self, old: &TrainingSpec, timeout: Option<Span>) -> bool {
         let attempt_timeout = timeout.unwrap_or(old.play.attempt_timeout);
-        let [before, now] = [old, &self.spec]
-            .map(|it| (&it.settings, it.games, it.games_per_shard, it.seed_bits, &it.league));
-        before == now && JobSpec { attempt_timeout, ..old.play.clone() } == self.spec.play
+        let new = &self.spec;
+        old.settings == new.settings
+            && old.games == new.games
+            && old.games_per_shard == new.games_per_shard
+            && old.seed_bits == new.seed_bits
+            && old.league == new.league
+            && JobSpec { attempt_timeout, ..old.play.clone() } == new.play
     }
 
     /// Whether the newest revision runs a stage with other code than `old`.
     pub(crate) fn has_new_code(&self, stage: Stage, old: &TrainingSpec) -> bool {
-        let [before, now] = [old, &self.spec].map(|spec| match job_of(spec, stage) {
-            Some(JobSpec { task, .. }) => Some((&task.argv, &task.env, &task.workspace)),
-            None => {
-                spec.gate.as_ref().map(|it| (&it.play.runner, &it.play.env, &it.play.workspace))
-            }
-        });
-        before != now
+        code_of(old, stage) != code_of(&self.spec, stage)
     }
 
     /// The oldest outside model that has not been a candidate yet. A revision without one withdraws those before it.
@@ -170,16 +170,17 @@ impl Training {
     pub(crate) fn revise_from(&mut self, first: u32) {
         let newest = self.revision();
         for number in first..self.next_generation() {
-            let [plays, trains, tests] =
-                [Stage::Play, Stage::Train, Stage::Gate].map(|it| self.has_run(it, number));
-            let Some(it) = self.generation_mut(number) else { continue };
-            if !plays && it.played.is_none() {
-                it.opponents.clear();
+            let plays = self.has_run(Stage::Play, number);
+            let trains = self.has_run(Stage::Train, number);
+            let tests = self.has_run(Stage::Gate, number);
+            let Some(generation) = self.generation_mut(number) else { continue };
+            if !plays && generation.played.is_none() {
+                generation.opponents.clear();
             }
             for (revision, has_begun) in [
-                (&mut it.revisions.play, plays || it.played.is_some()),
-                (&mut it.revisions.train, trains || it.model.is_some()),
-                (&mut it.revisions.gate, tests),
+                (&mut generation.revisions.play, plays || generation.played.is_some()),
+                (&mut generation.revisions.train, trains || generation.model.is_some()),
+                (&mut generation.revisions.gate, tests),
             ] {
                 if !has_begun {
                     *revision = newest;
@@ -243,4 +244,16 @@ pub(crate) fn timeout_of(run: &Run) -> Option<Span> {
         RunSpec::Job(job) => Some(job.attempt_timeout),
         matches => matches.play()?.timeout,
     }
+}
+
+/// The command, the environment and the workspace of a program.
+type StageCode<'a> = (&'a [String], &'a BTreeMap<String, String>, &'a Workspace);
+
+/// The code that runs a stage; `None` for a match of a spec without a gate.
+fn code_of(spec: &TrainingSpec, stage: Stage) -> Option<StageCode<'_>> {
+    if let Some(JobSpec { task, .. }) = job_of(spec, stage) {
+        return Some((task.argv.as_slice(), &task.env, &task.workspace));
+    }
+    let play = &spec.gate.as_ref()?.play;
+    Some((play.runner.as_slice(), &play.env, &play.workspace))
 }

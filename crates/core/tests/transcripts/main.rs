@@ -82,8 +82,8 @@ fn play(written: &str) -> Result<String, (usize, String)> {
 fn first_difference(written: &str, played: &str) -> String {
     let pairs = written.lines().zip(played.lines());
     let alike = pairs.take_while(|(written, played)| written == played).count();
-    let [written, played] =
-        [written, played].map(|text| text.lines().nth(alike).unwrap_or("(the end)"));
+    let written = written.lines().nth(alike).unwrap_or("(the end)");
+    let played = played.lines().nth(alike).unwrap_or("(the end)");
     format!(":{}: the transcript has\n  {written}\nand the machine says\n  {played}", alike + 1)
 }
 

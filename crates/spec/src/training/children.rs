@@ -111,7 +111,8 @@ impl TrainingSpec {
     pub fn job(
         &self,
         pattern: &JobSpec,
-        (stage, generation): (Stage, u32),
+        stage: Stage,
+        generation: u32,
         indexes: impl Iterator<Item = u32>,
         variables: &[(&str, String)],
     ) -> JobSpec {
@@ -152,8 +153,10 @@ impl TrainingSpec {
     /// priority of play.
     pub fn contest(
         &self,
-        (stage, generation): (Stage, u32),
-        [model, opponent]: [Contestant; 2],
+        stage: Stage,
+        generation: u32,
+        model: Contestant,
+        opponent: Contestant,
         counts_repeats_once: bool,
     ) -> Option<RunSpec> {
         let gate = self.gate.as_ref()?;

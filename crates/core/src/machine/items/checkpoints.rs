@@ -93,15 +93,21 @@ impl Machine {
 
     /// Makes the items claimable that have no more cause to wait for holders.
     pub(in crate::machine) fn end_waits_for_holders(&mut self) {
-        let over = self.facts.history.kept.iter().filter_map(|(key, it)| {
-            let (id, _until) = it.wait.filter(|_| !it.has_absent_holders(&self.facts.catalog))?;
-            Some((key.clone(), id))
-        });
-        for (key, id) in Vec::from_iter(over) {
+        let mut over = Vec::new();
+        for (key, checkpoints) in self.facts.history.kept.iter() {
+            if let Some((id, _until)) = checkpoints.wait
+                && !checkpoints.has_absent_holders(&self.facts.catalog)
+            {
+                over.push((key.clone(), id));
+            }
+        }
+        for (key, id) in over {
             if self.item(id).is_some_and(|item| self.waits_for_holders(item)) {
                 self.put_back(id, None);
             }
-            Arc::make_mut(&mut self.facts.history.kept).entry(key).and_modify(|it| it.wait = None);
+            Arc::make_mut(&mut self.facts.history.kept)
+                .entry(key)
+                .and_modify(|checkpoints| checkpoints.wait = None);
         }
     }
 

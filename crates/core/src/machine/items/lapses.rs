@@ -25,11 +25,15 @@ impl Machine {
     /// Remembers a claim that is about to end because its holder is silent.
     pub(in crate::machine) fn note_lapse(&mut self, id: WorkId) {
         let continues = self.facts.format >= FORMAT_10
-            && self.program_of(id).is_some_and(|it| !it.on_disconnect.is_stop());
+            && self.program_of(id).is_some_and(|program| !program.on_disconnect.is_stop());
         // If an earlier claim is still remembered, this one has not started.
-        let item = self.item(id).filter(|_| continues && !self.facts.lapsed.contains_key(&id));
-        let Some((item, lease)) = item.and_then(|it| Some((it, it.state.lease()?))) else { return };
-        let capacity = self.facts.capacities.get(&lease.node).filter(|_| !lease.share.is_nothing());
+        if !continues || self.facts.lapsed.contains_key(&id) {
+            return;
+        }
+        let Some(item) = self.item(id) else { return };
+        let Some(lease) = item.state.lease() else { return };
+        let capacity =
+            if lease.share.is_nothing() { None } else { self.facts.capacities.get(&lease.node) };
         let lapsed = LapsedClaim {
             lease: lease.clone(),
             capacity: capacity.cloned(),

@@ -131,7 +131,9 @@ impl Machine {
         }
         self.check_room(&before.queue, 0)?;
         let mut run = Run::clone(&before);
-        run.outcome.take_if(|_| is_stopped);
+        if is_stopped {
+            run.outcome = None;
+        }
         run.extend(pairs_max).map_err(|error| invalid(error.field, error.problem))?;
         self.replay_stopped(&mut run);
         self.index.remove_run(&before);

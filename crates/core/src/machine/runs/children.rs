@@ -65,7 +65,8 @@ impl Machine {
     /// Submits a run in the place of the one that the parent submitted at the time `before`. Returns the time of the new one.
     pub(in crate::machine) fn submit_child(
         &mut self,
-        (run, before): (&RunId, Option<Moment>),
+        run: &RunId,
+        before: Option<Moment>,
         queue: &QueueName,
         spec: &RunSpec,
     ) -> Result<Moment, Refusal> {

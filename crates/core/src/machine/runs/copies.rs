@@ -78,8 +78,11 @@ impl Machine {
         });
         let time = |pair: &crate::run::Pair| Some(pair.at.since(self.item(pair.work_id)?.created));
         let mut times: Vec<Span> = newest.take(TIMED_MAX).filter_map(time).collect();
+        if times.len() < least {
+            return None;
+        }
         times.sort_unstable();
-        times.get(times.len() / 2).copied().filter(|_| times.len() >= least)
+        times.get(times.len() / 2).copied()
     }
 
     fn items_of(&self, run: &RunId, matchup: u16) -> impl Iterator<Item = (&Item, &Origin)> {
@@ -174,10 +177,10 @@ impl Machine {
         let is_whole = |game: &ScoredGame| {
             !matches!(game.ending, Ending::Crash | Ending::Hang | Ending::TimeLoss)
         };
-        let copies = self.facts.copies.get_mut(&origin.run);
-        let Some(copies) = copies.filter(|_| first.games.iter().chain(&games).all(is_whole)) else {
+        if !first.games.iter().chain(&games).all(is_whole) {
             return;
-        };
+        }
+        let Some(copies) = self.facts.copies.get_mut(&origin.run) else { return };
         if first.games == games {
             // A faulty node agrees with itself.
             copies.same += u32::from(first.node != *node);

@@ -55,16 +55,19 @@ impl Machine {
 
     /// Records the outputs of a result.
     pub(super) fn keep_outputs(&mut self, origin: &Origin, result: &str) {
-        let Some(run) = self.run(&origin.run).filter(|_| !origin.is_trial()) else { return };
+        if origin.is_trial() {
+            return;
+        }
+        let Some(run) = self.run(&origin.run) else { return };
         let has_patterns = !run.spec.program().workspace.output.is_empty();
         let is_job = matches!(run.spec, RunSpec::Job(_));
         if !has_patterns
-            && self.provenance(&origin.run).is_none_or(|it| it.failed_outputs.is_empty())
+            && self.provenance(&origin.run).is_none_or(|record| record.failed_outputs.is_empty())
         {
             return;
         }
         let (owner, path) = self.place_of_outputs(origin);
-        if self.provenance(&owner).is_some_and(|it| it.failed_outputs.contains_key(&path)) {
+        if self.provenance(&owner).is_some_and(|record| record.failed_outputs.contains_key(&path)) {
             self.facts.provenance.record_mut(&owner).failed_outputs.remove(&path);
         }
         if !has_patterns {

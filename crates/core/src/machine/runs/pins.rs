@@ -43,21 +43,26 @@ impl Machine {
     /// The files of a pair's contestants, and the words of any contestant that have no pin yet.
     #[must_use]
     pub fn file_checks(&self, origin: &Origin) -> Vec<FileCheck> {
-        let run = self.run(&origin.run).filter(|_| self.facts.format >= FORMAT_10);
+        if self.facts.format < FORMAT_10 {
+            return Vec::new();
+        }
+        let run = self.run(&origin.run);
         let Some((spec, play)) = run.and_then(|run| Some((&run.spec, run.spec.play()?))) else {
             return Vec::new();
         };
         let pinned = self.pins_of(&origin.run).map_or(&[][..], |pins| &pins.files);
         // The contestants of duels differ only in their values.
         let playing = spec.contestants(if spec.has_duels() { 0 } else { origin.matchup });
-        let playing = playing.into_iter().flatten().map(|it| (it, true));
+        let playing = playing.into_iter().flatten().map(|contestant| (contestant, true));
+        let typical = spec.typical_players().map(|contestant| (contestant, false));
         let mut checks = Vec::new();
         let mut seen = BTreeSet::new();
         let mut bytes = 0;
-        for (contestant, plays) in playing.chain(spec.typical_players().map(|it| (it, false))) {
-            for (name, is_program) in
-                contestant.file_names(play).into_iter().filter(|it| seen.insert(it.0.clone()))
-            {
+        for (contestant, plays) in playing.chain(typical) {
+            for (name, is_program) in contestant.file_names(play) {
+                if !seen.insert(name.clone()) {
+                    continue;
+                }
                 let pins = Vec::from_iter(pinned.iter().filter(|pin| pin.name == name).cloned());
                 let is_needed = if pins.is_empty() {
                     bytes += PIN_BYTES + name.len();

@@ -48,27 +48,30 @@ impl Machine {
 
     /// Records the snapshot that a run's next items use. All runs of one parent have the origin that the first one found.
     pub(super) fn record_code(&mut self, id: &RunId) {
-        let Some(run) = self.run(id).filter(|_| self.facts.format >= FORMAT_11) else { return };
+        if self.facts.format < FORMAT_11 {
+            return;
+        }
+        let Some(run) = self.run(id) else { return };
         let Some(snapshot) = run.spec.program().workspace.upload else { return };
         let parent = self.parent_of(id).cloned();
-        let known = parent
-            .as_ref()
-            .and_then(|it| self.provenance(it)?.code.iter().find(|it| it.snapshot == snapshot));
+        let known = parent.as_ref().and_then(|parent| {
+            self.provenance(parent)?.code.iter().find(|code| code.snapshot == snapshot)
+        });
         let mut source = known.map_or_else(
             || self.facts.provenance.source(snapshot, &run.queue, run.spec.pool()),
-            |it| it.source.clone(),
+            |code| code.source.clone(),
         );
-        let parent = parent.clone().filter(|_| known.is_none());
+        let parent_to_update = if known.is_none() { parent.clone() } else { None };
         // They may have been cleaned up with the snapshot, which an older client has then stored again.
         if let Some(source) = &mut source
             && self.use_data(Ok(source.times.into_iter().map(DataWord::Input).collect())).is_err()
         {
             Arc::make_mut(source).times = None;
         }
-        self.grant_to_run(id, source.as_ref().and_then(|it| it.times));
+        self.grant_to_run(id, source.as_ref().and_then(|source| source.times));
         let code =
             CodeVersion { snapshot, source, first_item: WorkId(self.facts.totals.enqueued + 1) };
-        for id in parent.iter().chain([id]) {
+        for id in parent_to_update.iter().chain([id]) {
             self.facts.provenance.record_mut(id).add_code(code.clone());
         }
     }
@@ -111,8 +114,10 @@ impl Machine {
         // A later run may have the same id.
         let origin = item
             .origin()
-            .filter(|it| self.run(&it.run).is_some_and(|run| run.submitted <= *created));
-        let Some(origin) = origin.filter(|_| last_node.as_ref() == Some(node)).cloned() else {
+            .filter(|origin| self.run(&origin.run).is_some_and(|run| run.submitted <= *created));
+        let is_last_node = last_node.as_ref() == Some(node);
+        let origin = if is_last_node { origin.cloned() } else { None };
+        let Some(origin) = origin else {
             return Err(invalid("work_id", "must be part of a run, and last claimed by this node"));
         };
         match report {
@@ -126,7 +131,7 @@ impl Machine {
                 Ok(())
             }
             AttemptReport::Environment(environment, git) => {
-                self.record_node((&origin.run, id), node, environment, git.as_ref())
+                self.record_node(&origin.run, id, node, environment, git.as_ref())
             }
             AttemptReport::FailedOutputs(_) if matches!(state, State::Completed(_)) => Ok(()),
             AttemptReport::FailedOutputs(outputs) => self.keep_failed_outputs(&origin, *outputs),
@@ -135,13 +140,14 @@ impl Machine {
 
     fn record_node(
         &mut self,
-        (run, item): (&RunId, WorkId),
+        run: &RunId,
+        item: WorkId,
         node: &NodeId,
         environment: &Environment,
         git: Option<&GitState>,
     ) -> Result<(), Refusal> {
         check_size("environment", environment.bytes(), limits::ENVIRONMENT_BYTES_MAX)?;
-        check_size("git.commit", git.map_or(0, |it| it.commit.len()), limits::NAME_BYTES_MAX)?;
+        check_size("git.commit", git.map_or(0, |git| git.commit.len()), limits::NAME_BYTES_MAX)?;
         let ids = Vec::from_iter(self.parent_of(run).into_iter().chain([run]).cloned());
         let state = &mut self.facts.provenance;
         let Some(environment) = state.intern(environment) else {
@@ -150,7 +156,7 @@ impl Machine {
         };
         let record = state.record_mut(run);
         record.setups.remove(node);
-        let snapshot = record.code_of(item).map(|it| it.snapshot);
+        let snapshot = record.code_of(item).map(|code| code.snapshot);
         for id in &ids {
             state
                 .record_mut(id)

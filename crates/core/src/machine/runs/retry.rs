@@ -130,12 +130,11 @@ impl Machine {
             job.task.workspace.upload = Some(upload);
             // A run from format 10 has no record of its first snapshot.
             let code = &mut self.facts.provenance.record_mut(id).code;
-            let first = current.filter(|_| code.is_empty());
-            code.extend(first.map(|snapshot| CodeVersion {
-                snapshot,
-                source: None,
-                first_item: WorkId(0),
-            }));
+            if code.is_empty()
+                && let Some(snapshot) = current
+            {
+                code.push(CodeVersion { snapshot, source: None, first_item: WorkId(0) });
+            }
             self.record_code(id);
         }
         Ok(reply)

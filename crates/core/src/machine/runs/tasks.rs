@@ -319,7 +319,9 @@ impl Machine {
                 text: item.last_error.as_deref(),
             };
         }
-        if let Some(end) = tasks.cancelled.get(&index).filter(|_| run.ended.is_some()) {
+        if run.ended.is_some()
+            && let Some(end) = tasks.cancelled.get(&index)
+        {
             return ended(end, TaskState::Cancelled);
         }
         let state = match run.outcome {

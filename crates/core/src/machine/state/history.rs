@@ -46,9 +46,12 @@ pub(in crate::machine) struct KeptLog {
 
 impl TaskKey {
     pub(in crate::machine) fn of(item: &Item) -> Self {
-        match item.origin().filter(|_| item.request.work_type != PAIR) {
-            Some(origin) => Self::OfJob(origin.run.clone(), origin.index),
-            None => Self::Item(item.id),
+        if item.request.work_type != PAIR
+            && let Some(origin) = item.origin()
+        {
+            Self::OfJob(origin.run.clone(), origin.index)
+        } else {
+            Self::Item(item.id)
         }
     }
 }
@@ -91,9 +94,10 @@ impl History {
     }
 
     pub(in crate::machine) fn drop_run(&mut self, run: &RunId) {
-        let [first, last] = [0, u32::MAX].map(|index| TaskKey::OfJob(run.clone(), index));
+        let first = TaskKey::OfJob(run.clone(), 0);
+        let last = TaskKey::OfJob(run.clone(), u32::MAX);
         self.drop_tasks(&first, &last);
-        Arc::make_mut(&mut self.logs).retain(|it| it.run.as_ref() != Some(run));
+        Arc::make_mut(&mut self.logs).retain(|log| log.run.as_ref() != Some(run));
     }
 }
 

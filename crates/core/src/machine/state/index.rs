@@ -320,7 +320,7 @@ impl Index {
         let Some(of_group) = self.groups.get(group) else {
             return;
         };
-        let first = of_group.ready.first().copied().filter(|_| of_group.held == 0);
+        let first = if of_group.held == 0 { of_group.ready.first().copied() } else { None };
         let before = of_group.front;
         let wanted = first.map(|place| place.id);
         if before == wanted {

@@ -347,10 +347,10 @@ impl Machine {
             findings.expect(open.iter().all(told), "waits are known", || format!("{id}: {open:?}"));
         }
         // An ended item may be of an earlier run with the same id.
-        let origin = item.origin().filter(|_| item.state.ended().is_none());
+        let origin = if item.state.ended().is_none() { item.origin() } else { None };
         let run = origin.and_then(|origin| self.run(&origin.run));
         let mut needs = request.needs.clone();
-        if origin.is_some_and(|it| it.is_copy()) {
+        if origin.is_some_and(|origin| origin.is_copy()) {
             crate::preference::remove(&mut needs.capabilities);
         }
         let is_its_own = |run: &Run| request.queue == run.queue && needs == run.spec.needs();

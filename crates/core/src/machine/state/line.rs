@@ -252,9 +252,10 @@ impl<'a> Merge<'a> {
         let facts = self.facts;
         for (name, classes) in types.iter().flat_map(|lanes| lanes.iter()) {
             for (needs, class) in classes.iter().filter(|(_, class)| !class.is_idle()) {
-                let Some(delay) = delay(needs).filter(|_| !self.is_all_declined(class)) else {
+                let Some(delay) = delay(needs) else { continue };
+                if self.is_all_declined(class) {
                     continue;
-                };
+                }
                 let open =
                     class.ready.iter().filter(|(priority, _)| !facts.holds_back(name, priority.0));
                 let lines = open.map(|(_, line)| Line {

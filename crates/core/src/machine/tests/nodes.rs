@@ -61,8 +61,9 @@ fn begin(bench: &mut Bench, queue: &QueueName, spec: RunSpec) {
     assert_eq!(bench.apply(submit), Ok(Reply::RunAccepted { fresh: true }));
     let run = bench.machine.active_runs().next().expect("the run");
     let room = bench.machine.room_for(run);
-    let (run, version, advance) = (run.id.clone(), run.version, plan(run, room));
-    let advance = advance.expect("a first step");
+    let advance = plan(run, room).expect("a first step");
+    let version = run.version;
+    let run = run.id.clone();
     assert_eq!(bench.apply(Command::AdvanceRun { run, version, advance }), Ok(Reply::Done));
 }
 

@@ -30,7 +30,9 @@ fn spsa() -> Method {
 fn spec(
     method: Method,
     starts: &[f64],
-    [generations, duels, pairs_per_duel]: [u32; 3],
+    generations: u32,
+    duels: u32,
+    pairs_per_duel: u32,
 ) -> OptimizationSpec {
     let RunSpec::Gauntlet(gate) = gauntlet() else { panic!("another kind") };
     let parameter = |(at, start): (usize, &f64)| Parameter {
@@ -161,9 +163,12 @@ impl World {
         };
         let machine = &self.bench.machine;
         let origin = machine.item(work_id).and_then(|item| item.origin());
-        let scores =
-            origin.and_then(|it| Some(scores(&machine.run(&it.run)?.spec, it.matchup, it.index)));
-        let command = match scores.filter(|_| self.chance.unit() >= self.loss) {
+        let scores = origin.and_then(|origin| {
+            Some(scores(&machine.run(&origin.run)?.spec, origin.matchup, origin.index))
+        });
+        let is_lost = scores.is_some() && self.chance.unit() < self.loss;
+        let scores = if is_lost { None } else { scores };
+        let command = match scores {
             None => Command::Fail { work_id, token, error: "no runner".into(), retry: false },
             Some(scores) => {
                 // The last gauntlet would fail if its baseline only crashed.
@@ -195,11 +200,11 @@ impl World {
 
 #[test]
 fn both_methods_win_most_of_sixty_elo_in_ten_thousand_pairs() {
-    for (method, sizes, loss_max) in
-        [(spsa(), [312, 32, 1], 4.0), (Method::Cma, [39, 128, 2], 12.0)]
+    for (method, generations, duels, pairs_per_duel, loss_max) in
+        [(spsa(), 312, 32, 1, 4.0), (Method::Cma, 39, 128, 2, 12.0)]
     {
         let left = |seed| {
-            let mut spec = spec(method, &[60.0; 8], sizes);
+            let mut spec = spec(method, &[60.0; 8], generations, duels, pairs_per_duel);
             spec.play.seed = seed;
             -elo(searched(spec).run_spec().unwrap().players().next().unwrap())
         };
@@ -210,7 +215,7 @@ fn both_methods_win_most_of_sixty_elo_in_ten_thousand_pairs() {
 
 #[test]
 fn spsa_finds_the_eight_of_a_thousand_parameters_that_matter() {
-    let mut spec = spec(spsa(), &[60.0; 1_000], [39, 32, 8]);
+    let mut spec = spec(spsa(), &[60.0; 1_000], 39, 32, 8);
     for (at, parameter) in spec.parameters.iter_mut().enumerate().skip(8) {
         parameter.name = format!("ignored_parameter_with_a_long_name_{at}");
     }
@@ -227,7 +232,7 @@ fn spsa_finds_the_eight_of_a_thousand_parameters_that_matter() {
 
 #[test]
 fn spsa_does_not_swing_between_the_ends_when_a_generation_has_many_pairs() {
-    let it = searched(spec(Method::Spsa { rate: 0.02.into() }, &[70.0], [10, 64, 32]));
+    let it = searched(spec(Method::Spsa { rate: 0.02.into() }, &[70.0], 10, 64, 32));
     assert!(
         it.path.iter().all(|(_, values)| (35.0..=70.0).contains(&values[0].get())),
         "{:?}",
@@ -239,7 +244,7 @@ fn spsa_does_not_swing_between_the_ends_when_a_generation_has_many_pairs() {
 fn cmaes_goes_on_learning_where_noise_decides_most_ranks() {
     let loss = |generations| {
         let of_seed = |seed| {
-            let mut spec = spec(Method::Cma, &[59.0], [generations, 32, 1]);
+            let mut spec = spec(Method::Cma, &[59.0], generations, 32, 1);
             spec.play.seed = seed;
             spec.parameters[0].step = 3.0.into();
             -elo(searched(spec).run_spec().unwrap().players().next().unwrap())
@@ -253,7 +258,7 @@ fn cmaes_goes_on_learning_where_noise_decides_most_ranks() {
 
 #[test]
 fn a_step_for_a_forgotten_optimization_does_not_reach_the_next_one_of_its_id() {
-    let spec = Box::new(spec(spsa(), &[90.0], [3, 8, 1]));
+    let spec = Box::new(spec(spsa(), &[90.0], 3, 8, 1));
     let mut world = World::new(*spec.clone(), 4);
     let OptimizationPlan::Go(next) = world.decision() else { panic!("no step") };
     let stale = next.change(world.it()).unwrap();
@@ -271,7 +276,7 @@ fn a_step_for_a_forgotten_optimization_does_not_reach_the_next_one_of_its_id() {
 #[test]
 fn slopes_tell_a_parameter_that_matters_from_one_that_does_not() {
     // At so small a rate the search stays at its start, where a step up costs 15 Elo.
-    let mut spec = spec(Method::Spsa { rate: 1e-6.into() }, &[60.0, 60.0], [100, 32, 1]);
+    let mut spec = spec(Method::Spsa { rate: 1e-6.into() }, &[60.0, 60.0], 100, 32, 1);
     spec.parameters[1].name = "ignored".into();
     let it = searched(spec);
     let [[matters, error], [ignored, _]] = it.slopes().unwrap()[..] else {
@@ -292,7 +297,7 @@ fn slopes_tell_a_parameter_that_matters_from_one_that_does_not() {
 fn lost_pairs_new_leaders_and_the_order_of_results_change_no_value() {
     // At the usual rate, 96 pairs would move the values too little for a verdict.
     for method in [Method::Spsa { rate: 0.05.into() }, Method::Cma] {
-        let spec = spec(method, &[90.0, 20.0], [6, 8, 2]);
+        let spec = spec(method, &[90.0, 20.0], 6, 8, 2);
         let alone = searched(spec.clone()).search;
         for seed in 0..3 {
             let mut world = World::new(spec.clone(), seed);
@@ -315,13 +320,13 @@ fn lost_pairs_new_leaders_and_the_order_of_results_change_no_value() {
 
 #[test]
 fn a_search_that_begins_at_the_best_values_is_not_confirmed() {
-    let mut world = World::new(spec(Method::Cma, &[50.0, 50.0], [2, 4, 1]), 1);
+    let mut world = World::new(spec(Method::Cma, &[50.0, 50.0], 2, 4, 1), 1);
     assert_ne!(world.until(u32::MAX).confirmation.unwrap().verdict, Verdict::Promote);
 }
 
 #[test]
 fn a_failed_generation_is_named_and_played_again() {
-    let spec = spec(spsa(), &[90.0], [3, 8, 1]);
+    let spec = spec(spsa(), &[90.0], 3, 8, 1);
     let mut world = World::new(spec.clone(), 2);
     world.until(1);
     world.loss = 1.0;
@@ -341,7 +346,7 @@ fn a_failed_generation_is_named_and_played_again() {
 
 #[test]
 fn a_paused_optimization_plays_nothing_and_can_be_forgotten() {
-    let mut world = World::new(spec(spsa(), &[90.0], [3, 8, 1]), 3);
+    let mut world = World::new(spec(spsa(), &[90.0], 3, 8, 1), 3);
     assert!(world.plan() && world.change(OptimizationChange::Forget).is_err());
     world.change(OptimizationChange::Pause).unwrap();
     assert_eq!(world.until(1).learnt, 0);
@@ -358,7 +363,7 @@ fn a_paused_optimization_plays_nothing_and_can_be_forgotten() {
 
 #[test]
 fn the_duels_of_a_generation_have_different_openings_and_only_their_part_of_a_book() {
-    let mut spec = spec(spsa(), &[90.0], [1, 4, 3]);
+    let mut spec = spec(spsa(), &[90.0], 1, 4, 3);
     spec.play.openings = Openings::Book((0..100).map(|number| number.to_string()).collect());
     let run = Optimization::new(id(), QueueName::default(), spec, Moment(0)).run_spec().unwrap();
     let Play { seed, openings, .. } = run.play().unwrap();
@@ -370,7 +375,7 @@ fn the_duels_of_a_generation_have_different_openings_and_only_their_part_of_a_bo
 
 #[test]
 fn an_engine_keeps_the_variables_of_its_shell() {
-    let mut spec = spec(spsa(), &[7.0], [0, 1, 1]);
+    let mut spec = spec(spsa(), &[7.0], 0, 1, 1);
     spec.engine.argv = vec!["sh".into(), "p0={p0}; engine ${p0} {{p0}}".into()];
     spec.bind();
     let run = Optimization::new(id(), QueueName::default(), spec, Moment(0)).run_spec().unwrap();
@@ -379,7 +384,7 @@ fn an_engine_keeps_the_variables_of_its_shell() {
 
 #[test]
 fn a_value_goes_into_its_argument_or_becomes_an_option() {
-    let mut spec = spec(spsa(), &[0.25, 7.0], [0, 1, 1]);
+    let mut spec = spec(spsa(), &[0.25, 7.0], 0, 1, 1);
     spec.parameters[0].decimals = 3;
     spec.engine.argv = vec!["engine".into(), "--c={p0}".into()];
     assert_eq!(
@@ -402,22 +407,40 @@ fn a_value_goes_into_its_argument_or_becomes_an_option() {
 fn a_bad_spec_names_its_field() {
     type Change = fn(&mut OptimizationSpec);
     let cases: [(Change, &str); 13] = [
-        (|it| it.parameters.clear(), "parameters"),
-        (|it| it.parameters[1].name = "p0".into(), "parameters[1].name"),
-        (|it| it.parameters[0].start = 0.5.into(), "parameters[0].start"),
-        (|it| it.parameters[0].start = f64::NAN.into(), "parameters[0].start"),
-        (|it| it.parameters[0].max = 0.0.into(), "parameters[0].max"),
-        (|it| it.parameters[0].step = 0.1.into(), "parameters[0].step"),
-        (|it| it.parameters[0].name = "{x}".into(), "parameters[0].name"),
-        (|it| (it.duels, it.engine.argv) = (256, vec!["\u{1}".repeat(600); 8]), "duels"),
-        (|it| it.engine.argv.clear(), "engine.argv"),
-        (|it| it.confirm.pairs_max = 0, "confirm.pairs_max"),
-        (|it| (it.method, it.duels) = (Method::Cma, 3), "duels"),
-        (|it| (it.duels, it.pairs_per_duel) = (256, 40), "duels"),
-        (|it| it.generations = limits::GENERATIONS_MAX + 1, "pairs"),
+        (|spec| spec.parameters.clear(), "parameters"),
+        (|spec| spec.parameters[1].name = "p0".into(), "parameters[1].name"),
+        (|spec| spec.parameters[0].start = 0.5.into(), "parameters[0].start"),
+        (|spec| spec.parameters[0].start = f64::NAN.into(), "parameters[0].start"),
+        (|spec| spec.parameters[0].max = 0.0.into(), "parameters[0].max"),
+        (|spec| spec.parameters[0].step = 0.1.into(), "parameters[0].step"),
+        (|spec| spec.parameters[0].name = "{x}".into(), "parameters[0].name"),
+        (
+            |spec| {
+                spec.duels = 256;
+                spec.engine.argv = vec!["\u{1}".repeat(600); 8];
+            },
+            "duels",
+        ),
+        (|spec| spec.engine.argv.clear(), "engine.argv"),
+        (|spec| spec.confirm.pairs_max = 0, "confirm.pairs_max"),
+        (
+            |spec| {
+                spec.method = Method::Cma;
+                spec.duels = 3;
+            },
+            "duels",
+        ),
+        (
+            |spec| {
+                spec.duels = 256;
+                spec.pairs_per_duel = 40;
+            },
+            "duels",
+        ),
+        (|spec| spec.generations = limits::GENERATIONS_MAX + 1, "pairs"),
     ];
     for (change, field) in cases {
-        let mut spec = spec(spsa(), &[1.0, 2.0], [1, 4, 1]);
+        let mut spec = spec(spsa(), &[1.0, 2.0], 1, 4, 1);
         change(&mut spec);
         assert_eq!(spec.validate().unwrap_err().field, field);
     }

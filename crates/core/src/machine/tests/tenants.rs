@@ -158,8 +158,9 @@ fn a_run_goes_to_the_queue_that_it_names() {
 
     let step = |bench: &mut Bench, room: u64| {
         let run = bench.machine.active_runs().next().expect("the run");
-        let (run, version, advance) = (run.id.clone(), run.version, plan(run, room));
-        let advance = advance?;
+        let advance = plan(run, room)?;
+        let version = run.version;
+        let run = run.id.clone();
         Some(bench.apply(Command::AdvanceRun { run, version, advance }))
     };
     // The planner sees the room that there is; one that does not is refused.

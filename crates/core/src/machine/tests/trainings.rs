@@ -192,7 +192,7 @@ impl Loop {
                     self.manifests.insert(manifest, syllabus.manifest.clone());
                     let details = self.hold(hash(&syllabus.details));
                     self.details.clone_from(&syllabus.details);
-                    syllabus.change(self.training(), [manifest, details]).unwrap()
+                    syllabus.change(self.training(), manifest, details).unwrap()
                 }
             };
         self.change(change.clone()).unwrap();

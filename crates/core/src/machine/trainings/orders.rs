@@ -43,7 +43,8 @@ impl Machine {
     pub(super) fn crown_by_hand(
         &mut self,
         id: &RunId,
-        [champion, model]: [u32; 2],
+        champion: u32,
+        model: u32,
         by_hand: &ByHand,
     ) -> Result<(), Refusal> {
         let catalog = Arc::clone(&self.facts.catalog);
@@ -62,7 +63,7 @@ impl Machine {
             }
             _ if training
                 .generation(model)
-                .is_some_and(|it| it.paused_for_divergence().is_some()) =>
+                .is_some_and(|generation| generation.paused_for_divergence().is_some()) =>
             {
                 Err(invalid(
                     "model",
@@ -97,7 +98,9 @@ impl Machine {
                 [Stage::Train, Stage::Play].into_iter().chain((1..=rounds).map(Stage::Check)),
             );
         }
-        stages.extend(by_hand.is_retrain.then_some(Stage::Train));
+        if by_hand.is_retrain {
+            stages.push(Stage::Train);
+        }
         for run in open.flat_map(|number| stages.iter().map(move |stage| stage.run(id, number))) {
             self.drop_stage(id, run)?;
         }
@@ -136,7 +139,7 @@ impl Machine {
         }
         let champion = training.champion().unwrap_or(0);
         let last = training.spec.generations;
-        self.crown_by_hand(id, [champion, model], &by_hand)?;
+        self.crown_by_hand(id, champion, model, &by_hand)?;
         if self.facts.format >= FORMAT_11 {
             self.abandon_models(id, model, drops_games)?;
         }

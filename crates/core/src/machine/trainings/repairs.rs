@@ -75,14 +75,20 @@ impl Machine {
 
     /// Gives the newest timeouts to the runs of a Training. Replays of larger shards keep theirs.
     pub(super) fn apply_timeouts(&mut self, id: &RunId) {
-        let training = self.facts.trainings.get(id).filter(|_| self.facts.format >= FORMAT_11);
-        let Some(training) = training.filter(|it| it.revision() > 0) else { return };
+        if self.facts.format < FORMAT_11 {
+            return;
+        }
+        let Some(training) = self.facts.trainings.get(id) else { return };
+        if training.revision() == 0 {
+            return;
+        }
         let changed = self.runs_of(training).filter(|run| !has_succeeded(run)).filter_map(|run| {
             let timeout = if run.spec.play().is_some() {
                 training.spec.gate.as_ref()?.play.timeout
             } else {
                 let mut stages = [Stage::Init, Stage::Train, Stage::Replay].into_iter();
-                let stage = stages.find(|it| it.is_of(run.id.as_str())).unwrap_or(Stage::Play);
+                let stage =
+                    stages.find(|stage| stage.is_of(run.id.as_str())).unwrap_or(Stage::Play);
                 let own = training.spec_of(stage, training.children.get(&run.id)?.0);
                 if stage == Stage::Replay && own.games_per_shard > training.spec.games_per_shard {
                     return None;
@@ -114,8 +120,10 @@ impl Machine {
 
     /// Replaces the outdated runs that have failed. New code also replaces all others of a stage that fails.
     pub(super) fn repair_runs(&mut self, id: &RunId) -> Result<(), Refusal> {
-        let training = self.facts.trainings.get(id).filter(|_| self.facts.format >= FORMAT_11);
-        let Some(training) = training else { return Ok(()) };
+        if self.facts.format < FORMAT_11 {
+            return Ok(());
+        }
+        let Some(training) = self.facts.trainings.get(id) else { return Ok(()) };
         let mut replaced = Vec::new();
         for stage in STAGES {
             let first = if stage == Stage::Init { 0 } else { training.settled + 1 };
@@ -124,7 +132,7 @@ impl Machine {
                 let run = stage.run(id, number)?;
                 let run = self
                     .child(&run, training.children.get(&run)?.1)
-                    .filter(|it| !has_succeeded(it))?;
+                    .filter(|run| !has_succeeded(run))?;
                 let old = training.outdated_spec(stage, number, run)?;
                 Some((number, run, training.has_new_code(stage, old)))
             }));

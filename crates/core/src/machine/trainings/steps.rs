@@ -27,7 +27,7 @@ impl Machine {
             TrainingStep::Open(player) => self.open_generation(id, *player)?,
             TrainingStep::Revise(stage) => self.revise_stage(id, number, *stage)?,
             TrainingStep::Submit(stage, spec, lesson) => {
-                self.submit_stage(id, (number, *stage), spec, *lesson)?
+                self.submit_stage(id, number, *stage, spec, *lesson)?
             }
             TrainingStep::Retry(stage) => {
                 drop(stage.run(id, number).map(|run| self.retry_run(&run, None, &[])).transpose()?)
@@ -51,7 +51,7 @@ impl Machine {
                     by: None,
                     is_retrain: false,
                 };
-                self.crown_by_hand(id, [champion, *model], &order)?;
+                self.crown_by_hand(id, champion, *model, &order)?;
             }
             TrainingStep::Replayed(shards) => self.take_replay(id, number, shards)?,
             TrainingStep::Trained(model) => self.take_model(id, number, **model)?,
@@ -150,7 +150,8 @@ impl Machine {
     fn submit_stage(
         &mut self,
         id: &RunId,
-        (number, stage): (u32, Stage),
+        number: u32,
+        stage: Stage,
         spec: &RunSpec,
         lesson: Option<Lesson>,
     ) -> Result<(), Refusal> {
@@ -159,7 +160,7 @@ impl Machine {
         let Training { queue, children, .. } = self.training(id)?;
         let queue = queue.clone();
         let before = children.get(&run).map(|(_, submitted)| *submitted);
-        let now = self.submit_child((&run, before), &queue, spec)?;
+        let now = self.submit_child(&run, before, &queue, spec)?;
         let training = self.training(id)?;
         training.children.insert(run, (number, now));
         if let Some(lesson) = lesson {
@@ -175,7 +176,7 @@ impl Machine {
             self.generation(id, number)?.lesson = Some(lesson);
             self.grant_to_run(id, Some(lesson.manifest));
             let details = spec.program().env.get("RINGRIFT_WINDOW_INFO");
-            self.grant_to_run(id, details.and_then(|it| crate::data::BlobId::all_in(it).next()));
+            self.grant_to_run(id, details.and_then(|word| BlobId::all_in(word).next()));
             self.tell_news(id, number, TrainingNews::Began(lesson.manifest));
         }
         self.apply_timeouts(id);

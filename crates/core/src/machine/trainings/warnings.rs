@@ -123,23 +123,26 @@ fn missing_metrics(training: &Training) -> Option<String> {
 }
 
 fn divergence(training: &Training) -> Option<String> {
-    let (number, it) = training.numbered().rev().find(|(_, it)| it.model.is_some())?;
-    if let Some(count) =
-        it.metrics.get("loss_overflows").filter(|count| *count > 0.0 && !it.has_diverged())
+    let (number, generation) =
+        training.numbered().rev().find(|(_, generation)| generation.model.is_some())?;
+    if let Some(count) = generation.metrics.get("loss_overflows")
+        && count > 0.0
+        && !generation.has_diverged()
     {
         return Some(format!(
             "the loss of g{number} was not finite in {count} of its steps, and has recovered"
         ));
     }
     // A pause has its own sentence.
-    let (name, value) = it
-        .metrics
-        .iter()
-        .find(|(_, value)| !value.is_finite())
-        .filter(|_| training.diverged().is_none())?;
-    let advice = match it.findings.iter().find(|it| matches!(it, Finding::Diverged { .. })) {
+    if training.diverged().is_some() {
+        return None;
+    }
+    let (name, value) = generation.metrics.iter().find(|(_, value)| !value.is_finite())?;
+    let diverged =
+        generation.findings.iter().find(|finding| matches!(finding, Finding::Diverged { .. }));
+    let advice = match diverged {
         Some(finding) => finding.to_string(),
-        None if it.has_diverged() => training.cure(),
+        None if generation.has_diverged() => training.cure(),
         None => "if it has diverged, go back with `ringrift training retrain --drop-games`".into(),
     };
     Some(format!("the trainer of g{number} reported {value} as {name:?}; {advice}"))

@@ -115,7 +115,8 @@ fn the_interval_after_a_stop_covers_the_truth_in_94_to_97_of_100_gauntlets() {
             covered += u32::from(covers(&estimate, truth));
             above += u32::from(estimate.elo.unwrap() > truth);
         });
-        let [covered, above] = [covered, above].map(|count| f64::from(count) / f64::from(RUNS));
+        let covered = f64::from(covered) / f64::from(RUNS);
+        let above = f64::from(above) / f64::from(RUNS);
         assert!((0.94..=0.97).contains(&covered), "{covered} at {nelo} nElo");
         assert!((0.47..=0.53).contains(&above), "{above} of the estimates are too high at {nelo}");
     }

@@ -74,10 +74,15 @@ impl Planner<'_> {
         let mut findings = Findings::default();
         let first = differing(&shards, &second).next();
         // Two nodes cannot outvote each other, so only a signal can decide between them.
-        if let Some((index, witness)) = first.filter(|_| signal.is_some() || players(&shards) > 2) {
+        if let Some((index, witness)) = first
+            && (signal.is_some() || players(&shards) > 2)
+        {
             let third = self.replays(number, OF_DOUBTED, &node)?;
-            let judge = third.get(index).filter(|it| it.node != witness.node).map(|it| it.output);
-            let wrong = if judge.is_some() && judge == shards.get(index).map(|it| it.output) {
+            let judge = third
+                .get(index)
+                .filter(|shard| shard.node != witness.node)
+                .map(|shard| shard.output);
+            let wrong = if judge.is_some() && judge == shards.get(index).map(|shard| shard.output) {
                 witness.node.clone().map(|node| (node, None, OF_WITNESS))
             } else {
                 // Three different digests come from a program that is not deterministic. Only its signal then speaks against the node.
@@ -90,7 +95,8 @@ impl Planner<'_> {
                     if has_shards { self.replays(number, round, &node)? } else { Shards::new() };
                 let replaced = differing(&shards, &right).count();
                 // The node may have taken some of its own checks. Those shards stay as they are.
-                let left = of_node(&shards, &node).filter(|it| !right.contains_key(it)).count();
+                let left =
+                    of_node(&shards, &node).filter(|index| !right.contains_key(index)).count();
                 findings.pauses = (replaced + left) * SHARDS_PER_WRONG_ONE > shards.len();
                 findings.all.push(Finding::WrongNode { node, signal, replaced: count(replaced) });
                 shards.extend(right);
@@ -126,21 +132,26 @@ impl Planner<'_> {
         };
         let (indexes, avoided) = match round {
             SAMPLE => (sample, [Some(node), None]),
-            OF_DOUBTED => (
-                of_node(&shards, &node).collect(),
-                [witness().filter(|_| players(&shards) > 2), Some(node)],
-            ),
+            OF_DOUBTED => {
+                let avoided_witness = if players(&shards) > 2 { witness() } else { None };
+                (of_node(&shards, &node).collect(), [avoided_witness, Some(node)])
+            }
             _ => (of_node(&shards, &witness()?).collect(), [witness(), None]),
         };
         let avoided = avoided.iter().flatten().map(preference::not_on).collect();
-        self.play_job((Stage::Check(round), number), indexes.into_iter(), avoided)
+        self.play_job(Stage::Check(round), number, indexes.into_iter(), avoided)
     }
 
     fn doubt(&self, number: u32, shards: &Shards) -> Option<Doubt> {
-        self.training.generation(number).filter(|it| self.has_players(it))?;
+        self.training.generation(number).filter(|generation| self.has_players(generation))?;
         let spec = self.training.spec_of(Stage::Play, number);
-        let suspect = spec.react.quality.then(|| Self::suspect(spec, shards)).flatten();
-        suspect.or_else(|| self.audited(number, shards).filter(|_| players(shards) > 1))
+        if spec.react.quality
+            && let Some(suspect) = Self::suspect(spec, shards)
+        {
+            return Some(suspect);
+        }
+        let audited = self.audited(number, shards)?;
+        if players(shards) > 1 { Some(audited) } else { None }
     }
 
     /// The node that stands out from all others. Of several, it is the one whose mean is furthest off.

@@ -88,6 +88,6 @@ impl Planner<'_> {
             model(stage.older().or(self.training.champion())?)?
         };
         let counts_repeats_once = self.format >= FORMAT_10;
-        spec.contest((stage, number), [model(number)?, opponent], counts_repeats_once)
+        spec.contest(stage, number, model(number)?, opponent, counts_repeats_once)
     }
 }

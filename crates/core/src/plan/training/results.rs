@@ -63,12 +63,14 @@ pub(super) fn played<'a>(
     spec: &TrainingSpec,
     room: Option<usize>,
 ) -> Played {
-    let games = |it: &Printed| it.fields.count("games").unwrap_or(spec.games_of(it.index));
-    let positions = |it: &Printed| it.fields.count("positions").unwrap_or(games(it));
+    let games = |shard: &Printed| shard.fields.count("games").unwrap_or(spec.games_of(shard.index));
+    let positions = |shard: &Printed| shard.fields.count("positions").unwrap_or(games(shard));
     let reported = || shards.clone().map(|shard| &shard.fields);
-    let sum = |name: &str| {
-        let sum: Option<u64> = reported().map(|it| it.count(name).map(u64::from)).sum();
-        sum.filter(|_| spec.react.quality)
+    let sum = |name: &str| -> Option<u64> {
+        if !spec.react.quality {
+            return None;
+        }
+        reported().map(|fields| fields.count(name).map(u64::from)).sum()
     };
     Played {
         games: shards.clone().map(|shard| u64::from(games(shard))).sum(),
@@ -79,7 +81,7 @@ pub(super) fn played<'a>(
         first_wins: sum("first_wins"),
         repeats: sum("repeats"),
         metrics: room.map(|room| fields::means(reported(), &COUNTS, room)).unwrap_or_default(),
-        lacks_positions: room.is_some() && reported().any(|it| !it.has("positions")),
+        lacks_positions: room.is_some() && reported().any(|fields| !fields.has("positions")),
     }
 }
 
@@ -107,10 +109,10 @@ pub(super) fn trained(
     format: u16,
 ) -> Option<TrainingStep> {
     let (_, Printed { output, took: cost, fields, .. }) = tasks(run)?.pop_first()?;
-    let [loss_ppm, holdout_loss_ppm] =
-        ["loss_ppm", "holdout_loss_ppm"].map(|name| fields.finite(name).map(|loss| loss as u64));
+    let loss_ppm = fields.finite("loss_ppm").map(|loss| loss as u64);
+    let holdout_loss_ppm = fields.finite("holdout_loss_ppm").map(|loss| loss as u64);
     let state = if has_state { Some(fields.blob(STATE)?) } else { None };
-    let curves = fields.blob(CURVES_FIELD).filter(|_| format >= FORMAT_11);
+    let curves = if format >= FORMAT_11 { fields.blob(CURVES_FIELD) } else { None };
     let model = Model { digest: output, loss_ppm, holdout_loss_ppm, cost, state, curves };
     Some(match room {
         Some(room) => {

@@ -56,9 +56,10 @@ impl Planner<'_> {
     /// `meetings` are the open ones, each with its newer champion. One that has failed is not waited for.
     pub(super) fn review(&self, meetings: &[(u32, Ruling)]) -> Ruling {
         let Training { spec, settled, .. } = self.training;
-        let is_awaited = |(newer, it): &&(u32, Ruling)| newer < settled && !self.has_failed(it);
+        let is_awaited =
+            |(newer, meeting): &&(u32, Ruling)| newer < settled && !self.has_failed(meeting);
         let needs_ratings = spec.react.pace.is_some() || spec.react.rollback.is_some();
-        if let Some((newer, _)) = meetings.iter().find(is_awaited).filter(|_| needs_ratings) {
+        if needs_ratings && let Some((newer, _)) = meetings.iter().find(is_awaited) {
             return Ruling::Wait(format!(
                 "the review of g{settled} waits for the rating of g{newer}"
             ));
@@ -83,13 +84,17 @@ impl Planner<'_> {
             review.pace = pace;
             findings.all.push(finding);
         }
-        findings.all.extend(spec.react.quality.then(|| self.drift()).flatten().map(Finding::Drift));
+        if spec.react.quality {
+            findings.all.extend(self.drift().map(Finding::Drift));
+        }
         let has_drifted = matches!(findings.all.last(), Some(Finding::Drift(_)));
         let has_new_champion =
             self.training.reigns.last().is_some_and(|reign| reign.after > reviewed);
-        review.remedy = review.remedy.filter(|_| !has_new_champion);
+        if has_new_champion {
+            review.remedy = None;
+        }
         let plateau = spec.react.plateau.and_then(|rule| self.plateau(rule, &review));
-        let remedy = plateau.map(|_| apply_next_remedy(&mut review));
+        let remedy = if plateau.is_some() { Some(apply_next_remedy(&mut review)) } else { None };
         findings.all.extend(
             plateau.zip(remedy).map(|(elo_upper, remedy)| Finding::Plateau { remedy, elo_upper }),
         );
@@ -135,14 +140,16 @@ impl Planner<'_> {
             .numbered()
             .rev()
             .take_while(|(number, _)| *number >= first)
-            .filter_map(|(_, it)| it.gate);
+            .filter_map(|(_, generation)| generation.gate);
         // A candidate that lost all games has an upper end, and no estimate.
         let part = |GateResult { pairs, elo: [elo, _, upper], .. }| {
             Some([pairs.into(), elo.or(upper)?.into(), upper?.into()])
         };
         let parts: Vec<[f64; 3]> = gates.take(CANDIDATES_MAX).map(part).collect::<Option<_>>()?;
-        let upper =
-            upper_end_of_mean(&parts).filter(|_| parts.len() >= rule.candidates as usize)?;
+        if parts.len() < rule.candidates as usize {
+            return None;
+        }
+        let upper = upper_end_of_mean(&parts)?;
         (upper < rule.elo_max.into()).then(|| whole(upper))
     }
 
@@ -181,7 +188,7 @@ impl Planner<'_> {
         let orders =
             || reigns.iter().filter_map(|reign| Some((reign.since, reign.by_hand.as_ref()?)));
         let today = orders()
-            .filter(|(since, it)| it.is_rollback && self.runs.now.since(*since) < DAY)
+            .filter(|(since, order)| order.is_rollback && self.runs.now.since(*since) < DAY)
             .count();
         if since.iter().any(|reign| reign.by_hand.is_some())
             || today >= rule.per_day_max as usize
@@ -198,7 +205,7 @@ impl Planner<'_> {
         let meetings = self.training.generation(examined)?.meetings.iter().rev();
         let is_usable = |older: u32| {
             !self.is_lost(older)
-                && self.training.generation(older).is_some_and(|it| !it.is_excluded)
+                && self.training.generation(older).is_some_and(|generation| !generation.is_excluded)
         };
         let (older, first) = meetings
             .filter(|(older, _)| is_usable(**older))
@@ -206,9 +213,10 @@ impl Planner<'_> {
         let champion = self.training.champion()?;
         let second = match self.result(champion, Stage::Redo(older), results::pairs) {
             Ok(pairs) => loss(pairs)?,
-            Err(ruling) => return Some(ruling).filter(|it| !self.has_failed(it)),
+            Err(ruling) => return Some(ruling).filter(|ruling| !self.has_failed(ruling)),
         };
-        let [first, second] = [first, second].map(|upper| whole(-upper));
+        let first = whole(-first);
+        let second = whole(-second);
         let reason = format!(
             "g{examined} lost to g{older} by at least {first} Elo, and g{champion} in new games by at least {second} (95 %)"
         );

@@ -38,7 +38,8 @@ impl Syllabus {
     pub fn change(
         &self,
         training: &Training,
-        [manifest, details]: [BlobId; 2],
+        manifest: BlobId,
+        details: BlobId,
     ) -> Option<TrainingChange> {
         let Self { generation, parent, oldest, positions, begun, samples, .. } = *self;
         let mut variables = Vec::from([
@@ -52,12 +53,10 @@ impl Syllabus {
             variables.push(("STATE_OUT", DataWord::Output(results::STATE.into()).to_string()));
             variables.extend(self.state.map(|state| ("STATE", DataWord::Input(state).to_string())));
         }
-        variables.extend(
-            spec.react
-                .has_reviews()
-                .then(|| ("RATE_FACTOR", decimal(training.last_review().1.rate_milli))),
-        );
-        let job = spec.job(&spec.train, (Stage::Train, generation), 0..1, &variables);
+        if spec.react.has_reviews() {
+            variables.push(("RATE_FACTOR", decimal(training.last_review().1.rate_milli)));
+        }
+        let job = spec.job(&spec.train, Stage::Train, generation, 0..1, &variables);
         let step = TrainingStep::Submit(
             Stage::Train,
             Box::new(super::preferring(job, self.preferences.clone())),

@@ -49,7 +49,7 @@ impl RunnerChecks {
 
 /// Few results have these fields, so the others are not parsed.
 fn with_field(name: &str, result: &str) -> Option<Value> {
-    result.contains(name).then(|| serde_json::from_str(result).ok()).flatten()
+    if result.contains(name) { serde_json::from_str(result).ok() } else { None }
 }
 
 #[cfg(test)]

@@ -54,15 +54,17 @@ impl Course {
         let tallies = run.tallies(matchup.into(), &lengths);
         let points = lengths.into_iter().zip(tallies).map(|(pairs, tally)| CoursePoint {
             pairs,
-            llr: test.and_then(|it| it.llr(&tally.pairs)),
-            elo: Estimate::live(&tally.pairs).map_or([None; 3], |it| [it.elo, it.lower, it.upper]),
+            llr: test.and_then(|test| test.llr(&tally.pairs)),
+            elo: Estimate::live(&tally.pairs)
+                .map_or([None; 3], |live| [live.elo, live.lower, live.upper]),
         });
-        let open = test.filter(|_| report.decision.is_none() && run.ended.is_none());
+        let is_open = report.decision.is_none() && run.ended.is_none();
+        let open = if is_open { test } else { None };
         let least = pairs_min.saturating_sub(used);
         let left = report.pairs_max.saturating_sub(used);
         let time = |index| Some(accepted.get(&index)?.at);
         let times: Vec<_> = (used.saturating_sub(PACE_PAIRS)..used).filter_map(time).collect();
-        let span = times.iter().max().zip(times.iter().min()).filter(|_| times.len() > 1);
+        let span = if times.len() > 1 { times.iter().max().zip(times.iter().min()) } else { None };
         let pair_seconds =
             span.map(|(last, first)| last.since(*first).0 as f64 / 1e3 / (times.len() - 1) as f64);
         Some(Self {

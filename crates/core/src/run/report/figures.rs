@@ -36,7 +36,7 @@ pub(super) fn matchup(run: &Run, number: u16) -> Option<MatchupReport> {
         (None, _) if pairs_used >= pairs_max => Estimate::fixed(&counts),
         (Some(_) | None, _) => Estimate::live(&counts),
     };
-    let open = gauntlet.filter(|_| decision.is_none());
+    let open = if decision.is_none() { gauntlet } else { None };
     Some(MatchupReport {
         contestants,
         pairs_done: u32::try_from(pairs_done).unwrap_or(u32::MAX),

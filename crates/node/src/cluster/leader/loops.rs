@@ -96,10 +96,10 @@ async fn of_training(
         Some((Move::Store(syllabus), training)) => {
             let manifest = data.store(syllabus.manifest.as_bytes(), Source::Manifest);
             let details = data.store(syllabus.details.as_bytes(), Source::Manifest);
-            let blobs = futures::future::try_join(manifest, details)
+            let (manifest, details) = futures::future::try_join(manifest, details)
                 .await
                 .map_err(|error| error.to_string())?;
-            syllabus.change(&training, blobs.into()).ok_or("the parent has no model")?
+            syllabus.change(&training, manifest, details).ok_or("the parent has no model")?
         }
     };
     Ok(Some(Command::ChangeTraining { training: id.clone(), change }))

@@ -130,7 +130,10 @@ impl<'a> Merge<'a> {
                 continue;
             }
             self.reserving.passed.remove(at);
-            match is_eligible.then(|| self.first_without_node(&passed, ahead, next)).flatten() {
+            if !is_eligible {
+                continue;
+            }
+            match self.first_without_node(&passed, ahead, next) {
                 Some(LineSearch::Found(id)) => {
                     self.reserving.items.push(id);
                     self.set_aside(passed.demand);

@@ -14,11 +14,13 @@ fn a_stored_job_keeps_its_placeholder_rule_when_it_is_submitted_again() {
     stored.task.each.rows = [vec!["25".to_owned()]].into();
     let mut again = stored.clone();
     again.task.each.bind(false, again.task.argv.iter()).expect("bound");
-    let [stored, again] = [stored, again].map(|spec| Command::SubmitRun {
+    let submit = |spec| Command::SubmitRun {
         run: id(),
         queue: QueueName::default(),
         spec: RunSpec::Job(spec),
-    });
+    };
+    let stored = submit(stored);
+    let again = submit(again);
     assert_eq!((stored.format(), again.format()), (2, 10));
     let mut bench = Bench::default();
     bench.apply(Command::RaiseFormat { format: FORMAT }).expect("raised");

@@ -63,7 +63,9 @@ fn an_outside_model_is_tested_once_and_its_games_are_learnt_later() {
 fn outside_models_wait_their_turn_and_can_be_withdrawn() {
     let mut world = Loop::new(spec(Order::Lockstep(0), 1), 3);
     world.rest();
-    let [wrong, first, second] = ["wrong", "first", "second"].map(|it| Some(world.hold(hash(it))));
+    let wrong = Some(world.hold(hash("wrong")));
+    let first = Some(world.hold(hash("first")));
+    let second = Some(world.hold(hash("second")));
     for candidate in [wrong, None, first, second] {
         world.update(|it| it.candidate = candidate).unwrap();
     }

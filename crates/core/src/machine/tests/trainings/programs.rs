@@ -10,15 +10,15 @@ fn shown(metrics: &Metrics) -> String {
 
 #[test]
 fn an_older_format_gets_the_same_models_and_no_new_fields() {
-    let [old, new] = [FORMAT_WITH_TRAINING_FIXES, FORMAT].map(|format| {
+    let models_in = |format: u16| {
         let mut world = Loop::in_format(spec(Order::Lockstep(1), 3), 1, format);
         world.reports = [r#","plies":1"#, r#","loss":1"#];
         let text = serde_json::to_string(world.rest()).unwrap();
         let gate = world.bench.machine.run(&"t.g1.gate".parse().unwrap()).unwrap();
         assert_eq!([text.contains("metrics"), gate.counts_repeats_once()], [format == FORMAT; 2]);
-        each(world.training(), |it| it.model.unwrap().digest)
-    });
-    assert_eq!(old, new);
+        each(world.training(), |generation| generation.model.unwrap().digest)
+    };
+    assert_eq!(models_in(FORMAT_WITH_TRAINING_FIXES), models_in(FORMAT));
 }
 
 #[test]
@@ -86,7 +86,8 @@ fn too_many_numbers_and_a_missing_count_give_warnings() {
 
 #[test]
 fn reused_programs_wait_a_quarter_of_an_hour_for_the_next_job() {
-    let (mut bench, RunSpec::Job(mut job)) = (Bench::default(), job()) else { panic!("a Job") };
+    let mut bench = Bench::default();
+    let RunSpec::Job(mut job) = job() else { panic!("a Job") };
     job.task.persistent = true;
     job.task.env.insert(crate::queue::process::REUSE_VARIABLE.into(), "k".into());
     bench.apply(Command::RaiseFormat { format: FORMAT }).unwrap();

@@ -14,7 +14,12 @@ fn an_update_counts_from_the_next_generation_and_replays_keep_their_revision() {
     let mut world = Loop::new(TrainingSpec { window, ..spec(Order::Lockstep(0), 3) }, 1);
     world.until(|it| it.next_generation() == 3);
     for _repeat in 0..2 {
-        world.update(|it| (it.settings, it.games) = (FAST.into(), 45)).unwrap();
+        world
+            .update(|spec| {
+                spec.settings = FAST.into();
+                spec.games = 45;
+            })
+            .unwrap();
     }
     let shard = world.training().generations[1].played.as_ref().unwrap().shards[0];
     world.lose(vec![shard]);
@@ -77,7 +82,12 @@ fn a_lost_shard_is_left_out_if_its_old_revision_no_longer_runs() {
     let shard = world.rest().generations[1].played.as_ref().unwrap().shards[0];
     world.lose(vec![shard]);
     world.broken = "replay";
-    world.update(|it| (it.settings, it.generations) = (FAST.into(), 2)).unwrap();
+    world
+        .update(|spec| {
+            spec.settings = FAST.into();
+            spec.generations = 2;
+        })
+        .unwrap();
     let manifest = world.rest().generations[2].lesson.unwrap().manifest;
     assert_eq!(world.manifests[&manifest].lines().count(), 5);
 }
